@@ -3,70 +3,145 @@ import { readdirSync } from 'node:fs'
 import { SIZED } from '../../test/support/sized-files.ts'
 import type { Need } from './needs.ts'
 
+/** A project of vitest.config.ts. */
+export type Project = 'quick' | 'heavy' | 'release'
+
+/** A pattern is the start of a path below test/. It ends before the tier, so a file stays in its part if it moves to another one. */
 export interface Part {
   readonly needs: readonly Need[]
-  /** A project of vitest.config.ts. */
-  readonly project: 'quick' | 'heavy'
-  /** Whether a test file runs, by its path below test/. */
-  readonly runs: (file: string) => boolean
+  /** The files that match these patterns, or all files of `npm test`. */
+  readonly runs: readonly string[] | 'quick'
+  readonly except?: readonly string[]
+  /** Whether a file that has two sizes runs at the larger one. */
+  readonly isLarge?: true
 }
 
-/** These files test the repository or its scripts, not the package. */
-const OF_REPOSITORY = /^package\/(boundary|core-size|docs|layout|manual|types)\.|^scripts\//
-/** These files use no PostgreSQL server, or test the layers above the stores, whose statements other files send too. */
-const ABOVE_STORES =
-  /^(adapters\/(brokers|frameworks|stores\/pglite|webhooks)|client|domain\/effect|fingerprint|http|shared|tools\/(memory|services|testing))\/|^tools\/cli\/demo\./
-const OF_SERVERS = /\/(brokers|pgbouncer|runners|plugins)\/|rabbitmq/
+const below = (folder: string, ...names: readonly string[]) => names.map((name) => `${folder}/${name}`)
 
-/** Heavy only because they start processes: the command, crashes, a standby. They need no other server than PostgreSQL. */
-const OF_PROCESSES =
-  /(^crash\/guard-(races|lost-answers|shared-connections)|\/(cli|quarantine|drill|former-labels|pg-boss|standby|relay-poison))\.heavy/
+/** These files test the repository or its scripts, not the package. */
+const OF_REPOSITORY = [
+  'scripts/',
+  ...below('package', 'boundary.', 'core-size.', 'docs.', 'layout.', 'manual.', 'types.'),
+]
+
+/** These files use no PostgreSQL server, or test the layers above the stores, whose statements other files send too. */
+const ABOVE_STORES = [
+  ...below('adapters', 'brokers/', 'frameworks/', 'stores/pglite/', 'webhooks/'),
+  ...below('tools', 'cli/demo.', 'memory/', 'services/', 'testing/'),
+  'client/',
+  'domain/effect/',
+  'fingerprint/',
+  'http/',
+  'shared/',
+]
+
+const OF_SERVERS = [
+  ...below('adapters', 'frameworks/plugins/', 'runners/', 'stores/postgres/pgbouncer/'),
+  ...below('adapters/brokers', 'kafka/kafkajs.', 'kit/', 'rabbitmq/', 'service-bus/shop.', 'sqs/shop.'),
+  ...below('domain', 'inbox/rabbitmq-garbage.', 'relay/relay-rabbitmq.', 'standstill/events-rabbitmq.'),
+  'tools/conformance/rabbitmq.',
+]
+
+/** These files start processes: the command, crashes, a standby. They need no other server than PostgreSQL. */
+const OF_PROCESSES = [
+  ...below('adapters', 'runners/pg-boss.', 'stores/postgres/standby.'),
+  ...below('crash', 'guard-races.', 'guard-lost-answers.', 'guard-shared-connections.'),
+  ...below('tools', 'cli/cli.', 'cli/quarantine.', 'drill/drill.', 'drill/former-labels.'),
+  'domain/relay/relay-poison.',
+]
+
+/** The drivers and ORMs for PostgreSQL. */
+const OF_LIBRARIES = [
+  ...below('adapters/stores', 'pglite/', 'postgres-js/', 'postgres/guarded/', 'postgres/libraries/'),
+  ...below('tools/conformance', 'pglite.', 'postgres-js.'),
+  'http/guarded-pool.',
+]
+
+const OF_MONGODB = [
+  ...below('adapters/stores/mongodb', 'mongoose.', 'transaction.', 'hot-document.', 'faults.'),
+  ...below('adapters/stores/mongodb', 'admin/conformance.', 'changed-libraries.', 'inbox-conformance.'),
+  ...below('tools/conformance', 'mongodb-job.', 'mongodb-operation.', 'mongodb-outbox.'),
+]
+
+const CONFORMANCE = below('tools/conformance', 'inbox.', 'job.', 'operation.')
 
 export const PARTS: Readonly<Record<string, Part>> = {
-  // The Node.js of this process, which is 20 in CI. `npm test` has run everything on it already.
+  // The oldest parts use the Node.js of this process, which should be 20.
   oldest: {
-    needs: ['postgres14'],
-    project: 'quick',
-    // The plans need `explain (generic_plan)`, which came with PostgreSQL 16.
-    runs: (file) => !OF_REPOSITORY.test(file) && !ABOVE_STORES.test(file) && !file.endsWith('/sql/plans.test.ts'),
+    needs: ['postgres14', 'oldestPackages'],
+    runs: 'quick',
+    except: [
+      ...OF_REPOSITORY,
+      ...ABOVE_STORES,
+      ...OF_LIBRARIES,
+      // It needs `explain (generic_plan)`, which came with PostgreSQL 16.
+      'adapters/stores/postgres/sql/plans.',
+      // It needs the option `pipeline`, which pg 8.11 ignores.
+      'adapters/stores/postgres/connection/tenure.',
+    ],
   },
-  // The other kinds of pools, and the time limits that the server has only since PostgreSQL 17.
+  // Also the other kinds of pools, and the time limits that the server has only since PostgreSQL 17.
   'oldest-heavy': {
-    needs: ['postgres14'],
-    project: 'heavy',
-    runs: (file) => /\/(conformance\/(inbox|job|operation)|frozen-step)\./.test(file) || OF_PROCESSES.test(file),
+    needs: ['postgres14', 'oldestPackages'],
+    runs: [...OF_LIBRARIES, ...OF_PROCESSES, ...CONFORMANCE, 'adapters/stores/postgres/job/frozen-step.'],
+    isLarge: true,
   },
-  'oldest-mongodb': {
-    needs: ['mongoose7'],
-    project: 'heavy',
-    runs: (file) =>
-      /\/(conformance\/mongodb-|mongodb\/(mongoose\.|inbox-conformance\.|admin\/conformance\.))/.test(file),
-  },
+  'oldest-mongodb': { needs: ['oldestMongoPackages'], runs: OF_MONGODB },
   newest: {
     needs: ['node24', 'newestPackages'],
-    project: 'quick',
-    runs: (file) => !OF_REPOSITORY.test(file),
+    runs: 'quick',
+    except: [...OF_REPOSITORY, ...OF_LIBRARIES, ...OF_SERVERS],
   },
   'newest-heavy': {
     needs: ['node24', 'newestPackages', 'erlang', 'rabbitmq', 'pgbouncer'],
-    project: 'heavy',
-    runs: (file) =>
-      OF_SERVERS.test(file) ||
-      OF_PROCESSES.test(file) ||
-      /\/(demo-memory|keyed-route|mikro-orm|restart)\.|^http\/processes\./.test(file),
+    runs: [
+      ...OF_LIBRARIES,
+      ...OF_PROCESSES,
+      ...OF_SERVERS,
+      ...below('http', 'processes.', 'webhook/keyed-route.'),
+      'client/restart.',
+      'tools/cli/demo-memory.',
+    ],
+    except: ['adapters/brokers/rabbitmq/cluster.'],
   },
+  'newest-mongodb': { needs: ['node24', 'newestMongoPackages'], runs: OF_MONGODB },
   stores: {
     needs: ['node26', 'postgres18'],
-    project: 'quick',
-    runs: (file) => /\/(conformance\/|migrate\.)/.test(file),
+    runs: [
+      ...CONFORMANCE,
+      ...below('tools/conformance', 'erase.', 'outbox.', 'own-store.', 'postgres-js.', 'progress.', 'retention.'),
+      'adapters/stores/postgres/migrate.',
+    ],
   },
 }
 
-/** The test files of a part, by their paths from the root. */
-export function filesOf({ project, runs }: Part): readonly string[] {
-  const isHeavy = (path: string): boolean => path.endsWith('.heavy.test.ts')
-  return readdirSync('test', { recursive: true, encoding: 'utf8' })
-    .filter((file) => /(?<!\.release)\.test\.ts$/.test(file) && runs(file))
+/**
+ * The test files of a part, by their paths from the root.
+ *
+ * @param only - Takes the files whose path contains one of these texts, instead of the part's own.
+ * @throws If a pattern or a text matches no file: a file that was renamed must not leave its part unnoticed.
+ */
+export function filesOf({ runs, except = [] }: Part, only?: readonly string[]): readonly string[] {
+  const all = readdirSync('test', { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.test.ts'))
     .map((file) => `test/${file}`)
-    .filter((path) => (project === 'quick' ? !isHeavy(path) : isHeavy(path) || SIZED.includes(path)))
+  const containing = (text: string) => {
+    const found = all.filter((path) => path.includes(text))
+    if (found.length === 0) throw new Error(`no test file matches "${text}"`)
+    return found
+  }
+  if (only !== undefined) return [...new Set(only.flatMap(containing))]
+  const matching = (patterns: readonly string[]) => new Set(patterns.flatMap((one) => containing(`test/${one}`)))
+  const left = matching(except)
+  const taken = runs === 'quick' ? all.filter((path) => tierOf(path) === 'quick') : [...matching(runs)]
+  return taken.filter((path) => !left.has(path))
+}
+
+export function projectOf(path: string, { isLarge }: Part): Project {
+  return isLarge === true && SIZED.includes(path) ? 'heavy' : tierOf(path)
+}
+
+function tierOf(path: string): Project {
+  if (path.endsWith('.release.test.ts')) return 'release'
+  return path.endsWith('.heavy.test.ts') ? 'heavy' : 'quick'
 }

@@ -4,13 +4,12 @@
  */
 import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { CACHE } from './install.ts'
 
 const NOT_COPIED = new Set(['.git', '.tmp', 'node_modules'])
 
-/** Returns the folder of a fresh copy that takes the packages `names` from `modules`. */
-export function copyWith(modules: string, names: readonly string[]): string {
-  const copy = join(CACHE, 'project')
+/** Returns the folder of a fresh copy that takes the packages `names` from the installation in `folder`. */
+export function copyWith(folder: string, names: readonly string[]): string {
+  const copy = `${folder}-project`
   rmSync(copy, { recursive: true, force: true })
   for (const entry of readdirSync('.')) {
     if (!NOT_COPIED.has(entry)) cpSync(entry, join(copy, entry), { recursive: true, preserveTimestamps: true })
@@ -18,7 +17,7 @@ export function copyWith(modules: string, names: readonly string[]): string {
   for (const name of ['.bin', ...packagesIn('node_modules')]) {
     const link = join(copy, 'node_modules', name)
     mkdirSync(dirname(link), { recursive: true })
-    symlinkSync(resolve(names.includes(name) ? modules : 'node_modules', name), link)
+    symlinkSync(resolve(names.includes(name) ? folder : '.', 'node_modules', name), link)
   }
   return copy
 }

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { ConsumerEvent, WorkContext } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../../support/eventually.ts'
+import { afterOldestPg } from '../../support/pg-release.ts'
 import { type Guard, insertOrder, openGuard, POOLS } from '../../support/scenes/guard.ts'
 import { settled } from '../../support/settled.ts'
 
@@ -112,10 +113,13 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     expect(refused).toBe(forgotten.length / 2)
   })
 
-  test.each([
+  type Case = [name: string, before: string[], text: string, values: number[] | undefined]
+  test.each<Case>([
     ['the first, with values', [], 'insert into missing values ($1)', [1]],
-    ['the first, without values', [], 'insert into missing values (1)', undefined],
-    ['a later one', ['select 1'], 'insert into missing values ($1)', [1]],
+    ...afterOldestPg<Case>(
+      ['the first, without values', [], 'insert into missing values (1)', undefined],
+      ['a later one', ['select 1'], 'insert into missing values ($1)', [1]],
+    ),
   ])('the stack of a statement that fails leads to the work: %s', async (_name, before, text, values) => {
     async function placeOrder(tx: pg.PoolClient): Promise<void> {
       await tx.query(text, values)

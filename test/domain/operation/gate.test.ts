@@ -107,10 +107,12 @@ describe.each(POOLS)('%s pool', (name, config) => {
         isolation: undefined,
         idleTimeoutMs: 30_000,
       })
+      // With an older pg, a wire learns the status only from answers that arrive after it was made.
+      const wire = wireOf(opened.tx as never)
       await insertOrder(opened.tx, `tag ${name}`)
       await opened.tx.query('select 1 / 0').catch(() => {})
       // Once the driver knows the status, COMMIT is sent alone and only its tag shows the failure.
-      await until(() => wireOf(opened.tx as never).status === 'E')
+      await until(() => wire.status === 'E')
       await expect(opened.finish(undefined, [])).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
       expect(await guard.count(`tag ${name}`)).toBe(0)
     } finally {

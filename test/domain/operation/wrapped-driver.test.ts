@@ -3,6 +3,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
+import { afterOldestPg } from '../../support/pg-release.ts'
 import { type Guard, openGuard, POOLS } from '../../support/scenes/guard.ts'
 
 let guard: Guard
@@ -69,9 +70,9 @@ describe.each(POOLS)('%s pool', (name, config) => {
   test('a first statement that the driver refuses fails with the error of the driver, and the work may go on', async () => {
     const once = guard.once(config)
     const ref = key('refused')
-    const refused: readonly [unknown, unknown?][] = [
+    const refused: readonly (readonly [unknown, unknown?])[] = [
       ['insert into orders (ref) values ($1)', 'no list'],
-      [{ text: 'select $1::int', values: [1], callback: 'no function' }],
+      ...afterOldestPg([{ text: 'select $1::int', values: [1], callback: 'no function' }]),
     ]
     for (const [index, args] of refused.entries()) {
       const outcome = await once.transaction({ scope, key: `${ref}-${index}`, payload: null }, async ({ tx }) => {
@@ -128,7 +129,8 @@ describe.each(POOLS)('%s pool', (name, config) => {
       { text: text(type), values: [value], rowMode: 'array' } as pg.QueryArrayConfig,
     ])
     for (const [index, statement] of statements.entries()) {
-      const alone = await pool.query(statement)
+      // A copy, because pg 8.11 leaves the pool's callback in the object.
+      const alone = await pool.query({ ...statement })
       const led: pg.QueryResult[] = []
       await once.transaction({ scope, key: key(`values-${index}`), payload: null }, async ({ tx }) => {
         led.push(await tx.query(statement))

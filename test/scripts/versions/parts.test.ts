@@ -1,20 +1,54 @@
 /** Lists of test files name them by path, so a file that is moved could leave its list unnoticed. */
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { filesOf, PARTS } from '../../../scripts/versions/parts.ts'
+import { NEWEST, NEWEST_MONGODB, OLDEST, OLDEST_MONGODB, type Packages } from '../../../scripts/versions/packages.ts'
+import { filesOf, PARTS, projectOf } from '../../../scripts/versions/parts.ts'
 import { SIZED } from '../../support/sized-files.ts'
 
 test.for([
-  ['oldest', 'test/adapters/stores/postgres/migrate.test.ts', 'test/client/send.test.ts'],
-  ['oldest-heavy', 'test/tools/conformance/job.test.ts', 'test/tools/conformance/outbox.test.ts'],
-  ['newest', 'test/client/send.test.ts', 'test/package/docs.test.ts'],
-  ['newest-heavy', 'test/adapters/runners/bullmq.heavy.test.ts', 'test/adapters/runners/deliver.test.ts'],
-  ['stores', 'test/tools/conformance/job.test.ts', 'test/tools/conformance/pglite.heavy.test.ts'],
+  ['oldest', 'stores/postgres/connection/batch.', 'client/send.'],
+  ['oldest-heavy', 'postgres/libraries/libraries.', 'conformance/outbox.'],
+  ['oldest-mongodb', 'mongodb/mongoose.', 'conformance/mongodb-shards.'],
+  ['newest', 'client/send.', 'package/docs.'],
+  ['newest-heavy', 'runners/bullmq.', 'client/send.'],
+  ['newest-mongodb', 'mongodb/transaction.', 'conformance/job.'],
+  ['stores', 'conformance/job.', 'conformance/pglite.'],
 ] as const)('the part %s runs %s, and not %s', ([name, taken, left]) => {
-  const files = filesOf(PARTS[name] ?? expect.unreachable())
-  expect(files).toContain(taken)
-  expect(existsSync(left)).toBe(true)
-  expect(files).not.toContain(left)
+  const part = PARTS[name] ?? expect.unreachable()
+  const files = filesOf(part)
+  expect(files).toContain(filesOf(part, [taken])[0])
+  expect(files).not.toContain(filesOf(part, [left])[0])
+})
+
+test('a pattern takes files of every tier, and each runs in its own project', () => {
+  const part = { needs: [], runs: ['adapters/'] }
+  expect(new Set(filesOf(part).map((file) => projectOf(file, part)))).toEqual(new Set(['quick', 'heavy', 'release']))
+})
+
+test('a pattern or a text of --only that matches no file is an error', () => {
+  expect(() => filesOf({ needs: [], runs: ['client/', 'gone.'] })).toThrow('no test file matches "test/gone."')
+  expect(() => filesOf({ needs: [], runs: 'quick', except: ['gone.'] })).toThrow('no test file matches')
+  expect(() => filesOf({ needs: [], runs: 'quick' }, ['test/gone.'])).toThrow('no test file matches')
+})
+
+test.for([
+  ['`pg`', 'pg'],
+  ['postgres.js', 'postgres3', 'postgres'],
+  ['PGlite', '@electric-sql/pglite'],
+  ['Drizzle', 'drizzle-orm'],
+  ['Knex', 'knex'],
+  ['Kysely', 'kysely'],
+  ['MikroORM', '@mikro-orm/core'],
+  ['Prisma', '@prisma/client'],
+  ['Sequelize', 'sequelize'],
+  ['TypeORM', 'typeorm'],
+  ["MongoDB's driver", 'mongodb'],
+  ['Mongoose', 'mongoose'],
+])('the manual names the versions of %s that the runs install', ([title, ...names]) => {
+  const { devDependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as { devDependencies: Packages }
+  const runs = [devDependencies, { ...OLDEST, ...OLDEST_MONGODB }, { ...NEWEST, ...NEWEST_MONGODB }]
+  const cells = runs.map((run) => names.map((name) => /\d+\.\d+/.exec(run[name] ?? '')?.[0]).join(' and '))
+  expect(readFileSync('docs/reference/versions.md', 'utf8')).toContain(`| ${title} | ${cells.join(' | ')} |`)
 })
 
 test('each file that has two sizes exists', () => {

@@ -1,5 +1,5 @@
 import { randomBytes, randomUUID } from 'node:crypto'
-import type { ClientSession, Collection } from 'mongodb'
+import { type ClientSession, Collection } from 'mongodb'
 import { describe, expect, expectTypeOf, test } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { OPERATIONS } from '../../../../src/adapters/stores/mongodb/operation/documents.ts'
@@ -8,6 +8,8 @@ import { Latch } from '../../../support/http/latch.ts'
 import { advance, sharedMongo, sharedShards } from '../../../support/mongodb.ts'
 import { mongoShop, ORDER, onceOn, placeOrder, type ShopTx } from '../../../support/scenes/mongodb-shop.ts'
 
+/** It cannot pass on our error for a late command, and fails with one of its own. */
+const IS_DRIVER_5 = 'stats' in Collection.prototype
 const FAILURE = new Error('the work fails')
 const NOT_A_TRANSACTION = { code: 'NOT_A_TRANSACTION' }
 const sell = (tx: ShopTx) => tx.collection('stock').updateOne({ sku: 'tea' }, { $inc: { sold: 1 } })
@@ -102,7 +104,10 @@ describe.skipIf(sharedMongo === undefined)('tx', () => {
     }
     await once.transaction(ORDER, work, end === 'time-out' ? { timeoutMs: 100 } : {}).catch(() => {})
     expect(late).toHaveLength(4)
-    for (const write of late) await expect(write()).rejects.toThrow(/had ended|expired sessions/)
+    for (const write of late)
+      await expect(write()).rejects.toThrow(
+        IS_DRIVER_5 ? /had ended|expired sessions|acquire server session/ : /had ended|expired sessions/,
+      )
     expect(await orders()).toBe(0)
   })
 
@@ -127,7 +132,8 @@ describe.skipIf(sharedMongo === undefined)('tx', () => {
       const { session } = tx
       await placeOrder({ tx })
       await session.abortTransaction()
-      await expect(db.collection('orders').insertOne({}, { session })).rejects.toMatchObject(NOT_A_TRANSACTION)
+      const refusal = IS_DRIVER_5 ? { message: 'Unable to acquire server session' } : NOT_A_TRANSACTION
+      await expect(db.collection('orders').insertOne({}, { session })).rejects.toMatchObject(refusal)
     }
     await expect(once.transaction(ORDER, aborting)).rejects.toThrow('ended its transaction itself')
     expect(await orders()).toBe(0)
@@ -281,8 +287,13 @@ describe.skipIf(sharedMongo === undefined)('once.in(session)', () => {
       const { insertedId } = await db.collection('orders').insertOne({}, { session })
       return (await once.in(session).succeed(answer.claim, insertedId.toHexString())).value
     }
-    const call = () =>
-      client.withSession((session) => session.withTransaction(inSession, { writeConcern: { w: 'majority' } }))
+    const call = async () => {
+      // The driver 5 does not return the result of the callback.
+      let value: unknown
+      const keep = async (session: ClientSession) => (value = await inSession(session))
+      await client.withSession((session) => session.withTransaction(keep, { writeConcern: { w: 'majority' } }))
+      return value
+    }
     const values = await Promise.all([call(), call(), call(), call()])
     const [order] = await db.collection('orders').find().toArray()
     expect(await orders()).toBe(1)

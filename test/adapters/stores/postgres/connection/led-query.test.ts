@@ -4,6 +4,7 @@ import type { PgClient, PgResult, PgStatement } from '../../../../../src/adapter
 import { type BatchPort, batchPort } from '../../../../../src/adapters/stores/postgres/connection/wire/batch.ts'
 import { sendLed } from '../../../../../src/adapters/stores/postgres/connection/wire/led-query.ts'
 import { createDatabase } from '../../../../support/database.ts'
+import { afterOldestPg } from '../../../../support/pg-release.ts'
 
 let database: Awaited<ReturnType<typeof createDatabase>>
 beforeAll(async () => {
@@ -148,17 +149,21 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     await client.end()
   })
 
-  test('a value that the driver cannot send is an error of the statement, and the lead passes', async () => {
-    const client = await connected(options)
-    const circle: { self?: unknown } = {}
-    circle.self = circle
-    const both = led(client, [BEGIN, answer('passed')], 'select $1::json', [circle])
-    await expect(both.answer).rejects.toThrow(TypeError)
-    expect(await both.lead).toHaveLength(2)
-    await client.query('rollback')
-    expect((await client.query('select 1 as one')).rows).toEqual([{ one: 1 }])
-    await client.end()
-  })
+  // pg 8.11 sends no Sync after such a value, so its client hangs.
+  test.for(afterOldestPg('a value'))(
+    '%s that the driver cannot send is an error of the statement, and the lead passes',
+    async () => {
+      const client = await connected(options)
+      const circle: { self?: unknown } = {}
+      circle.self = circle
+      const both = led(client, [BEGIN, answer('passed')], 'select $1::json', [circle])
+      await expect(both.answer).rejects.toThrow(TypeError)
+      expect(await both.lead).toHaveLength(2)
+      await client.query('rollback')
+      expect((await client.query('select 1 as one')).rows).toEqual([{ one: 1 }])
+      await client.end()
+    },
+  )
 
   test('a lost connection fails both', async () => {
     const client = await connected(options)
