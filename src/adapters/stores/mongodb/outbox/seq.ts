@@ -11,11 +11,8 @@
 
 import type { Document } from '../driver.ts'
 
-/** BSON's Timestamp, in signed halves. Those of the drivers 5 and early 6 have no `t` and `i`. */
-export interface Stamp {
-  readonly high: number
-  readonly low: number
-}
+/** BSON's Timestamp. That of the drivers 5 and early 6 has only its signed halves, and that of the driver 8 only `t` and `i`. */
+export type Stamp = StampParts | { readonly high: number; readonly low: number }
 
 /** Seconds, and the tick within that second. */
 export interface StampParts {
@@ -33,12 +30,18 @@ export const TICKS_MAX: number = 2 ** 23
  */
 export const SEQ_FITS: Document = { $expr: { $lt: [{ $tsIncrement: '$seq' }, TICKS_MAX] } }
 
-export function seqOf({ high, low }: Stamp): number {
-  return ((high >>> 0) - EPOCH_S) * TICKS_MAX + (low >>> 0)
+export function seqOf(stamp: Stamp): number {
+  const { t, i } = partsOf(stamp)
+  return (t - EPOCH_S) * TICKS_MAX + i
 }
 
 export function isAfter(one: Stamp, other: Stamp): boolean {
-  return ((one.high >>> 0) - (other.high >>> 0) || (one.low >>> 0) - (other.low >>> 0)) > 0
+  const [first, second] = [partsOf(one), partsOf(other)]
+  return (first.t - second.t || first.i - second.i) > 0
+}
+
+function partsOf(stamp: Stamp): StampParts {
+  return 't' in stamp ? stamp : { t: stamp.high >>> 0, i: stamp.low >>> 0 }
 }
 
 /** `seqOf` in a pipeline. */
