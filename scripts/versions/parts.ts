@@ -84,6 +84,8 @@ export const PARTS: Readonly<Record<string, Part>> = {
   'oldest-heavy': {
     needs: ['postgres14', 'oldestPackages'],
     runs: [...OF_LIBRARIES, ...OF_PROCESSES, ...CONFORMANCE, 'adapters/stores/postgres/job/frozen-step.'],
+    // It needs the option `pipeline` too.
+    except: ['crash/guard-shared-connections.'],
     isLarge: true,
   },
   'oldest-mongodb': { needs: ['oldestMongoPackages'], runs: OF_MONGODB },

@@ -5,6 +5,7 @@ import { afterAll, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../../../src/index.ts'
 import { migratedDatabase } from '../../../../support/database.ts'
+import { afterOldestPg } from '../../../../support/pg-release.ts'
 
 let overlaps = 0
 
@@ -59,15 +60,19 @@ test('a COMMIT that waits notices a lost connection before its time limit, and t
   expect(value).toBe(2)
 })
 
-test('concurrent messages in your own transaction do not overlap, and keep the order of their calls', async () => {
-  const client = await pool.connect()
-  onTestFinished(() => client.release(true))
-  await client.query('begin')
-  await Promise.all(THREE.map((topic) => once.in(client).outbox.add({ topic, payload: 1 })))
-  const { rows } = await client.query('select topic from effectively_once.outbox order by seq')
-  expect(rows).toEqual(THREE.map((topic) => ({ topic })))
-  expect(overlaps).toBe(0)
-})
+// pg 8.11 does not know the status of a transaction, so each call asks the server. Its queue is not deprecated.
+test.for(afterOldestPg('messages'))(
+  'concurrent %s in your own transaction do not overlap, and keep the order of their calls',
+  async () => {
+    const client = await pool.connect()
+    onTestFinished(() => client.release(true))
+    await client.query('begin')
+    await Promise.all(THREE.map((topic) => once.in(client).outbox.add({ topic, payload: 1 })))
+    const { rows } = await client.query('select topic from effectively_once.outbox order by seq')
+    expect(rows).toEqual(THREE.map((topic) => ({ topic })))
+    expect(overlaps).toBe(0)
+  },
+)
 
 const mail = once.define('mail', { handler() {} })
 
