@@ -174,7 +174,9 @@ class ManyStarts<Tx, Job> {
       },
       (error: unknown) => {
         leave()
-        this.#fail(error, index)
+        // Its job has ended, and only its payload cannot be compared. A repeated sweep would stop here for ever.
+        if (isOnceError(error, 'ERASED')) this.#counts.exists += 1
+        else this.#fail(error, index)
       },
     )
     this.#underWay.set(id, followed)

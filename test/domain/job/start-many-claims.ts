@@ -40,6 +40,17 @@ export function startManyClaims<Tx>(store: () => Store<Tx>): void {
     expect(await payments()).toEqual([...keys(3), 'taken'])
   })
 
+  test('an erased key counts as existing and stops no later job, also inside a work', async () => {
+    const { once, pay, job, payments } = shopOn(store())
+    await pay.run(job('erased'))
+    const { scope, key } = job('erased')
+    await once.admin.erase({ scope, key }, { actor: 'ops', reason: 'the customer asked' })
+    const counts = { started: 1, exists: 1, replaced: 0 }
+    expect(await pay.startMany([job('erased'), job('a')])).toEqual(counts)
+    expect((await once.transaction(fresh(), () => pay.startMany([job('erased'), job('b')]))).value).toEqual(counts)
+    expect(await payments()).toEqual(['a', 'b', 'erased'])
+  })
+
   test('the delay of a job replaces that of the call', async () => {
     const { pay, job, payments } = shopOn(store())
     await pay.startMany([job('later'), { ...job('now'), delayMs: 0 }], { delayMs: 3_600_000 })
