@@ -45,17 +45,21 @@ await send('order-7')
 await send('order-8')
 type ProviderEvent = {
   id: string
-  request: { idempotency_key: string }
+  type: string
+  request: { idempotency_key: string | null } | null
   data: { object: { id: string } }
 }
 // #region webhook
 async function onWebhook(event: ProviderEvent) {
-  const call = { providerKey: event.request.idempotency_key }
-  await once.admin.resolve(call, found(event.data.object), { actor: 'stripe', reason: event.id })
+  const providerKey = event.request?.idempotency_key
+  if (event.type !== 'letter.posted' || !providerKey) return
+  const result = { id: event.data.object.id }
+  await once.admin.resolve({ providerKey }, found(result), { actor: 'webhook', reason: event.id })
 }
 // #endregion
 await onWebhook({
   id: 'evt_1',
+  type: 'letter.posted',
   request: { idempotency_key: sentKey },
   data: { object: { id: 'letter-2' } },
 })
