@@ -3,7 +3,7 @@
  *
  * The one question is doubt: may an earlier attempt have been applied? A crash, a time-out and a 5xx leave doubt; an
  * answer that speaks for the attempt alone does not remove the doubt of an earlier one. Without doubt an effect may be
- * attempted. With doubt it depends on the delivery, and nothing else: the same key while the provider remembers it,
+ * attempted. With doubt it depends on the delivery: the same key while the provider remembers it,
  * `reconcile`, or a person. (R17, I10, I11)
  *
  * @module
@@ -21,6 +21,8 @@ export type SpoiledKey = 'useless' | 'applied'
 export interface Situation {
   readonly delivery: Delivery
   readonly hasReconcile: boolean
+  /** The operation is cancelled or rejected, so the call is no longer wanted. */
+  readonly isHalted?: boolean
   /** An attempt may have happened whose fate is not known. */
   readonly doubt: boolean
   /** The provider can still be expected to know the key. */
@@ -36,7 +38,9 @@ export interface Situation {
  */
 export type NextAct = 'call' | 'newKey' | 'reconcile' | 'unknown'
 
-export function nextAct({ delivery, hasReconcile, doubt, keyAlive, keySpoiled }: Situation): NextAct {
+export function nextAct({ delivery, hasReconcile, isHalted, doubt, keyAlive, keySpoiled }: Situation): NextAct {
+  // A repeat would make the call if the first one never arrived.
+  if (isHalted === true && doubt && hasReconcile) return 'reconcile'
   const keyed = delivery === 'keyed'
   // A key that only returns its stored failure would be repeated for ever (B86). A key that was applied is kept,
   // because the provider drops its repeats.

@@ -154,6 +154,7 @@ class Effect<Request, Result> {
     const { delivery, reconcile, keyAgeMaxMs } = this.#settings
     return {
       delivery,
+      isHalted: this.#isHalted,
       hasReconcile: reconcile !== undefined,
       keyAlive: keyAgeMaxMs === null || performance.now() - known.firstAttemptMs < keyAgeMaxMs,
     }
@@ -257,8 +258,9 @@ class Effect<Request, Result> {
     if (answer === undefined) return
     this.#failed = undefined
     const waitMs = this.#patience.after(answer)
-    if (this.#patience.allows(waitMs)) return await this.#patience.wait(waitMs)
+    // Before the pause, because a cancel or a stop may end this ownership in it.
     if (!known.doubt && known.looks < LOOKS_PROVEN) await this.#settleProof(known)
+    if (this.#patience.allows(waitMs)) return await this.#patience.wait(waitMs)
     throw new Suspended(this.#name, 'processing', waitMs, failureReason(answer), { cause: answer.error })
   }
 

@@ -128,7 +128,6 @@ function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
   return { ...step, ...result, effect: { ...effect, request, requestHash, ...facts } }
 }
 
-/** The request stays as it is: it is not read again. */
 function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord {
   const { name, state, effect, result, resultVersion } = step
   const hasResult = (state === 'done' || state === 'refused' || result !== null) && resultVersion !== NO_RESULT
@@ -146,7 +145,10 @@ function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord 
         }
   if (effect === undefined || !isEncrypted(effect.requestHash)) return { ...step, ...plain }
   const requestHash = decryptText(effect.requestHash, stepPlace('hash', id, name), ring) ?? ''
-  return { ...step, ...plain, effect: { ...effect, requestHash } }
+  const request = isEncrypted(effect.request)
+    ? (decryptText(effect.request, stepPlace('request', id, name), ring) ?? '')
+    : effect.request
+  return { ...step, ...plain, effect: { ...effect, request, requestHash } }
 }
 
 export function encryptedResult({ result, resultVersion }: Result, id: string, name: string, ring: KeyRing): Result {

@@ -301,10 +301,12 @@ export function defineKind<Tx, Payload, Result>(
     },
     cancel: (job) => cancelJob(engine, wake, name, settings.retentionMs, job),
     run(job, runOptions = {}) {
-      const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions) }
+      const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions), versions: [...handlers.keys()] }
+      const handle = (op: LiveOp<Tx>) =>
+        op.version === settings.version ? options.handler(op, job.payload) : handlers.get(op.version)?.(op, job.payload)
       const flow = (call?: Call) =>
         encrypted(wantedOf(job)).then((wanted) =>
-          runWanted<Tx, never, never>(engine, wanted, (op) => options.handler(op, job.payload), run, isOurKey, call),
+          runWanted<Tx, never, never>(engine, wanted, handle, run, isOurKey, call),
         )
       const { events } = engine.reporter
       return events.isHeard && !isOurKey ? called(events, 'run', name, undefined, flow) : flow()

@@ -96,7 +96,10 @@ export interface LeaseSettings extends Settings<LeaseOptions, 'horizonMs'> {
   readonly encryption?: Encryption | undefined
 }
 
-export interface RunSettings extends LeaseSettings, Settings<WaitOptions, 'signal'> {}
+export interface RunSettings extends LeaseSettings, Settings<WaitOptions, 'signal'> {
+  /** The versions for which a kind has handlers. */
+  readonly versions?: readonly number[]
+}
 
 let defaults: RunSettings | undefined
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { CANCEL_IS_FINAL, MESSAGE_REFUSED } from '../repair/notices.ts'
+import { CANCEL_IS_FINAL, CANCEL_MAY_CALL, MESSAGE_REFUSED } from '../repair/notices.ts'
 import type { BulkAct, BulkFilter } from './filter.ts'
 import type { PacedReport } from './loop.ts'
 
@@ -36,6 +36,7 @@ export function bulkNotice(report: PacedReport<unknown> & { readonly redrivenBef
   } else if (total === 0 && !stopped && !run.isWaiting) {
     lines.push('For those that wait for their next attempt, add --waiting (`waiting: true`).')
   }
+  if (run.act === 'cancel' && total > 0) lines.push(CANCEL_MAY_CALL)
   if (done > 0 || (run.dryRun && total > 0)) lines.push(undoing(run))
   return lines.join('\n')
 }

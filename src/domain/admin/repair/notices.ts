@@ -120,11 +120,13 @@ export function operationEnded(isFound: boolean): string {
 }
 
 const NO_NEW_STEP = 'It takes no new step, and is rejected with CANCELLED after its work of op.onRejected has run.'
+export const CANCEL_MAY_CALL =
+  'A keyed call in doubt is repeated first, unless its effect has reconcile. It may take effect only then, and stays unless it is compensated.'
 
 export const CANCEL_ANSWERS: Readonly<Record<CancelAnswer | 'changed', string>> = {
   cancelled: 'It ends as rejected, and has nothing left to compensate. Every retry gets the rejection.',
-  cancelling: `${NO_NEW_STEP} A worker runs that work.`,
-  needsRetry: `${NO_NEW_STEP} It has no worker, so that work waits for a retry of its caller, or for \`finish\`.`,
+  cancelling: `${NO_NEW_STEP} A worker runs that work. ${CANCEL_MAY_CALL}`,
+  needsRetry: `${NO_NEW_STEP} It has no worker, so that work waits for a retry of its caller, or for \`finish\`. ${CANCEL_MAY_CALL}`,
   decided: 'It already has an outcome, which stays. Correct it with a new operation.',
   notFound: `There is no operation with this id. ${LIST}`,
   busy: 'An open transaction holds it. Try again later.',

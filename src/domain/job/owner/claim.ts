@@ -159,7 +159,7 @@ async function look<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSetting
   if (job === undefined) return AGAIN
   // The job may have been replaced since the first read.
   refuseOther(job, wanted.attempt.fingerprint, secrets)
-  const decision = mayTake(job, { kind: wanted.kind, version: settings.version })
+  const decision = mayTake(job, { kind: wanted.kind, version: settings.version, versions: settings.versions })
   switch (decision.kind) {
     case 'take':
       return await takeOver(engine, wanted, settings, job)

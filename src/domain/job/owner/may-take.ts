@@ -13,7 +13,7 @@ export type TakeDecision =
 
 export function mayTake(
   job: Pick<JobRecord, 'state' | 'kind' | 'version' | 'fence' | 'leaseLeftMs' | 'dueInMs'>,
-  caller: Pick<JobRecord, 'kind' | 'version'>,
+  caller: Pick<JobRecord, 'kind' | 'version'> & { readonly versions?: readonly number[] | undefined },
 ): TakeDecision {
   if (job.state === 'parked') return { kind: 'parked' }
   if (job.leaseLeftMs !== null) return { kind: 'busy', retryAfterMs: job.leaseLeftMs }
@@ -25,7 +25,8 @@ export function mayTake(
     if (job.state === 'unknown' && (backoffMs > 0 || job.dueInMs === null)) return { kind: 'unknown' }
     if (backoffMs > 0) return { kind: 'busy', retryAfterMs: backoffMs }
   }
-  return { kind: Math.abs(job.version) === caller.version ? 'take' : 'otherVersion' }
+  const versions = caller.versions ?? [caller.version]
+  return { kind: versions.includes(Math.abs(job.version)) ? 'take' : 'otherVersion' }
 }
 
 /** For its caller an operation stays a closure, whichever job may finish it. */

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
+import type { StepRecord } from '../../../../src/contracts/store/job.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
 import {
@@ -10,8 +11,8 @@ import {
   type FullKind,
   found,
   type KindOptions,
+  type LiveOnce,
   notApplied,
-  type Once,
   type Op,
   rejected,
   type Warning,
@@ -55,11 +56,13 @@ export class Shop {
   readonly warnings: Warning[] = []
   /** The calls that took effect, and the shipment. */
   readonly done: string[] = []
-  readonly once: Once<unknown>
+  readonly once: LiveOnce<unknown>
+  readonly steps: () => Promise<readonly StepRecord[]>
 
   constructor(store: Store<unknown>, isEncrypted = false) {
     const encryption = isEncrypted ? { current: 'a', keys: { a: keyOf(1) }, refusePlain: true } : undefined
     const secrets = isEncrypted ? { current: 's', keys: { s: keyOf(2) } } : undefined
+    this.steps = () => store.jobs.steps(identify(this.name.scope, this.name.key).id)
     this.once = createOnce({ store, encryption, secrets, onEvent: (warning) => this.warnings.push(warning) })
   }
 

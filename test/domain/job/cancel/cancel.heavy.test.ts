@@ -14,6 +14,7 @@ import { memory } from '../../../../tools/memory/store/index.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
+import { callCases } from './calls.cases.ts'
 import { ACT, CANCELLED, cancelCases, down, Gate, REFUNDED, Shop } from './cancel.cases.ts'
 
 const POLL = { timeout: 30_000, interval: 10 }
@@ -89,16 +90,19 @@ function acrossProcesses(open: () => Shop): void {
 
 describe('postgres', () => {
   cancelCases(() => new Shop(onServer()))
+  callCases(() => new Shop(onServer()))
   acrossProcesses(() => new Shop(onServer()))
 })
 describe('a guarded pool, encrypted', () => {
   cancelCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
+  callCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
 })
 describe('PGlite', () => {
   const inProcess = pglitePool({ pipeline: false })
   beforeAll(async () => void (await migrate(inProcess)), 120_000)
   afterAll(() => inProcess.end())
   cancelCases(() => new Shop(postgres(inProcess) as Store<unknown>))
+  callCases(() => new Shop(postgres(inProcess) as Store<unknown>))
 })
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   let database: TestDatabase
@@ -109,6 +113,7 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   })
   afterAll(() => database.close())
   cancelCases(open)
+  callCases(open)
   acrossProcesses(open)
 })
 
