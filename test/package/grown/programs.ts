@@ -29,12 +29,16 @@ export const newMembersNeedNoAnnotation = [
 
 export const namedHandler = once.define('a', { handler: (op: Core.LiveOp<Tx>) => op.onRejected(op.id, () => op.newOp) })
 
+declare const kindOptions: Core.KindOptions<Tx, null, void>
+declare const consumerOptions: Core.ConsumerOptions<Tx>
+declare const listener: Core.Listener<Tx>
+
 export const releasedTypesTakeTheRealThing = [
   once satisfies Core.Once<Tx>,
   once.define('a', { handler: (op: Required<Core.Op<Tx>>) => op.id }) satisfies Core.FullKind<Tx, null, string>,
-  once.define('a', given as Core.KindOptions<Tx, null, void>),
-  once.consumer(given as Core.ConsumerOptions<Tx>),
-  once.listen({ mail: given as Core.Listener<Tx> }),
+  once.define('a', kindOptions),
+  once.consumer(consumerOptions),
+  once.listen({ mail: listener }),
   webhook(once, given, given as WebhookHandler<Tx, unknown>),
   onceOf(once, {}) satisfies FullHandlerContext<Tx>,
 ]

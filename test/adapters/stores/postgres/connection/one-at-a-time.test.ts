@@ -35,7 +35,7 @@ afterAll(async () => {
 })
 
 test.for([
-  ['COMMIT', () => null, 1],
+  ['COMMIT', (): null => null, 1],
   ['ROLLBACK', () => Promise.reject(new Error('failed')), 0],
 ] as const)('%s waits for a statement that the work has not awaited', async ([ref, end, rowCount]) => {
   const working = once.transaction(operation(), async ({ tx }) => {
