@@ -83,7 +83,13 @@ export const PARTS: Readonly<Record<string, Part>> = {
   // Also the other kinds of pools, and the time limits that the server has only since PostgreSQL 17.
   'oldest-heavy': {
     needs: ['postgres14', 'oldestPackages'],
-    runs: [...OF_LIBRARIES, ...OF_PROCESSES, ...CONFORMANCE, 'adapters/stores/postgres/job/frozen-step.'],
+    runs: [
+      ...OF_LIBRARIES,
+      ...OF_PROCESSES,
+      ...CONFORMANCE,
+      'adapters/stores/postgres/job/frozen-step.',
+      'domain/admin/resend/history.',
+    ],
     // It needs the option `pipeline` too.
     except: ['crash/guard-shared-connections.'],
     isLarge: true,

@@ -9,9 +9,9 @@ with page as materialized (
     pg_catalog.floor(extract(epoch from created_at) * 1000000)::bigint as created_us
   from :schema.outbox_history
   where (:ids::uuid[] is null or id = any(:ids::uuid[])) and (:topic::text is null or topic = :topic::text)
-    and (created_at, seq) > ('epoch'::timestamptz + (:afterUs::text || ' microseconds')::interval, :afterSeq::bigint)
-    and published_at > 'epoch'::timestamptz + (:afterUs::text || ' microseconds')::interval - interval '1 hour'
-    and created_at < 'epoch'::timestamptz + (:toMs::text || ' milliseconds')::interval
+    and (created_at, seq) > ('epoch'::timestamptz + :afterUs::bigint * interval '1 microsecond', :afterSeq::bigint)
+    and published_at > 'epoch'::timestamptz + :afterUs::bigint * interval '1 microsecond' - interval '1 hour'
+    and created_at < 'epoch'::timestamptz + :toMs::bigint * interval '1 millisecond'
   order by created_at, seq
   limit :limit::int
 )

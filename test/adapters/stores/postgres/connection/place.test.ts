@@ -15,6 +15,7 @@ test.each([
   ['postgres://db/shop?user=ann@corp&password=s3cret@', 'PostgreSQL at db:5432, database shop, user ann@corp'],
   ['/run/postgresql shop', 'PostgreSQL at /run/postgresql:5432, database shop'],
 ])('a connection string is named by its parts: %s', (connectionString, server) => {
+  vi.stubEnv('PGPORT', undefined)
   vi.stubEnv('PGUSER', '')
   vi.stubEnv('USER', '')
   expect(from({ connectionString })).toBe(`${server} (from the connectionString of the pool)`)
