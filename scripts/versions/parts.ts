@@ -63,6 +63,12 @@ const OF_MONGODB = [
   ...below('tools/conformance', 'mongodb-job.', 'mongodb-operation.', 'mongodb-outbox.'),
 ]
 
+/** These files depend on the database, and wait too long for `npm test`. */
+const SLOW = [
+  ...below('domain', 'field-failures.', 'schedule/scheduler.', 'standstill/untaken.'),
+  'adapters/stores/postgres/job/races.',
+]
+
 const CONFORMANCE = below('tools/conformance', 'inbox.', 'job.', 'operation.')
 
 export const PARTS: Readonly<Record<string, Part>> = {
@@ -74,8 +80,6 @@ export const PARTS: Readonly<Record<string, Part>> = {
       ...OF_REPOSITORY,
       ...ABOVE_STORES,
       ...OF_LIBRARIES,
-      // It needs `explain (generic_plan)`, which came with PostgreSQL 16.
-      'adapters/stores/postgres/sql/plans.',
       // It needs the option `pipeline`, which pg 8.11 ignores.
       'adapters/stores/postgres/connection/tenure.',
     ],
@@ -86,6 +90,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     runs: [
       ...OF_LIBRARIES,
       ...OF_PROCESSES,
+      ...SLOW,
       ...CONFORMANCE,
       'adapters/stores/postgres/job/frozen-step.',
       'domain/admin/resend/history.',
@@ -105,8 +110,11 @@ export const PARTS: Readonly<Record<string, Part>> = {
     runs: [
       ...OF_LIBRARIES,
       ...OF_PROCESSES,
+      ...SLOW,
       ...OF_SERVERS,
       ...below('http', 'processes.', 'webhook/keyed-route.'),
+      // It needs `explain (generic_plan)`, which PostgreSQL 14 lacks.
+      'adapters/stores/postgres/sql/plans.',
       'client/restart.',
       'tools/cli/demo-memory.',
     ],
