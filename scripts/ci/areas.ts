@@ -22,3 +22,8 @@ export const AREAS: readonly string[] = [...Object.keys(BY_PATH), OTHERS, 'versi
 export function areaOf(...paths: readonly string[]): string {
   return Object.entries(BY_PATH).find(([, pattern]) => paths.some((path) => pattern.test(path)))?.[0] ?? OTHERS
 }
+
+/** A test file also belongs to the area of each server that it shares. */
+export function areasOfTest(path: string, text: string): readonly string[] {
+  return [areaOf(path), ...(text.match(/\bshared(Mongo|Kafka)\b/g) ?? []).map((name) => areaOf(name.toLowerCase()))]
+}

@@ -1,8 +1,8 @@
 /** `areas|tests|mutants [AREA]...`: prints those of these areas in one line, for .ci/release. Without an area it prints all. */
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { THREE_SIZES } from '../../test/support/sized-files.ts'
 import { mutants } from '../mutants/all.ts'
-import { AREAS, areaOf } from './areas.ts'
+import { AREAS, areaOf, areasOfTest } from './areas.ts'
 
 const [wanted = '', ...named] = process.argv.slice(2)
 const unknown = named.filter((area) => !AREAS.includes(area))
@@ -16,7 +16,9 @@ const files = readdirSync('test', { recursive: true, encoding: 'utf8' })
   .map((file) => `test/${file}`)
 const lists: Readonly<Record<string, readonly string[]>> = {
   areas,
-  tests: [...files, ...THREE_SIZES].filter((file) => areas.includes(areaOf(file))),
+  tests: [...files, ...THREE_SIZES].filter((file) =>
+    areasOfTest(file, readFileSync(file, 'utf8')).some((area) => areas.includes(area)),
+  ),
   mutants: mutants.filter(({ file, test }) => areas.includes(areaOf(file, test.file))).map(({ id }) => id),
 }
 console.log(lists[wanted]?.join(' '))

@@ -359,13 +359,13 @@ export const leasedMutants: readonly Mutant[] = [
     'outage-counted-as-lost-at-work': [
       ' || !wasAtWork(error)) return',
       ') return',
-      'test/adapters/runners/lost-connection.test.ts',
+      'test/adapters/runners/lost-connection.heavy.test.ts',
       'SC50: an outage makes no job poison, however often it is delivered meanwhile',
     ],
     'lost-connection-not-counted': [
       "if (guarded.mode !== 'atomic' || !isOnceError(error) || !wasAtWork(error)) return undefined",
       "if (guarded.mode === 'atomic' || !isOnceError(error) || !wasAtWork(error)) return undefined",
-      'test/adapters/runners/lost-connection.test.ts',
+      'test/adapters/runners/lost-connection.heavy.test.ts',
       'SC54: a job whose statement crashes the server is poison after 10 deliveries, and not before',
     ],
   }),

@@ -199,7 +199,7 @@ export const messageMutants: readonly Mutant[] = [
     'relay-goes-on-after-its-lane-is-lost': [
       '      this.#lost = true\n      return false\n    }\n    this.#deadline',
       '    }\n    this.#deadline',
-      'test/domain/relay/relay-several.test.ts',
+      'test/domain/relay/relay-several.heavy.test.ts',
       'R25, I5: a relay whose lane was taken over publishes no more of it, and its late answers change nothing',
     ],
   }),

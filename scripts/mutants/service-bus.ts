@@ -1,6 +1,6 @@
 import { inFile, type Mutant } from './mutant.ts'
 
-const TEST = 'test/adapters/brokers/service-bus/service-bus.test.ts'
+const TEST = 'test/adapters/brokers/service-bus/service-bus.heavy.test.ts'
 
 export const serviceBusMutants: readonly Mutant[] = [
   ...inFile('src/adapters/brokers/service-bus/receiver.ts', {

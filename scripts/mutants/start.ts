@@ -36,7 +36,7 @@ export const startMutants: readonly Mutant[] = [
     'schedules-swamp-the-store': [
       'this.#turns < TURNS_MAX',
       'this.#turns >= 0',
-      'test/domain/schedule/pace.test.ts',
+      'test/domain/schedule/pace.heavy.test.ts',
       'start and tick in turns',
     ],
   }),

@@ -65,8 +65,12 @@ const OF_MONGODB = [
 
 /** These files depend on the database, and wait too long for `npm test`. */
 const SLOW = [
-  ...below('domain', 'field-failures.', 'schedule/scheduler.', 'standstill/untaken.'),
-  'adapters/stores/postgres/job/races.',
+  ...below('adapters/stores/postgres', 'job/races.', 'migrate.'),
+  ...below('domain', 'field-failures.', 'job/lease-owners.', 'operation/pool.', 'relay/relay-several.'),
+  ...below('domain/schedule', 'pace.', 'scheduler.'),
+  ...below('domain/standstill', 'culprits.', 'events.', 'untaken.'),
+  'adapters/runners/lost-connection.',
+  'package/two-versions.',
 ]
 
 const CONFORMANCE = below('tools/conformance', 'inbox.', 'job.', 'operation.')
@@ -112,9 +116,10 @@ export const PARTS: Readonly<Record<string, Part>> = {
       ...OF_PROCESSES,
       ...SLOW,
       ...OF_SERVERS,
-      ...below('http', 'processes.', 'webhook/keyed-route.'),
+      ...below('http', 'processes.', 'reports/warnings.', 'webhook/keyed-route.'),
       // It needs `explain (generic_plan)`, which PostgreSQL 14 lacks.
       'adapters/stores/postgres/sql/plans.',
+      'adapters/brokers/service-bus/service-bus.',
       'client/restart.',
       'tools/cli/demo-memory.',
     ],

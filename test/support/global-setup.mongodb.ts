@@ -22,6 +22,7 @@ export default async function setup(project: TestProject): Promise<() => Promise
   const started: MongoDeployment[] = []
   for (const { named, key, shape, variable } of SHARED) {
     if (!texts.some((text) => text.includes(named))) continue
+    if (shape === 'sharded' && project.name !== 'release') continue
     const running = process.env[variable]
     if (running !== undefined) project.provide(key, running)
     if (running !== undefined || installedServer('mongodb') === undefined) continue

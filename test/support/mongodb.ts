@@ -9,7 +9,7 @@ import { PREFIX } from '../../src/adapters/stores/mongodb/schema/declaration.ts'
 /** A replica set of one member. It starts only for a test file with this name in it: `describe.skipIf(sharedMongo === undefined)`. */
 export const sharedMongo: string | undefined = inject('mongo')
 
-/** The same for mongos with two shards. */
+/** The same for mongos with two shards. Only release tests get it: its processes would slow down all of CI. */
 export const sharedShards: string | undefined = inject('mongoShards')
 
 export interface TestDatabase {

@@ -5,6 +5,9 @@ export const THREE_SIZES: readonly string[] = [
   'tools/conformance/postgres-js',
   'domain/admin/nothing-is-left',
   'domain/any-order',
+  'domain/admin/acts',
+  'domain/standstill/list-states',
+  'adapters/stores/mongodb/job/once.heavy',
   'adapters/stores/postgres/guarded/random',
   'crash/guard-shared-connections.heavy',
   'adapters/stores/cosmos/crash.heavy',
@@ -14,11 +17,9 @@ export const THREE_SIZES: readonly string[] = [
 
 /** Test files that `npm test` runs with a sample, and the heavy run with more (./sized.ts). */
 export const SIZED: readonly string[] = [
-  'domain/admin/acts',
   'domain/gauges/sampler',
   'domain/inbox/random',
   'domain/schedule/schedule',
-  'domain/standstill/list-states',
   ...['inbox', 'job', 'operation', 'own-store', 'progress', 'retention'].map((name) => `tools/conformance/${name}`),
   'tools/testing/fake-provider',
 ].map((name) => `test/${name}.test.ts`)

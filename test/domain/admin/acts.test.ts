@@ -32,10 +32,10 @@ async function onMongo(): Promise<[string, StoreHarness][]> {
   const { sharedMongo, sharedShards } = await import('../../support/mongodb.ts')
   const { mongoHarness } = await import('../../support/harnesses/mongodb.ts')
   if (sharedMongo === undefined) return await inQuickRun()
-  return [
-    ['MongoDB', mongoHarness(sharedMongo)],
-    ['MongoDB behind mongos', mongoHarness(sharedShards)],
-  ]
+  return Object.entries({
+    MongoDB: mongoHarness(sharedMongo),
+    ...sized({}, {}, { 'MongoDB behind mongos': mongoHarness(sharedShards) }),
+  })
 }
 
 describe.each(HARNESSES)('%s', (_name, harness) => {

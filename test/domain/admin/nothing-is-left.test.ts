@@ -179,7 +179,7 @@ const mongo = sized(false, true) ? await import('../../support/mongodb.ts') : un
 if (mongo?.sharedMongo !== undefined) {
   test.for([
     ['a replica set', mongo.sharedMongo, sized(0, 4, 150)],
-    ['two shards', mongo.sharedShards, sized(0, 1, 50)],
+    ...sized([], [], [['two shards', mongo.sharedShards, 50] as const]),
   ] as const)(
     'T7: nothing is left in any collection of MongoDB, on %s',
     { timeout: 1_200_000 },

@@ -25,7 +25,7 @@ async function onMongo(): Promise<Stores> {
   if (sharedMongo === undefined) return await inQuickRun()
   return Object.entries({
     MongoDB: mongoHarness(sharedMongo),
-    'MongoDB behind mongos': mongoHarness(sharedShards),
+    ...sized({}, {}, { 'MongoDB behind mongos': mongoHarness(sharedShards) }),
   }).map(([name, harness]) => [
     name,
     async ({ onTestFinished }) => {

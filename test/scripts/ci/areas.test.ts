@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { AREAS, areaOf } from '../../../scripts/ci/areas.ts'
+import { AREAS, areaOf, areasOfTest } from '../../../scripts/ci/areas.ts'
 
 test.for([
   ['mongodb', 'test/tools/cli/doctor-mongodb.release.test.ts'],
@@ -9,6 +9,10 @@ test.for([
   ['core', 'test/a-new-folder/new.release.test.ts'],
 ] as const)('the area %s has %s', ([area, paths]) => {
   expect(areaOf(...paths.split(' '))).toBe(area)
+})
+
+test('a test that uses the shared MongoDB is in that area too', () => {
+  expect(areasOfTest('test/domain/admin/acts.test.ts', 'mongoHarness(sharedMongo)')).toEqual(['core', 'mongodb'])
 })
 
 test('.ci/release asks only for areas that exist, and the documents name each', () => {

@@ -1,10 +1,11 @@
-/** CI runs these cases on a replica set, and those of operations behind mongos too. */
+/** CI runs these cases on a replica set. */
 import { describe } from 'vitest'
 import { eraseCases } from '../../../tools/conformance/store/erase.cases.ts'
 import { inboxCases } from '../../../tools/conformance/store/inbox.cases.ts'
 import { inboxWaitingCases } from '../../../tools/conformance/store/inbox-waiting.cases.ts'
 import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
 import { jobRepairCases } from '../../../tools/conformance/store/job-repair.cases.ts'
+import { operationCases } from '../../../tools/conformance/store/operation.cases.ts'
 import { outboxCases } from '../../../tools/conformance/store/outbox.cases.ts'
 import { progressCases } from '../../../tools/conformance/store/progress.cases.ts'
 import { retentionCases } from '../../../tools/conformance/store/retention.cases.ts'
@@ -13,6 +14,7 @@ import { sharedShards } from '../../support/mongodb.ts'
 import { runConformance } from './run.ts'
 
 const PARTS = {
+  operations: operationCases,
   outbox: outboxCases,
   inbox: [...inboxCases, ...inboxWaitingCases, ...progressCases],
   jobs: jobCases,

@@ -145,7 +145,7 @@ describe('SC60: the published suites find fault with a store', () => {
     ['that lets progress go back', 'progress', () => ({ advanceIn: async () => 'advanced' })],
   ]
   // Each runs all suites.
-  test.each(sized(faults.slice(0, 3), faults))('%s', async (_what, part, replaced) => {
+  test.each(sized(faults.slice(1, 3), faults))('%s', async (_what, part, replaced) => {
     expect(await failures(ALL, ownStore(part, replaced))).not.toEqual([])
   })
 })

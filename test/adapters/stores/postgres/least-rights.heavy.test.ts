@@ -152,7 +152,7 @@ test("the application has the rights for every statement of the package, except 
   for (const { label, text } of [...sqlFiles().values()].flat()) {
     // A block of PL/pgSQL and a change of a table have no plan.
     if (/^(do|alter) /.test(text)) continue
-    // EXPLAIN checks the rights. Other errors are the matter of ./sql/plans.test.ts.
+    // EXPLAIN checks the rights. Other errors are the matter of ./sql/plans.heavy.test.ts.
     await pools.app.query(`explain (generic_plan) ${text.replaceAll(':schema', 'effectively_once')}`).catch((error) => {
       if (error.code === DENIED.code) refused.push(label)
     })

@@ -24,10 +24,14 @@ import { type ChargeSetup, chargeAndBook, ENCRYPTED, type Order } from '../../..
 const CUSTOMER = 'Ada Lovelace'
 const BY = { actor: 'ann', reason: 'seen at the provider' }
 
-describe.skipIf(sharedMongo === undefined).each([
-  ['a replica set', sharedMongo, false],
-  ['two shards, encrypted', sharedShards, true],
-])('jobs of the public API on %s', (_, url, isEncrypted) => {
+describe
+  .skipIf(sharedMongo === undefined)
+  .each([
+    ['a replica set', sharedMongo, false],
+    sharedShards === undefined
+      ? ['a replica set, encrypted', sharedMongo, true]
+      : ['two shards, encrypted', sharedShards, true],
+  ])('jobs of the public API on %s', (_, url, isEncrypted) => {
   let database: TestDatabase
   beforeAll(async () => {
     database = await openDatabase(url)

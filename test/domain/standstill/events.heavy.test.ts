@@ -58,7 +58,7 @@ describe.concurrent('warnings about messages', () => {
     const fails = () => Promise.reject(new Error('secret'))
     const { add, warned } = shop(context, { handlers: { ...handlers, 'order.placed': fails } })
     await add('order.placed', 'order.paid')
-    await warned('consumer-failed', /"order.placed" \(attempt 1 of 10\).*events.test.ts:\d+/)
+    await warned('consumer-failed', /"order.placed" \(attempt 1 of 10\).*events.heavy.test.ts:\d+/)
     await warned('key-stopped', /"order.placed", failed/)
   })
 
