@@ -17,15 +17,6 @@ export const cancelMutants: readonly Mutant[] = [
   ...inFile('src/domain/effect/decide.ts', {
     'cancel-sends-before-it-asks': ['isHalted === true && doubt', 'false', CANCEL, 'does not send its call again'],
   }),
-  ...inFile('src/domain/effect/changed-request.ts', {
-    'refund-repeated-with-changed-request': ['return effect', 'return present', CANCEL, 'with its stored request'],
-    'changed-request-goes-forward': [
-      "isRejected && (state === 'done'",
-      "(state === 'done'",
-      CANCEL,
-      'from going forward',
-    ],
-  }),
   ...inFile('src/domain/job/owner/cancelled.ts', {
     'cancelled-job-not-compensated': [
       '!finishes || run.isBegun || ending instanceof Rejection',

@@ -317,11 +317,9 @@ export const leasedMutants: readonly Mutant[] = [
       FAILURES,
       'does not run again after its refund',
     ],
-  }),
-  ...inFile('src/domain/effect/changed-request.ts', {
     'another-request-under-a-stored-intent': [
-      'stored.effect.requestHash === present.requestHash',
-      'true',
+      'stored.effect.requestHash !== settings.requestHash',
+      'false',
       'test/domain/job/operation.test.ts',
       'changed code does not run over the stored history of another one',
     ],

@@ -128,6 +128,7 @@ function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
   return { ...step, ...result, effect: { ...effect, request, requestHash, ...facts } }
 }
 
+/** The request stays as it is: it is not read again. */
 function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord {
   const { name, state, effect, result, resultVersion } = step
   const hasResult = (state === 'done' || state === 'refused' || result !== null) && resultVersion !== NO_RESULT
@@ -145,10 +146,7 @@ function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord 
         }
   if (effect === undefined || !isEncrypted(effect.requestHash)) return { ...step, ...plain }
   const requestHash = decryptText(effect.requestHash, stepPlace('hash', id, name), ring) ?? ''
-  const request = isEncrypted(effect.request)
-    ? (decryptText(effect.request, stepPlace('request', id, name), ring) ?? '')
-    : effect.request
-  return { ...step, ...plain, effect: { ...effect, request, requestHash } }
+  return { ...step, ...plain, effect: { ...effect, requestHash } }
 }
 
 export function encryptedResult({ result, resultVersion }: Result, id: string, name: string, ring: KeyRing): Result {

@@ -9,7 +9,6 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { handled } from '../../../shared/forgotten.ts'
 import { nextTurn } from '../../../shared/timer.ts'
-import { requestToContinue } from '../../effect/changed-request.ts'
 import { asStep } from '../../effect/events.ts'
 import { EffectRefused } from '../../effect/failure.ts'
 import type { Delivery, EffectOptions } from '../../effect/options.ts'
@@ -234,15 +233,15 @@ export class OpRun<Tx> implements AttemptState {
     const { reconcile } = settings
     this.#openEffects += 1
     try {
-      const { request, requestHash } = requestToContinue(stored, settings, isHalted || this.#history.isOfCompensation)
+      if (stored?.effect !== undefined && stored.effect.requestHash !== settings.requestHash) {
+        throw new OnceError('STEP_CHANGED', `Effect "${name}" was started with another request`)
+      }
       const followsFailure = !this.#failures.isEmpty
       const step = followsFailure || isHalted ? { ...started, followsFailure, isHalted } : started
       return (await performEffect<Request, Result>(this.#port, step, {
         ...settings,
-        request,
-        requestHash,
-        call: (sent, context) => runStep(this, () => settings.call(sent, context)),
-        reconcile: reconcile && ((sent, context) => runStep(this, () => reconcile(sent, context))),
+        call: (request, context) => runStep(this, () => settings.call(request, context)),
+        reconcile: reconcile && ((request, context) => runStep(this, () => reconcile(request, context))),
       })) as Result
     } catch (error) {
       // A handler may continue only after a refusal. After any other error the effect may have happened.

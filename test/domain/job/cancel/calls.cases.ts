@@ -1,12 +1,11 @@
 /** The calls of a job that is cancelled, or whose code has changed. The cases hold on every store. */
 import { expect, test, vi } from 'vitest'
 import { LOOKS_PROVEN } from '../../../../src/contracts/store/job.ts'
-import { found, type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
-import { CANCELLED, DOWN, down, REFUNDED, type Shop } from './cancel.cases.ts'
+import { found, notApplied } from '../../../../src/index.ts'
+import { CANCELLED, type Shop } from './cancel.cases.ts'
 
 const NO_ANSWER = Object.assign(new Error('no answer'), { status: 500 })
 const POLL = { timeout: 30_000, interval: 10 }
-const SOON = { backoff: { minMs: 1, maxMs: 1 } }
 const WAITS = { whenInProgress: 'wait', waitMs: 30_000 } as const
 
 export function callCases(open: () => Shop): void {
@@ -47,36 +46,6 @@ export function callCases(open: () => Shop): void {
       expect(call).toHaveBeenCalledOnce()
     },
   )
-
-  test('a changed request stops a charged operation from going forward, but not its refund after a cancel', async () => {
-    const shop = open()
-    await expect(shop.define(shop.order(down), SOON).run(shop.job)).rejects.toBe(DOWN)
-    const deployed = shop.define(shop.order(undefined, { request: 'changed' as never }), SOON)
-    await expect(deployed.run(shop.job, WAITS)).rejects.toMatchObject({ code: 'STEP_CHANGED' })
-    await deployed.cancel(shop.name)
-    expect([await deployed.run(shop.job, WAITS), shop.done]).toMatchObject([CANCELLED, REFUNDED])
-  })
-
-  test('I10: after a deploy, a refund in doubt is repeated with its stored request and key', async () => {
-    const shop = open()
-    const sent: unknown[] = []
-    const release = (cents: number) => async (op: LiveOp<unknown>) => {
-      await op.effect('charge', { request: { cents }, delivery: 'keyed', call: () => shop.apply('charge') })
-      op.onRejected('refund', () =>
-        op.effect('refund', {
-          request: { cents },
-          delivery: 'keyed',
-          patienceMs: 0,
-          call: (request, { idempotencyKey }) =>
-            sent.push({ ...request, idempotencyKey }) === 1 ? Promise.reject(NO_ANSWER) : 'refunded',
-        }),
-      )
-      return rejected('sold out')
-    }
-    await expect(shop.once.run(shop.job, release(4200))).rejects.toBe(NO_ANSWER)
-    expect(await shop.once.run(shop.job, release(9900))).toMatchObject({ rejection: 'sold out' })
-    expect([shop.done, sent]).toEqual([['charge'], [expect.objectContaining({ cents: 4200 }), sent[0]]])
-  })
 
   test('run continues a job with the handler of its version, and refuses a version without one', async () => {
     const shop = open()
