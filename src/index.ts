@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { FullKind as DefinedKind, LiveKind as GrowingKind, Kind as PlainKind } from './domain/job/kind.ts'
+import type { FullKind as DefinedKind, Kind as PlainKind } from './domain/job/kind.ts'
 
 export { type IfChecked, type LiveAdmin, type OnceAdmin } from './admin.ts'
 export type {
@@ -113,6 +113,7 @@ export type {
   InboxCallOptions,
   InboxMessage,
   InboxOptions,
+  LiveInboxOptions,
   Receipt,
 } from './domain/inbox/hosted/options.ts'
 export type { Identify } from './domain/inbox/message/identity.ts'
@@ -127,10 +128,11 @@ export type {
   Handler,
   HandlerContext,
   LiveBatchContext,
+  LiveConsumerOptions,
   LiveMessageContext,
 } from './domain/inbox/options.ts'
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
-export type { Job, JobOfMany, KindHandler, KindOptions, Started } from './domain/job/kind.ts'
+export type { Job, JobOfMany, KindHandler, KindOptions, LiveKind, LiveKindOptions, Started } from './domain/job/kind.ts'
 export type { OutcomeOfRun } from './domain/job/run.ts'
 export type {
   LeaseOptions,
@@ -153,6 +155,7 @@ export type {
   Listeners,
   ListenersHealth,
   ListenOptions,
+  LiveListener,
 } from './domain/listener/options.ts'
 export { currentOutbox } from './domain/operation/current-outbox.ts'
 export type { Scope, ScopeInput } from './domain/operation/identity.ts'
@@ -204,8 +207,6 @@ export type { HorizonSource } from './shared/horizon-source.ts'
 export type { Logger } from './shared/logger.ts'
 export type { Warning } from './shared/reporter.ts'
 
-/** A kind of job, as `once.define` returns it. `Result` is the handler's result, or a promise of it. Later releases add members. */
-export type LiveKind<Tx, Payload, Result> = GrowingKind<Tx, Payload, Awaited<Result>>
 /** The members that `LiveKind` had in 0.3.0. */
 export type FullKind<Tx, Payload, Result> = DefinedKind<Tx, Payload, Awaited<Result>>
 /** A `FullKind` whose `startMany` and `cancel` are optional, for a test double or a wrapper. */

@@ -9,7 +9,7 @@ import type { LiveAdmin } from './admin.ts'
 import type { RefusedEffect } from './domain/effect/failure.ts'
 import type { Inbox, LiveInboxOptions } from './domain/inbox/hosted/options.ts'
 import type { Consumer, LiveConsumerOptions } from './domain/inbox/options.ts'
-import type { FullKindOptions, LiveKind } from './domain/job/kind.ts'
+import type { LiveKind, LiveKindOptions } from './domain/job/kind.ts'
 import type { RunOptions } from './domain/job/settings.ts'
 import type { LiveOp } from './domain/job/step/op.ts'
 import type { Listeners, ListenOptions, LiveListener } from './domain/listener/options.ts'
@@ -43,7 +43,7 @@ export interface LiveOnce<Tx> extends Once<Tx> {
   ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RefusedEffect | RejectionOf<W>>>
   define<Payload, Result>(
     name: string,
-    options: FullKindOptions<Tx, Payload, Storable<Result>>,
+    options: LiveKindOptions<Tx, Payload, Storable<Result>>,
   ): LiveKind<Tx, Payload, Awaited<Result>>
   chunk<Position>(
     options: ChunkOptions,

@@ -12,7 +12,7 @@ import type { DeprecatedMembers } from './deprecated.ts'
 import type { RefusedEffect } from './domain/effect/failure.ts'
 import type { Inbox, InboxOptions } from './domain/inbox/hosted/options.ts'
 import type { Consumer, ConsumerOptions } from './domain/inbox/options.ts'
-import type { FullKind, FullKindOptions } from './domain/job/kind.ts'
+import type { FullKind, LiveKindOptions } from './domain/job/kind.ts'
 import type { RunOptions, StopOptions } from './domain/job/settings.ts'
 import type { Op } from './domain/job/step/op.ts'
 import type { WorkerOptions } from './domain/job/worker/options.ts'
@@ -107,7 +107,7 @@ export interface Once<Tx> extends DeprecatedMembers {
    */
   define<Payload, Result>(
     name: string,
-    options: FullKindOptions<Tx, Payload, Storable<Result>, Required<Op<Tx>>>,
+    options: LiveKindOptions<Tx, Payload, Storable<Result>, Required<Op<Tx>>>,
   ): FullKind<Tx, Payload, Awaited<Result>>
   /** A worker that starts and continues jobs of these kinds until it is stopped. */
   worker(options: WorkerOptions<Tx>): Worker

@@ -82,11 +82,19 @@ function deadLinks(files: readonly string[]): readonly string[] {
 /** It is fetched in CI only, so that the check needs no network elsewhere. */
 const OLDEST_COMPILER = '5.9.3'
 
+/** With `declaration`, the compiler must be able to name these types through a door. */
+const INFERRED = `
+import { createOnce, type OnceOptions } from 'effectively-once'
+export const once = createOnce({} as OnceOptions<string>)
+export const { admin, consumer, inbox, listen } = once
+export const kind = once.define('pay', { handler: (op) => op.id })
+`
+
 /** Types of every door under strict settings without skipLibCheck, in each resolution, from ES modules and CommonJS. */
 function checkTypes(consumer: string): void {
   const imports = doors().map(({ specifier }, index) => `import * as door${index} from '${specifier}'`)
   const names = doors().map((_, index) => `door${index}`)
-  const source = `${imports.join('\n')}\nexport const all = [${names.join(', ')}]\n`
+  const source = `${imports.join('\n')}\nexport const all: unknown = [${names.join(', ')}]\n${INFERRED}`
   for (const file of ['consumer.ts', 'consumer.cts']) writeFileSync(join(consumer, file), source)
   const oldest = process.env['CI'] === 'true' ? fetched(OLDEST_COMPILER) : undefined
   for (const [module, moduleResolution, ...files] of [
@@ -102,6 +110,7 @@ function checkTypes(consumer: string): void {
       strict: true,
       exactOptionalPropertyTypes: true,
       skipLibCheck: false,
+      declaration: true,
       noEmit: true,
       types: ['node'],
       typeRoots: [resolve('node_modules/@types')],

@@ -33,10 +33,11 @@ test.for(Object.entries(frozen.doubles))(
   },
 )
 
-test('a store method that 0.3.0 did not have is optional and tagged as internal', () => {
+test('a method or part of a store that 0.3.0 did not have is optional and tagged as internal', () => {
   const released: Readonly<Record<string, string>> = frozen.stores
   const added = readdirSync('src/contracts/store')
     .flatMap((file) => membersIn(`src/contracts/store/${file}`))
-    .filter(({ owner, name, isMethod }) => isMethod && released[owner]?.split(' ').includes(name) !== true)
+    .filter(({ owner, isMethod }) => isMethod || owner in released)
+    .filter(({ owner, name }) => released[owner]?.split(' ').includes(name) !== true)
   expect(added.filter(({ name, isInternal }) => !isInternal || !name.endsWith('?'))).toEqual([])
 })

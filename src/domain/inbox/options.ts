@@ -82,6 +82,7 @@ export type WithLiveHandlers<Tx, Options> = {
   [Name in keyof Options]: Name extends keyof LiveHandlers<Tx> ? LiveHandlers<Tx>[Name] | undefined : Options[Name]
 }
 
+/** The options of `once.consumer`. */
 export interface LiveConsumerOptions<Tx> extends WithLiveHandlers<Tx, ConsumerOptions<Tx>> {}
 
 export interface ConsumerOptions<Tx> {

@@ -86,7 +86,7 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
 }
 
 /** `KindOptions` whose handlers get an op of the type `Given`. */
-export interface FullKindOptions<Tx, Payload, Result, Given = LiveOp<Tx>>
+export interface LiveKindOptions<Tx, Payload, Result, Given = LiveOp<Tx>>
   extends Omit<KindOptions<Tx, Payload, Result>, 'handler' | 'earlier'> {
   readonly handler: (op: Given, payload: Payload) => Result
   readonly earlier?: Readonly<Record<number, (op: Given, payload: Payload) => unknown>> | undefined
@@ -222,7 +222,7 @@ export function defineKind<Tx, Payload, Result>(
   engine: Engine<Tx>,
   wake: { ring(): void },
   name: string,
-  options: FullKindOptions<Tx, Payload, unknown>,
+  options: LiveKindOptions<Tx, Payload, unknown>,
 ): LiveKind<Tx, Payload, Result> {
   if (typeof name !== 'string' || !KIND_NAME.test(name)) {
     throw new TypeError(`once.define: the name of a kind takes 1 to 100 letters, digits and . _ -, got ${shown(name)}`)
@@ -317,7 +317,7 @@ export function defineKind<Tx, Payload, Result>(
 }
 
 function handlersOf<Tx, Payload, Result>(
-  { handler, earlier }: FullKindOptions<Tx, Payload, Result>,
+  { handler, earlier }: LiveKindOptions<Tx, Payload, Result>,
   version: number,
 ): ReadonlyMap<number, GivenHandler<Tx, Payload, unknown>> {
   const handlers = new Map<number, GivenHandler<Tx, Payload, unknown>>([[version, handler]])

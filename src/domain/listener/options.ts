@@ -69,6 +69,7 @@ export interface Listener<Tx>
   readonly concurrency?: number | undefined
 }
 
+/** One listener of `once.listen`. */
 export interface LiveListener<Tx> extends WithLiveHandlers<Tx, Listener<Tx>> {}
 
 export interface ListenOptions {

@@ -35,7 +35,7 @@ export interface ChunkOptions
     Pick<TransactionOptions, 'whenInProgress' | 'waitMs' | 'timeoutMs' | 'attemptsMax' | 'isolation' | 'signal'> {}
 
 /** The argument of the work of a chunk. Later releases add members. */
-export interface LiveChunkContext<Tx, Position> extends LiveWorkContext<Tx>, Required<ChunkContext<Tx, Position>> {}
+export type LiveChunkContext<Tx, Position> = LiveWorkContext<Tx> & Required<ChunkContext<Tx, Position>>
 
 /** The members that `LiveChunkContext` had in 0.3.0. */
 export interface ChunkContext<Tx, Position> extends WorkContext<Tx> {

@@ -12,7 +12,10 @@ import type { Outbox } from '../outbox/buffer.ts'
 import { handlerKey } from './downstream-key.ts'
 
 /** The argument of `work`. Later releases add members. */
-export interface LiveWorkContext<Tx> extends Required<WorkContext<Tx>> {}
+export type LiveWorkContext<Tx> = Required<WorkMembers<Tx>>
+
+/** New members go here. An interface, unlike its alias, does not fit `Record<string, unknown>`. */
+export interface WorkMembers<Tx> extends Required<WorkContext<Tx>> {}
 
 /** The members that `LiveWorkContext` had in 0.3.0. */
 export interface WorkContext<Tx> {

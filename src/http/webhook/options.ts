@@ -16,7 +16,7 @@ import type { HandlerContext } from '../exchange.ts'
 import type { WebhookEvent, WebhookProvider } from './provider.ts'
 
 /** The second argument of a handler. `key` is the event's id. Later releases add members. */
-export interface LiveWebhookContext<Tx> extends WebhookContext<Tx>, LiveWorkContext<Tx> {}
+export type LiveWebhookContext<Tx> = WebhookContext<Tx> & LiveWorkContext<Tx>
 
 /** The members that `LiveWebhookContext` had in 0.3.0. */
 export type WebhookContext<Tx> = Omit<HandlerContext<Tx>, 'op' | 'operationRef' | 'accept' | 'key'> & {

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { describe, expect, expectTypeOf, test } from 'vitest'
 import { idempotency, webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { custom } from '../../../src/adapters/webhooks/index.ts'
-import { createOnce, notApplied, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, notApplied, type Once } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { bareStore } from '../../support/scenes/partial-store.ts'
@@ -144,12 +144,12 @@ test('a relay and a consumer work without progress and jobs', async () => {
   await expect(once.listen({})).rejects.toThrow(lacks('once.listen', 'progress'))
 })
 
-test('a missing part is a type error, and a whole store has the type that it had', () => {
+test('a missing part is a type error, and a whole store has the whole type', () => {
   const once = createOnce({ store: bareStore() })
   // @ts-expect-error This store has no jobs.
   expect(() => once.worker({ kinds: [] })).toThrow(TypeError)
   // @ts-expect-error This store cannot join a transaction.
   expect(() => once.in(memory().begin())).toThrow(TypeError)
-  expectTypeOf(createOnce({ store: memory() })).toEqualTypeOf<Once<MemoryTx>>()
-  expectTypeOf<ReturnType<typeof createOnce>>().toEqualTypeOf<Once<unknown>>()
+  expectTypeOf(createOnce({ store: memory() })).toEqualTypeOf<LiveOnce<MemoryTx>>()
+  expectTypeOf<ReturnType<typeof createOnce>>().toEqualTypeOf<LiveOnce<unknown>>()
 })

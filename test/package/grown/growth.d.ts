@@ -14,7 +14,7 @@ declare module '../../../dist/types/src/admin.js' {
 }
 
 declare module '../../../dist/types/src/domain/job/step/op.js' {
-  interface LiveOp<Tx> {
+  interface OpMembers<Tx> {
     readonly newOp: 1
   }
 }
@@ -26,14 +26,8 @@ declare module '../../../dist/types/src/domain/job/kind.js' {
 }
 
 declare module '../../../dist/types/src/domain/transaction/context.js' {
-  interface LiveWorkContext<Tx> {
+  interface WorkMembers<Tx> {
     readonly newWork: 1
-  }
-}
-
-declare module '../../../dist/types/src/domain/progress/chunk.js' {
-  interface LiveChunkContext<Tx, Position> {
-    readonly newChunk: 1
   }
 }
 
@@ -49,11 +43,5 @@ declare module '../../../dist/types/src/domain/inbox/options.js' {
 declare module '../../../dist/types/src/http/exchange.js' {
   interface LiveRouteContext<Tx> {
     readonly newRoute: 1
-  }
-}
-
-declare module '../../../dist/types/src/http/webhook/options.js' {
-  interface LiveWebhookContext<Tx> {
-    readonly newWebhook: 1
   }
 }

@@ -16,14 +16,14 @@ export const newMembersNeedNoAnnotation = [
   once.transaction(given, (context) => context.newWork),
   once.run(given, (op) => op.transaction('a', (context) => op.newOp + context.newWork)),
   once.define('a', { handler: (op) => op.newOp, earlier: { 1: (op) => op.newOp } }).newKind,
-  once.chunk(given, (context) => context.newChunk + context.newWork),
+  once.chunk(given, (context) => context.newWork),
   once.consumer({ name: 'a', source: given, handlers: { paid: (context) => context.newMessage } }),
   once.inbox({ name: 'a', handleBatch: (context) => context.newBatch }),
   once.listen({ mail: { handle: (context) => context.newMessage } }),
   onceOf(once, {}).op.newOp,
   onceOf(once, {}).tx satisfies Tx,
   idempotency(once, given, (_request, _response, context) => context.newRoute + context.newWork),
-  webhook(once, given, { paid: (_event, context) => context.newWebhook }),
+  webhook(once, given, { paid: (_event, context) => context.newWork }),
   processor(once, { scope: 'a', key: given, mode: 'run' }, (op) => op.newOp),
 ]
 
@@ -41,6 +41,16 @@ export const releasedTypesTakeTheRealThing = [
   once.listen({ mail: listener }),
   webhook(once, given, given as WebhookHandler<Tx, unknown>),
   onceOf(once, {}) satisfies FullHandlerContext<Tx>,
+]
+
+declare function log(fields: Record<string, unknown>): undefined
+
+export const contextsArePlainObjects = [
+  once.run(given, log),
+  once.transaction(given, log),
+  once.chunk(given, log),
+  once.listen({ mail: { handle: log } }),
+  webhook(once, given, (_event, context) => log(context)),
 ]
 
 type Released<Type> = Omit<Type, `new${string}`>

@@ -20,6 +20,7 @@ export interface InboxOptions<Tx>
   extends Omit<ConsumerOptions<Tx>, 'source' | 'replies' | 'prefetch' | 'whenMismatch' | 'stopTimeoutMs'>,
     InboxOwnOptions {}
 
+/** The options of `once.inbox`. */
 export interface LiveInboxOptions<Tx> extends WithLiveHandlers<Tx, InboxOptions<Tx>> {}
 
 type Optional<Members> = { readonly [Name in keyof Members]?: Members[Name] | null | undefined }

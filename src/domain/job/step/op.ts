@@ -12,7 +12,10 @@ import type { LiveWorkContext, WorkContext } from '../../transaction/context.ts'
 import type { StepTransactionOptions } from '../settings.ts'
 
 /** The argument of a handler: the steps of an operation. Later releases add members. */
-export interface LiveOp<Tx> extends Required<Op<Tx>> {
+export type LiveOp<Tx> = Required<OpMembers<Tx>>
+
+/** New members go here. An interface, unlike its alias, does not fit `Record<string, unknown>`. */
+export interface OpMembers<Tx> extends Required<Op<Tx>> {
   transaction<W>(
     name: string,
     work: (context: LiveWorkContext<Tx>) => StepResult<W>,
