@@ -225,6 +225,20 @@ export function evidenceCases(open: () => Place): void {
     expect([await order.resolve(notApplied()), await order.pay()]).toEqual(['againstEvidence', { id: order.chargeId }])
   })
 
+  test("I11: if an undo takes back the webhook's proof, a wrong one after it is still checked", async () => {
+    const order = await unknownOrder(open(), stillUnknown, { settleAfterMs: 0 })
+    const { admin } = order.once
+    const real = found({ id: order.chargeId })
+    const webhook = () => admin.resolve(order.charge, real, { actor: 'provider', reason: 'webhook' })
+    order.says = () => real
+    await webhook()
+    expect(await admin.undo({ resolve: order.charge }, ACT)).toBe('undone')
+    await order.resolve(found({ id: randomUUID() }))
+    expect(await order.pay()).toMatchObject({ ...UNKNOWN, message: expect.stringContaining('contradicts') })
+    await webhook()
+    expect([await order.pay(), order.calls]).toEqual([{ id: order.chargeId }, 1])
+  })
+
   test('I11: in any order of a wrong proof, its undo, a retry and a webhook, one charge is made and stored', async () => {
     const place = open()
     for (let round = 0; round < 8; round++) {
@@ -234,16 +248,18 @@ export function evidenceCases(open: () => Place): void {
       // Each round trip lets the others get one statement further.
       const after = async (trips: number, act: () => Promise<unknown>) => {
         for (let trip = 0; trip < trips; trip++) await place.store.jobs.find(order.id)
-        await act()
+        return await act()
       }
       const webhook = () => admin.resolve(order.charge, real, { actor: 'provider', reason: 'webhook' })
       order.says = () => real
-      await Promise.all([
+      const [, , undo] = await Promise.all([
         order.resolve(round % 2 === 0 ? notApplied() : found({ id: randomUUID() })),
         after(round * 2, () => order.pay(order.once, { settleAfterMs: 0 })),
         after(14 - round, () => admin.undo({ resolve: order.charge }, ACT)),
         after((round * 5) % 16, webhook),
       ])
+      // If the wrong proof comes last, the undo has taken back that of the webhook.
+      if (undo === 'undone') await webhook()
       expect([await order.pay(), order.calls]).toEqual([{ id: order.chargeId }, 1])
     }
   })
