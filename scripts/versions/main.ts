@@ -9,6 +9,7 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import type { Report } from '../ci/verdict.ts'
+import { CACHE } from './install.ts'
 import { NEEDS, type Need, type Provided } from './needs.ts'
 import { filesOf, PARTS, type Part, type Project, projectOf } from './parts.ts'
 
@@ -73,9 +74,9 @@ async function runProject(
   const args = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--project', project]
   const vitest = spawn('node', [...args, ...files], {
     cwd: all.find(({ cwd }) => cwd !== undefined)?.cwd,
-    // AMQP_URL would name a broker of an unknown version.
+    // AMQP_URL would name a broker of an unknown version. A copy of the project has no installed servers of its own.
     env: Object.assign(
-      { ...process.env, AMQP_URL: '', EO_TEST_REPORT: report, PATH: path.join(delimiter) },
+      { ...process.env, AMQP_URL: '', EO_VERSIONS_CACHE: CACHE, EO_TEST_REPORT: report, PATH: path.join(delimiter) },
       ...all.map(({ env }) => env),
     ),
     stdio: 'inherit',
