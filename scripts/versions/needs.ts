@@ -30,8 +30,8 @@ export interface Provided {
 }
 
 const POSTGRES_19 = '19.0.0-beta.20'
-/** The optional peer of BullMQ, which does not find the project's copy from the cache. */
-const PEERS = { ioredis: '6.0.0' }
+/** The peers of BullMQ and pg-boss, which do not find the project's copies from the cache. */
+const PEERS = { '@opentelemetry/api': '1.9.1', ioredis: '6.0.0' }
 
 export const NEEDS: Readonly<Record<Need, () => Promise<Provided>>> = {
   node24: () => inPath('nodejs=24.16.0'),
