@@ -5,7 +5,7 @@
  */
 
 import { useEffect, useRef } from 'preact/hooks'
-import type { DifferenceKind } from '../../src/domain/admin/comparison/report.ts'
+import type { ComparedCall, DifferenceKind } from '../../src/domain/admin/comparison/report.ts'
 import type { Compared } from '../../tools/console/protocol.ts'
 import type { Reading } from '../../tools/statement/read.ts'
 import { ActButton } from '../acts/act.tsx'
@@ -13,6 +13,7 @@ import { linkToStory } from '../data/place.ts'
 import { counted, number, visible } from '../parts/format.ts'
 import { Badge, Card, Commands, Empty, Gaps, Name, Notice, Sentences } from '../parts/layout.tsx'
 import { Table } from '../parts/table.tsx'
+import { Time } from '../parts/time.tsx'
 import { change, draft } from './statement-state.ts'
 
 const KINDS: Readonly<Record<DifferenceKind, string>> = {
@@ -36,6 +37,8 @@ export function ReadingNotes({ skipped, notes }: Reading) {
 
 export function Differences({ compared, mended }: { readonly compared: Compared; readonly mended: readonly number[] }) {
   const { calls, rows, matched, total, differences, isInconclusive, notes, reading, csv, csvRows, command } = compared
+  const { undecided = [] } = compared
+  const isComplete = !isInconclusive && undecided.length === 0
   const top = useRef<HTMLDListElement>(null)
   // The button that has asked for them is further down.
   useEffect(() => top.current?.focus(), [compared])
@@ -69,10 +72,16 @@ export function Differences({ compared, mended }: { readonly compared: Compared;
       >
         {total === 0 ? (
           <Empty
-            icon={isInconclusive ? 'question' : 'check'}
-            title={isInconclusive ? 'Nothing could be compared' : 'No difference'}
+            icon={isComplete ? 'check' : 'question'}
+            title={
+              isComplete
+                ? 'No difference'
+                : matched === 0
+                  ? 'Nothing could be compared'
+                  : 'Not everything could be checked'
+            }
           >
-            {!isInconclusive && `${counted(matched, 'row')} matched.`}
+            {matched > 0 && `${counted(matched, 'row')} matched.`}
           </Empty>
         ) : (
           <Table
@@ -85,18 +94,7 @@ export function Differences({ compared, mended }: { readonly compared: Compared;
                 ({ kind, at }) => <Badge tone={mended.includes(at) ? 'plain' : 'bad'}>{KINDS[kind]}</Badge>,
                 'tight',
               ],
-              [
-                'Our call',
-                ({ call }) =>
-                  call ? (
-                    <a href={linkToStory({ id: call.id })}>
-                      {visible([call.effect, call.amount, call.currency].join(' '))}
-                    </a>
-                  ) : (
-                    '–'
-                  ),
-                'tight',
-              ],
+              ['Our call', ({ call }) => (call ? <OurCall {...call} /> : '–')],
               [
                 'Their row',
                 ({ row }) =>
@@ -110,6 +108,11 @@ export function Differences({ compared, mended }: { readonly compared: Compared;
                             .join(' · '),
                         )}
                       </p>
+                      {row.atMs !== undefined && (
+                        <p class="muted">
+                          <Time atMs={row.atMs} />
+                        </p>
+                      )}
                     </>
                   ) : (
                     '–'
@@ -131,8 +134,33 @@ export function Differences({ compared, mended }: { readonly compared: Compared;
         )}
         <Commands texts={[command]} />
       </Card>
+      {undecided.length > 0 && (
+        <Card title="Not checked" about="These calls have no row, and this file cannot decide them.">
+          <Table
+            label="Not checked"
+            rows={undecided}
+            keyOf={({ call }) => call.id + call.effect}
+            columns={[
+              ['Our call', ({ call }) => <OurCall {...call} />],
+              ['Why', ({ sentence }) => <Sentences lines={[sentence]} />, 'wide'],
+            ]}
+          />
+        </Card>
+      )}
       <Gaps title="Counted apart" lines={notes} />
       <ReadingNotes {...reading} />
+    </>
+  )
+}
+
+function OurCall({ id, effect, amount, currency, reference, providerId, providerKey, atMs }: ComparedCall) {
+  return (
+    <>
+      <a href={linkToStory({ id })}>{visible([effect, amount, currency].join(' '))}</a>
+      <p class="muted">{visible([reference, providerId ?? providerKey].filter(Boolean).join(' · '))}</p>
+      <p class="muted">
+        <Time atMs={atMs} />
+      </p>
     </>
   )
 }

@@ -8,7 +8,6 @@ import type { Columns, Compared, Comparing, Failure } from '../../tools/console/
 import type { StatementOptions } from '../../tools/statement/options.ts'
 import { failureOf, upload } from '../data/ask.ts'
 import { Shared } from '../data/shared.ts'
-import { localInput } from '../parts/format.ts'
 
 export interface Draft {
   readonly file?: File
@@ -17,9 +16,10 @@ export interface Draft {
   readonly effect: string
   readonly resultField: string
   readonly isRefunds: boolean
-  /** As the fields have them. */
-  readonly from: string
-  readonly to: string
+  /** As a person has typed them. An end that is not typed follows the rows. */
+  readonly from?: string
+  readonly to?: string
+  readonly edgeMinutes: string
   /** Of the file, while it is being compared. */
   readonly share?: number | undefined
   readonly compared?: Compared | undefined
@@ -31,7 +31,7 @@ export interface Draft {
 /** Enough for the header, and for the period of a small file. */
 const START_BYTES = 262_144
 
-const EMPTY: Draft = { options: {}, effect: '', resultField: '', isRefunds: false, from: '', to: '', mended: [] }
+const EMPTY: Draft = { options: {}, effect: '', resultField: '', isRefunds: false, edgeMinutes: '', mended: [] }
 
 export const draft = new Shared<Draft>(EMPTY)
 
@@ -45,7 +45,7 @@ export function choose(file: File, bytesMax: number): void {
   stop()
   const message = `The file has more than ${bytesMax} bytes (UPLOAD_BYTES_MAX). Export a shorter period, or use the command \`compare\`.`
   if (file.size > bytesMax) return draft.set({ ...EMPTY, failure: { kind: 'invalid', message } })
-  draft.set({ ...EMPTY, effect: draft.value.effect, file })
+  draft.set({ ...EMPTY, effect: draft.value.effect, edgeMinutes: draft.value.edgeMinutes, file })
   void readColumns({})
 }
 
@@ -62,23 +62,23 @@ export async function readColumns(options: StatementOptions): Promise<void> {
   const isCut = file.size > START_BYTES
   await asked(async (signal) => {
     const columns = await upload('columns', { options, isCut }, file.slice(0, START_BYTES), signal)
-    const { effect, from, to } = draft.value
-    // The start of a long file says nothing about its end, and a wrong period would call charges missing.
-    const period = from === '' && to === '' && !isCut && columns.period !== null && wholeDays(columns.period)
+    const { effect } = draft.value
+    // The start of a long file says nothing about its end.
+    const period = isCut ? null : columns.period
     const likeliest = columns.effects.find((name) => /charge|pay|capture/i.test(name)) ?? columns.effects[0]
-    return { columns, effect: effect || (likeliest ?? ''), ...period }
+    return { columns: { ...columns, period }, effect: effect || (likeliest ?? '') }
   })
 }
 
 export async function compare(): Promise<void> {
-  const { file, options, effect, resultField, isRefunds, from, to } = draft.value
+  const { file, options, effect, resultField, isRefunds, edgeMinutes } = draft.value
   if (file === undefined) return
   const given: Comparing = {
     options,
     effect,
     fileName: file.name,
-    fromMs: Date.parse(from),
-    toMs: Date.parse(to),
+    ...periodOf(draft.value),
+    edgeMs: edgeMinutes === '' ? undefined : Math.round(Number(edgeMinutes) * 60_000),
     resultField: resultField || undefined,
     sign: isRefunds ? 'negative' : undefined,
   }
@@ -97,8 +97,21 @@ async function asked(send: (signal: AbortSignal) => Promise<Partial<Draft>>): Pr
   if (!signal.aborted) change({ ...members, share: undefined })
 }
 
-/** Providers cut their days in UTC unless told otherwise. */
-function wholeDays({ firstAtMs, lastAtMs }: NonNullable<Columns['period']>): Pick<Draft, 'from' | 'to'> {
-  const dayMs = 86_400_000
-  return { from: localInput(firstAtMs - (firstAtMs % dayMs)), to: localInput(lastAtMs - (lastAtMs % dayMs) + dayMs) }
+/** The times of the first and the last row, for the fields. */
+export function proposedEnds(period: Columns['period'] | undefined): string[] {
+  if (!period) return []
+  const local = (atMs: number) => atMs - new Date(atMs).getTimezoneOffset() * 60_000
+  const clocksMs = period.clocksMs ?? [local(period.firstAtMs), local(period.lastAtMs)]
+  return clocksMs.map((clockMs) => new Date(clockMs).toJSON().slice(0, 19))
+}
+
+function periodOf({ from, to, columns, options }: Draft): Pick<Comparing, 'fromMs' | 'toMs' | 'zoned'> {
+  const { firstAtMs = Number.NaN, lastAtMs = Number.NaN } = columns?.period ?? {}
+  const period = { fromMs: firstAtMs, toMs: lastAtMs + 1, zoned: [] as ('fromMs' | 'toMs')[] }
+  for (const [name, typed] of [['fromMs', from] as const, ['toMs', to] as const]) {
+    if (typed === undefined) continue
+    period[name] = Date.parse(options.zone === undefined ? typed : `${typed}Z`)
+    if (options.zone !== undefined) period.zoned.push(name)
+  }
+  return period
 }

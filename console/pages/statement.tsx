@@ -16,7 +16,7 @@ import { Card, Empty, FailureNotice, Loading, Name, Page } from '../parts/layout
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 import { Differences, ReadingNotes } from './statement-differences.tsx'
-import { change, choose, compare, type Draft, draft, readColumns, stop } from './statement-state.ts'
+import { change, choose, compare, type Draft, draft, proposedEnds, readColumns, stop } from './statement-state.ts'
 
 const ROLES: Readonly<Record<Role, string>> = {
   id: "Provider's id",
@@ -190,13 +190,15 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
   )
 }
 
-function Period({ columns, effect, resultField, isRefunds, from, to, share }: Draft) {
+function Period({ columns, options, effect, resultField, isRefunds, from, to, edgeMinutes, share }: Draft) {
+  const [first, last] = proposedEnds(columns?.period)
+  const zone = visible(options.zone ?? new Intl.DateTimeFormat().resolvedOptions().timeZone)
   const submit = (event: Event) => {
     event.preventDefault()
     if (share === undefined) void compare()
   }
   return (
-    <Card title="Compare" about="The period is the one that the statement covers, in your time zone.">
+    <Card title="Compare" about={`The period is the one that the statement covers, in the time zone ${zone}.`}>
       <form class="card-body" onSubmit={submit}>
         <div class="fields">
           <Text
@@ -207,8 +209,30 @@ function Period({ columns, effect, resultField, isRefunds, from, to, share }: Dr
             value={effect}
             onChange={(name) => change({ effect: name })}
           />
-          <Text label="From" type="datetime-local" required value={from} onChange={(time) => change({ from: time })} />
-          <Text label="Until" type="datetime-local" required value={to} onChange={(time) => change({ to: time })} />
+          <Text
+            label="From"
+            type="datetime-local"
+            step={1}
+            required
+            value={from ?? first}
+            onChange={(time) => change({ from: time })}
+          />
+          <Text
+            label="Until"
+            type="datetime-local"
+            step={1}
+            required
+            value={to ?? last}
+            onChange={(time) => change({ to: time })}
+          />
+          <Text
+            label="Edge in minutes"
+            hint="How late the provider may date a row."
+            type="number"
+            placeholder="10"
+            value={edgeMinutes}
+            onChange={(minutes) => change({ edgeMinutes: minutes })}
+          />
           <Text
             label="Field of the result"
             hint="It holds the provider's id."

@@ -5,6 +5,8 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander'
+import { clockOf } from '../statement/clock.ts'
+import type { Zone } from '../statement/zone.ts'
 
 /** Milliseconds since 1970. */
 export interface PeriodFlags {
@@ -21,21 +23,33 @@ const ISO = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?)(Z|[+-]
 const FORMS = '2026-03-01, 2026-03-01T09:30+01:00, yesterday, today, or an age such as 90m, 6h or 7d'
 
 export function periodOptions(command: Command): Command {
-  return command
-    .option('--from <time>', `the start of the period, in UTC unless it has an offset: ${FORMS}`, (text) =>
-      instant(text),
-    )
-    .option('--to <time>', 'the first instant after the period', (text) => instant(text))
+  return withEnds(command, 'UTC', (text) => instant(text))
 }
 
-export function instant(text: string, nowMs: number = Date.now()): number {
+/** The ends stay text for `instant`, because `--zone` may follow them. */
+export function zonedPeriodOptions(command: Command): Command {
+  return withEnds(command, '--zone', (text) => {
+    instant(text)
+    return text
+  })
+}
+
+function withEnds(command: Command, zone: string, parse: (text: string) => unknown): Command {
+  return command
+    .option('--from <time>', `the start of the period, in ${zone} unless it has an offset: ${FORMS}`, parse)
+    .option('--to <time>', 'the first instant after the period', parse)
+}
+
+export function instant(text: string, nowMs: number = Date.now(), zone: Zone = (clockMs) => clockMs): number {
   const daysBack = DAYS_BACK.get(text)
-  if (daysBack !== undefined) return nowMs - (nowMs % UNIT_MS.d) - daysBack * UNIT_MS.d
+  if (daysBack !== undefined) return zone((Math.floor(clockOf(zone, nowMs) / UNIT_MS.d) - daysBack) * UNIT_MS.d)
   const [, count, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? []
   if (unit !== undefined) return Math.max(0, nowMs - Number(count) * UNIT_MS[unit as keyof typeof UNIT_MS])
-  const [, day, time = '00:00', offset = 'Z'] = ISO.exec(text) ?? []
-  const atMs = Date.parse(`${day}T${time}${offset}`)
+  const [, day, time = '00:00', offset] = ISO.exec(text) ?? []
+  const atMs = Date.parse(`${day}T${time}${offset ?? 'Z'}`)
   // Date.parse takes 30 February as a day in March.
-  if (atMs >= 0 && new Date(`${day}T00:00Z`).toJSON().startsWith(`${day}`)) return atMs
+  if (atMs >= 0 && new Date(`${day}T00:00Z`).toJSON().startsWith(`${day}`)) {
+    return offset === undefined ? Math.max(0, zone(atMs)) : atMs
+  }
   throw new InvalidArgumentError(`Write it as ${FORMS}.`)
 }

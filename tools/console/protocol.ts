@@ -287,8 +287,12 @@ export interface Columns {
   readonly reading: Reading | null
   /** The first few. */
   readonly rows: readonly StatementRow[]
-  /** Of the rows that were read; null without dates. */
-  readonly period: { readonly firstAtMs: number; readonly lastAtMs: number } | null
+  /** Of the rows that were read; null without dates. `clocksMs` has both on the clocks of `options.zone`, counted as UTC. */
+  readonly period: {
+    readonly firstAtMs: number
+    readonly lastAtMs: number
+    readonly clocksMs?: readonly number[] | undefined
+  } | null
   readonly problem?: Failure | undefined
   /** Names of effects that recent operations have, as suggestions. */
   readonly effects: readonly string[]
@@ -297,6 +301,8 @@ export interface Columns {
 export interface Comparing extends Pick<CompareOptions, 'fromMs' | 'toMs' | 'resultField' | 'sign' | 'edgeMs'> {
   readonly effect: string
   readonly fileName: string
+  /** These ends are times on the clocks of `options.zone`, counted as UTC. */
+  readonly zoned?: readonly ('fromMs' | 'toMs')[] | undefined
   readonly options: StatementOptions
 }
 

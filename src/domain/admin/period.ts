@@ -13,7 +13,7 @@ export interface Period {
 }
 
 /** The end of the year 9999, which every store can hold. */
-const INSTANT_MAX_MS = 253_402_300_799_999
+export const INSTANT_MAX_MS = 253_402_300_799_999
 
 /** A missing end leaves the period open on that side. */
 export function periodOf(

@@ -101,7 +101,14 @@ test('all differences are written as cells that stay text, and many of one kind 
   expect(written).toHaveLength(1_209)
   const shown = ["'=1+1", "'@A1", "'-2", "'007", "'8815000000000001", "'MAR1", "a;'=1", 'x [2J']
   expect(written.slice(0, ids.length).map(({ id }) => id)).toEqual(shown)
-  expect(written.at(-1)).toMatchObject({ kind: 'amount', our_amount: "'1250.00", amount: "'1.25", line: '1212' })
+  expect(written.at(-1)).toMatchObject({
+    kind: 'amount',
+    our_amount: '1250.00',
+    amount: '1.25',
+    our_reference: 'order-1',
+    our_id: 'ch_1',
+    line: '1212',
+  })
 })
 
 test('a row that cannot be read ends with exit code 2, and leaves neither a report nor a file', async () => {

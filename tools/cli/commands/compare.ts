@@ -8,7 +8,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DATE_ORDERS, DECIMALS, ROLES, type StatementOptions } from '../../statement/options.ts'
 import type { CompareFlags } from '../compare/file.ts'
 import type { CliIo } from '../io.ts'
-import { periodOptions } from '../period-flags.ts'
+import { zonedPeriodOptions } from '../period-flags.ts'
 import { wholeNumber } from '../whole-number.ts'
 import { onceOptions } from '../with-once.ts'
 
@@ -17,7 +17,7 @@ export function compare(program: Command, io: CliIo): void {
     .command('compare <file>')
     .description("compare the calls of a period with a provider's statement: CSV, TSV or JSON Lines")
     .requiredOption('--effect <name>', 'the name in op.effect; may be repeated', withName)
-  onceOptions(periodOptions(command))
+  onceOptions(zonedPeriodOptions(command))
     .option('--result-field <path>', "the field of the stored result with the provider's id (default: id)")
     .addOption(new Option('--sign <sign>', 'negative for refunds with a minus').choices(['positive', 'negative']))
     .option('--edge-ms <ms>', "how far the provider's time can be from ours (default: 600000)", wholeNumber)
@@ -27,10 +27,13 @@ export function compare(program: Command, io: CliIo): void {
     .option('--where <column=value>', 'compare only such rows; may be repeated', withCondition)
     .addOption(new Option('--decimal <separator>', 'if amounts such as 1,234 leave it open').choices(DECIMALS))
     .addOption(new Option('--date-order <order>', 'if dates such as 03/04/2026 leave it open').choices(DATE_ORDERS))
-    .option('--zone <zone>', 'of times without one, such as Europe/Berlin (default: UTC)')
+    .option('--zone <zone>', 'of the period and of times without one, such as Europe/Berlin (default: UTC)')
     .option('--currency <code>', 'of rows without one')
     .option('--minor-units', 'amounts are in cents, or the smallest unit of their currency')
-    .addHelpText('after', '\nExit code 3 means that there are differences.')
+    .addHelpText(
+      'after',
+      '\nExit code 3 means that there are differences, and 1 that the comparison has failed or is incomplete.',
+    )
     .action(async (file: string, flags: CompareFlags) => {
       // Other commands start without the CSV parser.
       const { compareFile } = await import('../compare/file.ts')

@@ -17,9 +17,10 @@ import { keepFirst } from '../../statement/differences.ts'
 import { checkSize } from '../../statement/lines.ts'
 import type { StatementOptions } from '../../statement/options.ts'
 import { openStatement } from '../../statement/read.ts'
+import { zoneOf } from '../../statement/zone.ts'
 import { type CliIo, DifferencesFound, ToldError, UsageError } from '../io.ts'
 import { withSameTarget } from '../list/same-target.ts'
-import type { PeriodFlags } from '../period-flags.ts'
+import { instant } from '../period-flags.ts'
 import { jsonLine } from '../table.ts'
 import { type OnceFlags, withOnce } from '../with-once.ts'
 import { withCsvFile } from './csv.ts'
@@ -29,17 +30,21 @@ const SHOWN_MAX = 20
 
 export interface CompareFlags
   extends OnceFlags,
-    PeriodFlags,
     StatementOptions,
     Pick<CompareOptions, 'effect' | 'resultField' | 'sign' | 'edgeMs'> {
+  readonly from?: string
+  readonly to?: string
   readonly csv?: string
 }
 
 export async function compareFile(name: string, flags: CompareFlags, io: CliIo): Promise<void> {
-  const { from: fromMs, to: toMs, effect, resultField, sign, edgeMs } = flags
-  if (fromMs === undefined || toMs === undefined) {
+  const { from, to, effect, resultField, sign, edgeMs } = flags
+  if (from === undefined || to === undefined) {
     throw new UsageError('compare needs --from and --to: the period that the statement covers')
   }
+  // The reader refuses an unknown zone.
+  const [nowMs, zone] = [Date.now(), zoneOf(flags.zone ?? 'UTC')]
+  const [fromMs, toMs] = [instant(from, nowMs, zone), instant(to, nowMs, zone)]
   const [path, csv] = [resolve(io.cwd, name), flags.csv === undefined ? undefined : resolve(io.cwd, flags.csv)]
   const [file, replaced] = await Promise.all([path, csv ?? ''].map((one) => stat(one).catch(() => undefined)))
   if (file === undefined || file.isDirectory()) throw new UsageError(`${name} is not a file that can be read`)
@@ -67,8 +72,8 @@ export async function compareFile(name: string, flags: CompareFlags, io: CliIo):
     withSameTarget(io, flags).out(
       flags.json === true ? jsonLine(report) : reportText(report, [...shown.values()].flat()),
     )
-    if (report.isInconclusive) throw new ToldError()
     if (report.total > 0) throw new DifferencesFound()
+    if (report.isInconclusive) throw new ToldError()
   } finally {
     bytes.destroy()
   }

@@ -4,13 +4,14 @@
  * @module
  */
 
-import type { CompareReport, Difference } from '../../../src/domain/admin/comparison/report.ts'
+import type { ComparedCall, CompareReport, Difference } from '../../../src/domain/admin/comparison/report.ts'
 import { oneLine } from '../../drill/printable.ts'
 import { quoted } from '../../statement/options.ts'
 import type { Reading } from '../../statement/read.ts'
 import { flattened, paragraphs } from '../table.ts'
 
 const CELL_CHARS_MAX = 80
+const UNDECIDED_MAX = 20
 
 export function readingText({ format, report, columns, skipped, notes }: Reading): string {
   const chosen = Object.entries(columns).map(([role, name]) => `${role} ${quoted(name)}`)
@@ -21,20 +22,31 @@ export function readingText({ format, report, columns, skipped, notes }: Reading
 }
 
 export function reportText(
-  { calls, rows, matched, total, counts, notes }: CompareReport,
+  { calls, rows, matched, total, counts, notes, undecided = [], isInconclusive }: CompareReport,
   shown: readonly Difference[],
 ): string {
   const kinds = Object.entries(counts).flatMap(([kind, count]) => (count === 0 ? [] : `${count} ${kind}`))
-  const summary = `Calls: ${calls}. Rows: ${rows}. Matched: ${matched}. Differences: ${kinds.join(', ') || 'none'}.`
+  const none = isInconclusive || undecided.length > 0 ? 'not all could be checked' : 'none'
+  const summary = `Calls: ${calls}. Rows: ${rows}. Matched: ${matched}. Differences: ${kinds.join(', ') || none}.`
   const more = total > shown.length ? [`Not shown: ${total - shown.length}. --csv FILE writes all differences.`] : []
-  return paragraphs([...shown.map(differenceText), [summary, ...more, ...notes].join('\n')])
+  const open = [...new Set(undecided.map(({ sentence }) => sentence))].map((reason) => {
+    const alike = undecided.filter(({ sentence }) => sentence === reason).slice(0, UNDECIDED_MAX)
+    return [`not checked: ${reason}`, ...alike.map(({ call }) => callText(call))].join('\n  ')
+  })
+  return paragraphs([...shown.map(differenceText), ...open, [summary, ...more, ...notes].join('\n')])
 }
 
 function differenceText({ kind, call, row, sentence, command }: Difference): string {
   const cells = [row?.id ?? row?.providerKey, row?.reference, row?.amount, row?.currency]
-  const sides = [
-    call && `operation ${call.id}, called ${new Date(call.atMs).toJSON()}`,
-    row && `line ${row.line}: ${cells.flatMap((cell) => (cell ? oneLine(cell, CELL_CHARS_MAX) : [])).join(' ')}`,
-  ]
+  const dated = row?.atMs === undefined ? '' : `row of ${new Date(row.atMs).toJSON()} in `
+  const sides = [call && callText(call), row && `${dated}line ${row.line}: ${cellsText(cells)}`]
   return [`${kind}: ${sides.filter(Boolean).join('; ')}`, flattened(sentence), command].join('\n  ')
+}
+
+function callText({ id, atMs, providerId, providerKey, reference, amount, currency }: ComparedCall): string {
+  return `operation ${id}, called ${new Date(atMs).toJSON()}: ${cellsText([providerId ?? providerKey, reference, amount, currency])}`
+}
+
+function cellsText(cells: readonly (string | undefined)[]): string {
+  return cells.flatMap((cell) => (cell ? oneLine(cell, CELL_CHARS_MAX) : [])).join(' ')
 }

@@ -7,7 +7,7 @@
 import type { OnceAdmin } from '../../../src/admin.ts'
 import { UNDO_MS } from '../../../src/contracts/store/repair.ts'
 import { age } from '../../../src/domain/admin/age.ts'
-import { NO_SUCH_CALL } from '../../../src/domain/admin/comparison/sentences.ts'
+import { NO_SUCH_CALL, ROWS_UNDOING } from '../../../src/domain/admin/comparison/sentences.ts'
 import { heldLines } from '../../../src/domain/admin/held-advice.ts'
 import { type ListedCall, listedText, orderText } from '../../../src/domain/admin/inspection/listed-calls.ts'
 import { CLOSED, MAY_HAVE_PAID, OWN_KEY_STAYS, SENT_AGAIN } from '../../../src/domain/admin/refused/notices.ts'
@@ -142,8 +142,8 @@ function evidenceOf({ operation, held, earlier }: Seen): string[] {
 
 async function undoingOf(admin: OnceAdmin, act: Act, { earlier, calls: [call] = [] }: Seen): Promise<string> {
   if (act.act === 'undo') return said.REDO
-  if (act.act === 'accountForRows' && earlier?.rows !== undefined)
-    return `An undo sets the former number, ${earlier.rows}.`
+  if (act.act === 'accountForRows')
+    return earlier?.rows === undefined ? ROWS_UNDOING : `An undo sets the former number, ${earlier.rows}.`
   const of = undoOf(call === undefined ? act : { act: 'account', providerKey: call.providerKey })
   if (of === undefined || !(await dryRun(admin, { act: 'undo', of }).catch(ifLacking))) return said.CANCEL_IS_FINAL
   return `${call ? 'Under Audit, each call' : 'It'} can be undone for ${UNDO_MS / 3_600_000} hours${said.UNDOING[targetOf(of).act][1]}.`

@@ -5,8 +5,11 @@
  */
 
 import type { StatementRow } from '../../../src/domain/admin/comparison/row.ts'
+import { clockOf } from '../../statement/clock.ts'
+import { DAY_MS } from '../../statement/date.ts'
 import { StatementError } from '../../statement/options.ts'
 import { openTable, type Statement, statementOf } from '../../statement/read.ts'
+import { zoneOf } from '../../statement/zone.ts'
 import type { Upload } from '../answering.ts'
 import type { Failure } from '../protocol.ts'
 import { checkedStart } from './given.ts'
@@ -27,14 +30,17 @@ export const columns: Upload<'columns'> = async ({ admin }, given, bytes) => {
     for await (const row of statement.rows) {
       if (rows.length < ROWS_SHOWN) rows.push(row)
       firstAtMs = Math.min(firstAtMs, row.atMs ?? Infinity)
-      lastAtMs = Math.max(lastAtMs, row.atMs ?? -Infinity)
+      lastAtMs = Math.max(lastAtMs, (row.atMs ?? -Infinity) + (row.isDay === true ? DAY_MS - 1 : 0))
     }
   } catch (error) {
     if (!(error instanceof StatementError)) throw error
     problem = { kind: 'invalid', message: inPageWords(error.message), option: error.place.option }
   }
-  // The page fills its period only once, so it must not get that of the rows before a problem.
-  const period = problem === undefined && firstAtMs <= lastAtMs ? { firstAtMs, lastAtMs } : null
+  const zone = zoneOf(options.zone ?? '')
+  const period =
+    problem === undefined && firstAtMs <= lastAtMs
+      ? { firstAtMs, lastAtMs, clocksMs: zone && [clockOf(zone, firstAtMs), clockOf(zone, lastAtMs)] }
+      : null
   // They are only suggestions, and the comparison reports a database that does not answer.
   const effects = (await admin.effectNames().catch(() => undefined)) ?? []
   return { header, reading: statement ? forPage(statement.reading()) : null, rows, period, problem, effects }

@@ -4,9 +4,11 @@
  * @module
  */
 
+import { INSTANT_MAX_MS } from '../../../src/domain/admin/period.ts'
 import { boolean, choice, OptionTable } from '../../../src/shared/option-table.ts'
 import { refuseUnknownOptions } from '../../../src/shared/options.ts'
 import { DATE_ORDERS, DECIMALS, ROLES, type StatementOptions } from '../../statement/options.ts'
+import { zoneOf } from '../../statement/zone.ts'
 import type { Comparing, Uploads } from '../protocol.ts'
 
 const TEXT_CHARS_MAX = 1_000
@@ -40,13 +42,21 @@ export function checkedStart(given: Uploads['columns']['given']): Uploads['colum
   return { options: OPTIONS.read('options', given.options), isCut: given.isCut }
 }
 
-/** `once.admin.compare` checks the period, `sign` and `edgeMs`. */
+/** `once.admin.compare` checks the period, `sign` and `edgeMs`, and the reader checks the zone. Both ends become instants. */
 export function checkedComparing(given: Comparing): Comparing {
-  const names = ['effect', 'fileName', 'options', 'fromMs', 'toMs', 'resultField', 'sign', 'edgeMs']
+  const names = ['effect', 'fileName', 'options', 'fromMs', 'toMs', 'zoned', 'resultField', 'sign', 'edgeMs']
   refuseUnknownOptions('compare', given, names)
   const { effect, fileName, resultField = 'id' } = given
   for (const [name, value] of Object.entries({ effect, fileName, resultField })) text(name, value)
-  return { ...given, options: OPTIONS.read('options', given.options) }
+  const { zoned = [], ...others } = given
+  if (!Array.isArray(zoned)) throw new TypeError('zoned takes a list of fromMs and toMs')
+  const options = OPTIONS.read('options', given.options)
+  const zone = zoneOf(options.zone ?? '')
+  const end = (name: 'fromMs' | 'toMs') => {
+    const isClock = zoned.includes(name) && Number.isInteger(given[name]) && Math.abs(given[name]) <= INSTANT_MAX_MS
+    return zone !== undefined && isClock ? zone(given[name]) : given[name]
+  }
+  return { ...others, options, fromMs: end('fromMs'), toMs: end('toMs') }
 }
 
 function text(name: string, value: unknown): string {

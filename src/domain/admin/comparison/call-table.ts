@@ -1,11 +1,12 @@
 /**
- * Call table: our side of a comparison, in about 70 bytes for each call. A call is its number in the table.
+ * Call table: our side of a comparison, in about 80 bytes for each call, plus its id and reference. A call is its number in
+ * the table.
  *
  * @module
  */
 
 import { decimalOf, isSameAmount } from '../money.ts'
-import { Column, HashColumn, hashOf, WordColumn } from './columns.ts'
+import { Column, HashColumn, hashOf, TextColumn, WordColumn } from './columns.ts'
 import type { ComparedCall } from './report.ts'
 import type { StatementRow } from './row.ts'
 
@@ -27,7 +28,10 @@ export interface Call extends Pick<StatementRow, Name | 'currency'> {
   readonly zone: (typeof ZONES)[number]
   readonly formerKeys: readonly string[]
   readonly amount: number | undefined
+  readonly firstAtMs: number
   readonly atMs: number
+  /** How long after `atMs` it could still take effect. */
+  readonly settleAfterMs: number
   readonly accountedRows: number | null
 }
 
@@ -43,6 +47,9 @@ export class CallTable {
   readonly #operation = new Column(Uint32Array)
   readonly #flags = new Column(Uint8Array)
   readonly #atSeconds = new Column(Uint32Array)
+  readonly #retriedSeconds = new Column(Uint32Array)
+  readonly #settleSeconds = new Column(Uint32Array)
+  readonly #texts = new TextColumn()
   /** Most amounts fit into the smaller column, and the other then takes no memory. */
   readonly #smallAmount = new Column(Int32Array)
   readonly #largeAmount = new Column(Float64Array)
@@ -60,12 +67,27 @@ export class CallTable {
     const hasAmount = call.amount === undefined ? 0 : 16
     this.#flags.set(at, STATES.indexOf(call.state) + 4 * ZONES.indexOf(call.zone) + hasAmount)
     this.#atSeconds.set(at, call.atMs / 1_000)
+    this.#retriedSeconds.set(at, Math.max(0, Math.round((call.atMs - call.firstAtMs) / 1_000)))
+    this.#settleSeconds.set(at, Math.ceil(call.settleAfterMs / 1_000))
+    this.#texts.push(call.reference)
+    this.#texts.push(call.id)
+    this.#texts.push(call.id === undefined ? call.providerKey : undefined)
     const { amount = 0 } = call
     const column = Math.abs(amount) < 2 ** 31 ? this.#smallAmount : this.#largeAmount
     column.set(at, amount)
     this.#accountedRows.set(at, (call.accountedRows ?? -1) + 1)
     this.#effect.set(at, call.effect)
     this.#currency.set(at, call.currency ?? '')
+  }
+
+  /** Sees only the calls that were added before its first use. */
+  hasReference({ reference }: Call): boolean {
+    return this.find('reference', hashOf(reference, this.#seed)).length > 0
+  }
+
+  /** After the last `add`. */
+  complete(): void {
+    this.#names.reference.dropIndex()
   }
 
   hashesOf({ providerKey, id, reference }: StatementRow): Hashes {
@@ -97,6 +119,28 @@ export class CallTable {
     return ZONES[(this.#flags.get(call) >> 2) & 3] ?? 'inside'
   }
 
+  /** The call took effect between `fromMs` and `toMs`, if at all. */
+  fromMs(call: number): number {
+    return 1_000 * (this.#atSeconds.get(call) - this.#retriedSeconds.get(call))
+  }
+
+  toMs(call: number): number {
+    return 1_000 * (this.#atSeconds.get(call) + 1 + this.#settleSeconds.get(call))
+  }
+
+  effect(call: number): string {
+    return this.#effect.get(call)
+  }
+
+  /** Empty without facts. */
+  currency(call: number): string {
+    return this.#currency.get(call)
+  }
+
+  hasAmount(call: number): boolean {
+    return this.#flags.get(call) >= 16
+  }
+
   /** -1 if no person has accounted for the call. */
   accountedRows(call: number): number {
     return this.#accountedRows.get(call) - 1
@@ -107,7 +151,7 @@ export class CallTable {
     const ours = this.#currency.get(call)
     if (!ours) return true
     if (currency && currency.toUpperCase() !== ours) return false
-    return amount === undefined || this.#flags.get(call) < 16 || isSameAmount(amount, this.#amount(call), ours)
+    return amount === undefined || !this.hasAmount(call) || isSameAmount(amount, this.#amount(call), ours)
   }
 
   shown(call: number): ComparedCall {
@@ -117,8 +161,11 @@ export class CallTable {
       id: this.#uuid.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-'),
       effect: this.#effect.get(call),
       atMs: 1_000 * this.#atSeconds.get(call),
-      amount: this.#flags.get(call) < 16 ? undefined : decimalOf(this.#amount(call), currency ?? ''),
+      amount: this.hasAmount(call) ? decimalOf(this.#amount(call), currency ?? '') : undefined,
       currency,
+      reference: this.#texts.get(3 * call),
+      providerId: this.#texts.get(3 * call + 1),
+      providerKey: this.#texts.get(3 * call + 2),
       rows: this.rows.get(call),
     }
   }

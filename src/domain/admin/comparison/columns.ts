@@ -11,6 +11,8 @@ const CHUNK_BITS = 16
 const CHUNK_MASK = 2 ** CHUNK_BITS - 1
 /** An index keeps only this many calls with one value, so that a constant reference cannot make the work quadratic. */
 const SHARED_MAX = 32
+const BLOCK_TEXTS = 384
+const TEXT_CHARS_MAX = 255
 
 /** Grows in chunks, because a copy would double its memory for a moment. A number that was not set is 0. */
 export class Column {
@@ -49,7 +51,28 @@ export class WordColumn {
   }
 }
 
-/** Hashes of one text of each call. The first `find` builds the index, so it comes after the last `set`. */
+/** Texts that only a difference needs, as bytes outside of the heap. */
+export class TextColumn {
+  readonly #blocks: Buffer[] = []
+  #open: (string | undefined)[] = []
+  #read = { block: -1, texts: [] as readonly (string | null)[] }
+
+  get(at: number): string | undefined {
+    const block = Math.floor(at / BLOCK_TEXTS)
+    const bytes = this.#blocks[block]
+    if (bytes === undefined) return this.#open[at % BLOCK_TEXTS]
+    if (this.#read.block !== block) this.#read = { block, texts: JSON.parse(bytes.toString()) as (string | null)[] }
+    return this.#read.texts[at % BLOCK_TEXTS] ?? undefined
+  }
+
+  push(text: string | undefined): void {
+    if (this.#open.push(text?.slice(0, TEXT_CHARS_MAX)) < BLOCK_TEXTS) return
+    this.#blocks.push(Buffer.from(JSON.stringify(this.#open)))
+    this.#open = []
+  }
+}
+
+/** Hashes of one text of each call. The first `find` builds the index, which lacks later calls until `dropIndex`. */
 export class HashColumn extends Column {
   #slots: Uint32Array | undefined
   #hasShared: boolean | undefined
@@ -69,6 +92,11 @@ export class HashColumn extends Column {
   twinsOf(at: number, count: number): number[] {
     if (this.#hasShared === undefined) this.#index(count)
     return this.#hasShared === true ? this.find(this.get(at), count).filter((other) => other !== at) : []
+  }
+
+  dropIndex(): void {
+    this.#slots = undefined
+    this.#hasShared = undefined
   }
 
   #index(count: number): Uint32Array {

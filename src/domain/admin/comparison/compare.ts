@@ -1,8 +1,8 @@
 /**
  * Compare: holds the calls of an effect against a provider's statement. (R51)
  *
- * Most statements show only the provider's id, which may lie in an encrypted result, where no index finds it. So all calls of
- * the period are read into a compact table first, and the rows then pass by it once.
+ * Most statements show only the provider's id, which may lie in an encrypted result, where no index finds it. So the calls
+ * are read into a compact table first, and the rows then pass by it once.
  *
  * @module
  */
@@ -22,7 +22,7 @@ import { checkId, isName } from '../reference.ts'
 import { explain } from '../repair/explain.ts'
 import { REFUSED } from '../repair/notices.ts'
 import { CallTable, NAMES, ROWS_MAX } from './call-table.ts'
-import { Matching, type Verdict } from './matching.ts'
+import { Matching } from './matching.ts'
 import { readCalls } from './read-calls.ts'
 import type { CompareOptions, CompareReport } from './report.ts'
 import type { StatementRow } from './row.ts'
@@ -30,8 +30,10 @@ import { NO_SUCH_CALL, ROWS_ACCOUNTED } from './sentences.ts'
 import { Tally } from './tally.ts'
 
 const WHERE = 'once.admin.compare'
-/** About 700 MiB. */
+/** About 1 GiB. */
 const CALLS_MAX = 10_000_000
+/** Past this number, a call outside of the period is kept only if it shares its reference with a kept one. */
+const FAR_CALLS_MAX = 250_000
 const EFFECT_NAMES_MAX = 50
 const PROGRESS_EVERY = 4_096
 
@@ -65,35 +67,38 @@ export async function compare(
   }
   const calls = new CallTable()
   const rings = [...(engine.ring === undefined ? [] : [engine.ring]), ...knownRings(engine)]
-  for await (const page of readCalls(store, { ...settings, rings, onUnreadable: () => tally.unreadable++ })) {
-    for (const call of page) calls.add(call)
+  let farCalls = 0
+  for await (const { page, isFar } of readCalls(store, {
+    ...settings,
+    rings,
+    onUnreadable: () => tally.unreadable++,
+  })) {
+    for (const call of page) if (!isFar || ++farCalls <= FAR_CALLS_MAX || calls.hasReference(call)) calls.add(call)
     if (calls.size > CALLS_MAX)
       throw new TypeError(`${WHERE} takes at most ${CALLS_MAX} calls; choose a shorter period`)
     tally.calls += page.filter(({ zone }) => zone !== 'outside').length
     await pause()
   }
+  calls.complete()
   // After the calls, because a purge may have run meanwhile.
   const kept = await Promise.all(effects.map((effect) => store.keptSinceMs(effect, RETENTION_DEFAULT_MS)))
   const known = kept.filter((sinceMs) => sinceMs !== undefined)
   const matching = new Matching(calls, { ...settings, keptSinceMs: known.length === 0 ? Infinity : Math.max(...known) })
-  const note = (verdict: Verdict) => {
-    tally.add(verdict)
-    return typeof verdict === 'object' ? onDifference?.(verdict) : undefined
-  }
   for await (const row of rows) {
     const line = row?.line ?? tally.rows + 1
     checkRow(row, line)
     tally.rows += 1
-    await note(matching.ofRow(row, line))
+    const difference = tally.add(matching.ofRow(row, line))
+    if (difference !== undefined) await onDifference?.(difference)
     if (tally.rows % PROGRESS_EVERY === 0) await pause()
   }
   for (let call = 0; call < calls.size; call++) {
-    const verdict = matching.ofCall(call)
-    if (verdict !== undefined) await note(verdict)
+    const difference = tally.add(matching.ofCall(call))
+    if (difference !== undefined) await onDifference?.(difference)
     if (call % PROGRESS_EVERY === 0) await pause()
   }
   await pause()
-  return tally.report(known.length > 0)
+  return tally.report(known.length > 0, matching.remarks())
 }
 
 export async function effectNames({ store }: Engine<unknown>): Promise<readonly string[] | undefined> {

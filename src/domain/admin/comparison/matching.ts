@@ -6,9 +6,10 @@
 
 import type { Period } from '../period.ts'
 import { type CallTable, type Hashes, NAMES, type Name, ROWS_MAX } from './call-table.ts'
-import type { ApartReason, Difference } from './report.ts'
+import { Coverage, DAY_MS } from './coverage.ts'
+import type { ApartReason, ComparedCall, Difference } from './report.ts'
 import type { StatementRow } from './row.ts'
-import { differenceOf, type Finding, unknownRow } from './sentences.ts'
+import { type Doubt, differenceOf, type Finding, remarksOf, repeatedRow, unknownRow } from './sentences.ts'
 
 export interface Bounds extends Period {
   readonly edgeMs: number
@@ -17,9 +18,10 @@ export interface Bounds extends Period {
   readonly keptSinceMs: number
 }
 
-export type Verdict = Difference | ApartReason | 'matched'
+export type Verdict = Difference | ApartReason | 'matched' | { readonly doubt: Doubt; readonly call: ComparedCall }
 
-const DAY_MS = 86_400_000
+/** About 100 MiB. The comparison of a file with expired rows is inconclusive anyway. */
+const EXPIRED_NAMES_MAX = 2_000_000
 
 export class Matching {
   readonly #calls: CallTable
@@ -28,45 +30,93 @@ export class Matching {
   readonly #strays = new Map<string, readonly Name[]>()
   /** The names in which a row has agreed with its call. A column of the statement can hold something else than its title says. */
   readonly #proven = new Set<Name>()
+  readonly #coverage: Coverage
+  /** Rows that agree with their call, and wait to see whether another call of their order has a row too. */
+  readonly #held = new Map<number, StatementRow>()
+  /** For each name, the first line with a hash among the expired rows. */
+  readonly #expired = { providerKey: new Map<number, number>(), reference: new Map<number, number>() }
+  #uncheckedAmounts = 0
 
   constructor(calls: CallTable, bounds: Bounds) {
     this.#calls = calls
     this.#bounds = bounds
+    this.#coverage = new Coverage(calls, bounds.edgeMs)
   }
 
-  ofRow(row: StatementRow, line: number): Verdict {
+  /** Undefined if `ofCall` gives the verdict. */
+  ofRow(row: StatementRow, line: number): Verdict | undefined {
     const { amount = '' } = row
-    if (/[1-9]/.test(amount) && amount.startsWith('-') !== (this.#bounds.sign === 'negative')) return 'otherSignRows'
+    const hasOtherSign = /[1-9]/.test(amount) && amount.startsWith('-') !== (this.#bounds.sign === 'negative')
+    this.#coverage.addRow(row, !hasOtherSign)
+    if (hasOtherSign) return 'otherSignRows'
     const calls = this.#calls
     const hashes = calls.hashesOf(row)
     const call = this.#callOf(row, hashes)
-    if (call === undefined) return this.#stray(row, hashes)
+    if (call === undefined) return this.#stray(row, hashes, line)
     const rows = Math.min(calls.rows.get(call) + 1, ROWS_MAX)
     calls.rows.set(call, rows)
     if (rows === 1) calls.firstLine.set(call, line)
     for (const name of NAMES) if (this.#agrees(call, name, hashes)) this.#proven.add(name)
     const finding = this.#findingOf(call, row, rows, hashes)
-    if (finding === undefined) return 'matched'
-    const isOpen = finding.is === 'applied' || finding.is === 'appliedAfterAll'
-    return !isOpen && rows <= calls.accountedRows(call) ? 'accounted' : differenceOf(finding, calls.shown(call), row)
+    // A second charge would pass for a late settlement.
+    if (rows === 1 && !this.#hasOtherId(call, hashes)) this.#coverage.addMatch(call, row)
+    if (finding !== undefined) {
+      const isOpen = finding.is === 'applied' || finding.is === 'appliedAfterAll'
+      return !isOpen && rows <= calls.accountedRows(call) ? 'accounted' : differenceOf(finding, calls.shown(call), row)
+    }
+    if (amount !== '' && !calls.hasAmount(call)) this.#uncheckedAmounts += 1
+    if (this.#unlistedTwins(call).length === 0) return 'matched'
+    this.#held.set(call, { ...row })
+    return undefined
   }
 
   /** After the last row. Undefined if there is nothing to say about the call. */
   ofCall(call: number): Verdict | undefined {
     const calls = this.#calls
+    const row = this.#held.get(call)
+    if (row !== undefined) return this.#ofHeld(call, row)
     const state = calls.state(call)
     if (calls.rows.get(call) > 0 || calls.zone(call) === 'outside' || state === 'failed' || state === 'notApplied') {
       return undefined
     }
-    // Operations that share an own key share one row.
-    if (this.#twins(call, 'providerKey').length > 0) return undefined
-    if (calls.zone(call) === 'edge') return 'edgeCalls'
+    // Operations that share an own key share one row, which has the time of the first.
+    const sharers = calls.twinsOf(call, 'providerKey')
+    if (sharers.some((other) => calls.rows.get(other) > 0 || this.#isReplayOf(call, other))) return undefined
     if (state === 'done' && calls.accountedRows(call) === 0) return 'accounted'
-    // "Not applied" leads to a new call, so it needs a statement that is known to name our calls.
-    const canName = (name: Name) => calls.hash(call, name) !== 0 && (state === 'done' || this.#proven.has(name))
-    const mayHaveRow = [...this.#strays.values()].some((names) => !names.some(canName))
-    if (mayHaveRow || (state === 'inDoubt' && this.#proven.size === 0)) return 'unmatchableCalls'
+    const doubt = this.#doubtAbout(call)
+    if (doubt !== undefined) return { doubt, call: calls.shown(call) }
     return differenceOf({ is: state === 'done' ? 'missing' : 'notApplied' }, calls.shown(call), null)
+  }
+
+  remarks(): string[] {
+    return remarksOf(this.#coverage.driftMs, this.#uncheckedAmounts)
+  }
+
+  #ofHeld(call: number, row: StatementRow): Verdict {
+    const calls = this.#calls
+    // A twin that this statement must list is reported as missing instead.
+    const other = this.#unlistedTwins(call).find((twin) => this.#doubtAbout(twin) !== undefined)
+    if (other === undefined) return 'matched'
+    if (calls.accountedRows(call) > 0) return 'accounted'
+    return differenceOf({ is: 'unlistedTwin', other: calls.shown(other) }, calls.shown(call), row)
+  }
+
+  /** The reason for which the lack of a row proves nothing. */
+  #doubtAbout(call: number): Doubt | undefined {
+    const calls = this.#calls
+    const isDone = calls.state(call) === 'done'
+    if (calls.zone(call) !== 'inside') return 'edge'
+    if (!this.#coverage.couldList(call)) return 'uncovered'
+    // "Not applied" leads to a new call, so it needs a statement that is known to name our calls.
+    const canName = (name: Name) => calls.hash(call, name) !== 0 && (isDone || this.#proven.has(name))
+    if ([...this.#strays.values()].some((names) => !names.some(canName))) return 'unnamed'
+    if (isDone) return undefined
+    if (!this.#coverage.mustList(call)) return 'uncovered'
+    const hasPaid = (other: number) =>
+      calls.rows.get(other) > 0 || (calls.state(other) === 'done' && calls.accountedRows(other) !== 0)
+    const mayPay = (other: number) => ['inDoubt', 'notApplied'].includes(calls.state(other))
+    const others = [...calls.twinsOf(call, 'reference'), ...calls.twinsOf(call, 'providerKey')]
+    return others.some((other) => hasPaid(other) || mayPay(other)) ? 'otherCall' : undefined
   }
 
   #callOf(row: StatementRow, hashes: Hashes): number | undefined {
@@ -97,6 +147,7 @@ export class Matching {
     const mayBeApplied = state === 'done' || state === 'inDoubt'
     const byWeight = [
       this.#agrees(call, 'id', hashes),
+      this.#isNear(call, row),
       mayBeApplied,
       calls.rows.get(call) === 0,
       this.#agrees(call, 'reference', hashes),
@@ -116,20 +167,69 @@ export class Matching {
     const state = calls.state(call)
     if (state !== 'done')
       return { is: state === 'inDoubt' ? 'applied' : state === 'failed' ? 'failed' : 'appliedAfterAll' }
+    if (calls.zone(call) === 'outside' && !this.#agrees(call, 'id', hashes)) {
+      if (this.#hasOtherId(call, hashes) || !this.#isNear(call, row)) return { is: 'otherPeriod' }
+    }
     const twins = [...this.#twins(call, 'providerKey'), ...this.#twins(call, 'reference')]
     const twin = twins.find((other) => calls.accountedRows(other) < 1)
     if (twin !== undefined) return { is: 'twin', firstLine: calls.firstLine.get(twin), other: calls.shown(twin).id }
     return calls.hasSameMoney(call, row) ? undefined : { is: 'amount' }
   }
 
-  #stray(row: StatementRow, hashes: Hashes): Verdict {
+  #stray(row: StatementRow, hashes: Hashes, line: number): Verdict {
     const names = NAMES.filter((name) => hashes[name] !== 0)
     this.#strays.set(names.join(), names)
     const { fromMs, toMs, edgeMs, keptSinceMs } = this.#bounds
     const { atMs, isDay = false } = row
-    // Calls were read up to `edgeMs` beyond each end, and no other statement will list a row of this period.
+    const mayHaveExpired = (atMs ?? fromMs) - edgeMs < keptSinceMs
+    const firstLine = mayHaveExpired ? this.#earlierLine(names, hashes, line) : undefined
+    if (firstLine !== undefined) return repeatedRow(row, firstLine)
+    // No other statement will list a row of this period, so the edges do not excuse it.
     if (atMs !== undefined && (atMs < fromMs || atMs + (isDay ? DAY_MS : 1) > toMs)) return 'edgeRows'
-    return (atMs ?? fromMs) - edgeMs < keptSinceMs ? 'expiredRows' : unknownRow(row)
+    return mayHaveExpired ? 'expiredRows' : unknownRow(row)
+  }
+
+  #earlierLine(names: readonly Name[], hashes: Hashes, line: number): number | undefined {
+    let earlier: number | undefined
+    for (const name of names.filter((one) => one !== 'id')) {
+      const lines = this.#expired[name]
+      earlier ??= lines.get(hashes[name])
+      if (lines.size < EXPIRED_NAMES_MAX) lines.set(hashes[name], earlier ?? line)
+    }
+    return earlier
+  }
+
+  /** The call lies in the period, or within `edgeMs` of the row. */
+  #isNear(call: number, { atMs, isDay }: StatementRow): boolean {
+    const calls = this.#calls
+    if (calls.zone(call) !== 'outside') return true
+    const { fromMs, toMs, edgeMs } = this.#bounds
+    const latestMs = atMs === undefined ? toMs : atMs + (isDay === true ? DAY_MS : 0)
+    return calls.toMs(call) + edgeMs >= (atMs ?? fromMs) && calls.fromMs(call) - edgeMs <= latestMs
+  }
+
+  /** The provider has answered the call with a payment from before the period. */
+  #isReplayOf(call: number, other: number): boolean {
+    const calls = this.#calls
+    const id = calls.hash(call, 'id')
+    return id !== 0 && id === calls.hash(other, 'id') && calls.toMs(other) <= this.#bounds.fromMs
+  }
+
+  /** Other payments with the reference of the call that have no row, and for which no person has accounted. */
+  #unlistedTwins(call: number): number[] {
+    const calls = this.#calls
+    return calls.twinsOf(call, 'reference').filter((other) => {
+      const name = calls.hash(call, 'id') === 0 || calls.hash(other, 'id') === 0 ? 'providerKey' : 'id'
+      const isSamePayment = calls.hash(call, name) === calls.hash(other, name)
+      return (
+        !isSamePayment && calls.state(other) === 'done' && calls.rows.get(other) === 0 && calls.accountedRows(other) < 0
+      )
+    })
+  }
+
+  #hasOtherId(call: number, { id }: Hashes): boolean {
+    const stored = this.#calls.hash(call, 'id')
+    return stored !== id && stored !== 0 && id !== 0 && this.#proven.has('id')
   }
 
   #agrees(call: number, name: Name, hashes: Hashes): boolean {

@@ -1,5 +1,6 @@
 /**
- * Reads the calls that a statement could list, a page at a time, and opens their results and facts.
+ * Reads the calls of the compared effects, a page at a time, and opens their results and facts. Those outside of the period are
+ * read too: one may be the first charge of an order, or the call of a row that was settled late.
  *
  * @module
  */
@@ -12,7 +13,8 @@ import { parseExactly } from '../../../shared/exact-json.ts'
 import { evidenceOf } from '../../effect/evidence.ts'
 import type { StoredFacts } from '../../effect/facts.ts'
 import { stepPlace } from '../../job/encrypted.ts'
-import type { Period } from '../period.ts'
+import { SETTLE_ASSUMED_MS } from '../evidence/call.ts'
+import { INSTANT_MAX_MS, type Period } from '../period.ts'
 import type { Call } from './call-table.ts'
 
 export interface Reading extends Period {
@@ -27,22 +29,49 @@ export interface Reading extends Period {
 /** A result can have 256 KiB, so the size of a page follows that of the results so far. Larger pages cost memory. */
 const PAGE = { callsMin: 50, callsMax: 400, characters: 1_000_000 }
 
-export async function* readCalls(store: CallStore, reading: Reading): AsyncGenerator<readonly Call[]> {
-  const fromMs = reading.fromMs - reading.edgeMs
+/** Most providers settle within this time. */
+const RECENT_MS = 7 * 86_400_000
+
+type Window = Pick<CallQuery, 'lastAttempt' | 'fromMs' | 'toMs'>
+
+/** The calls of the period come first, and the oldest last. */
+export async function* readCalls(
+  store: CallStore,
+  reading: Reading,
+): AsyncGenerator<{ readonly page: readonly Call[]; readonly isFar: boolean }> {
+  const fromMs = Math.max(0, reading.fromMs - reading.edgeMs)
   const toMs = reading.toMs + reading.edgeMs
-  for (const effect of reading.effects) {
-    for (const lastAttempt of ['within', 'later'] as const) {
-      let after: CallQuery['after']
-      let limit = PAGE.callsMin
-      do {
-        const page = await store.page({ effect, lastAttempt, fromMs, toMs, after, limit })
-        yield page.map((stored) => callOf(stored, effect, reading))
-        after = page[limit - 1]?.place
-        const characters = page.reduce((sum, { result }) => sum + (result?.length ?? 0), 1)
-        limit = Math.min(PAGE.callsMax, Math.max(PAGE.callsMin, Math.floor((limit * PAGE.characters) / characters)))
-      } while (after !== undefined)
+  const recentMs = Math.max(0, fromMs - RECENT_MS)
+  const near = (['within', 'later'] as const).map((lastAttempt): Window => ({ lastAttempt, fromMs, toMs }))
+  const far: Window[] = [
+    { lastAttempt: 'within', fromMs: recentMs, toMs: fromMs },
+    { lastAttempt: 'within', fromMs: toMs, toMs: INSTANT_MAX_MS },
+    { lastAttempt: 'within', fromMs: 0, toMs: recentMs },
+  ]
+  // The window after the period has these calls again.
+  const repeated = new Set<string>()
+  for (const window of [...near, ...far].filter((one) => one.fromMs < one.toMs)) {
+    const isFar = far.includes(window)
+    for (const effect of reading.effects) {
+      for await (const stored of pagesOf(store, effect, window)) {
+        const fresh = isFar ? stored.filter(({ id }) => !repeated.has(id + effect)) : stored
+        if (window.lastAttempt === 'later') for (const { id } of stored) repeated.add(id + effect)
+        yield { page: fresh.map((call) => callOf(call, effect, reading)), isFar }
+      }
     }
   }
+}
+
+async function* pagesOf(store: CallStore, effect: string, window: Window): AsyncGenerator<readonly StoredCall[]> {
+  let after: CallQuery['after']
+  let limit = PAGE.callsMin
+  do {
+    const page = await store.page({ effect, ...window, after, limit })
+    yield page
+    after = page[limit - 1]?.place
+    const characters = page.reduce((sum, { result }) => sum + (result?.length ?? 0), 1)
+    limit = Math.min(PAGE.callsMax, Math.max(PAGE.callsMin, Math.floor((limit * PAGE.characters) / characters)))
+  } while (after !== undefined)
 }
 
 function callOf(stored: StoredCall, effect: string, reading: Reading): Call {
@@ -65,7 +94,12 @@ function callOf(stored: StoredCall, effect: string, reading: Reading): Call {
     reference: facts?.reference,
     amount: facts?.amount,
     currency: facts?.currency,
+    firstAtMs: stored.firstAtMs,
     atMs: stored.lastAtMs,
+    settleAfterMs:
+      state === 'inDoubt'
+        ? (evidenceOf({ state: stored.state, effect: stored }).settleAfterMs ?? SETTLE_ASSUMED_MS)
+        : 0,
     accountedRows: accountedCalls === 0 ? accountedRows : Math.max(accountedRows ?? 0, ownRows + accountedCalls),
   }
 }
@@ -92,7 +126,8 @@ function opened(stored: StoredCall, part: 'result' | 'facts', effect: string, re
   if (text === null) return undefined
   if (!isEncrypted(text)) return parseExactly(text)
   // Otherwise the row of each such call would be reported as unknown, with the advice to refund it.
-  if (!reading.rings.some((ring) => hasKeyOf(text, ring))) throw keyMissing(text)
+  if (!reading.rings.some((ring) => hasKeyOf(text, ring)) && zoneOf(stored, reading) !== 'outside')
+    throw keyMissing(text)
   for (const ring of reading.rings) {
     try {
       return parseExactly(decryptText(text, stepPlace(part, stored.id, effect), ring) ?? 'null')

@@ -37,7 +37,7 @@ export interface CompareProgress {
 /**
  * - `missing`: a call is recorded as done, and has no row.
  * - `unknown`: a row has no call.
- * - `twice`: a further row for one call, key or reference.
+ * - `twice`: a further row for one call, key or reference, or a further call for one reference at any time.
  * - `amount`: a row has another amount or currency than the `facts` of its call.
  * - `failed-but-charged`: a call is recorded as refused or not applied, or was open when its operation was rejected, and has a row.
  * - `in-doubt`: a call has no known result, and the statement decides it.
@@ -46,7 +46,7 @@ export type DifferenceKind = 'missing' | 'unknown' | 'twice' | 'amount' | 'faile
 
 export interface Difference {
   readonly kind: DifferenceKind
-  /** Null for `unknown`. */
+  /** Null for `unknown`, and for two rows of one order whose records may have expired. */
   readonly call: ComparedCall | null
   /** Null if the statement has no row for the call. Its text comes from the statement, so escape it for display. */
   readonly row: StatementRow | null
@@ -67,6 +67,12 @@ export interface ComparedCall {
   /** From `facts`, as a decimal like that of a row. */
   readonly amount?: string | undefined
   readonly currency?: string | undefined
+  /** From `facts`. Escape it and the next two for display. */
+  readonly reference?: string | undefined
+  /** The provider's id, from the stored result. */
+  readonly providerId?: string | undefined
+  /** Only for a call without `providerId`. */
+  readonly providerKey?: string | undefined
   /** The number of its rows up to this difference, for `once.admin.accountForRows`. */
   readonly rows: number
 }
@@ -85,7 +91,12 @@ export interface CompareReport {
   readonly differences: readonly Difference[]
   /** Rows and calls that are neither matched nor a difference. */
   readonly apart: Readonly<Record<ApartReason, number>>
-  /** No row could be compared, or no call has the effect's name. A `total` of 0 then proves nothing. */
+  /** The calls of `edgeCalls` and `unmatchableCalls`: the first 100 for each reason, which the sentence gives. */
+  readonly undecided?: readonly { readonly call: ComparedCall; readonly sentence: string }[] | undefined
+  /**
+   * Some rows or calls could not be checked, or no call has the effect's name. A `total` of 0 then proves nothing. `edgeCalls`
+   * and `otherSignRows` do not count, because they belong to another comparison.
+   */
   readonly isInconclusive: boolean
   /** A sentence for each number of `apart` that is not 0, and for an inconclusive comparison. */
   readonly notes: readonly string[]
@@ -96,7 +107,7 @@ export interface CompareReport {
  * - `edgeCalls`: without a row, but within `edgeMs` of an end of the period.
  * - `expiredRows`: without a call, but so old that its record may have expired.
  * - `otherSignRows`: see `sign`.
- * - `unmatchableCalls`: without a row, but the statement has nothing by which it could name them.
+ * - `unmatchableCalls`: without a row, but the statement may not cover them, or cannot decide them for another reason.
  * - `accounted`: differences that a person has accounted for.
  */
 export type ApartReason = 'edgeRows' | 'edgeCalls' | 'expiredRows' | 'otherSignRows' | 'unmatchableCalls' | 'accounted'

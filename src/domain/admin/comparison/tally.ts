@@ -5,10 +5,11 @@
  */
 
 import type { Verdict } from './matching.ts'
-import type { CompareReport, Difference } from './report.ts'
-import { INCONCLUSIVE, NO_CALLS, NO_MATCH, NOTES } from './sentences.ts'
+import type { ComparedCall, CompareReport, Difference } from './report.ts'
+import { DOUBTS, type Doubt, INCONCLUSIVE, KEEP_LONGER, NO_CALLS, NO_MATCH, NOTES, PARTLY } from './sentences.ts'
 
 const DIFFERENCES_MAX = 1_000
+const UNDECIDED_MAX = 100
 
 export class Tally {
   calls = 0
@@ -19,29 +20,45 @@ export class Tally {
   readonly #differences: Difference[] = []
   readonly #counts = { missing: 0, unknown: 0, twice: 0, amount: 0, 'failed-but-charged': 0, 'in-doubt': 0 }
   readonly #apart = { edgeRows: 0, edgeCalls: 0, expiredRows: 0, otherSignRows: 0, unmatchableCalls: 0, accounted: 0 }
+  readonly #undecided: Record<Doubt, ComparedCall[]> = { otherCall: [], unnamed: [], uncovered: [], edge: [] }
 
-  add(verdict: Verdict): void {
+  /** Returns the verdict if it is a difference. */
+  add(verdict: Verdict | undefined): Difference | undefined {
+    if (verdict === undefined) return undefined
     if (verdict === 'matched') this.#matched += 1
     else if (typeof verdict === 'string') this.#apart[verdict] += 1
-    else {
+    else if ('doubt' in verdict) {
+      this.#apart[verdict.doubt === 'edge' ? 'edgeCalls' : 'unmatchableCalls'] += 1
+      const alike = this.#undecided[verdict.doubt]
+      if (alike.length < UNDECIDED_MAX) alike.push(verdict.call)
+    } else {
       this.#counts[verdict.kind] += 1
       if (++this.total <= DIFFERENCES_MAX) this.#differences.push(verdict)
+      return verdict
     }
+    return undefined
   }
 
   /** @param hasCalls - The store has a call of the effect, in any period. */
-  report(hasCalls: boolean): CompareReport {
+  report(hasCalls: boolean, remarks: readonly string[]): CompareReport {
     const { calls, rows, total, unreadable } = this
     const apart = this.#apart
     const uncompared = apart.edgeRows + apart.expiredRows + apart.otherSignRows
-    const isInconclusive = (rows > 0 || !hasCalls) && rows === uncompared
+    const isVoid = (rows > 0 || !hasCalls) && rows === uncompared
+    const isPartial = apart.edgeRows + apart.expiredRows + apart.unmatchableCalls + unreadable > 0
     const notes = Object.entries({ ...apart, unreadable })
       .filter(([, count]) => count > 0)
       .map(([reason, count]) => `${NOTES[reason as keyof typeof NOTES]}: ${count}.`)
+    notes.push(...remarks)
     if (!hasCalls) notes.push(NO_CALLS)
-    if (isInconclusive) notes.push(INCONCLUSIVE)
+    else if (apart.expiredRows > 0) notes.push(KEEP_LONGER)
+    if (isVoid) notes.push(INCONCLUSIVE)
     else if (calls > 0 && rows > 0 && rows === uncompared + this.#counts.unknown) notes.push(NO_MATCH)
+    if (isPartial && !isVoid) notes.push(PARTLY)
+    const undecided = Object.entries(this.#undecided).flatMap(([doubt, alike]) =>
+      alike.map((call) => ({ call, sentence: DOUBTS[doubt as Doubt] })),
+    )
     const found = { matched: this.#matched, total, counts: this.#counts, differences: this.#differences }
-    return { calls, rows, ...found, apart, isInconclusive, notes }
+    return { calls, rows, ...found, apart, undecided, isInconclusive: isVoid || isPartial, notes }
   }
 }

@@ -9,7 +9,7 @@ import { shellWord } from '../../../shared/shell-word.ts'
 import { evidenceOf, type StoredEvidence } from '../../effect/evidence.ts'
 
 /** The default of the option, for a call that an earlier release made. */
-const SETTLE_ASSUMED_MS = 120_000
+export const SETTLE_ASSUMED_MS = 120_000
 
 /** The evidence about a call without a result. */
 export interface CallEvidence {
