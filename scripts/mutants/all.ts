@@ -1,6 +1,7 @@
 import { actMutants } from './acts.ts'
 import { brokerKitMutants } from './broker-kit.ts'
 import { cancelMutants } from './cancel.ts'
+import { comparisonMutants } from './comparison.ts'
 import { compensationMutants } from './compensation.ts'
 import { consumerMutants } from './consumers.ts'
 import { cosmosMutants } from './cosmos.ts'
@@ -57,6 +58,7 @@ export const mutants: readonly Mutant[] = [
   ...cancelMutants,
   ...endingMutants,
   ...refusedMutants,
+  ...comparisonMutants,
   ...actMutants,
   ...repairMutants,
   ...lateMutants,

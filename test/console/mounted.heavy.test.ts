@@ -124,6 +124,28 @@ describe.skipIf(!isInstalled)('the mounted console', { timeout: 300_000 }, () =>
     )
   })
 
+  test('proposes the period of the rows, takes a zone and an edge, and offers no act beyond the rows', async () => {
+    const { once, url } = await onPostgres()
+    const facts = { amount: 100, currency: 'EUR', reference: 'order-7' }
+    await once.run({ scope: 'acme', key: 'k', payload: null }, (op) =>
+      op.effect('charge', { request: null, delivery: 'keyed', facts, call: () => ({ id: 'ch_7' }) }),
+    )
+    const user = await visit(`${url}/#/statement`)
+    const field = (label: string) => user.main.getByLabel(label, { exact: true })
+    const buffer = Buffer.from('id,created\na,2020-03-01 00:21:05\nb,2020-03-01 23:22:07\n')
+    await user.main.getByLabel('choose a file').setInputFiles({ name: 'day.csv', mimeType: 'text/csv', buffer })
+    expect(await field('Until').inputValue()).toBe('2020-03-02T08:22:07')
+    await user.main.getByText('Numbers, dates and rows').click()
+    await field('Time zone').fill('Europe/Berlin')
+    await expect.poll(() => field('From').inputValue(), WAIT).toBe('2020-03-01T00:21:05')
+    await field('Until').fill('2099-01-01T00:00')
+    await field('Edge in minutes').fill('60')
+    await button(user.main, 'Compare').click()
+    await shows(user.main.getByRole('table', { name: 'Not checked' }), 'order-7 · ch_7')
+    expect(await user.main.textContent()).toMatch(/2020-02-29T23:21:05.*2098-12-31T23:00:00.*--edge-ms 3600000/)
+    expect(await button(user.main, 'Account for it…').count()).toBe(0)
+  })
+
   test("shows a viewer no act, and answers 403 to an operator's dialog after the role is lost", async () => {
     const { person, url, quarantine, startJob, actors } = await onPostgres()
     await quarantine(['m-1'])

@@ -16,6 +16,8 @@ export interface Call extends Sent {
 
 export interface Applied extends Call {
   readonly id: string
+  readonly round: number
+  readonly atMs: number
 }
 
 /** The provider sends `status`, and the shop keeps `isPaid`. So a result that has bypassed `keep` is not booked. */
@@ -43,12 +45,12 @@ export class Provider {
   readonly record: Applied[] = []
   /** Runs while the caller waits for its answer. Must not reject. */
   duringCall: (call: Call, isAnswered: boolean) => Promise<void> = async () => {}
-  readonly #weather: { readonly isCalm: boolean }
+  readonly #weather: { readonly isCalm: boolean; readonly round: number }
   readonly #byKey = new Map<string, { readonly body: string; readonly answer: Result | Failure }>()
   readonly #late: (() => void)[] = []
   readonly #waiting: Promise<void>[] = []
 
-  constructor(weather: { readonly isCalm: boolean }) {
+  constructor(weather: { readonly isCalm: boolean; readonly round: number }) {
     this.#weather = weather
   }
 
@@ -115,7 +117,7 @@ export class Provider {
       call.order.note(refusal[1])
       return refusal
     }
-    const applied = { ...call, id: `${call.name}_${this.record.length}` }
+    const applied = { ...call, id: `${call.name}_${this.record.length}`, round: this.#weather.round, atMs: Date.now() }
     this.record.push(applied)
     call.order.note('applied', applied.id)
     return fate === '500 after the work' ? [500, 'api_error'] : resultOf(applied)

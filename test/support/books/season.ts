@@ -8,6 +8,7 @@ import type { Store } from '../../../src/contracts/store/store.ts'
 import { createOnce } from '../../../src/index.ts'
 import { formsOf } from '../dump.ts'
 import { KEYS } from '../scenes/encrypted-shop.ts'
+import { compareStatements } from './bookkeeper.ts'
 import { Crashes } from './crashes.ts'
 import { erase, interrupt, readOutcome, visit } from './customers.ts'
 import { faultsOf } from './judge.ts'
@@ -74,6 +75,7 @@ export class Season {
   /** @returns the orders that are unfinished or were listed. */
   async #operate(shop: Shop): Promise<readonly Order[]> {
     const world = this.#world
+    if (!world.isCalm && this.#stores[0].calls !== undefined) await compareStatements(world, shop.once.admin)
     const listed = await new Operator(world, shop.once.admin).followAdvice()
     const unfinished = await shop.once.admin.unfinished({ states: ['processing', 'unknown', 'parked'], limit: 1_000 })
     // A request that has changed nothing may wait for its caller for ever.

@@ -124,6 +124,14 @@ test('a comparison in which no row counts fails', async () => {
   expect([code, out]).toEqual([1, expect.stringContaining('No row could be compared')])
 })
 
+test('--zone applies to the period, and a partly checked file fails', async () => {
+  const day = new Date(Date.now() - 5 * 86_400_000).toJSON().slice(0, 10)
+  const file = await saved('zone.csv', ...PAID, `py_1;;5,00;${day} 00:30`)
+  const from = (start: string) => cli('compare', file, ...PERIOD, '--from', start, ...GERMAN)
+  expect(await from(day)).toMatchObject({ code: 3, out: expect.stringContaining('1 unknown') })
+  expect(await from(`${day}T00:00Z`)).toMatchObject({ code: 1, out: expect.stringContaining('is incomplete') })
+})
+
 test('wrong use is refused before the file is read', async () => {
   const [file, huge] = [await saved('kept.csv', ...PAID), await saved('huge.csv')]
   await truncate(huge, FILE_BYTES_MAX + 1)

@@ -295,6 +295,7 @@ test('the former number of rows is the undo of accountForRows, if the audit log 
   const order = await unknownOrder(placeOf((await onPostgres(context)).store))
   const ann = deskOf(order.once)
   const rows = (count: number) => ({ act: 'accountForRows', ...order.charge, rows: count }) as const
+  expect((await ann.preview(rows(2))).undoing).toMatch(/^To take this back/)
   expect([(await ann.act(rows(2))).undo, (await ann.act(rows(3))).undo]).toEqual([undefined, rows(2)])
   expect((await ann.audit()).entries.map(({ undo }) => undo)).toEqual([rows(2), undefined])
 })

@@ -121,7 +121,10 @@ export class Matching {
 
   #callOf(row: StatementRow, hashes: Hashes): number | undefined {
     for (const name of NAMES) {
-      const found = this.#calls.find(name, hashes[name])
+      let found = this.#calls.find(name, hashes[name])
+      // An order can have several calls, so its reference proves nothing about a call of another time.
+      if (name === 'reference')
+        found = found.filter((one) => this.#calls.state(one) === 'done' || this.#isNear(one, row))
       if (found.length === 0) continue
       const call = found.reduce((best, one) =>
         this.#fit(one, row, hashes) > this.#fit(best, row, hashes) ? one : best,

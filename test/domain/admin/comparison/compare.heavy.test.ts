@@ -188,6 +188,35 @@ describe.each([
     })
   })
 
+  test('a second charge three weeks later is in both statements, until a person accounts for one', async () => {
+    const { store, pass } = await open()
+    const { once, charge, compare } = shopOn(store, KEYS)
+    const first = await charge('order')
+    await pass(21 * DAY_MS)
+    const second = await charge('again', { facts: { reference: 'order' } })
+    const earlier = { fromMs: Date.now() - 22 * DAY_MS, toMs: Date.now() - 20 * DAY_MS }
+    const both = async () =>
+      [await compare([{ id: 'ch_order' }], earlier), await compare([{ id: 'ch_again' }])].flatMap(kinds)
+    expect(await both()).toEqual([
+      ['twice', first],
+      ['twice', second],
+    ])
+    await once.admin.accountForRows({ id: second, effect: 'charge', rows: 1 }, ACT)
+    expect(await both()).toEqual([])
+  })
+
+  test('a month with expired records is inconclusive, and two of its rows for one order are a difference', async () => {
+    const { charge, compare } = shopOn((await open()).store)
+    await charge('kept')
+    const fromMs = Date.now() - 36 * DAY_MS
+    const rows = ['a', 'b', 'a'].map((reference, n) => ({ id: `ch_${n}`, reference, atMs: fromMs }))
+    expect(await compare([...rows, { id: 'ch_kept' }], { fromMs })).toMatchObject({
+      differences: [{ kind: 'twice', row: { id: 'ch_2' }, sentence: expect.stringContaining('line 1') }],
+      isInconclusive: true,
+      notes: expect.arrayContaining([expect.stringContaining('30 days')]),
+    })
+  })
+
   test('a call that began in the period and was repeated days later has its row in the period', async () => {
     const { store, pass } = await open()
     const { charge, compare } = shopOn(store)
