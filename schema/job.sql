@@ -872,6 +872,8 @@ $function$;
 -- As in 0005, with p_evidence and p_facts.
 -- Replaced by 0036_left_steps.sql
 -- Also stores the verdict of a call with `mayStay`.
+-- Replaced by 0043_call_hashes.sql
+-- Also stores the hashes.
 create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
     p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
     p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
@@ -932,6 +934,8 @@ $function$;
 -- As in 0005, with p_evidence and p_facts.
 -- Replaced by 0036_left_steps.sql
 -- Also stores the verdict of a call with `mayStay`.
+-- Replaced by 0043_call_hashes.sql
+-- Also stores the hashes.
 create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
     p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
     p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
@@ -994,6 +998,8 @@ $function$;
 -- As in 0005, with p_evidence and p_facts.
 -- Replaced by 0036_left_steps.sql
 -- Also stores the verdict of a call with `mayStay`.
+-- Replaced by 0043_call_hashes.sql
+-- Also stores the hashes.
 create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
     p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
     p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
@@ -1030,6 +1036,75 @@ begin
       unknown_since)
     select u.id, u.fence, u.name, u.position, u.type, u.state, u.result_version, u.result, u.delivery, u.request,
       u.request_hash, u.provider_key, u.evidence, u.facts, u.verdict, case when u.delivery is not null then 0 end,
+      case when u.delivery is not null then 1 end, case when u.delivery is not null then 0 end,
+      case when u.delivery is not null then pg_catalog.clock_timestamp() end,
+      case when u.delivery is not null then pg_catalog.clock_timestamp() end,
+      case when u.state = 'unknown' then pg_catalog.clock_timestamp() end
+    from given u join mine m on m.n = u.n order by u.n
+    on conflict (operation_id, name) do nothing
+    returning operation_id, name
+  )
+  select case when (select count(*) from stored) = pg_catalog.cardinality(p_id)
+      then pg_catalog.repeat('s', pg_catalog.cardinality(p_id))
+      else (select pg_catalog.string_agg(
+          case when s.name is not null then 's' when m.n is null then 'f' else 'e' end, '' order by g.n)
+        from given g left join mine m on m.n = g.n
+          left join stored s on s.operation_id = g.id and s.name = g.name) end
+    into v_flags;
+  return v_flags;
+end
+$function$;
+
+-- From 0005_job.sql
+-- Stores steps of operations that are owned by live leases and locked by nobody. Answers one letter for each: s = stored,
+-- e = a step of this name is there, f = not owned, or locked.
+-- Replaced by 0032_evidence.sql
+-- As in 0005, with p_evidence and p_facts.
+-- Replaced by 0036_left_steps.sql
+-- Also stores the verdict of a call with `mayStay`.
+-- Replaced by 0043_call_hashes.sql
+-- Also stores the hashes.
+create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
+    p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
+    p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
+    p_provider_key text[], p_evidence text[], p_facts text[], p_verdict text[], p_reference_hash bigint[],
+    p_id_hash bigint[])
+  returns text
+  language plpgsql
+  set enable_seqscan to 'off'
+  set enable_hashjoin to 'off'
+  set enable_mergejoin to 'off'
+as $function$
+declare
+  v_flags text;
+begin
+  with given as materialized (
+    select u.id, u.token, coalesce(u.fence, p_fence[1]) as fence, coalesce(u.name, p_name[1]) as name,
+      coalesce(u.position, p_position[1]) as position, coalesce(u.type, p_type[1]) as type,
+      coalesce(u.state, p_state[1]) as state, coalesce(u.result_version, p_result_version[1]) as result_version,
+      u.result, u.delivery, u.request, u.request_hash, u.provider_key, u.evidence, u.facts, u.verdict, u.reference_hash, u.id_hash,
+      u.n
+    from rows from (
+      pg_catalog.unnest(p_id), pg_catalog.unnest(p_token), pg_catalog.unnest(p_fence), pg_catalog.unnest(p_name),
+      pg_catalog.unnest(p_position), pg_catalog.unnest(p_type), pg_catalog.unnest(p_state),
+      pg_catalog.unnest(p_result_version), pg_catalog.unnest(p_result), pg_catalog.unnest(p_delivery),
+      pg_catalog.unnest(p_request), pg_catalog.unnest(p_request_hash), pg_catalog.unnest(p_provider_key),
+      pg_catalog.unnest(p_evidence), pg_catalog.unnest(p_facts), pg_catalog.unnest(p_verdict),
+      pg_catalog.unnest(p_reference_hash), pg_catalog.unnest(p_id_hash)
+    ) with ordinality as u(id, token, fence, name, position, type, state, result_version, result, delivery, request,
+      request_hash, provider_key, evidence, facts, verdict, reference_hash, id_hash, n)
+  ), mine as materialized (
+    select u.n from given u join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence
+      and o.state = 'processing' and o.lease_until > pg_catalog.clock_timestamp()
+    for share of o skip locked
+  ), stored as (
+    insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result, delivery, request,
+      request_hash, provider_key, evidence, facts, verdict, reference_hash, id_hash,
+      key_generation, attempts, looks, first_attempt_at, last_attempt_at,
+      unknown_since)
+    select u.id, u.fence, u.name, u.position, u.type, u.state, u.result_version, u.result, u.delivery, u.request,
+      u.request_hash, u.provider_key, u.evidence, u.facts, u.verdict, u.reference_hash, u.id_hash,
+      case when u.delivery is not null then 0 end,
       case when u.delivery is not null then 1 end, case when u.delivery is not null then 0 end,
       case when u.delivery is not null then pg_catalog.clock_timestamp() end,
       case when u.delivery is not null then pg_catalog.clock_timestamp() end,

@@ -267,6 +267,8 @@ $function$;
 -- Replaced by 0019_undo_finish.sql
 -- Replaced by 0032_evidence.sql
 -- As in 0019, and restores the evidence.
+-- Replaced by 0043_call_hashes.sql
+-- Also restores the hash of the result.
 create or replace function :schema.undo_operation(p_undo :schema.undo, p_dry boolean)
   returns text
   language plpgsql
@@ -306,7 +308,8 @@ begin
       not_applied = null, outcome_version = 0, outcome = null, expires_at = 'infinity'
     where id = v_job.id;
   update :schema.step set state = v_step.state, result = v_step.result, result_version = v_step.result_version,
-      looks = v_step.looks, provider_key = v_step.provider_key, unknown_since = v_step.unknown_since, evidence = v_step.evidence
+      looks = v_step.looks, provider_key = v_step.provider_key, unknown_since = v_step.unknown_since, evidence = v_step.evidence,
+      id_hash = v_step.id_hash
     where operation_id = v_job.id and name = v_step.name;
   -- Separately, because the trigger step_keep_key overwrites the column when the key changes.
   update :schema.step set former_keys = v_step.former_keys where operation_id = v_job.id and name = v_step.name;

@@ -47,6 +47,10 @@ create table :schema.step (
   verdict text,
   -- true: an operator has allowed its operation to continue although the code has another request for this call.
   may_change boolean,
+  -- Of `facts.reference` (src/contracts/store/call-hashes.ts). 0: there is none. Null with facts: an earlier release stored them.
+  reference_hash bigint,
+  -- The same for the provider's id in the result of a call.
+  id_hash bigint,
   constraint step_pkey primary key (operation_id, name),
   constraint step_operation_id_fkey foreign key (operation_id) references :schema.operation(id) on delete cascade
 );
@@ -66,8 +70,17 @@ create index step_former_keys on :schema.step using gin (former_keys) where form
 -- A webhook names an effect by the key that the provider was given.
 create index step_provider_key on :schema.step (provider_key) where provider_key is not null;
 
+-- From indexes/step_reference.sql
+-- why:      finds a call by its reference. Null is included, so that a search notices the calls of earlier releases.
+create index step_reference on :schema.step (reference_hash, created_at) where facts is not null and reference_hash is distinct from 0;
+
+-- From indexes/step_result_id.sql
+-- why:      finds a call by the id in its result. Null is included, so that a search notices the results of earlier releases.
+create index step_result_id on :schema.step (id_hash, created_at) where delivery is not null and result is not null and id_hash is distinct from 0;
+
 -- From 0033_accounted_rows.sql
-create trigger step_erase_facts before update of request_hash on :schema.step for each row when (new.request_hash = ''::text and new.facts is not null) execute function :schema.step_erase_facts();
+-- Replaced by 0043_call_hashes.sql
+create trigger step_erase_facts before update of request_hash on :schema.step for each row when (new.request_hash = ''::text) execute function :schema.step_erase_facts();
 
 -- From 0010_unaccounted.sql
 -- A key without a first attempt was never sent.
@@ -338,12 +351,16 @@ $function$;
 
 -- From 0033_accounted_rows.sql
 -- An erasure empties request_hash. That of the previous release does not know the facts, and a later one skips what is erased.
+-- Replaced by 0043_call_hashes.sql
+-- Also removes the hashes.
 create or replace function :schema.step_erase_facts()
   returns trigger
   language plpgsql
 as $function$
 begin
   new.facts := null;
+  new.reference_hash := null;
+  new.id_hash := null;
   return new;
 end
 $function$;

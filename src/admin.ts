@@ -107,7 +107,7 @@ export interface OnceAdmin {
   /** Backlogs, lanes, schedules, processes and queues at this moment. It costs the same with any backlog. */
   overview(): Promise<Overview>
   /**
-   * Finds operations and messages by indexes, and names what it could not search. It returns none of their data.
+   * Finds operations and messages by indexes, and names what it could not search. Of their data it returns only `facts`.
    *
    * @example
    * const { hits } = await once.admin.find({ scope: 'acme', key: 'order-4' })

@@ -5,16 +5,19 @@
  */
 
 import { useEffect, useRef } from 'preact/hooks'
-import type { Hit } from '../../src/domain/admin/search/query.ts'
+import type { Hit, HitCall } from '../../src/domain/admin/search/query.ts'
 import { linkTo, linkToStory, type Parameters, place } from '../data/place.ts'
 import { refresh, useRead } from '../data/read.ts'
 import { useShared } from '../data/shared.ts'
 import { scopeParts, visible } from '../parts/format.ts'
 import { Icon } from '../parts/icon.tsx'
-import { Answered, Card, Empty, Facts, Gaps, Name, Page, Sentences } from '../parts/layout.tsx'
+import { Answered, Badge, Card, Empty, Facts, Gaps, Name, Page, Sentences } from '../parts/layout.tsx'
 import { State } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
+
+const REPEATED =
+  'A marked call took effect more than once for one reference. Check at the provider whether that was meant.'
 
 export function SearchBox() {
   const input = useRef<HTMLInputElement>(null)
@@ -47,7 +50,7 @@ export function SearchBox() {
         ref={input}
         type="search"
         aria-label="Search"
-        placeholder="Customer and key, or any id or reference"
+        placeholder="Order, charge id, customer, or any id"
         autocomplete="off"
         spellcheck={false}
       />
@@ -66,6 +69,8 @@ export function SearchPage({ text = '', after }: Parameters) {
 
 function Examples() {
   const facts = {
+    "An order's reference": <Name text="order-4711" />,
+    "The provider's id of a charge": <Name text="ch_…" />,
     'A customer and a key': <Name text="acme order-4711" />,
     'A customer': <Name text="acme" />,
     'A reference from a response': <Name text="op_…" />,
@@ -77,6 +82,21 @@ function Examples() {
         <Facts facts={facts} />
       </div>
     </Card>
+  )
+}
+
+function SearchLink({ text }: { readonly text: string | undefined }) {
+  return text ? <a href={linkTo('search', { text })}>{visible(text)}</a> : null
+}
+
+function Call({ effect, state, reference, amount, currency, isRepeated }: HitCall) {
+  return (
+    <div>
+      <span class="muted">{visible(effect)}</span> <SearchLink text={reference} />{' '}
+      {amount && `${amount}\u00a0${currency} `}
+      {state !== 'done' && <State state={state} />}
+      {isRepeated && <Badge tone="bad">more than once</Badge>}
+    </div>
   )
 }
 
@@ -95,7 +115,11 @@ function Hits({ text, after }: { readonly text: string; readonly after: string |
           ) : (
             <Card
               title="Matches"
-              about={summary}
+              about={
+                hits.some(({ calls }) => calls?.some(({ isRepeated }) => isRepeated))
+                  ? `${summary} ${REPEATED}`
+                  : summary
+              }
               actions={
                 next && (
                   <a class="button" href={linkTo('search', { text, after: next })}>
@@ -112,7 +136,12 @@ function Hits({ text, after }: { readonly text: string; readonly after: string |
                   ['Name', (hit) => <a href={linkOf(hit)}>{visible(hit.name) || hit.type}</a>],
                   ['State', ({ state }) => <State state={state} />, 'tight'],
                   ['When', ({ atMs }) => <Time atMs={atMs} />, 'tight'],
-                  ['Customer', ({ scope }) => <Name text={scopeParts(scope)[0]} />],
+                  ['Customer', ({ scope }) => <SearchLink text={scopeParts(scope)[0]} />],
+                  hits.some(({ calls }) => calls) && [
+                    'Calls',
+                    ({ calls }) => calls?.map((call) => <Call key={call.effect} {...call} />),
+                    'wide',
+                  ],
                   [
                     'Id',
                     ({ type, id }) => (

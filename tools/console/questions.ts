@@ -12,6 +12,7 @@ import { type Asking, type Read, Refusal } from './answering.ts'
 import type { Body } from './body.ts'
 import type { Attention, Reads, Session } from './protocol.ts'
 import { stateReads } from './reads/index.ts'
+import { withoutFacts } from './reads/search.ts'
 import { SHARING, SharedReads, silence } from './sharing.ts'
 import { UPLOAD_BYTES_MAX, uploads } from './statements/index.ts'
 
@@ -45,6 +46,8 @@ export function questions(flags: string): (name: string, asking: Asking, body: B
       return { ...person, version: PACKAGE_VERSION, uploadBytesMax: UPLOAD_BYTES_MAX, flags } satisfies Session
     if (has(reads, name)) {
       const read = async () => reads[name](admin, given)
+      if (name === 'search' && person.role !== 'operator')
+        return withoutFacts((await shared.get(keyOf(name, given), read)) as Reads['search']['answer'])
       return await (name === 'attention' ? shared.get(name, read, CHECKING) : shared.get(keyOf(name, given), read))
     }
     if (person.role !== 'operator')

@@ -8,6 +8,7 @@
  */
 
 import type { ProofAct } from './act.ts'
+import { idHashOf } from './call-hashes.ts'
 import {
   type CallFinding,
   type EffectCall,
@@ -125,9 +126,11 @@ export function withProof(
   act: ProofAct,
 ): Pick<EffectFacts, 'state' | 'resultVersion' | 'looks' | 'providerKey' | 'answeredAttempt' | 'evidence'> & {
   readonly result: string | null
+  readonly idHash: number | null
 } {
   const { evidence, note } = act
-  const call = { providerKey, answeredAttempt: attempt ?? facts.answeredAttempt }
+  const idHash = proof.state === 'notApplied' ? null : idHashOf(proof)
+  const call = { providerKey, idHash, answeredAttempt: attempt ?? facts.answeredAttempt }
   // The mark goes with a person's unchecked result, or every owner would wait for a key to read nothing.
   const resultVersion = facts.resultVersion - (isEncryptedResult(facts.resultVersion) ? ENCRYPTED : 0)
   const proven =

@@ -193,6 +193,8 @@ export interface EffectIntent {
   readonly evidence?: string | undefined
   /** JSON text that stays until the operation is erased. Only a store with `calls` needs to keep it. */
   readonly facts?: string | undefined
+  /** @internal Comes with encrypted facts (./call-hashes.ts). */
+  readonly referenceHash?: number | null | undefined
   /** The option of the effect; a stored call also has it after its compensation. A store may ignore it. */
   readonly mayStay?: true | undefined
 }
@@ -206,6 +208,8 @@ export interface NewStep {
   /** JSON text; null when there is none (yet). */
   readonly result: string | null
   readonly resultVersion: number
+  /** @internal Comes with the encrypted result of a call (./call-hashes.ts). */
+  readonly idHash?: number | null | undefined
   readonly effect?: EffectIntent | undefined
   /** Of a transaction, as in `NewRecord`. */
   readonly links?: string | undefined
@@ -254,6 +258,8 @@ export type EffectChange =
       readonly result: string | null
       readonly resultVersion: number
       readonly attempt?: number | undefined
+      /** @internal Comes with the encrypted result of a call (./call-hashes.ts). */
+      readonly idHash?: number | null | undefined
       /** @internal Also replaces a result that came as a proof for this key. A store that ignores it answers `decided`. */
       readonly overProofOf?: string | undefined
     }
@@ -327,7 +333,13 @@ export interface EffectCall {
 export type CallFinding = 'turnedAway' | 'refused' | 'doubted'
 
 export type EffectProof =
-  | { readonly state: 'done' | 'refused'; readonly result: string | null; readonly resultVersion: number }
+  | {
+      readonly state: 'done' | 'refused'
+      readonly result: string | null
+      readonly resultVersion: number
+      /** @internal Comes with the encrypted result of a call (./call-hashes.ts). */
+      readonly idHash?: number | null | undefined
+    }
   /**
    * Proven that nothing happened: the effect may be attempted again, with the same key. It becomes `intended`, with
    * `looks` = LOOKS_PROVEN.

@@ -5,6 +5,7 @@
  */
 
 import type { ProofAct } from './act.ts'
+import { idHashOf, referenceHashOf } from './call-hashes.ts'
 import { type EffectFacts, isInDoubt, type ProvenCall, withProof } from './effect-resolution.ts'
 import {
   type EffectChange,
@@ -46,7 +47,8 @@ export function newStepRow({ effect: intent, ...step }: NewStep, fence: bigint, 
   const unknownSinceMs = step.state === 'unknown' ? nowMs : null
   const request = step.state === 'done' || step.state === 'refused' ? 'null' : intent.request
   const instants = { firstAttemptAtMs: nowMs, lastAttemptAtMs: nowMs, unknownSinceMs }
-  return { ...step, fence, effect: { ...intent, request, ...counts, ...instants } }
+  const effect = { ...intent, request, referenceHash: referenceHashOf(intent), ...counts, ...instants }
+  return { ...step, fence, idHash: idHashOf(step), effect }
 }
 
 /** The step after its owner's change, or why it stays as it is. */
@@ -89,7 +91,7 @@ export function changedStepRow(
       const { to: state, result, resultVersion, attempt: answeredAttempt = null } = change
       const { evidence: _evidence, ...kept } = effect
       const answered = { ...kept, request: 'null', answeredAttempt, unknownSinceMs: null }
-      return { ...step, state, result, resultVersion, effect: answered }
+      return { ...step, state, result, resultVersion, idHash: idHashOf(change), effect: answered }
     }
   }
 }
@@ -100,7 +102,8 @@ export function reopenedStepRow(step: StepRow, intent: EffectIntent, fence: bigi
   const { facts: _facts, ...effect } = step.effect
   const newKey = { keyGeneration: effect.keyGeneration + 1, unused: true, formerKeys: keysBefore(effect) }
   const open = { ...effect, ...intent, looks: LOOKS_PROVEN, ...(intent.providerKey !== effect.providerKey && newKey) }
-  return { ...step, state: 'intended', result: null, resultVersion: 1, fence, effect: open }
+  const hashed = { ...open, referenceHash: referenceHashOf(intent) }
+  return { ...step, state: 'intended', result: null, resultVersion: 1, idHash: null, fence, effect: hashed }
 }
 
 /** The calls that a cancel with `withholds` changes, after that change. */
@@ -128,15 +131,22 @@ export function provenStepRow(
   call: ProvenCall,
   act: ProofAct,
 ): StepRow {
-  const { state, result, resultVersion, ...changes } = withProof(facts, proof, call, act)
+  const { state, result, resultVersion, idHash, ...changes } = withProof(facts, proof, call, act)
   const formerKeys = call.providerKey === effect.providerKey ? effect.formerKeys : keysBefore(effect)
   const unknownSinceMs = state === 'unknown' ? effect.unknownSinceMs : null
-  return { ...step, state, result, resultVersion, effect: { ...effect, ...changes, formerKeys, unknownSinceMs } }
+  return {
+    ...step,
+    state,
+    result,
+    resultVersion,
+    idHash,
+    effect: { ...effect, ...changes, formerKeys, unknownSinceMs },
+  }
 }
 
-export function stepRecordOf({ effect, verdict, ...step }: StepRow, nowMs: number): StepRecord {
+export function stepRecordOf({ effect, verdict, idHash: _idHash, ...step }: StepRow, nowMs: number): StepRecord {
   if (effect === undefined) return step
-  const { formerKeys: _formerKeys, answeredAttempt: _answeredAttempt, ...known } = effect
+  const { formerKeys: _formerKeys, answeredAttempt: _answeredAttempt, referenceHash: _hash, ...known } = effect
   const { firstAttemptAtMs, lastAttemptAtMs, unknownSinceMs, unused, ...visible } = known
   const ages = {
     firstAttemptAgeMs: unused ? 0 : nowMs - firstAttemptAtMs,

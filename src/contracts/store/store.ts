@@ -5,6 +5,7 @@
  */
 
 import type { BulkStore } from './bulk.ts'
+import type { CallFinder } from './call-finder.ts'
 import type { CallStore } from './calls.ts'
 import type { Check } from './checks.ts'
 import type { ContentStore } from './content.ts'
@@ -50,6 +51,8 @@ export interface Store<Tx> {
   inspector?(): Promise<Inspector>
   /** Loads the searches of `once.admin.find`. Without it, an operation is found only by its exact name. */
   finder?(): Promise<Finder>
+  /** @internal Loads the search by references and providers' ids. */
+  callFinder?(): Promise<CallFinder>
   /** Loads the checks of `doctor`, of which one must have the name `schema`. Without it, `doctor` calls `check`. */
   checks?(): Promise<readonly Check[]>
   /** Loads the rows of processes. Without it, processes write none. */

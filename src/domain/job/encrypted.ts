@@ -8,6 +8,7 @@
  * @module
  */
 
+import { type HashedResult, idHashOf, NO_TEXT, referenceHashOf } from '../../contracts/store/call-hashes.ts'
 import {
   type EffectCall,
   ENCRYPTED,
@@ -101,7 +102,7 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
       return jobs.changeEffect(
         lease,
         name,
-        isAnswer ? { ...change, ...encryptedResult(change, lease.id, name, ring) } : change,
+        isAnswer ? { ...change, ...encryptedAnswer(change, lease.id, name, ring) } : change,
       )
     },
     // The transaction is the store's own; its record is encrypted by `encryptStep`.
@@ -116,11 +117,11 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
       const result =
         stored === undefined
           ? { result: null, resultVersion: NO_RESULT }
-          : encryptedResult(proof, stored.id, stored.name, ring)
+          : encryptedAnswer(proof, stored.id, stored.name, ring)
       return await jobs.resolveEffect(reference, { ...proof, ...result }, act)
     },
     resolveCall: async (call, result, act) =>
-      await jobs.resolveCall(await asStored(call), encryptedResult(result, call.id, call.name, ring), act),
+      await jobs.resolveCall(await asStored(call), encryptedAnswer(result, call.id, call.name, ring), act),
     reportCall: async (call, finding, act) =>
       (await jobs.reportCall?.(await asStored(call), finding, act)) ?? 'notFound',
     complete: (lease, record) =>
@@ -131,11 +132,14 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
 function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
   const { name, state, effect } = step
   const hasResult = state === 'done' || state === 'refused'
-  const result = hasResult ? encryptedResult(step, id, name, ring) : {}
-  if (effect === undefined) return { ...step, ...result }
+  if (effect === undefined) return { ...step, ...(hasResult && encryptedResult(step, id, name, ring)) }
+  const result = hasResult ? encryptedAnswer(step, id, name, ring) : {}
   const request = encryptText(effect.request, stepPlace('request', id, name), ring)
   const requestHash = encryptText(effect.requestHash, stepPlace('hash', id, name), ring)
-  const facts = effect.facts && { facts: encryptText(effect.facts, stepPlace('facts', id, name), ring) }
+  const facts = effect.facts && {
+    facts: encryptText(effect.facts, stepPlace('facts', id, name), ring),
+    referenceHash: referenceHashOf(effect, ring.keys.get(ring.current)),
+  }
   return { ...step, ...result, effect: { ...effect, request, requestHash, ...facts } }
 }
 
@@ -162,7 +166,15 @@ function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord 
   return { ...step, ...plain, effect: { ...effect, ...request, ...facts } }
 }
 
-export function encryptedResult({ result, resultVersion }: Result, id: string, name: string, ring: KeyRing): Result {
+/** The result of a call, with the hash that a store cannot make from encrypted text. */
+export function encryptedAnswer(answer: Result, id: string, name: string, ring: KeyRing): Result & HashedResult {
+  return {
+    ...encryptedResult(answer, id, name, ring),
+    idHash: idHashOf(answer, ring.keys.get(ring.current)) ?? NO_TEXT,
+  }
+}
+
+function encryptedResult({ result, resultVersion }: Result, id: string, name: string, ring: KeyRing): Result {
   if (resultVersion === NO_RESULT) return { result, resultVersion }
   const place = stepPlace('result', id, name)
   return { result: encryptText(result, place, ring), resultVersion: resultVersion + ENCRYPTED }

@@ -13,7 +13,7 @@ import type { Timeline, TimelineReference } from '../../../src/domain/admin/time
 import { REFERENCE } from '../../../src/domain/operation/reference-text.ts'
 import { isOnceError } from '../../../src/shared/errors.ts'
 import { type CliIo, UsageError } from '../io.ts'
-import { hitsText, messageText } from '../list/hits.ts'
+import { callsText, hitsText, messageText } from '../list/hits.ts'
 import { type ReadFlags, readerOf, readOptions, withMessageData } from '../list/message-data.ts'
 import { operationText } from '../list/operation.ts'
 import { withSameTarget } from '../list/same-target.ts'
@@ -41,7 +41,10 @@ export function show(program: Command, io: CliIo): void {
   const command = program
     .command('show')
     .description('find an operation or a message, and show what has happened to it')
-    .argument('[anything]', "an id, an op_ reference, a provider's key, a message id, or a key without a tenant")
+    .argument(
+      '[anything]',
+      "an order's reference, a charge id, an id, an op_ reference, a provider's key, a message id, or a key without a tenant",
+    )
     .option('--scope <scope>', `the tenant, or a list such as ${SCOPE_EXAMPLE}; without --key, list its operations`)
     .option('--key <key>', 'the idempotency key, or the key of the job')
     .option('--provider-key <key>', 'only a key that a provider got')
@@ -90,8 +93,9 @@ async function outputOf(admin: OnceAdmin, query: FindQuery, flags: ShowFlags, io
     if (hits.length > 0) return listOutput({ ...found, unsearched: [...unsearched, `No details: ${error.message}`] })
   }
   if (shown !== undefined) {
-    // The same key may have run in a scope that was not searched.
-    if (flags.key !== undefined && only && flags.json !== true && unsearched.length > 0) io.err(unsearched.join('\n'))
+    // The same key may have run, or the same order may have been paid, in an operation that was not searched.
+    if ((flags.key ?? only?.calls) !== undefined && only && flags.json !== true && unsearched.length > 0)
+      io.err(unsearched.join('\n'))
     return withOthers(await operationOutput(admin, { ...shown, key: shown.key ?? flags.key ?? null }), shown.id, found)
   }
   if (hits.length === 0 && typeof query === 'string' && UUID.test(query)) {
@@ -114,7 +118,9 @@ const listOutput = (found: Hits): Output => ({ json: found, text: hitsText(found
 
 function withOthers({ json, text }: Output, shownId: string, found: Hits): Output {
   const others = found.hits.filter(({ id }) => id !== shownId)
-  return others.length === 0 ? { json, text } : { json: { ...json, others }, text: paragraphs([text, hitsText(found)]) }
+  const calls = found.hits.find(({ id }) => id === shownId)?.calls
+  if (others.length > 0) return { json: { ...json, facts: calls, others }, text: paragraphs([text, hitsText(found)]) }
+  return { json: { ...json, facts: calls }, text: paragraphs([text, callsText(calls ?? [])]) }
 }
 
 async function operationOutput(admin: OnceAdmin, shown: ShownOperation): Promise<Output> {

@@ -1,5 +1,5 @@
 /**
- * Search: one text, tried as an id or key, as a customer and a key, and as a customer.
+ * Search: one text, tried as an id, reference or key, as a customer and a key, and as a customer.
  *
  * @module
  */
@@ -22,6 +22,15 @@ export async function searchUnquoted(admin: OnceAdmin, given: Reads['search']['g
   const found = await search(admin, given)
   const text = QUOTED.exec(given.text.trim())?.[1]?.trim()
   return found.hits.length === 0 && text ? await search(admin, { ...given, text }) : found
+}
+
+/** For a viewer, because facts are data of users. */
+export function withoutFacts(found: Hits): Hits {
+  const hits = found.hits.map((hit) => ({
+    ...hit,
+    calls: hit.calls?.map(({ effect, state, atMs, isRepeated }) => ({ effect, state, atMs, isRepeated })),
+  }))
+  return { ...found, hits }
 }
 
 async function search(admin: OnceAdmin, { text: typed, after }: Reads['search']['given']): Promise<Hits> {

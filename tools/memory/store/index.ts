@@ -7,6 +7,7 @@
 import { randomBytes } from 'node:crypto'
 import type { MigrationReport } from '../../../src/contracts/store/migration.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
+import { memoryCallFinder } from './call-finder.ts'
 import { MemoryDatabase, type MemoryTx } from './database.ts'
 import { memoryEraser } from './eraser.ts'
 import { memoryEvidence } from './evidence.ts'
@@ -73,6 +74,7 @@ export function memory(): MemoryStore {
     processes: async () => processes,
     eraser: async () => memoryEraser({ jobs, outbox, inbox, progress }, audit),
     evidence: async () => memoryEvidence(operations.records),
+    callFinder: async () => memoryCallFinder(operations.records),
     wiper: async () => ({ wipe }),
     repairs: memoryRepairs(jobs, outbox, inbox, audit),
     nowMs: () => database.now(),

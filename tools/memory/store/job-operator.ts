@@ -5,6 +5,7 @@
  */
 
 import type { Act, PartAct, ProofAct, VersionedAct } from '../../../src/contracts/store/act.ts'
+import { idHashOf } from '../../../src/contracts/store/call-hashes.ts'
 import { isCancelled } from '../../../src/contracts/store/cancel.ts'
 import {
   type EffectFacts,
@@ -96,12 +97,7 @@ export class MemoryJobOperator implements Unaccounted {
   }
 
   /** Writes a proof that gets `decided` into the states that undo would restore. */
-  #keepProof(
-    { job, step, effect, facts }: Located,
-    { result, resultVersion }: CallResult,
-    call: ProvenCall,
-    act: Act,
-  ): void {
+  #keepProof({ job, step, effect, facts }: Located, proof: CallResult, call: ProvenCall, act: Act): void {
     const { records, operations } = this.#table
     if (resolutionOf(facts, 'done', call).verdict !== 'decided' || records.isFinal(job.id)) return
     const log = undoLogOf(operations.database)
@@ -114,8 +110,9 @@ export class MemoryJobOperator implements Unaccounted {
     const proven: StepRow = {
       ...step,
       state: 'done',
-      result,
-      resultVersion,
+      result: proof.result,
+      resultVersion: proof.resultVersion,
+      idHash: idHashOf(proof),
       effect: { ...effect, unknownSinceMs: null },
     }
     if (isOpen) this.#table.put(withStep(job, proven))

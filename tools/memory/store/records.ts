@@ -176,9 +176,10 @@ export class MemoryRecords {
     if (finished === undefined) return
     const fingerprint = { mode: finished.fingerprint.mode, value: new Uint8Array(0), keyId: null }
     const outcomeVersion = finished.notApplied === true ? finished.outcomeVersion : ERASED
+    const emptied = { request: 'null', requestHash: '', facts: undefined, referenceHash: null }
     const steps = [...(job?.steps ?? [])].map(([name, { effect, ...step }]): [string, StepRow] => [
       name,
-      { ...step, result: null, effect: effect && { ...effect, request: 'null', requestHash: '', facts: undefined } },
+      { ...step, result: null, idHash: null, effect: effect && { ...effect, ...emptied } },
     ])
     const events = (job?.events ?? []).map((one) => (OWN_DETAIL.includes(one.event) ? one : { ...one, detail: null }))
     this.#rows.set(id, {

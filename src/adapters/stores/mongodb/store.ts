@@ -91,6 +91,7 @@ export function storeOn(
     repairs: mongoRepairs(host, inbox),
     inspector: async () => (await import('./admin/inspection/inspector.ts')).mongoInspector(database),
     finder: async () => (await import('./admin/search/finder.ts')).mongoFinder(database),
+    callFinder: async () => (await import('./admin/search/calls.ts')).mongoCallFinder(database),
     contents: async () => (await import('./admin/contents.ts')).mongoContents(database),
     history: async () => (await import('./admin/history.ts')).mongoHistory(database),
     checks: async () => (await import('./admin/checks.ts')).mongoChecks(database, COLLECTIONS),

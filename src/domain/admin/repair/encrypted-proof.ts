@@ -11,7 +11,7 @@
 import type { EffectProof, EffectReference, JobRecord } from '../../../contracts/store/job.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { isEncrypted, isEncryptedEverywhere, keyMissing, opens } from '../../../encryption/text.ts'
-import { encryptedOutcome, encryptedResult, payloadPlace, stepPlace } from '../../job/encrypted.ts'
+import { encryptedAnswer, encryptedOutcome, payloadPlace, stepPlace } from '../../job/encrypted.ts'
 import { callerOf, encryptedPart } from '../../job/finish/stored.ts'
 import { knownRings } from '../../job/known-rings.ts'
 import { finisherOf } from '../../operation/caller.ts'
@@ -27,7 +27,7 @@ export async function proofFromOutside<Tx>(
   if (effect === undefined || proof.state === 'notApplied') return proof
   const { id, name, requestHash } = effect
   const ring = ringOf(engine, requestHash, stepPlace('hash', id, name))
-  return ring === undefined ? proof : { ...proof, ...encryptedResult(proof, id, name, ring) }
+  return ring === undefined ? proof : { ...proof, ...encryptedAnswer(proof, id, name, ring) }
 }
 
 export async function outcomeFromOutside<Tx>(

@@ -9,10 +9,12 @@ import type { Engine } from '../../operation/engine.ts'
 import { REFERENCE } from '../../operation/reference-text.ts'
 import { type ShowReference, show } from '../inspection/show.ts'
 import { findId, UUID } from '../reference.ts'
+import { type CallSearch, callSearch } from './calls.ts'
 import { messageHits, whereabouts } from './messages.ts'
 import { ofCustomer, ofKey } from './operations.ts'
+import { ofOrder, recentOrders, withCalls } from './orders.ts'
 import { afterOf, type FindQuery, HITS_DEFAULT, type Hit, type Hits, type Question, questionOf } from './query.ts'
-import { Search } from './search.ts'
+import { ifAllowed, Search } from './search.ts'
 
 interface Matches {
   readonly operations: readonly OperationRow[]
@@ -26,25 +28,39 @@ const ENTRY_ID = /^[1-9]\d{0,17}$/
 export async function find(engine: Engine<unknown>, query: FindQuery): Promise<Hits> {
   const question = questionOf(query)
   const finder = await engine.store.finder?.()
-  if (finder === undefined) return await withoutFinder(engine, question)
-  const search = new Search(engine, finder)
-  const { operations, messages = [] } = await matchesOf(search, question)
+  const { name, traits } = engine.store
+  if (finder === undefined && traits?.partitioned === true) {
+    const lack = `The store "${name}" cannot search. It finds an operation only by once.admin.show({ scope, key, partition }).`
+    return { hits: [], summary: 'Nothing was searched.', unsearched: [lack] }
+  }
+  const search = finder && new Search(engine, finder)
+  const unsearched = search?.unsearched ?? new Set<string>()
+  const calls = await callSearch(engine, unsearched)
+  const { operations, messages = [] } = await (search
+    ? matchesOf(search, calls, question)
+    : withoutFinder(engine, calls, question, unsearched))
   const rows = [...new Map(operations.map((row) => [row.id, row])).values()]
   rows.sort((one, other) => (other.atMicros ?? 0) - (one.atMicros ?? 0) || (one.id < other.id ? 1 : -1))
   const limit = question.by === 'customer' ? question.limit : HITS_DEFAULT
   const last = rows.length > limit ? rows[limit - 1] : undefined
   if (last !== undefined && question.by !== 'customer') {
-    search.unsearched.add(`More than ${limit} operations match, and the others are left out.`)
+    unsearched.add(`More than ${limit} operations match, and the others are left out.`)
   }
-  const hits = [...messages, ...rows.slice(0, limit).map(operationHit)]
+  const page = rows.slice(0, limit).map(operationHit)
+  // Only a customer's list is read for its amounts. Other answers are complete without them.
+  const refusals = question.by === 'customer' ? unsearched : new Set<string>()
+  const detailed = calls && (await ifAllowed(refusals, 'references and amounts', () => withCalls(calls, page)))
+  const hits = [...messages, ...(detailed ?? page)]
   hits.sort((one, other) => (other.atMs ?? 0) - (one.atMs ?? 0))
   const after = last !== undefined && question.by === 'customer' ? { after: afterOf(last) } : {}
-  return { ...answer(question, hits, [...search.unsearched]), ...after }
+  return { ...answer(question, hits, [...unsearched]), ...after }
 }
 
-async function matchesOf(search: Search, question: Question): Promise<Matches> {
-  if (question.by === 'customer')
-    return { operations: await ofCustomer(search, question.tenant, question.period, question) }
+async function matchesOf(search: Search, calls: CallSearch | undefined, question: Question): Promise<Matches> {
+  if (question.by === 'customer') {
+    const listed = await ofCustomer(search, question.tenant, question.period, question)
+    return { operations: listed ?? (await byCalls(calls, question)) }
+  }
   if (question.by === 'key') return { operations: await ofKey(search, question.tenant, question.key) }
   const { by, text } = question
   const named = by === 'text' ? await ofId(search, text) : []
@@ -53,11 +69,18 @@ async function matchesOf(search: Search, question: Question): Promise<Matches> {
   const callers = await search.finder.operations(ids ?? [])
   if (by === 'providerKey') return { operations: callers }
   const messages = await messagesFor(search, text)
+  const operations = [...callers, ...(await byCalls(calls, question))]
   if (text.length < UNIQUE_CHARS || callers.length + messages.length === 0) {
-    return { operations: [...callers, ...(await ofKey(search, [], text))], messages }
+    return { operations: [...operations, ...(await ofKey(search, [], text))], messages }
   }
   search.unsearched.add('The text has matched, so it was not also tried as a key.')
-  return { operations: callers, messages }
+  return { operations, messages }
+}
+
+async function byCalls(calls: CallSearch | undefined, question: Question): Promise<readonly OperationRow[]> {
+  if (calls === undefined || question.by === 'key' || question.by === 'providerKey') return []
+  const read = () => (question.by === 'customer' ? recentOrders(calls, question) : ofOrder(calls, question.text))
+  return (await ifAllowed(calls.unsearched, "references of orders, and providers' ids", read)) ?? []
 }
 
 async function ofId(search: Search, text: string): Promise<readonly OperationRow[]> {
@@ -76,12 +99,13 @@ async function messagesFor(search: Search, text: string): Promise<Hit[]> {
   return [...hits, { type: 'message', id: messageId, name: topic, state: 'quarantined', atMs: receivedAt.getTime() }]
 }
 
-async function withoutFinder(engine: Engine<unknown>, question: Question): Promise<Hits> {
-  const { name, traits, jobs } = engine.store
-  if (traits?.partitioned === true) {
-    const lack = `The store "${name}" cannot search. It finds an operation only by once.admin.show({ scope, key, partition }).`
-    return { hits: [], summary: 'Nothing was searched.', unsearched: [lack] }
-  }
+async function withoutFinder(
+  engine: Engine<unknown>,
+  calls: CallSearch | undefined,
+  question: Question,
+  unsearched: Set<string>,
+): Promise<Matches> {
+  const { name, jobs } = engine.store
   const references: ShowReference[] = []
   if (question.by === 'key' && question.tenant.length > 0)
     references.push({ scope: question.tenant, key: question.key })
@@ -90,13 +114,14 @@ async function withoutFinder(engine: Engine<unknown>, question: Question): Promi
   }
   const canFindCalls = jobs.effect !== undefined && !engine.parts.missing.includes('jobs')
   if ('text' in question && canFindCalls) references.push({ providerKey: question.text })
-  const hits: Hit[] = []
+  const operations: OperationRow[] = []
   for (const reference of references) {
     const shown = await show(engine, reference)
-    if (shown !== undefined) hits.push(operationHit({ ...shown, kind: shown.unfinished?.kind ?? undefined }))
+    if (shown !== undefined) operations.push({ ...shown, kind: shown.unfinished?.kind ?? undefined })
   }
-  const lack = `The store "${name}" cannot search for messages, for a key without its whole scope, or for a customer.`
-  return answer(question, hits, [lack])
+  const more = calls === undefined ? 'an order or a customer' : "a customer's operations without a call"
+  unsearched.add(`The store "${name}" cannot search for messages, for a key without its whole scope, or for ${more}.`)
+  return { operations: [...operations, ...(await byCalls(calls, question))] }
 }
 
 function operationHit({ id, scope, kind, state, atMicros }: OperationRow): Hit {
@@ -116,7 +141,7 @@ function summaryOf(by: Question['by'], count: number, isComplete: boolean): stri
   if (count === 0) {
     const why = 'it never committed, it has expired, or it has another scope.'
     return by === 'text'
-      ? `No such operation or message: ${why} Results are not searched; \`compare\` finds the id of a charge.`
+      ? `No such operation or message: ${why} An order is found by its whole \`facts.reference\` or the id in a call's result, until it is erased.`
       : `No such operation: ${why}`
   }
   if (count === 1) return 'There is one match.'

@@ -8,6 +8,7 @@
 import type { OperationRow, Position } from '../../../contracts/store/finder.ts'
 import { identify, uuidOf } from '../../operation/identity.ts'
 import type { Period } from '../period.ts'
+import { RECENT_ROWS } from './orders.ts'
 import { HASHES_MAX, SAMPLE_ROWS, type Search } from './search.ts'
 
 type Parts = readonly string[]
@@ -33,17 +34,19 @@ export async function ofKey(search: Search, tenant: Parts, key: string): Promise
   return await search.finder.operations([...ids, ...(runs ?? [])])
 }
 
-/** Newest first, and one more than `limit` if there is another page. */
+/** Newest first, and one more than `limit` if there is another page. Undefined without the index. */
 export async function ofCustomer(
   search: Search,
   tenant: Parts,
   { fromMs, toMs }: Period,
   { limit, after }: { readonly limit: number; readonly after: Position | undefined },
-): Promise<readonly OperationRow[]> {
+): Promise<readonly OperationRow[] | undefined> {
   const scopes = await indexedScopes(search, tenant)
   if (scopes === undefined) {
-    search.unsearched.add(`To list the operations of one customer, ${BUILD}.`)
-    return []
+    search.unsearched.add(
+      `Only calls among ${RECENT_ROWS} recent operations were searched. To list all operations of one customer, ${BUILD}.`,
+    )
+    return undefined
   }
   if (scopes.length > SCOPES_MAX) {
     search.unsearched.add(`Only ${SCOPES_MAX} scopes that begin like this were searched. Give more parts of the scope.`)

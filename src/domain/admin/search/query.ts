@@ -5,6 +5,7 @@
  */
 
 import type { InboxPlace, OperationRow, OutboxPlace, Position } from '../../../contracts/store/finder.ts'
+import type { StepState } from '../../../contracts/store/job.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
 import { identify, type ScopeInput, scopeParts } from '../../operation/identity.ts'
 import { type Period, periodOf } from '../period.ts'
@@ -12,13 +13,16 @@ import { isName, UUID } from '../reference.ts'
 
 /** A `scope` may be only the first parts of the stored one, such as the tenant without the route. */
 export type FindQuery =
-  /** An id, an `op_` reference, a provider's key, a message id, the id of a quarantine entry, or a key without its tenant. */
+  /**
+   * An order's `facts.reference`, the provider's id of a charge, a provider's key, an id, an `op_` reference, a message id, the id of
+   * a quarantine entry, or a key without its tenant.
+   */
   | string
   | { readonly scope?: ScopeInput | undefined; readonly key: string }
   | { readonly providerKey: string }
   | CustomerQuery
 
-/** The operations of one customer, newest first. Needs `migrate({ index: 'scope' })`. */
+/** The operations of one customer, newest first. Without `migrate({ index: 'scope' })`, only recent ones with a call. */
 export interface CustomerQuery extends Partial<Record<keyof Period, number | undefined>> {
   readonly scope: ScopeInput
   /** Most hits. Default 100; 1 to 1_000. */
@@ -27,7 +31,7 @@ export interface CustomerQuery extends Partial<Record<keyof Period, number | und
   readonly after?: string | undefined
 }
 
-/** An operation or a message, without its data. */
+/** An operation or a message, without its payload and results. */
 export interface Hit {
   readonly type: 'operation' | 'message'
   /** For `show` and `timeline`. */
@@ -40,6 +44,21 @@ export interface Hit {
   readonly atMs?: number | undefined
   /** Of an operation: JSON text. */
   readonly scope?: string | undefined
+  /** The calls that have `facts`, oldest first, as far as the role and the keys of this process can read them. */
+  readonly calls?: readonly HitCall[] | undefined
+}
+
+export interface HitCall {
+  readonly effect: string
+  readonly state: StepState
+  /** Of the last attempt. */
+  readonly atMs: number
+  readonly reference?: string | undefined
+  /** A decimal, such as `12.50`. */
+  readonly amount?: string | undefined
+  readonly currency?: string | undefined
+  /** It took effect, and so did a payment of this name and reference in another operation of the tenant. */
+  readonly isRepeated: boolean
 }
 
 export interface Hits {

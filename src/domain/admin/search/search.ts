@@ -28,15 +28,8 @@ export class Search {
     this.finder = finder
   }
 
-  /** undefined if the role may not read the table. The other tables may still have the answer. */
-  async ifAllowed<Read>(what: string, read: () => Promise<Read>): Promise<Read | undefined> {
-    try {
-      return await read()
-    } catch (error) {
-      if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
-      this.unsearched.add(`Not searched, because a right or a table is missing: ${what}.`)
-      return undefined
-    }
+  ifAllowed<Read>(what: string, read: () => Promise<Read>): Promise<Read | undefined> {
+    return ifAllowed(this.unsearched, what, read)
   }
 
   /** The names of such parts in the processes that have run lately. */
@@ -46,5 +39,20 @@ export class Search {
       rows.flatMap((row) => row.parts),
     )
     return [...new Set((await this.#parts).filter(({ part }) => parts.includes(part)).map(({ name }) => name))]
+  }
+}
+
+/** undefined if the role may not read the table. The other tables may still have the answer. */
+export async function ifAllowed<Read>(
+  unsearched: Set<string>,
+  what: string,
+  read: () => Promise<Read>,
+): Promise<Read | undefined> {
+  try {
+    return await read()
+  } catch (error) {
+    if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
+    unsearched.add(`Not searched, because a right or a table is missing: ${what}.`)
+    return undefined
   }
 }

@@ -107,6 +107,10 @@ export interface EffectFields extends Omit<EffectRow, 'firstAttemptAtMs' | 'last
   readonly accountedRows?: number | undefined
 }
 
+/** A query needs these filters to use the indexes `reference` and `resultId`. Every release's erasure takes a call out of both. */
+export const HAS_FACTS = { 'effect.facts': { $type: 'string' } } as const
+export const HAS_RESULT = { type: 'effect', result: { $type: 'string' } } as const
+
 const CALLED = { name: 1, 'effect.lastAttemptAt': 1, operation: 1 } as const
 
 /** The steps of one operation share a shard, so `_id` is unique. */
@@ -117,6 +121,12 @@ export const STEPS: CollectionDeclaration<StepDocument> = {
     { name: 'position', key: { operation: 1, position: 1 } },
     { name: 'providerKey', key: { 'effect.providerKey': 1 }, sparse: true },
     { name: 'formerKeys', key: { 'effect.formerKeys': 1 }, sparse: true },
+    {
+      name: 'reference',
+      key: { 'effect.referenceHash': 1, 'effect.firstAttemptAt': 1 },
+      partialFilterExpression: HAS_FACTS,
+    },
+    { name: 'resultId', key: { idHash: 1, 'effect.firstAttemptAt': 1 }, partialFilterExpression: HAS_RESULT },
     { name: 'called', key: CALLED, partialFilterExpression: { 'effect.lastAttemptAt': { $exists: true } } },
     // The further field only makes its key differ from that of `called`.
     {

@@ -6,6 +6,7 @@
  */
 
 import type { Act, ProofAct } from '../../../../contracts/store/act.ts'
+import { idHashOf } from '../../../../contracts/store/call-hashes.ts'
 import {
   type EffectFacts,
   isCallOf,
@@ -161,7 +162,7 @@ export class MongoResolution {
   }
 
   /** Writes a proof that gets `decided` because of an act into the states that undo would restore. */
-  async #keepProof(located: Located, { result, resultVersion }: CallResult, call: ProvenCall, act: Act): Promise<void> {
+  async #keepProof(located: Located, proof: CallResult, call: ProvenCall, act: Act): Promise<void> {
     const { session, found, job, document, step, effect, facts } = located
     const isProvisional = !isUnfinished(found) && found.provisional === true
     if (resolutionOf(facts, 'done', call).verdict !== 'decided' || !(isUnfinished(found) || isProvisional)) return
@@ -177,8 +178,9 @@ export class MongoResolution {
     const proven: StepRow = {
       ...step,
       state: 'done',
-      result,
-      resultVersion,
+      result: proof.result,
+      resultVersion: proof.resultVersion,
+      idHash: idHashOf(proof),
       effect: { ...effect, unknownSinceMs: null },
     }
     // Undoing the outcome of a whole operation leaves its steps as they are.

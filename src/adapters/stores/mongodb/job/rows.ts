@@ -85,7 +85,8 @@ export function stepDocumentOf(operation: string, row: StepRow): StepDocument {
     lastAttemptAt: new Date(lastAttemptAtMs),
     unknownSince: unknownSinceMs === null ? null : new Date(unknownSinceMs),
   }
-  return { ...document, effect: { ...effect, ...instants } }
+  // Outside `effect`, so that release 0.3.0 drops the hash when it stores another result.
+  return { ...document, idHash: row.idHash ?? null, effect: { ...effect, ...instants } }
 }
 
 /** @throws {OnceError} SCHEMA_NEWER. */
@@ -109,5 +110,5 @@ export function stepRowOf(document: StepDocument): StepRow {
     lastAttemptAtMs: lastAttemptAt.getTime(),
     unknownSinceMs: unknownSince?.getTime() ?? null,
   }
-  return { ...step, effect: { ...effect, ...instants } }
+  return { ...step, idHash: document.idHash, effect: { ...effect, ...instants } }
 }

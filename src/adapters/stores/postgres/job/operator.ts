@@ -5,6 +5,7 @@
  */
 
 import type { Act, PartAct, ProofAct, VersionedAct } from '../../../../contracts/store/act.ts'
+import { idHashOf } from '../../../../contracts/store/call-hashes.ts'
 import {
   type EffectFacts,
   isCallOf,
@@ -163,7 +164,7 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
       const { verdict, listed } = resolutionOf(effect, proof.state, call)
       const isProviders = proof.state === 'done' && 'providerKey' in reference
       if (verdict === 'decided' && isProviders && !effect.isFinal && checked !== effect.operation + effect.seen) {
-        const keep = this.#sql.effectKeepProof({ ...effect, ...proof, actor, reason })
+        const keep = this.#sql.effectKeepProof({ ...effect, ...proof, idHash: idHashOf(proof), actor, reason })
         const answer = await this.#runner.act(keep, 'keeping a proof')
         if (answer !== 'none') return answer === 'kept' ? 'decided' : 'busy'
         // An undo may have come first, so the effect is read again.

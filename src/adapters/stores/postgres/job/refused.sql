@@ -74,7 +74,7 @@ with owned as materialized (
   update :schema.step
   set fence = :fence::bigint, state = 'intended', looks = 32767, result = null, result_version = 1, answered_attempt = null,
     delivery = :delivery::text, request = :request::text, request_hash = :requestHash::text, facts = :facts::text,
-    provider_key = :providerKey::text,
+    provider_key = :providerKey::text, reference_hash = :referenceHash::bigint, id_hash = null,
     key_generation = least(key_generation + (provider_key <> :providerKey::text)::integer, 32767),
     first_attempt_at = case when provider_key = :providerKey::text then first_attempt_at end
   from owned

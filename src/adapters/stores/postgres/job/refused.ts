@@ -5,6 +5,7 @@
  */
 
 import type { Act, VersionedAct } from '../../../../contracts/store/act.ts'
+import { referenceHashOf } from '../../../../contracts/store/call-hashes.ts'
 import type { EffectIntent, FencedAnswer, Lease } from '../../../../contracts/store/job.ts'
 import { runIdsOf } from '../../../../contracts/store/job-replace.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
@@ -69,7 +70,13 @@ export class PostgresRefused implements RefusedWork<Lease, EffectIntent> {
   }
 
   reopen(lease: Lease, name: string, intent: EffectIntent): Promise<FencedAnswer> {
-    const values = { ...leaseValues(lease), ...intent, name, facts: intent.facts ?? null }
+    const values = {
+      ...leaseValues(lease),
+      ...intent,
+      name,
+      facts: intent.facts ?? null,
+      referenceHash: referenceHashOf(intent),
+    }
     return this.#asOwner(this.#sql.refusedReopen(values), 'changing an effect')
   }
 

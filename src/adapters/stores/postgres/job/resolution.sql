@@ -70,7 +70,7 @@ with locked_job as materialized (
   returning pg_catalog.json_build_object('proof', :proof::text, 'providerKey', provider_key) as detail
 ), stored as (
   update :schema.step effect
-  set state = :state:: :schema.step_state, result = :result::text, result_version = :resultVersion::smallint,
+  set state = :state:: :schema.step_state, result = :result::text, result_version = :resultVersion::smallint, id_hash = :idHash::bigint,
     looks = :looks::smallint, provider_key = :providerKey::text, answered_attempt = :answeredAttempt::smallint,
     unknown_since = case when :state:: :schema.step_state = 'unknown' then effect.unknown_since end, evidence = :evidence::text
   from unchanged
@@ -141,7 +141,8 @@ with acts as materialized (
 ), stored as (
   -- Undoing the outcome of a whole operation leaves its steps as they are.
   update :schema.step effect
-  set state = 'done', result = :result::text, result_version = :resultVersion::smallint, unknown_since = null
+  set state = 'done', result = :result::text, result_version = :resultVersion::smallint, id_hash = :idHash::bigint,
+    unknown_since = null
   from overruled
   where is_open and effect.operation_id = :id::uuid and effect.name = :name::text
 ), amended as (
@@ -153,7 +154,8 @@ with acts as materialized (
         'state', 'processing', 'due_at', case when kind is not null then pg_catalog.clock_timestamp() end) end
   ) || case when undo.act <> 'effect.resolve' then '{}' else pg_catalog.jsonb_build_object(
     'step', pg_catalog.to_jsonb(step) - 'request' || pg_catalog.jsonb_build_object(
-      'state', 'done', 'result', :result::text, 'result_version', :resultVersion::smallint, 'unknown_since', null)) end
+      'state', 'done', 'result', :result::text, 'result_version', :resultVersion::smallint, 'id_hash', :idHash::bigint,
+      'unknown_since', null)) end
   from overruled, acts
   where (undo.subject, undo.act, undo.seq) = (acts.subject, acts.act, acts.seq)
 ), audited as (

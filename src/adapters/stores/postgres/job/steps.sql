@@ -22,7 +22,8 @@ order by position, name;
 select :schema.job_write_steps(
   :id::uuid[], :token::uuid[], :fence::bigint[], :name::text[], :position::integer[], :type:: :schema.step_type[],
   :state:: :schema.step_state[], :resultVersion::smallint[], :result::text[], :delivery::text[], :request::text[],
-  :requestHash::text[], :providerKey::text[], :evidence::text[], :facts::text[], :verdict::text[]
+  :requestHash::text[], :providerKey::text[], :evidence::text[], :facts::text[], :verdict::text[],
+  :referenceHash::bigint[], :idHash::bigint[]
 ) as flags
 where pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true) is not null;
 
@@ -38,7 +39,8 @@ with owned as materialized (
 ), stored as (
   insert into :schema.step (
     operation_id, fence, name, position, type, state, result_version, result, delivery, request, request_hash, provider_key,
-    evidence, key_generation, attempts, looks, first_attempt_at, last_attempt_at, unknown_since, facts, verdict)
+    evidence, key_generation, attempts, looks, first_attempt_at, last_attempt_at, unknown_since, facts, verdict,
+    reference_hash, id_hash)
   select :id::uuid, :fence::bigint, :name::text, :position::integer, :type:: :schema.step_type, :state:: :schema.step_state,
     :resultVersion::smallint, :result::text, :delivery::text, :request::text, :requestHash::text, :providerKey::text,
     :evidence::text,
@@ -48,7 +50,7 @@ with owned as materialized (
     case when :delivery::text is not null then pg_catalog.clock_timestamp() end,
     case when :delivery::text is not null then pg_catalog.clock_timestamp() end,
     case when :state:: :schema.step_state = 'unknown' then pg_catalog.clock_timestamp() end,
-    :facts::text, :verdict::text
+    :facts::text, :verdict::text, :referenceHash::bigint, :idHash::bigint
   from owned
   on conflict (operation_id, name) do nothing
   returning 1

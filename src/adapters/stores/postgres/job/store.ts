@@ -7,6 +7,7 @@
  * @module
  */
 
+import { idHashOf } from '../../../../contracts/store/call-hashes.ts'
 import { answerOfRuns, type Cancel, type CancelAnswer } from '../../../../contracts/store/cancel.ts'
 import type {
   ClaimAnswer,
@@ -362,6 +363,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
           ...change,
           ...effect,
           state: change.to,
+          idHash: idHashOf(change),
           attempt: change.attempt ?? null,
           overProofOf: change.overProofOf ?? null,
         })

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { idHashOf, referenceHashOf } from '../../../../contracts/store/call-hashes.ts'
 import type { Cancel } from '../../../../contracts/store/cancel.ts'
 import type { Lease, NewJob, NewStep } from '../../../../contracts/store/job.ts'
 import { runIdsOf } from '../../../../contracts/store/job-replace.ts'
@@ -70,6 +71,8 @@ export function stepValues({ id, token, fence }: Lease, step: NewStep): StepValu
     providerKey: effect?.providerKey ?? null,
     evidence: effect?.evidence ?? null,
     facts: effect?.facts ?? null,
+    referenceHash: effect === undefined ? null : referenceHashOf(effect),
+    idHash: effect === undefined ? null : idHashOf(step),
     verdict: effect?.mayStay === true ? 'settled' : null,
   }
 }

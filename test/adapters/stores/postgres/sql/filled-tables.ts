@@ -36,7 +36,7 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     kind: unfinished('n % 7'),
     kind_version: unfinished('1'),
   },
-  step: { type: `'effect'`, state: `'done'`, provider_key: 'n' },
+  step: { type: `'effect'`, state: `'done'`, provider_key: 'n', facts: 'n', reference_hash: 'n', id_hash: 'n' },
   job_event: {},
   job_latest: {},
   unaccounted: { found_at: AT, accounted_at: unfinished('null', AT) },

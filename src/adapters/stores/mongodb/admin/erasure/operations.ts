@@ -74,6 +74,8 @@ const EMPTIED_STEP = {
   },
 }
 
+const WITHOUT_HASHES = { $unset: ['idHash', 'effect.referenceHash'] }
+
 export async function eraseOperations(
   database: MongoDatabase,
   batch: OperationsToErase,
@@ -85,6 +87,12 @@ export async function eraseOperations(
   ])
   const found = await database.run(SEARCHING, () => judged(database, undefined, scope, rows))
   if (act === undefined) return { erased: erasable(found).length, left: leftOf(found), after }
+  // Release 0.3.0 does not know the hashes, so its erasure leaves them.
+  const $in = rows.flatMap((head) => (head.isErased && isInScope(head, scope) ? head._id : []))
+  if ($in.length > 0) {
+    const erased = { operation: { $in }, 'effect.requestHash': '', format: STEP_FORMAT }
+    await database.run('erasing operations', () => database.collection(STEPS).updateMany(erased, [WITHOUT_HASHES]))
+  }
   const { done, held } = await inBatches(database, 'erasing operations', erasable(found), (ids, session) =>
     erase(database, session, scope, ids, act),
   )
@@ -101,15 +109,17 @@ function leftOf(all: readonly Judged[]): ErasedOperations['left'] {
 }
 
 /** A scope is a JSON list, so `["acme",` begins exactly the longer scopes of `["acme"]`. */
+function isInScope(head: Head, scope: string): boolean {
+  return head.scope === scope || head.scope?.startsWith(`${scope.slice(0, -1)},`) === true
+}
+
 async function judged(
   database: MongoDatabase,
   session: MongoSession | undefined,
   scope: string,
   heads: readonly Head[],
 ): Promise<Judged[]> {
-  const mine = heads.filter(
-    (head) => !head.isErased && (head.scope === scope || head.scope?.startsWith(`${scope.slice(0, -1)},`)),
-  )
+  const mine = heads.filter((head) => !head.isErased && isInScope(head, scope))
   if (mine.length === 0) return []
   const open = { accountedAt: null, operation: { $in: mine.map(({ _id }) => _id) } }
   const calls = await database
@@ -149,7 +159,7 @@ async function erase(
   }
   const removed = ['response', 'responseExpiresAt', 'fingerprint.memberDigests', 'job.trace']
   await records.updateMany({ _id: { $in: ids } }, [{ $set: emptied }, { $unset: removed }], { session })
-  await steps.updateMany(own, [{ $set: EMPTIED_STEP }], { session })
+  await steps.updateMany(own, [{ $set: EMPTIED_STEP }, WITHOUT_HASHES], { session })
   await database.collection(UNDO).deleteMany(own, { session })
   await audit(database, session, [
     { act: 'operation.erase', subject: scope, actor, reason, detail: JSON.stringify({ ids }) },

@@ -25,9 +25,13 @@ const ROW = {
   atMicros: { $ifNull: [{ $multiply: [{ $toDouble: AT }, 1_000] }, '$$REMOVE'] },
 }
 
-export function mongoFinder(database: MongoDatabase): Finder {
-  const read: Read = (from, pipeline, hint) =>
+export function reader(database: MongoDatabase): Read {
+  return (from, pipeline, hint) =>
     database.run('searching', () => database.collection(from).aggregate<never>(pipeline, { hint }).toArray())
+}
+
+export function mongoFinder(database: MongoDatabase): Finder {
+  const read = reader(database)
   const values = async (from: CollectionDeclaration, field: string, pipeline: readonly Document[], hint?: string) => {
     const rows = await read<{ value?: string }>(from, [...pipeline, { $project: { _id: 0, value: `$${field}` } }], hint)
     return rows.map(({ value }) => value ?? '')
