@@ -32,6 +32,9 @@ export interface CallFinder extends Pick<Finder, 'operations'> {
   nextHash(part: HashedPart, first: number): Promise<number | undefined>
   /** When the newest call began that has this part without its hash. */
   unhashedAtMs(part: HashedPart): Promise<number | undefined>
-  /** The ids of operations with a call and such a scope, among the `rows` that expire last and as many unfinished ones. */
+  /**
+   * The ids of operations with a call and such a scope, among the `rows` that expire last and as many unfinished ones. Calls
+   * without facts may be left out.
+   */
   recentCallers(scopeStart: string, rows: number): Promise<readonly string[]>
 }

@@ -5,8 +5,10 @@
  * With encryption each customer's process writes with a key whose id is the marker. Every encrypted value has that id in its head, so
  * the same search finds it.
  */
+
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { hashOf } from '../../../src/contracts/store/call-hashes.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { type EraseReference, found, isOnceError, type NotErased, notApplied } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
@@ -254,6 +256,10 @@ async function check(drawn: Case, place: Place, onSeen: () => unknown): Promise<
     expect(round, `the steps lead nowhere: ${JSON.stringify(left)}`).toBeLessThan(ROUNDS_MAX)
     hasExpired = (await follow(ann, left, place, drawn)) || hasExpired
   }
+  // The marker is also the reference of her calls, which is stored as a hash too.
+  const hash = String(hashOf(cards.ann, drawn.isEncrypted ? keyOf(1) : undefined))
+  expect(await place.cellsWith(hash), 'hashes of references').toEqual([])
+  expect((await ann.once.admin.find(cards.ann)).hits).toEqual([])
   const kept = async () => (await place.cellsWith(cards.ann)).map(({ column }) => column)
   expect(await kept(), 'left after a complete erasure').toEqual([])
   if (hasExpired) return

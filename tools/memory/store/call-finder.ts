@@ -45,10 +45,8 @@ export function memoryCallFinder(records: MemoryRecords): CallFinder {
         .find(({ hash }) => hash >= first)?.hash,
     unhashedAtMs: async () => undefined,
     recentCallers: async (scopeStart) =>
-      records
-        .allJobs()
-        .flatMap(({ id, scope, steps }) =>
-          scope.startsWith(scopeStart) && [...steps.values()].some(({ effect }) => effect) ? id : [],
-        ),
+      calls('facts').flatMap(({ operation }) =>
+        records.job(operation)?.scope.startsWith(scopeStart) ? operation : [],
+      ),
   }
 }

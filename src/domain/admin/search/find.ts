@@ -119,7 +119,7 @@ async function withoutFinder(
     const shown = await show(engine, reference)
     if (shown !== undefined) operations.push({ ...shown, kind: shown.unfinished?.kind ?? undefined })
   }
-  const more = calls === undefined ? 'an order or a customer' : "a customer's operations without a call"
+  const more = calls === undefined ? 'an order or a customer' : "a customer's operations without facts"
   unsearched.add(`The store "${name}" cannot search for messages, for a key without its whole scope, or for ${more}.`)
   return { operations: [...operations, ...(await byCalls(calls, question))] }
 }

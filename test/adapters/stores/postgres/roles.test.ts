@@ -1,4 +1,5 @@
 /** The SQL of docs/operate/database.md on a private server: roles with enough rights and no more. */
+
 import { readFileSync } from 'node:fs'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -7,6 +8,7 @@ import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/
 import { createOnce, type Once } from '../../../../src/index.ts'
 import { stateReads } from '../../../../tools/console/reads/index.ts'
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
+import { pay } from '../../../domain/admin/search/orders.ts'
 import { createDatabase } from '../../../support/database.ts'
 
 const ROLES = ['shop_app', 'shop_read', 'shop_migrate', 'shop_admin']
@@ -123,6 +125,18 @@ test('the read-only role finds operations and messages, and names the tables tha
     hits: [{ name: 'paid', state: 'pending' }],
     unsearched: expect.arrayContaining([expect.stringContaining('the audit log')]),
   })
+})
+
+test("the read-only role lists a customer's orders without their facts, and cannot try references", async () => {
+  const pool = poolOf('shop_read')
+  onTestFinished(() => pool.end())
+  const { admin } = createOnce({ store: postgres(pool) })
+  const id = await pay(once, 'order-7', { id: 'ch_7' }, 'reader')
+  const unsearched = expect.arrayContaining([expect.stringContaining('is missing: references')])
+  const listed = await admin.find({ scope: 'reader' })
+  expect(listed).toMatchObject({ hits: [{ id }], unsearched })
+  expect(JSON.stringify(listed)).not.toContain('order-7')
+  expect(await admin.find('order-7')).toMatchObject({ hits: [], unsearched })
 })
 
 test('the read-only role reads the present state for the console, through a guarded pool', async () => {
