@@ -27,6 +27,7 @@ import { refusedMutants } from './refused.ts'
 import { repairMutants } from './repairs.ts'
 import { serviceBusMutants } from './service-bus.ts'
 import { sqsMutants } from './sqs.ts'
+import { standstillMutants } from './standstills.ts'
 import { startMutants } from './start.ts'
 import { storedDataMutants } from './stored-data.ts'
 import { tenureMutants } from './tenure.ts'
@@ -61,6 +62,7 @@ export const mutants: readonly Mutant[] = [
   ...comparisonMutants,
   ...actMutants,
   ...repairMutants,
+  ...standstillMutants,
   ...lateMutants,
   ...storedDataMutants,
   ...mongodbMutants,

@@ -21,6 +21,7 @@ export const THREE_SIZES: readonly string[] = [
 export const SIZED: readonly string[] = [
   'domain/gauges/sampler',
   'domain/inbox/random',
+  'domain/standstill/healthy-rows',
   'domain/schedule/schedule',
   ...['inbox', 'job', 'operation', 'own-store', 'progress', 'retention'].map((name) => `tools/conformance/${name}`),
   'tools/testing/fake-provider',

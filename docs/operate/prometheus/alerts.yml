@@ -29,6 +29,82 @@ groups:
           summary: A call to a provider is {{ $labels.state }}, and waits for a person.
           runbook: docs/operate/prometheus.md#onceoutcomeunknown
 
+      - alert: OnceRequestHalfDone
+        expr: |
+          max without (instance, pod) (effectively_once_standstill_oldest_seconds{state="needs-caller"}) > 300
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A request has been half done for {{ $value | humanizeDuration }}, and may have charged its customer.
+          runbook: docs/operate/prometheus.md#oncerequesthalfdone
+
+      - record: effectively_once:calls:increase10m
+        expr: |
+          sum without (instance, pod) (
+            effectively_once_calls_total unless last_over_time(effectively_once_calls_total[1h] offset 10m)
+            or increase(effectively_once_calls_total[10m])
+          )
+
+      # `unknown` follows a call that is already counted as `inDoubt`.
+      - alert: OnceCallsFail
+        expr: |
+          (sum without (result, declined) (effectively_once:calls:increase10m{result=~"failed|refused|inDoubt", declined=""}) >= 3)
+          / sum without (result, declined) (effectively_once:calls:increase10m{result!="unknown"}) > 0.2
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls of {{ $labels.effect }} fail or are refused."
+          runbook: docs/operate/prometheus.md#oncecallsfail
+
+      - record: effectively_once:operations:increase10m
+        expr: |
+          sum without (instance, pod) (
+            effectively_once_operations_total unless last_over_time(effectively_once_operations_total[1h] offset 10m)
+            or increase(effectively_once_operations_total[10m])
+          )
+
+      - alert: OnceOperationsFail
+        expr: |
+          (sum without (result) (effectively_once:operations:increase10m{result=~"failed|unresolved|parked|leaseLost"}) >= 3)
+          / sum without (result) (effectively_once:operations:increase10m{result!~"replayed|busy|ignored|invalid|empty"}) > 0.2
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the attempts of the {{ $labels.part }} {{ $labels.name }} fail."
+          runbook: docs/operate/prometheus.md#onceoperationsfail
+
+      - alert: OnceRequestsInvalid
+        expr: |
+          (sum without (result) (effectively_once:operations:increase10m{result="invalid"}) >= 3)
+          / sum without (result) (effectively_once:operations:increase10m) > 0.5
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The {{ $labels.part }} {{ $labels.name }} refuses {{ $value | humanizePercentage }} of its requests.
+          runbook: docs/operate/prometheus.md#oncerequestsinvalid
+
+      # The age includes the delay of a job, so it does not show how long that job has failed.
+      - alert: OnceJobKeepsFailing
+        expr: |
+          max without (instance, pod) (effectively_once_standstill_oldest_seconds{state="job-fails"}) > 120
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A job keeps failing.
+          runbook: docs/operate/prometheus.md#oncejobkeepsfailing
+
+      - alert: OnceDatabaseBlocked
+        expr: |
+          max without (instance, pod) (
+            effectively_once_standstill_oldest_seconds{state=~"blocking|left-open"} > 60
+            or effectively_once_standstills{state="read-only"} > 0
+          )
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: A transaction or a setting holds up the database ({{ $labels.state }}).
+          runbook: docs/operate/prometheus.md#oncedatabaseblocked
+
       - alert: OnceJobsWait
         expr: max without (instance, pod) (effectively_once_standstill_oldest_seconds{state="due"}) > 300
         labels: { severity: critical }

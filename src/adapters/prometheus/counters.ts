@@ -22,6 +22,7 @@ const OPERATION_PARTS = ['route', 'webhook', 'transaction', 'run', 'job', 'chunk
 /** The shipped rules use these, so they exist before their first increase. */
 const ALERTED_WARNINGS = ['route-timed-out', 'listeners-only', 'not-captured']
 const REDELIVERED = ' redelivered'
+const DECLINED = 'declined'
 
 type Count = (event: OnceEvent) => void
 type Labels = (name: string, result: string) => Sample['labels']
@@ -76,7 +77,9 @@ export class Counters {
         operations((tally, part) => durations(metric, tally, (name) => ({ part, name })))(),
       ),
       counter('takeovers_total', 'Attempts that followed an ended lease.', this.#takeovers, (name) => ({ name })),
-      counter('calls_total', 'Calls to providers.', this.#calls, (effect, result) => ({ effect, result })),
+      counter('calls_total', 'Calls to providers.', this.#calls, (effect, result) =>
+        result === DECLINED ? { effect, result: 'refused', declined: 'true' } : { effect, result },
+      ),
       histogram('call_duration_seconds', 'Duration of calls to providers.', (metric) =>
         durations(metric, this.#calls, (effect) => ({ effect })),
       ),
@@ -114,7 +117,7 @@ export class Counters {
         tally.add(name, result, count)
     switch (part) {
       case 'effect':
-        return ({ name, durationMs }) => this.#calls.add(name, result, 1, durationMs)
+        return ({ name, durationMs, declined }) => this.#calls.add(name, declined ? DECLINED : result, 1, durationMs)
       case 'relay':
         return ({ name, count = 1, durationMs }) => {
           this.#published.add(name, result, count)

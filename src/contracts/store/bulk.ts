@@ -1,7 +1,7 @@
 /**
  * Store contract, bulk: pages of unfinished rows for `once.admin.bulk`, and the acts on messages that still wait.
  *
- * The store filters nothing, so a page costs the same however few rows the operator means.
+ * The store filters nothing for an act, so a page costs the same however few rows the operator means.
  *
  * @module
  */
@@ -46,6 +46,10 @@ export interface BulkPage {
   readonly reason: string
   /** In the inbox, the store may leave out the rows of other consumers. */
   readonly consumer?: string | undefined
+  /** The store may leave out the jobs of other kinds. @internal */
+  readonly kind?: string | undefined
+  /** The store may leave out the jobs that have not failed. @internal */
+  readonly isFailed?: boolean | undefined
 }
 
 /** A parked message must have this long until its next attempt, or a running relay may already be reading it. */

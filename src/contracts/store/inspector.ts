@@ -43,6 +43,9 @@ export type StandstillState =
 /** A request stays in `call-fails` this long after its last call. It has changed nothing, so its caller may never return. */
 export const CALL_FAILS_MS = 300_000
 
+/** A running job is due at the end of its lease, which lasts an hour at most. */
+export const LEASE_SIGHT_MS = 3_660_000
+
 /** Operations or messages that stand still for the same reason. Without payloads. */
 export interface Standstill {
   readonly of: StandstillPlace
@@ -84,7 +87,10 @@ export interface StandstillQuestion {
   readonly stillMs: number
   /** Most groups of each state. */
   readonly limit: number
-  /** Only the first rows of each `RowSet` are judged. An inspector without `processing` ignores it. */
+  /**
+   * Only the first rows of each `RowSet` are judged. Jobs that only wait for their time do not count, and no kind, lane or
+   * consumer hides another. An inspector without `processing` ignores it.
+   */
   readonly rowsMax?: number | undefined
 }
 
@@ -143,7 +149,7 @@ export interface LaneState {
 export interface Inspector extends Lineages {
   /** For gauges. Unlike `standstills`, it reads at most `countMax` rows of each backlog, so counts end there. */
   backlogs?(countMax: number): Promise<Readonly<Record<BacklogName, Backlog>>>
-  /** The number of operations that wait or run, up to `countMax`. */
+  /** The most operations that share one `rowsMax`, up to `countMax`. Due jobs may be left to `backlogs`. */
   processing?(countMax: number): Promise<number>
   /** Unlike `OutboxStore.lanes`, it writes nothing. */
   lanes?(): Promise<readonly LaneState[]>

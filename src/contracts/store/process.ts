@@ -62,4 +62,10 @@ export interface ProcessStore {
   write(id: string, sample: string, keepMs: number): Promise<number>
   /** The rows of the last `periodMs`, newest first. */
   read(periodMs: number, limit: number): Promise<readonly (Written & { readonly sample: string })[]>
+  /**
+   * At least the oldest and the newest row of each process in the last `periodMs`.
+   *
+   * @internal
+   */
+  ends?(periodMs: number): ReturnType<ProcessStore['read']>
 }

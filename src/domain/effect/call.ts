@@ -9,6 +9,7 @@ import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { during } from '../../shared/events/activity.ts'
 import { bounded } from '../../shared/waiting.ts'
 import { Watch } from '../transaction/watch.ts'
+import { declinedBy, paysOut } from './decline.ts'
 import { beginCall, RESULT_OF_ANSWER } from './events.ts'
 import { refuseFailed } from './fetched.ts'
 import { type CallContext, isReconciled } from './options.ts'
@@ -49,7 +50,8 @@ export async function attemptCall<Request, Result>(
     return { kind: 'result', value }
   } catch (error) {
     const failure = classified(caller, settings, error)
-    activity?.end(RESULT_OF_ANSWER[failure.kind], { reason: failure.kind })
+    const declined = failure.kind === 'refused' && !paysOut(settings.name) && declinedBy(settings.profile, failure)
+    activity?.end(RESULT_OF_ANSWER[failure.kind], { reason: failure.kind, ...(declined && { declined }) })
     // A call that its owner aborted is no failure of the provider.
     if (!context.signal.aborted) reportFailure(caller, settings, failure, error)
     return { kind: 'failed', failure, error }

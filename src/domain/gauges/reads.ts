@@ -1,21 +1,32 @@
 /**
- * Reads: the questions to the store behind the gauges. None costs more with a larger backlog. Loaded at the first scrape.
+ * Reads: the questions to the store behind the gauges. Loaded at the first scrape.
  *
  * @module
  */
 
-import { backlogsOf, PROCESSES_MAX, queuesIn } from '../admin/inspection/overview.ts'
+import type { StandstillPlace, StandstillState } from '../../contracts/store/inspector.ts'
+import { backlogsOf, queuesIn } from '../admin/inspection/overview.ts'
 import { purgeLag } from '../admin/purge/lag.ts'
 import { refusedBacklog } from '../admin/refused/list.ts'
 import type { Engine } from '../operation/engine.ts'
-import { processes } from '../process/read.ts'
+import { ALL_RUNNING, processes } from '../process/read.ts'
 import { scheduleLateness } from '../schedule/lateness.ts'
 import { COUNT_MAX, type Reading, seconds } from './gauges.ts'
 
 export type Read = (engine: Engine<unknown>) => Promise<readonly Reading[]>
 
+const QUESTION = { stillMs: 3_000, limit: 100, rowsMax: COUNT_MAX }
+
 /** Each may fail alone, for instance for a missing right. */
-export const READS: readonly Read[] = [standstills, refused, purge, schedules, queues]
+export const READS: readonly Read[] = [
+  standstills,
+  refused,
+  purge,
+  schedules,
+  queues,
+  judged('operations', ['needs-caller', 'job-fails', 'call-fails']),
+  judged('transactions', ['blocking', 'left-open', 'read-only']),
+]
 
 async function standstills(engine: Engine<unknown>): Promise<Reading[]> {
   const backlogs = await backlogsOf(engine, COUNT_MAX)
@@ -24,6 +35,23 @@ async function standstills(engine: Engine<unknown>): Promise<Reading[]> {
     const age = seconds('standstill_oldest_seconds', { place, state }, oldestMs)
     return count === undefined ? [age] : [age, { gauge: 'standstills', labels: age.labels, value: count }]
   })
+}
+
+/** States that no backlog shows. They are judged as for `list`, so that the two agree. */
+function judged(place: StandstillPlace, states: readonly StandstillState[]): Read {
+  return async ({ store }) => {
+    const inspector = await store.inspector?.()
+    // Such an inspector would read every unfinished row.
+    if (inspector?.processing === undefined) return []
+    const all = await inspector.standstills(place, QUESTION)
+    return states.flatMap((state): Reading[] => {
+      const groups = all.filter((group) => group.state === state)
+      const oldestMs = Math.max(0, ...groups.map((group) => group.oldestMs))
+      const count = groups.reduce((sum, group) => sum + group.count, 0)
+      const age = seconds('standstill_oldest_seconds', { place, state }, oldestMs)
+      return [age, { gauge: 'standstills', labels: age.labels, value: Math.min(count, COUNT_MAX) }]
+    })
+  }
 }
 
 async function refused({ store, parts }: Engine<unknown>): Promise<Reading[]> {
@@ -46,7 +74,7 @@ async function schedules({ store }: Engine<unknown>): Promise<Reading[]> {
 }
 
 async function queues({ store }: Engine<unknown>): Promise<Reading[]> {
-  const rows = await processes(store, { limit: PROCESSES_MAX })
+  const rows = await processes(store, ALL_RUNNING)
   return queuesIn(rows).flatMap(({ name: queue, ready, consumers, deadLetters }) => {
     const values = [
       ['queue_ready', ready],

@@ -18,6 +18,8 @@ import type { Read } from './reads.ts'
 const WAIT_MS = 2_000
 /** A reading that takes longer counts as failed until it ends. */
 const SILENT_MS = 10_000
+/** A slow read rests for one `cacheMs` for each `perMs` that it took, so that it keeps no database busy. */
+const REST = { perMs: 200, maxMs: 120_000 }
 const UNAVAILABLE = 'STORE_UNAVAILABLE'
 /** Reported as 0 while they do not occur. */
 const USUAL_CODES = [UNAVAILABLE, 'SCHEMA_MISSING']
@@ -26,6 +28,7 @@ export class Sampler {
   readonly #engine: Engine<unknown>
   readonly #cacheMs: number
   readonly #values: Map<Read, readonly Reading[]> = new Map()
+  readonly #restsUntilMs: Map<Read, number> = new Map()
   #failures: ReadonlySet<string> = new Set()
   #isChecked = false
   #reading: { readonly beganMs: number; readonly waited: Promise<unknown> } | undefined
@@ -66,9 +69,7 @@ export class Sampler {
       await step().catch((error: unknown) => failures.add(codeOf(error)))
     }
     await attempt(async () => {
-      for (const read of (await import('./reads.ts')).READS) {
-        await attempt(async () => this.#values.set(read, await read(this.#engine)))
-      }
+      for (const read of (await import('./reads.ts')).READS) await attempt(() => this.#read(read))
     })
     // Outdated tables may answer all reads. The check costs more than they do, so it is repeated only after a failure.
     if (!this.#isChecked) await attempt(async () => await this.#engine.store.check())
@@ -77,6 +78,14 @@ export class Sampler {
     this.#endedMs = performance.now()
     if (failures.size === 0) this.#completeMs = this.#endedMs
     this.#reading = undefined
+  }
+
+  async #read(read: Read): Promise<void> {
+    const beganMs = performance.now()
+    if (beganMs < (this.#restsUntilMs.get(read) ?? 0)) return
+    this.#values.set(read, await read(this.#engine))
+    const restMs = (this.#cacheMs * (performance.now() - beganMs)) / REST.perMs
+    this.#restsUntilMs.set(read, beganMs + Math.min(restMs, REST.maxMs))
   }
 }
 

@@ -11,7 +11,8 @@ import { LATE_MS } from './catch-up.ts'
 import { positionOf, readable } from './position.ts'
 import type { Schedule } from './schedule.ts'
 
-const SCHEDULES_MAX = 10_000
+/** No store can tell a late schedule from a punctual one, so any bound could hide it. */
+const ALL_SCHEDULES = 2 ** 31 - 1
 
 /** All schedules of one name. `id`, `scope` and `nextAtMs` are those of the one that is due first. */
 export interface ScheduleLateness {
@@ -39,7 +40,7 @@ export async function scheduleLateness(store: Store<unknown>): Promise<readonly 
 export async function storedSchedules(
   store: Store<unknown>,
 ): Promise<(ProgressLine & Pick<ScheduleLateness, 'lateMs' | 'nextAtMs'>)[]> {
-  const { lines = [], nowMs = 0 } = (await store.progress.schedules?.(SCHEDULES_MAX)) ?? {}
+  const { lines = [], nowMs = 0 } = (await store.progress.schedules?.(ALL_SCHEDULES)) ?? {}
   // Thousands of tenants may have the same times.
   const parsed = new Map<string, Schedule | undefined>()
   const found = lines.flatMap((line) => {

@@ -120,9 +120,10 @@ export async function standstills(store: Store<unknown>, filter: StandstillFilte
 
 async function longerThan(inspector: Inspector, rowsMax: number | undefined): Promise<RowSet[]> {
   if (rowsMax === undefined || inspector.processing === undefined) return []
-  const processing = { count: await inspector.processing(rowsMax + 1) }
-  return Object.entries({ 'operations.processing': processing, ...(await inspector.backlogs?.(rowsMax + 1)) })
-    .filter(([name, { count }]) => name !== 'operations.due' && count > rowsMax)
+  const { 'operations.due': due, ...others } = { ...(await inspector.backlogs?.(rowsMax + 1)) }
+  const processing = { count: Math.max(due?.count ?? 0, await inspector.processing(rowsMax + 1)) }
+  return Object.entries({ 'operations.processing': processing, ...others })
+    .filter(([, { count }]) => count > rowsMax)
     .map(([name]) => name as RowSet)
 }
 

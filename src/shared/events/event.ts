@@ -96,6 +96,8 @@ export interface EventFacts {
   readonly type?: string | undefined
   /** The broker has delivered this message before. */
   readonly redelivered?: boolean | undefined
+  /** Of `effect.refused`: the customer's means of payment was declined, which needs no operator. */
+  readonly declined?: true | undefined
   readonly identity?: Identity | undefined
 }
 

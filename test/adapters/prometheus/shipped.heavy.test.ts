@@ -79,6 +79,19 @@ describe.skipIf(!canStartPrometheus)('promtool', () => {
     expect(await testRules(series, { 4: [], 5: lost, 75: lost, 135: lost, 150: [] })).toBe('')
   })
 
+  test.for([
+    ['calls_total{effect="charge"', 'failed', 'OnceCallsFail'],
+    ['calls_total{effect="charge"', 'inDoubt', 'OnceCallsFail'],
+    ['operations_total{part="job"', 'failed', 'OnceOperationsFail'],
+    ['operations_total{part="webhook"', 'invalid', 'OnceRequestsInvalid'],
+  ] as const)('%s}: a few that are %s fire nothing, and all fire within ten minutes', async ([of, result, alert]) => {
+    const series = {
+      [`${of},result="succeeded"}`]: '0+100x30 3000x14 3100+100x15',
+      [`${of},result="${result}"}`]: '0+5x30 250+100x14 1650x15',
+    }
+    expect(await testRules(series, { 30: [], 39: [alert], 60: [] })).toBe('')
+  })
+
   test('work that moves, and an outage of one scrape, fire nothing', async () => {
     const series = {
       'standstill_oldest_seconds{place="operations",state="due"}': '60x10',

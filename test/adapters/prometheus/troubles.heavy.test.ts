@@ -24,6 +24,10 @@ const HOUR_MS = 3_600_000
 const AGE = /^(standstill_oldest|hanging_oldest|purge_lag|schedule_late)_seconds/
 const job = (key: string = randomUUID()) => ({ scope: 'shop', key, payload: null })
 const fail = () => Promise.reject(new RangeError('private'))
+const answering = (status: number) => {
+  const call = async () => (status === 200 ? { id: 'ch_1' } : Response.json({}, { status }))
+  return { request: 1, delivery: 'keyed', provider: 'stripeV1', call } as const
+}
 
 async function openShop({ onTestFinished }: TestContext, open = migratedDatabase) {
   const database = await open()
@@ -62,7 +66,7 @@ async function openShop({ onTestFinished }: TestContext, open = migratedDatabase
     return async (body = '{}') =>
       (await guarded(new Request('http://shop/orders', { method: 'POST', headers, body }))).status
   }
-  /** Waits until the series is above zero, and then lets the trouble last for ten minutes. */
+  /** Waits until the series is above zero, and then lets the trouble last for nine minutes. */
   const fires = async (series: string, ...alerts: string[]) => {
     const after = await vi.waitFor(async () => {
       const scraped = await scrape(registry)
@@ -74,7 +78,7 @@ async function openShop({ onTestFinished }: TestContext, open = migratedDatabase
       // Work that moves has an age too.
       return { ...scraped, ...Object.fromEntries(ages.map((name) => [name, 0])) }
     }, UNTIL)
-    expect(await testRules(lasting(after), { 1: [], 12: alerts })).toBe('')
+    expect(await testRules(lasting(after), { 1: [], 11: alerts })).toBe('')
   }
   return { once, pool, proxy, broker, start, publish, consume, reuseId, route, fires }
 }
@@ -114,6 +118,51 @@ describe.skipIf(!canStartPrometheus)('an alert fires', () => {
     const paying = shop.once.run(job(), (op) => op.effect('charge', { request: 1, delivery: 'at-most-once', call }))
     await expect(paying).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
     await shop.fires(oldest('operations', 'unknown'), 'OnceOutcomeUnknown')
+  })
+
+  test('if a charged request is left half done', async (context) => {
+    const shop = await openShop(context)
+    await expect(shop.once.run(job(), (op) => op.effect('charge', answering(200)).then(fail))).rejects.toThrow()
+    await shop.fires(oldest('operations', 'needs-caller'), 'OnceRequestHalfDone')
+  })
+
+  test.for([
+    ['charge', 400, '', ['OnceCallsFail']],
+    ['refund', 402, '', ['OnceCallsFail']],
+    ['charge', 402, ',declined="true"', []],
+  ] as const)('if each %s gets %i, unless that is a decline', async ([effect, status, label, alerts], context) => {
+    const shop = await openShop(context)
+    const pay = shop.once.define('pay', { handler: (op) => op.effect(effect, answering(status)) })
+    for (let n = 0; n < 3; n++) {
+      if (alerts.length === 0) await pay.run(job())
+      await shop.once.run(job(), (op) => op.effect(effect, answering(status))).catch(() => {})
+    }
+    await shop.fires(`calls_total{effect="${effect}",result="refused"${label}}`, ...alerts)
+  })
+
+  test('if each job fails, long before one is parked', async (context) => {
+    const shop = await openShop(context)
+    const pay = shop.once.define('pay', { handler: fail, backoff: { minMs: HOUR_MS, maxMs: HOUR_MS } })
+    for (let n = 0; n < 3; n++) await expect(pay.run(job())).rejects.toThrow()
+    await advance(shop.pool, 5_000)
+    await shop.fires(oldest('operations', 'job-fails'), 'OnceJobKeepsFailing', 'OnceOperationsFail')
+  })
+
+  test('if each request fails', async (context) => {
+    const shop = await openShop(context)
+    for (let n = 0; n < 3; n++)
+      await shop
+        .route(fail)()
+        .catch(() => {})
+    await shop.fires('operations_total{part="route",name="POST /orders",result="failed"}', 'OnceOperationsFail')
+  })
+
+  test('if a transaction on the outbox is left open', async (context) => {
+    const shop = await openShop(context)
+    const client = await shop.pool.connect()
+    context.onTestFinished(() => client.release(true))
+    await client.query('begin; lock effectively_once.outbox in row exclusive mode')
+    await shop.fires(oldest('transactions', 'left-open'), 'OnceDatabaseBlocked')
   })
 
   test('if no worker runs', async (context) => {

@@ -9,6 +9,10 @@ import { bareStore } from '../../support/scenes/partial-store.ts'
 import { sized } from '../../support/sized.ts'
 
 const HOUR_MS = 3_600_000
+const ZEROS = Object.fromEntries([
+  ...['refused', 'needs-caller', 'job-fails', 'call-fails'].map((state) => [`operations ${state}`, 0]),
+  ...['blocking', 'left-open', 'read-only'].map((state) => [`transactions ${state}`, 0]),
+])
 const job = (key: string) => ({ scope: 'acme', key, payload: null })
 const samplerOf = (once: object, cacheMs = 0) => new Sampler(engineOf('test', once), cacheMs)
 
@@ -47,9 +51,9 @@ test.for(Object.entries(await sized(inQuickRun, onMongo)()))(
     await later.start(job('later'), { delayMs: HOUR_MS })
     const empty = await vi.waitUntil(async () => {
       const ages = await valuesOf(sampler, 'standstill_oldest_seconds')
-      return Object.keys(ages).length > 0 && ages
+      return 'transactions blocking' in ages && ages
     }, UNTIL)
-    expect(Object.values(empty)).toEqual(Array(10).fill(0))
+    expect(Object.values(empty)).toEqual(Array(16).fill(0))
 
     const failing = once.define('fail', { failuresMax: 1, handler: () => Promise.reject(new RangeError('private')) })
     await expect(failing.run(job('parked'))).rejects.toThrow()
@@ -84,9 +88,7 @@ test.for(Object.entries(await sized(inQuickRun, onMongo)()))(
       expect(aboveZero(ages).sort()).toEqual(Object.keys(counts).sort())
       expect(Math.max(...Object.values(ages))).toBeLessThan(HOUR_MS / 1_000)
       expect(await valuesOf(sampler, 'standstills')).toEqual(
-        name === 'memory'
-          ? { 'operations refused': 0 }
-          : { ...counts, 'operations refused': 0, 'effects unaccounted': 0 },
+        name === 'memory' ? ZEROS : { ...counts, ...ZEROS, 'effects unaccounted': 0 },
       )
       expect(aboveZero(await valuesOf(sampler, 'sample_failed'))).toEqual([])
     }, UNTIL)
@@ -120,6 +122,18 @@ describe('a sampler on a store with only operations', () => {
     await vi.advanceTimersByTimeAsync(1)
     await Promise.all([state(), state()])
     expect(overdueMs).toHaveBeenCalledTimes(2)
+  })
+
+  test('repeats a slow read less often', async (context) => {
+    const { overdueMs, state } = await sampled(context, 10_000)
+    overdueMs.mockImplementationOnce(async () => vi.advanceTimersByTime(1_000) && 7_000)
+    const calls: number[] = []
+    for (const ms of [10_000, 30_000, 30_000]) {
+      await vi.advanceTimersByTimeAsync(ms)
+      expect(await state()).toEqual([LAG])
+      calls.push(overdueMs.mock.calls.length)
+    }
+    expect(calls).toEqual([2, 2, 3])
   })
 
   test('keeps its values through a failure, and names only the code', async (context) => {

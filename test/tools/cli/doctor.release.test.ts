@@ -121,6 +121,13 @@ test.for([
   await reloaded(`alter system reset ${setting}`, [])
 })
 
+test('an error that has kept a check from running cannot be accepted', async () => {
+  const { url } = await scene()
+  const missing = Object.assign(new URL(url), { pathname: '/missing' }).href
+  expect(await found(missing, '--accept', 'connection')).toEqual(['error connection'])
+  expect(await found(url, '--schema', 'missing', '--accept', 'schema')).toContain('error schema')
+})
+
 test.for([
   ['database', 'alter database DB set synchronous_commit = off'],
   ['database user', 'alter role app in database DB set synchronous_commit = off'],

@@ -25,6 +25,8 @@ export interface DoctorReport {
   readonly unchecked: readonly { readonly check: string; readonly cause: string }[]
 }
 
+const NOT_ACCEPTED = '--accept does not apply, because this error has kept a check from running.'
+
 export function doctor(program: Command, io: CliIo): void {
   onceOptions(program.command('doctor').description('check the database and its settings before a deploy'))
     .option('--accept <code...>', 'report these errors as warnings, such as fsync')
@@ -52,10 +54,13 @@ async function examine(
   const passed: string[] = []
   /** For each check that others cannot build on: the failed one that is the cause. */
   const failed = new Map<string | undefined, string>()
+  /** The checks whose errors have kept another one from running. */
+  const blocking = new Set<string | undefined>()
   for (const one of checks) {
     signal.throwIfAborted()
     const { name: check } = one
     const cause = failed.get(one.needs)
+    blocking.add(cause)
     const answer =
       cause === undefined
         ? await one.run().catch((error: unknown) => [failureOf(check, error)])
@@ -65,7 +70,13 @@ async function examine(
     else findings.push(...answer.map((found) => ({ check, ...found })))
     if ('unchecked' in answer || answer.some(isError)) failed.set(check, cause ?? check)
   }
-  const judged = findings.map((one) => (accepted.includes(one.code) ? { ...one, level: 'warning' as const } : one))
+  const judged = findings.map((one) => {
+    if (!isError(one) || !accepted.includes(one.code)) return one
+    const hidesOthers = one.code === 'check-failed' || blocking.has(one.check)
+    return hidesOthers
+      ? { ...one, consequence: `${one.consequence} ${NOT_ACCEPTED}` }
+      : { ...one, level: 'warning' as const }
+  })
   const errorsFirst = [...judged.filter(isError), ...judged.filter((one) => !isError(one))]
   return { ok: !judged.some(isError), findings: errorsFirst, passed, unchecked }
 }

@@ -8,6 +8,7 @@ import { type Check, type Finding, refusalOf } from '../../../src/contracts/stor
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../../../src/domain/admin/purge/lag.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
+import { ALL_RUNNING } from '../../../src/domain/process/read.ts'
 import type { Once } from '../../../src/once.ts'
 import { causeOf } from '../../../src/shared/cause.ts'
 import { age } from '../table.ts'
@@ -55,8 +56,9 @@ export function failureOf(check: string, error: unknown): Finding {
   }
 }
 
-async function capture(store: Store<unknown>, slot: string | undefined): Promise<Finding[]> {
-  const gap = await store.outbox.captureGap?.(slot)
+async function capture(store: Store<unknown>, slot: string | undefined): ReturnType<Check['run']> {
+  if (store.outbox.captureGap === undefined) return { unchecked: 'This store does not show what Debezium reads.' }
+  const gap = await store.outbox.captureGap(slot)
   if (gap === undefined) return []
   const fact = 'The database does not keep new messages for Debezium.'
   return [{ code: 'not-captured', level: 'error', fact, consequence: 'They are lost.', cure: gap }]
@@ -89,14 +91,16 @@ async function purge(store: Store<unknown>): Promise<Finding[]> {
   ]
 }
 
-async function clocks(once: Once<unknown>, store: Store<unknown>): Promise<Finding[]> {
+async function clocks(once: Once<unknown>, store: Store<unknown>): ReturnType<Check['run']> {
   const beforeMs = Date.now()
   const { nowMs } = await store.progress.read(NO_PROGRESS)
   // The database read its clock between the question and the answer, so a slow answer is no finding.
   const clockAheadMs = Math.max(0, beforeMs - nowMs) + Math.min(0, Date.now() - nowMs)
   // The check of rights reports a table that cannot be read.
-  const processes = await once.admin.processes().catch(() => [])
-  const byHost = new Map(processes.map((row) => [row.host, row.clockAheadMs ?? 0])).set('this machine', clockAheadMs)
+  const processes = await once.admin.processes(ALL_RUNNING).catch(() => undefined)
+  if (processes === undefined && Math.abs(clockAheadMs) <= CLOCK_MS_MAX)
+    return { unchecked: 'The reports of the other processes cannot be read.' }
+  const byHost = new Map(processes?.map((row) => [row.host, row.clockAheadMs ?? 0])).set('this machine', clockAheadMs)
   return [...byHost]
     .filter(([, aheadMs]) => Math.abs(aheadMs) > CLOCK_MS_MAX)
     .map(([host, aheadMs]) => ({

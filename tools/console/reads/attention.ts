@@ -13,7 +13,7 @@ import type { Attention } from '../protocol.ts'
 const ROWS_MAX = 5_000
 
 const NAMES: Readonly<Record<RowSet | StandstillPlace | FindingSource, string>> = {
-  'operations.processing': 'operations that wait or run',
+  'operations.processing': 'operations that are due, failing or half done',
   'operations.unknown': 'operations with an unknown result',
   'operations.parked': 'parked operations',
   'effects.unaccounted': 'unaccounted calls',

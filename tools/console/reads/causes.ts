@@ -12,8 +12,8 @@ import type { Cause, Causes } from '../protocol.ts'
 
 /** Of each shelf, so that a flood on one hides no other. */
 const ROWS_MAX = 1_000
-/** For the same reason, a consumer with fewer than `min` of those rows gets a read of its own. */
-const CONSUMER_ROWS = { min: 10, max: 100 }
+/** For the same reason, failed jobs get a read of their own, as does a consumer or due kind with fewer than `min` of those rows. */
+const OWN_ROWS = { min: 10, max: 100 }
 
 export async function causes(admin: OnceAdmin, { of }: Pick<BulkFilter, 'of'>): Promise<Causes> {
   const shelves: BulkFilter[] = [false, true].map((waiting) => ({ of, waiting }))
@@ -41,9 +41,15 @@ export async function causes(admin: OnceAdmin, { of }: Pick<BulkFilter, 'of'>): 
 async function firstRows(admin: OnceAdmin, shelf: BulkFilter): Promise<MatchingPage> {
   const page = await admin.matching(shelf, { limit: ROWS_MAX })
   const items = new Map(page.items.map((item) => [item.id, item]))
-  for (const consumer of page.consumers ?? []) {
-    if (page.items.filter((item) => item.consumer === consumer).length >= CONSUMER_ROWS.min) continue
-    const own = await admin.matching({ ...shelf, consumer }, { limit: CONSUMER_ROWS.max })
+  const isRare = (isOwn: (item: BulkItem) => boolean) => page.items.filter(isOwn).length < OWN_ROWS.min
+  const { consumers = [], kinds } = page
+  const hidden: Partial<BulkFilter>[] = [
+    ...consumers.filter((name) => isRare(({ consumer }) => consumer === name)).map((consumer) => ({ consumer })),
+    ...(kinds ?? []).filter((kind) => isRare(({ name }) => name === kind)).map((kind) => ({ kind })),
+    ...(kinds === undefined ? [] : [{ cause: 'job-fails' }]),
+  ]
+  for (const part of hidden) {
+    const own = await admin.matching({ ...shelf, ...part }, { limit: part.cause ? ROWS_MAX : OWN_ROWS.max })
     for (const item of own.items) items.set(item.id, item)
   }
   return { ...page, items: [...items.values()] }

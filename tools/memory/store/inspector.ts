@@ -36,6 +36,8 @@ export function memoryInspector(tables: Tables): Inspector {
   return {
     standstills: async (of, { stillMs, limit }) =>
       grouped(of, await JUDGES[of](tables, tables.inbox.database.now(), stillMs), limit),
+    // It judges every row, so none counts against `rowsMax`.
+    processing: async () => 0,
     async lanes() {
       const { pending } = tables.outbox.unsettled()
       const views = tables.outbox.ownership.views()

@@ -11,15 +11,14 @@ export function memoryProcesses(database: MemoryDatabase): ProcessStore {
   /** Newest first. */
   let rows: { readonly id: string; readonly atMs: number; readonly sample: string }[] = []
   const since = (periodMs: number) => rows.filter(({ atMs }) => atMs > database.now() - periodMs)
+  const aged = (periodMs: number) => since(periodMs).map((row) => ({ ...row, ageMs: database.now() - row.atMs }))
   return {
     async write(id, sample, keepMs) {
       const atMs = database.now()
       rows = [{ id, atMs, sample }, ...since(keepMs)]
       return atMs
     },
-    read: async (periodMs, limit) =>
-      since(periodMs)
-        .slice(0, limit)
-        .map((row) => ({ ...row, ageMs: database.now() - row.atMs })),
+    read: async (periodMs, limit) => aged(periodMs).slice(0, limit),
+    ends: async (periodMs) => aged(periodMs),
   }
 }

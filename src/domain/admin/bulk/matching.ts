@@ -1,5 +1,5 @@
 /**
- * Matching: `once.admin.matching`. A store filters nothing, so a page ends after a number of rows, however few of them match.
+ * Matching: `once.admin.matching`. A store filters little, so a page ends after a number of rows, however few of them match.
  *
  * @module
  */
@@ -24,6 +24,8 @@ export interface MatchingPage {
   readonly after?: string | undefined
   /** Of a first page of the inbox that has `after` and no `consumer`: the consumers with rows there, up to about 100. */
   readonly consumers?: readonly string[] | undefined
+  /** Of a first page of waiting jobs that has `after` and no `kind`: the kinds with due jobs. */
+  readonly kinds?: readonly string[] | undefined
   /** The store cannot list these rows. */
   readonly isAbsent?: true
 }
@@ -46,9 +48,10 @@ export async function matching<Tx>(
   let after = options.after === undefined ? undefined : positionOf(shelf, options.after)
   const part = await engine.store.bulk?.()
   if (part === undefined && shelf === 'outboxParked') return { items: [], isAbsent: true }
+  const jobs = shelf === 'processing' && { kind: filter.kind, isFailed: filter.cause === 'job-fails' }
   const found: Row[] = []
   for (const size of [limit + 1, FURTHER_ROWS]) {
-    const page = { after, limit: size, reason: NO_ACT, consumer: filter.consumer }
+    const page = { after, limit: size, reason: NO_ACT, consumer: filter.consumer, ...jobs }
     const rows = await readRows(engine, part ?? listedPages(engine), filter, shelf, page)
     found.push(...rows.filter((row) => takes(shelf, row)))
     after = rows[size - 1]?.position
@@ -57,6 +60,10 @@ export async function matching<Tx>(
   const end = found.length > limit ? found[limit - 1]?.position : after
   const items = found.slice(0, limit).map(itemOf)
   if (end === undefined) return { items }
+  if (jobs && filter.kind === undefined && options.after === undefined) {
+    const kinds = new Set((await engine.store.jobs.overdue()).map(({ kind }) => kind))
+    return { items, after: afterOf(shelf, end), kinds: [...kinds] }
+  }
   const isFirstOfAll = filter.of === 'inbox' && filter.consumer === undefined && options.after === undefined
   return { items, after: afterOf(shelf, end), ...(isFirstOfAll && { consumers: await consumersOn(engine, shelf) }) }
 }

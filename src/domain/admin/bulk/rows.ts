@@ -88,10 +88,16 @@ export function itemOf(row: Row): BulkItem {
 /** For a store without `bulk`. Its lists begin at their start, so a position is a count, which no act may rely on. */
 export function listedPages<Tx>(engine: Engine<Tx>): Pick<BulkStore, 'page'> {
   return {
-    async page(shelf, { after = '0', limit }) {
+    async page(shelf, { after = '0', limit, kind, isFailed }) {
       const from = Number(after)
-      const rows = (await listed(engine, shelf, from + limit)).slice(from)
-      return rows.map((row, at) => ({ ...row, position: String(from + at + 1), wasRedriven: false }))
+      for (let end = from + limit; ; end *= 4) {
+        const all = await listed(engine, shelf, end)
+        const rows = all
+          .slice(from)
+          .map((row, at) => ({ ...row, position: String(from + at + 1), wasRedriven: false }))
+          .filter(({ name, reason }) => (kind ?? name) === name && (!isFailed || reason === 'failed'))
+        if (rows.length >= limit || all.length < end) return rows.slice(0, limit)
+      }
     },
   }
 }

@@ -8,7 +8,7 @@
 import type { StandstillPlace } from '../../../contracts/store/inspector.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { causeOf } from '../../../shared/cause.ts'
-import { processes } from '../../process/read.ts'
+import { ALL_RUNNING, formerRows, processes } from '../../process/read.ts'
 import { scheduleLateness } from '../../schedule/lateness.ts'
 import type { Finding, FindingSource } from '../../standstill/finding.ts'
 import {
@@ -26,7 +26,6 @@ import { findingsIn } from './process-findings.ts'
 
 /** Rows of processes are a minute apart, so a shorter time would list handlers that have long ended. */
 const HANGING_MS = 60_000
-const HISTORY = { historyMs: 6 * 3_600_000, limit: 1_000 }
 
 type Read = (store: Store<unknown>, filter: StandstillFilter) => Promise<readonly Finding[]>
 
@@ -98,7 +97,7 @@ async function lateSchedules(store: Store<unknown>): Promise<Finding[]> {
 }
 
 async function ofProcesses(store: Store<unknown>, { stillMs = HANGING_MS }: StandstillFilter): Promise<Finding[]> {
-  return findingsIn(await processes(store), await processes(store, HISTORY), stillMs)
+  return findingsIn(await processes(store, ALL_RUNNING), await formerRows(store), stillMs)
 }
 
 function withinLimit(findings: readonly Finding[], limit: number): Finding[] {

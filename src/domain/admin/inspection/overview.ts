@@ -30,7 +30,7 @@ export interface Overview {
 
 type Ages = NonNullable<Overview['backlogs']>
 
-export const PROCESSES_MAX = 500
+const PROCESSES_MAX = 500
 const COUNT_MAX = 1_000
 
 export async function overview(engine: Engine<unknown>): Promise<Overview> {

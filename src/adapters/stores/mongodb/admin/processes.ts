@@ -8,6 +8,7 @@
 
 import type { ProcessStore } from '../../../../contracts/store/process.ts'
 import type { MongoDatabase } from '../connection/database.ts'
+import type { Document } from '../driver.ts'
 import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
 
 interface ProcessDocument {
@@ -22,6 +23,17 @@ const PROCESSES: CollectionDeclaration<ProcessDocument> = { name: `${PREFIX}proc
 const timeText = (ms: number): string => new Date(ms).toISOString()
 
 export function mongoProcesses(database: MongoDatabase): ProcessStore {
+  const rowsOf = async (periodMs: number, stages: readonly Document[]) => {
+    const nowMs = (await database.now()).getTime()
+    const pipeline = [{ $match: { _id: { $gt: timeText(nowMs - periodMs) } } }, { $sort: { _id: -1 } }, ...stages]
+    const found = await database.run('reading the rows of processes', () =>
+      database.collection(PROCESSES).aggregate(pipeline).toArray(),
+    )
+    return found.map(({ _id, sample }) => {
+      const [at = '', id = ''] = _id.split(' ')
+      return { id, atMs: Date.parse(at), ageMs: Math.max(0, nowMs - Date.parse(at)), sample }
+    })
+  }
   return {
     async write(id, sample, keepMs) {
       const atMs = (await database.now()).getTime()
@@ -32,18 +44,14 @@ export function mongoProcesses(database: MongoDatabase): ProcessStore {
       })
       return atMs
     },
-    async read(periodMs, limit) {
-      const nowMs = (await database.now()).getTime()
-      const found = await database.run('reading the rows of processes', () =>
-        database
-          .collection(PROCESSES)
-          .find({ _id: { $gt: timeText(nowMs - periodMs) } }, { sort: { _id: -1 }, limit })
-          .toArray(),
-      )
-      return found.map(({ _id, sample }) => {
-        const [at = '', id = ''] = _id.split(' ')
-        return { id, atMs: Date.parse(at), ageMs: Math.max(0, nowMs - Date.parse(at)), sample }
-      })
-    },
+    read: (periodMs, $limit) => rowsOf(periodMs, [{ $limit }]),
+    ends: (periodMs) =>
+      rowsOf(periodMs, [
+        { $group: { _id: { $last: { $split: ['$_id', ' '] } }, oldest: { $min: '$_id' }, newest: { $max: '$_id' } } },
+        { $set: { ends: ['$oldest', '$newest'] } },
+        { $lookup: { from: PROCESSES.name, localField: 'ends', foreignField: '_id', as: 'row' } },
+        { $unwind: '$row' },
+        { $replaceWith: '$row' },
+      ]),
   }
 }

@@ -74,7 +74,10 @@ export const UNFINISHED: readonly JobDocument['state'][] = ['processing', 'unkno
 /** A query needs this filter to use the index `due`. */
 export const HAS_DUE_TIME = { 'job.dueAt': { $type: 'date' } } as const
 
-/** Both indexes leave finished records out. */
+/** The branches of an `$or`. */
+export const HAS_FAILED = [{ 'job.failures': { $gt: 0 } }, { 'job.claims': { $gt: 2 } }] as const
+
+/** These indexes leave finished records out, and `troubled` also healthy jobs. */
 export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
   name: OPERATIONS.name,
   shardKey: OPERATIONS.shardKey,
@@ -84,6 +87,11 @@ export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
       name: 'unfinished',
       key: { state: 1, 'job.createdAt': 1, _id: 1 },
       partialFilterExpression: { state: { $in: UNFINISHED } },
+    },
+    {
+      name: 'troubled',
+      key: { 'job.dueAt': 1, 'job.createdAt': 1 },
+      partialFilterExpression: { state: 'processing', $or: [{ 'job.dueAt': { $type: 'null' } }, ...HAS_FAILED] },
     },
   ],
 }

@@ -16,6 +16,9 @@ select id, (extract(epoch from created_at) * 1000000)::bigint || ' ' || id as po
   ) as was_redriven
 from :schema.operation job
 where expires_at = 'infinity' and state = :state:: :schema.operation_state
+  -- The two cases of `due_at` lead to the indexes operation_due and operation_troubled.
+  and (:kind::text is null or kind = :kind::text and (due_at is not null or due_at is null))
+  and (not :isFailed::boolean or failures > 0 or claims > 2)
   and (created_at, id) > ((select timestamptz 'epoch' + :afterMicros::bigint * interval '1 microsecond'), :afterId::uuid)
 order by created_at, id
 limit :limit::int;

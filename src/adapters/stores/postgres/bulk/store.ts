@@ -52,14 +52,15 @@ export function bulkStore<C extends PgClient>(connections: Connections<C>, setti
 function pageStatement(
   sql: Statements,
   shelf: BulkShelf,
-  { after, limit, reason, consumer = '' }: BulkPage,
+  { after, limit, reason, consumer = '', kind, isFailed = false }: BulkPage,
 ): PgStatement {
   const [, number = '-1', text] = /^(\d+) (.*)$/s.exec(after ?? '') ?? []
   if (shelf === 'inboxWaiting')
     return sql.inboxWaiting({ limit, reason, afterSeq: number, afterConsumer: text ?? consumer })
   if (shelf === 'outboxParked' || shelf === 'outboxQuarantine')
     return sql[shelf]({ limit, reason, afterLane: Number(number), afterSeq: text ?? '0' })
-  return sql.operations({ limit, reason, state: shelf, afterMicros: number, afterId: text ?? FIRST_ID })
+  const only = { kind: kind ?? null, isFailed }
+  return sql.operations({ ...only, limit, reason, state: shelf, afterMicros: number, afterId: text ?? FIRST_ID })
 }
 
 function toRow(row: Record<string, unknown>): BulkRow {

@@ -93,10 +93,26 @@ select name, count, greatest(extract(epoch from pg_catalog.now() - since) * 1000
 
 -- name: inspection.processing
 -- prepared: no
-select pg_catalog.count(*) as count from (
-  select from :schema.operation where expires_at = 'infinity' and state = 'processing'
-  order by created_at limit (select :countMax::int)
-) counted;
+-- The failed jobs and the requests among the suspects of `inspection.operations`.
+select greatest((
+  select pg_catalog.count(*) from (
+    select from :schema.operation
+    where expires_at = 'infinity' and state = 'processing' and due_at is not null and (failures > 0 or claims > 2)
+    order by due_at, created_at limit (select :countMax::int)
+  ) failed
+), (
+  select pg_catalog.count(*) from (
+    select from :schema.operation job
+    where expires_at = 'infinity' and state = 'processing' and due_at is null and (lease_until > pg_catalog.now() or (
+      select true from :schema.step, (select /* data */ reason) last
+      where step.operation_id = job.id and step.type <> 'memo' and (step.state not in ('refused', 'intended')
+        or step.state = 'intended'
+          and (step.looks < 32767 or step.last_attempt_at > pg_catalog.now() - :callFailsMs::bigint * interval '1 millisecond')
+        or job.kind is not null and coalesce(last.reason <> 'RequestRefused', job.failures > 1))
+      limit 1))
+    order by due_at, created_at limit (select :countMax::int)
+  ) requests
+)) as count;
 
 -- name: inspection.lanes
 -- prepared: no

@@ -9,7 +9,47 @@
 -- Due jobs are a backlog, not a standstill, while a job of their kind runs. Workers take the oldest job first, so the same
 -- holds while a kind that runs has older due jobs. A job may run for hours, so it counts as hanging only while others wait,
 -- or if it has stored no step since a call took effect. A run of `latest` is left out while the older one runs.
-with unfinished as (
+--
+-- With `rowsMax`, each kind of trouble has its own bound, and healthy rows are left out before it applies. Those include a
+-- request that has changed nothing, which stays for good. ./backlogs.sql explains the limits in brackets.
+with recursive kinds as (
+  (select kind, kind_version from :schema.operation where due_at is not null order by kind, kind_version limit 1)
+  union all
+  select following.* from kinds, lateral (
+    select job.kind, job.kind_version from :schema.operation job
+    where job.due_at is not null and (job.kind, job.kind_version) > (kinds.kind, kinds.kind_version)
+    order by job.kind, job.kind_version limit 1
+  ) following
+), suspects as (
+  select oldest.id from pg_catalog.unnest('{unknown,parked}':: :schema.operation_state[]) wanted, lateral (
+    select id from :schema.operation where expires_at = 'infinity' and state = wanted order by created_at limit (select :rowsMax::int)
+  ) oldest
+  union all (
+    select id from :schema.operation
+    where expires_at = 'infinity' and state = 'processing' and due_at is not null and (failures > 0 or claims > 2)
+    order by due_at, created_at limit (select :rowsMax::int)
+  )
+  union all (
+    select id from :schema.operation job
+    where expires_at = 'infinity' and state = 'processing' and due_at is null and (lease_until > pg_catalog.now() or (
+      select true from :schema.step, (select /* data */ reason) last
+      where step.operation_id = job.id and step.type <> 'memo' and (step.state not in ('refused', 'intended')
+        or step.state = 'intended'
+          and (step.looks < 32767 or step.last_attempt_at > pg_catalog.now() - :callFailsMs::bigint * interval '1 millisecond')
+        or job.kind is not null and coalesce(last.reason <> 'RequestRefused', job.failures > 1))
+      limit 1))
+    order by due_at, created_at limit (select :rowsMax::int)
+  )
+  union all
+  select walked.id from kinds, (
+    values ('-infinity', pg_catalog.now()), (pg_catalog.now(), pg_catalog.now() + :sightMs::bigint * interval '1 millisecond')
+  ) period (after, until), lateral (
+    select id from :schema.operation job
+    where job.kind = kinds.kind and job.kind_version = kinds.kind_version and due_at > after and due_at <= until
+      and state = 'processing' and (due_at <= pg_catalog.now() or lease_until is not null or fence > 0 and failures = 0)
+    order by due_at limit (select :rowsMax::int)
+  ) walked
+), unfinished as (
   select id, state, kind, kind_version, created_at, due_at, failures, claims, /* data */ reason,
     coalesce(lease_until > pg_catalog.now(), false) as held,
     (select pg_catalog.now() - :stillMs::bigint * interval '1 millisecond') as still
@@ -17,11 +57,11 @@ with unfinished as (
     select id, state, kind, kind_version, created_at, due_at, failures, claims, lease_until, behind, /* data */ reason
     from :schema.operation where expires_at = 'infinity' and :rowsMax::int is null
     union all
-    select oldest.* from pg_catalog.unnest('{processing,unknown,parked}':: :schema.operation_state[]) wanted, lateral (
+    select job.* from (select distinct id from suspects) suspect, lateral (
       select id, state, kind, kind_version, created_at, due_at, failures, claims, lease_until, behind, /* data */ reason
-      from :schema.operation where expires_at = 'infinity' and state = wanted and :rowsMax::int > 0
-      order by created_at limit :rowsMax::int
-    ) oldest
+      from :schema.operation where id = suspect.id limit 1
+    ) job
+    where :rowsMax::int > 0
   ) seen
   where behind is null or state <> 'processing' or lease_until is not null
     or (select older.lease_until > pg_catalog.now() from :schema.operation older where older.id = seen.behind) is not true
@@ -116,7 +156,11 @@ with parked as not materialized (
   from (
     select lane, seq, topic, created_at from :schema.outbox where :rowsMax::int is null
     union all
-    (select lane, seq, topic, created_at from :schema.outbox where :rowsMax::int > 0 order by lane, seq limit :rowsMax::int)
+    select oldest.* from pg_catalog.unnest(array(select pg_catalog.generate_series(0, pg_catalog.max(lane)) from :schema.outbox)) number,
+    lateral (
+      select lane, seq, topic, created_at from :schema.outbox where lane = number::smallint order by lane, seq limit :rowsMax::int
+    ) oldest
+    where :rowsMax::int > 0
   ) seen
   group by lane, topic
   union all

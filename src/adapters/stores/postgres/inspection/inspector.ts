@@ -9,21 +9,25 @@ import {
   type BacklogName,
   CALL_FAILS_MS,
   type Inspector,
+  LEASE_SIGHT_MS,
   type Standstill,
   type StandstillPlace,
 } from '../../../../contracts/store/inspector.ts'
 import { keyInPayload } from '../../../../contracts/store/job-key.ts'
 import { withDataIfAllowed } from '../connection/closed-data.ts'
 import type { Connections } from '../connection/connections.ts'
-import type { PgClient } from '../connection/handle.ts'
+import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { inlined } from '../connection/wire/inline.ts'
 import * as auditSql from './audit-log.sql.ts'
 import * as backlogsSql from './backlogs.sql.ts'
 import { statements } from './inspector.sql.ts'
 import { lineages } from './lineage.ts'
 
 const LAST_SEQ = '9223372036854775807'
+/** The planner cannot know how few operations are in trouble. It would scan the table, or compile the statement for seconds. */
+const BY_INDEX = 'set local jit = off; set local enable_seqscan = off; set local enable_bitmapscan = off'
 
 const text = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
 const number = (value: unknown): number | undefined =>
@@ -33,11 +37,24 @@ export function inspector<C extends PgClient>(connections: Connections<C>, setti
   const runner = new StatementRunner(connections, settings)
   const sql = statements(settings.schema)
   const bounded = backlogsSql.statements(settings.schema)
+  const askByIndex = async (statement: PgStatement) => {
+    // The server runs the statements of one string in one transaction, and the driver answers with a list.
+    // sql-built: settings for this statement alone.
+    const results = await runner.ask({ text: `${BY_INDEX}; ${inlined(statement)}` }, 'inspecting the operations')
+    return [results].flat().at(-1) as PgResult
+  }
   return {
     ...lineages(runner, settings.schema),
     async standstills(of, question) {
-      const values = { ...question, rowsMax: question.rowsMax ?? null, callFailsMs: CALL_FAILS_MS }
-      const { rows } = await withDataIfAllowed(sql[of](values), (one) => runner.ask(one, `inspecting the ${of}`))
+      const values = {
+        ...question,
+        rowsMax: question.rowsMax ?? null,
+        callFailsMs: CALL_FAILS_MS,
+        sightMs: LEASE_SIGHT_MS,
+      }
+      const isBounded = of === 'operations' && values.rowsMax !== null
+      const ask = isBounded ? askByIndex : (one: PgStatement) => runner.ask(one, `inspecting the ${of}`)
+      const { rows } = await withDataIfAllowed(sql[of](values), ask)
       return rows.map((row) => toStandstill(of, row)).sort((one, other) => other.oldestMs - one.oldestMs)
     },
     async backlogs(countMax) {
@@ -49,7 +66,9 @@ export function inspector<C extends PgClient>(connections: Connections<C>, setti
       return Object.fromEntries(entries) as Record<BacklogName, Backlog>
     },
     async processing(countMax) {
-      return Number((await runner.ask(bounded.processing({ countMax }), 'reading the backlogs')).rows[0]?.['count'])
+      const statement = bounded.processing({ countMax, callFailsMs: CALL_FAILS_MS })
+      const { rows } = await withDataIfAllowed(statement, askByIndex)
+      return Number(rows[0]?.['count'])
     },
     async lanes() {
       return (await runner.ask(bounded.lanes(), 'reading the lanes')).rows.map((row) => ({

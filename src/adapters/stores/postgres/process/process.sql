@@ -25,3 +25,14 @@ from :schema.process
 where at > pg_catalog.now() - :periodMs::bigint * interval '1 millisecond'
 order by at desc
 limit :limit::int;
+
+-- name: process.ends
+-- prepared: no
+select id::text as id, sample, (extract(epoch from at) * 1000)::bigint::text as at_ms,
+  (pg_catalog.date_part('epoch', pg_catalog.clock_timestamp() - at) * 1000)::bigint::text as age_ms
+from :schema.process
+where at = any(array(
+  select pg_catalog.unnest(array[pg_catalog.min(at), pg_catalog.max(at)]) from :schema.process
+  where at > pg_catalog.now() - :periodMs::bigint * interval '1 millisecond'
+  group by id
+));

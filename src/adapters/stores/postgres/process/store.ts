@@ -6,7 +6,7 @@
 
 import type { ProcessStore } from '../../../../contracts/store/process.ts'
 import { Connections } from '../connection/connections.ts'
-import type { PgClient, PgPool } from '../connection/handle.ts'
+import type { PgClient, PgPool, PgStatement } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { statements } from './process.sql.ts'
@@ -17,19 +17,19 @@ const CONNECTIONS = { limit: 1, acquireTimeoutMs: 5_000, waitersMax: 100 }
 export function processStore(pool: PgPool, settings: PostgresSettings): ProcessStore {
   const runner = new StatementRunner(new Connections<PgClient>(pool, CONNECTIONS), settings)
   const sql = statements(settings.schema)
+  const rowsOf = async (statement: PgStatement) =>
+    (await runner.ask(statement, 'reading the rows of processes')).rows.map((row) => ({
+      id: String(row['id']),
+      atMs: Number(row['at_ms']),
+      ageMs: Number(row['age_ms']),
+      sample: String(row['sample']),
+    }))
   return {
     async write(id, sample, keepMs) {
       const { rows } = await runner.ask(sql.write({ id, sample, keepMs }), 'writing the row of this process')
       return Number(rows[0]?.['at_ms'])
     },
-    async read(periodMs, limit) {
-      const { rows } = await runner.ask(sql.read({ periodMs, limit }), 'reading the rows of processes')
-      return rows.map((row) => ({
-        id: String(row['id']),
-        atMs: Number(row['at_ms']),
-        ageMs: Number(row['age_ms']),
-        sample: String(row['sample']),
-      }))
-    },
+    read: (periodMs, limit) => rowsOf(sql.read({ periodMs, limit })),
+    ends: (periodMs) => rowsOf(sql.ends({ periodMs })),
   }
 }

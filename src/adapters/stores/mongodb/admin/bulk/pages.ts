@@ -7,8 +7,9 @@
 import { isRedriveFor } from '../../../../../contracts/store/act.ts'
 import { type BulkPage, type BulkRow, type BulkShelf, NO_ACT } from '../../../../../contracts/store/bulk.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
+import type { Document } from '../../driver.ts'
 import { WAITING } from '../../inbox/documents.ts'
-import { JOBS, type JobDocument } from '../../job/documents.ts'
+import { HAS_DUE_TIME, HAS_FAILED, JOBS, type JobDocument } from '../../job/documents.ts'
 import { versionOf } from '../../job/rows.ts'
 import { WITHOUT_CONTENT } from '../../outbox/aside.ts'
 import type { OutboxCalls } from '../../outbox/calls.ts'
@@ -17,6 +18,7 @@ import { seqOf } from '../../outbox/seq.ts'
 import { AUDIT } from '../../schema/audit.ts'
 
 const DOING = 'reading rows for an act on many'
+const SORTED_MAX = 10_000
 
 export function pageOf(calls: OutboxCalls, shelf: BulkShelf, page: BulkPage): Promise<BulkRow[]> {
   const { database } = calls
@@ -26,13 +28,21 @@ export function pageOf(calls: OutboxCalls, shelf: BulkShelf, page: BulkPage): Pr
   return database.run(DOING, () => operations(database, shelf, page))
 }
 
-async function operations(database: MongoDatabase, state: JobDocument['state'], { after, limit, reason }: BulkPage) {
+async function operations(database: MongoDatabase, state: JobDocument['state'], page: BulkPage) {
+  const { after, limit, reason } = page
   const [atMs, id] = JSON.parse(after ?? '[0,""]') as [number, string]
   const at = new Date(atMs)
   const filter = { state, 'job.createdAt': { $gte: at }, $nor: [{ 'job.createdAt': at, _id: { $lte: id } }] }
   const projection = { 'job.payload': 0, 'job.events': 0 }
-  const options = { hint: 'unfinished', sort: { 'job.createdAt': 1, _id: 1 }, limit, projection }
-  const found = await database.collection(JOBS).find<JobDocument>(filter, options).toArray()
+  const options = { sort: { 'job.createdAt': 1, _id: 1 }, limit, projection }
+  const byId = new Map<string, JobDocument>()
+  for (const [hint, range] of await rangesOf(database, page)) {
+    const read = database.collection(JOBS).find<JobDocument>({ ...filter, ...range }, { ...options, hint })
+    for (const one of await read.toArray()) byId.set(one._id, one)
+  }
+  const found = [...byId.values()]
+    .sort((one, other) => +one.job.createdAt - +other.job.createdAt || (one._id < other._id ? -1 : 1))
+    .slice(0, limit)
   const ids = found.map(({ _id }) => _id)
   const redrivenAt = await lastRedrives(database, 'operation.redrive', ids, reason)
   return found.map(({ _id, token, job }) => ({
@@ -45,6 +55,20 @@ async function operations(database: MongoDatabase, state: JobDocument['state'], 
     version: reason === NO_ACT ? undefined : versionOf({ token, state, job }),
     wasRedriven: (redrivenAt.get(_id) ?? -1) >= job.createdAt.getTime(),
   }))
+}
+
+/** By index. Few jobs are sorted, so that healthy ones need not be passed. Many are found sooner in the order of their age. */
+async function rangesOf(database: MongoDatabase, { kind, isFailed }: BulkPage): Promise<[string, Document][]> {
+  if (kind === undefined && !isFailed) return [['unfinished', {}]]
+  const wanted = { ...(kind !== undefined && { 'job.kind': kind }), ...(isFailed && { $or: HAS_FAILED }) }
+  const hint = isFailed ? 'troubled' : 'due'
+  const timed = { ...wanted, ...HAS_DUE_TIME }
+  const count = await database.collection(JOBS).countDocuments(timed, { hint, limit: SORTED_MAX })
+  if (count === SORTED_MAX) return [['unfinished', wanted]]
+  return [
+    [hint, timed],
+    ['troubled', { ...wanted, 'job.dueAt': { $type: 'null' } }],
+  ]
 }
 
 /** Lane by lane, because the index has the state between lane and seq. */
@@ -73,11 +97,11 @@ function events(calls: OutboxCalls, state: string, { after, limit, reason }: Bul
   })
 }
 
-async function deliveries(database: MongoDatabase, { after, limit, reason }: BulkPage): Promise<BulkRow[]> {
+async function deliveries(database: MongoDatabase, { after, limit, reason, consumer }: BulkPage): Promise<BulkRow[]> {
   const waiting = database.collection(WAITING)
   const [seq, id] = JSON.parse(after ?? '[0,""]') as [number, string]
   // Two processes may have given their rows one seq. So the index finds the end of the page, and the id breaks ties.
-  const filter = { seq: { $gte: seq }, $nor: [{ seq, _id: { $lte: id } }] }
+  const filter = { seq: { $gte: seq }, $nor: [{ seq, _id: { $lte: id } }], ...(consumer && { consumer }) }
   const ending = { hint: 'oldest', sort: { seq: 1 }, skip: limit - 1, projection: { seq: 1 } }
   const last = await waiting.findOne(filter, ending)
   const options = { hint: 'oldest', sort: { seq: 1, _id: 1 }, limit, projection: { transport: 0, body: 0 } }

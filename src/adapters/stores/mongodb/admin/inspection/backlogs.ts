@@ -43,10 +43,12 @@ export async function backlogs(database: MongoDatabase, countMax: number): Promi
   const lanes = await new MongoLanes(new OutboxCalls(database)).list()
   const inLanes = (state: string) =>
     lanes.map(({ lane }) => ({ filter: { lane, state }, hint: BY.place, order: 'seq', since: 'createdAt' }))
+  const isDue = { $and: [HAS_DUE_TIME, { 'job.dueAt': { $lte: now } }] }
+  const due = (kind: Document) => ({ filter: { ...kind, ...isDue }, hint: 'due', order: 'job.dueAt' })
   const unfinished = (state: string) => ({ filter: { state }, hint: 'unfinished', order: 'job.createdAt' })
   const quarantined = { filter: { state: 'quarantined' }, hint: BY.quarantined, order: 'quarantinedAt' }
   return {
-    'operations.due': await read(JOBS, ...(await dueOfEachKind(database, now))),
+    'operations.due': await read(JOBS, ...(await kindsWithDueTime(database)).map(due)),
     'operations.unknown': await read(JOBS, unfinished('unknown')),
     'operations.parked': await read(JOBS, unfinished('parked')),
     'effects.unaccounted': await read(UNACCOUNTED, { filter: { accountedAt: null }, hint: 'open', order: 'foundAt' }),
@@ -56,12 +58,6 @@ export async function backlogs(database: MongoDatabase, countMax: number): Promi
     'inbox.waiting': await read(WAITING, { filter: {}, hint: 'oldest', order: 'seq', since: 'receivedAt' }),
     'inbox.quarantined': await read(QUARANTINE, { filter: {}, hint: '_id_', order: '_id', since: 'quarantinedAt' }),
   }
-}
-
-export function processing(database: MongoDatabase, limit: number): Promise<number> {
-  return database.run('reading the backlogs', () =>
-    database.collection(JOBS).countDocuments({ state: 'processing' }, { hint: 'unfinished', limit }),
-  )
 }
 
 export async function laneStates(database: MongoDatabase): Promise<LaneState[]> {
@@ -78,21 +74,20 @@ export async function laneStates(database: MongoDatabase): Promise<LaneState[]> 
   return states
 }
 
-/** Jumps through the index from one kind and version to the next. */
-async function dueOfEachKind(database: MongoDatabase, now: Date): Promise<Range[]> {
+/** A filter for each kind and version. Jumps through the index from one to the next. */
+export async function kindsWithDueTime(database: MongoDatabase): Promise<Document[]> {
   const projection = { kind: '$job.kind', version: '$job.version' }
   const options = { hint: 'due', sort: { 'job.kind': 1, 'job.version': 1 }, projection }
   const next = (filter: Document) =>
     database.run('reading the backlogs', () =>
       database.collection(JOBS).findOne<{ kind: string; version: number }>({ ...filter, ...HAS_DUE_TIME }, options),
     )
-  const ranges: Range[] = []
+  const kinds: Document[] = []
   for (let found = await next({}); found !== null; ) {
     const { kind, version } = found
-    const filter = { 'job.kind': kind, 'job.version': version, $and: [HAS_DUE_TIME, { 'job.dueAt': { $lte: now } }] }
-    ranges.push({ filter, hint: 'due', order: 'job.dueAt' })
+    kinds.push({ 'job.kind': kind, 'job.version': version })
     found =
       (await next({ 'job.kind': kind, 'job.version': { $gt: version } })) ?? (await next({ 'job.kind': { $gt: kind } }))
   }
-  return ranges
+  return kinds
 }

@@ -69,20 +69,18 @@ export function isBy(field: string, instant: Date): Document {
 }
 
 /** The stages that keep the first `rowsMax` documents in the order of an index. None without that bound. */
-export function firstRows({ rowsMax }: Look, order: Document): Document[] {
+export function firstRows({ rowsMax }: Pick<Look, 'rowsMax'>, order: Document): Document[] {
   return rowsMax === undefined ? [] : [{ $sort: order }, { $limit: rowsMax }]
 }
 
-/** The documents in these states. With `rowsMax`, the first of each, so that a flood in one state hides no other. */
-export function inStates(
+/** The first `rowsMax` documents of each filter, so that a flood in one hides no other. */
+export function firstOfEach(
   look: Look,
   { name: coll }: CollectionDeclaration,
-  states: readonly string[],
+  filters: readonly Document[],
   order: Document,
-  filter: Document = {},
 ): Document[] {
-  if (look.rowsMax === undefined) return [{ $match: { ...filter, state: { $in: states } } }]
-  const [first = [], ...others] = states.map((state) => [{ $match: { ...filter, state } }, ...firstRows(look, order)])
+  const [first = [], ...others] = filters.map(($match) => [{ $match }, ...firstRows(look, order)])
   return [...first, ...others.map((pipeline) => ({ $unionWith: { coll, pipeline } }))]
 }
 
@@ -124,13 +122,17 @@ export async function groupsOf(
 }
 
 export function aggregated<Row>(
-  { database }: Look,
+  { database }: Pick<Look, 'database'>,
   collection: CollectionDeclaration,
   pipeline: readonly Document[],
+  hint?: string,
 ): Promise<Row[]> {
   const maxTimeMS = Math.max(LOOK_MS, database.answerTimeoutMs)
   const read = () =>
-    database.collection(collection).aggregate<Row>(pipeline, { allowDiskUse: true, maxTimeMS }).toArray()
+    database
+      .collection(collection)
+      .aggregate<Row>(pipeline, { allowDiskUse: true, maxTimeMS, ...(hint && { hint }) })
+      .toArray()
   return database.answer('looking for work that stands still', read, maxTimeMS)
 }
 

@@ -9,11 +9,12 @@ import type { MongoDatabase } from '../../connection/database.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
 import { AUDIT, AUDIT_FORMAT } from '../../schema/audit.ts'
 import { auditLog } from './audit-log.ts'
-import { backlogs, laneStates, processing } from './backlogs.ts'
+import { backlogs, laneStates } from './backlogs.ts'
 import { type Group, type Look, toStandstill } from './groups.ts'
 import { effects, operations } from './jobs.ts'
 import { lineages } from './lineage.ts'
 import { inbox, outbox } from './messages.ts'
+import { troubledCount } from './suspects.ts'
 
 /** The newest acts on one operation that are shown. */
 const AUDIT_MAX = 1_000
@@ -39,7 +40,7 @@ export function mongoInspector(database: MongoDatabase): Inspector {
         .sort((one, other) => other.oldestMs - one.oldestMs)
     },
     backlogs: (countMax) => backlogs(database, countMax),
-    processing: (countMax) => processing(database, countMax),
+    processing: async (rowsMax) => await troubledCount({ database, now: await database.now(), rowsMax }),
     lanes: () => laneStates(database),
     auditLog: (question) => auditLog(database, question),
     async audit(id) {

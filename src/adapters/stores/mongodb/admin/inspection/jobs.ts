@@ -10,39 +10,37 @@ import { keyInPayload } from '../../../../../contracts/store/job-key.ts'
 import type { Document } from '../../driver.ts'
 import { JOBS, type JobDocument, STEPS, UNACCOUNTED, UNACCOUNTED_FORMAT, UNFINISHED } from '../../job/documents.ts'
 import { OPERATION_FORMAT } from '../../operation/documents.ts'
-import { aggregated, firstOf, firstRows, type Group, groupsOf, inStates, isBy, type Look } from './groups.ts'
+import { aggregated, firstOf, firstRows, type Group, groupsOf, isBy, type Look } from './groups.ts'
+import { suspectIds } from './suspects.ts'
 
 /** The limit applies after backlogs are left out, so this many groups of each state are read. */
 const GROUPS_MAX = 1_000
-const BY_AGE = { 'job.createdAt': 1, _id: 1 }
+/** More ids would not fit twice into one command, so all documents are judged then. */
+const IDS_MAX = 100_000
 
 export async function operations(look: Look): Promise<Group[]> {
-  const found = await groupsOf(
-    { ...look, limit: GROUPS_MAX },
-    JOBS,
-    OPERATION_FORMAT,
-    withSteps(look, await heldIds(look)),
-    {
-      state: stateOf(look),
-      by: ['$job.kind', '$job.version', '$call.name'],
-      since: {
-        $cond: [{ $eq: ['$judged', 'no-worker'] }, '$job.dueAt', { $ifNull: ['$call.since', '$job.createdAt'] }],
-      },
-      first: {
-        order: { $cond: [{ $eq: ['$judged', 'no-worker'] }, '$job.dueAt', '$job.createdAt'] },
-        id: '$_id',
-        name: '$job.kind',
-        version: '$job.version',
-        scope: '$scope',
-        effect: '$call.name',
-        providerKey: '$call.providerKey',
-        attempts: { $add: ['$job.failures', '$job.claims'] },
-        dueAt: { $cond: ['$held', null, '$job.dueAt'] },
-        lastError: '$job.reason',
-      },
+  const judged = await judgedBy(look)
+  const held = await heldIds(look, judged)
+  const found = await groupsOf({ ...look, limit: GROUPS_MAX }, JOBS, OPERATION_FORMAT, withSteps(look, judged, held), {
+    state: stateOf(look),
+    by: ['$job.kind', '$job.version', '$call.name'],
+    since: {
+      $cond: [{ $eq: ['$judged', 'no-worker'] }, '$job.dueAt', { $ifNull: ['$call.since', '$job.createdAt'] }],
     },
-  )
-  const standing = await withoutBacklogs(look, found)
+    first: {
+      order: { $cond: [{ $eq: ['$judged', 'no-worker'] }, '$job.dueAt', '$job.createdAt'] },
+      id: '$_id',
+      name: '$job.kind',
+      version: '$job.version',
+      scope: '$scope',
+      effect: '$call.name',
+      providerKey: '$call.providerKey',
+      attempts: { $add: ['$job.failures', '$job.claims'] },
+      dueAt: { $cond: ['$held', null, '$job.dueAt'] },
+      lastError: '$job.reason',
+    },
+  })
+  const standing = await withoutBacklogs(look, found, held)
   const shown: Group[] = []
   for (const state of new Set(standing.map((group) => group.state))) {
     const kept = standing.filter((group) => group.state === state)
@@ -65,20 +63,26 @@ export function effects(look: Look): Promise<Group[]> {
   })
 }
 
+async function judgedBy(look: Look): Promise<Document[]> {
+  const ids = look.rowsMax === undefined ? undefined : await suspectIds(look)
+  if (ids === undefined || ids.length > IDS_MAX) return [{ $match: { state: { $in: UNFINISHED } } }]
+  // The limit keeps later conditions from choosing another index. An operation may have ended since its id was read.
+  return [{ $match: { _id: { $in: ids } } }, { $limit: IDS_MAX }, { $match: { state: { $in: UNFINISHED } } }]
+}
+
 /** A run of `latest` does not stand still while its older run is one of these. */
-async function heldIds(look: Look): Promise<string[]> {
+async function heldIds(look: Look, unfinished: readonly Document[]): Promise<string[]> {
   const held = await aggregated<{ readonly _id: string }>(look, JOBS, [
-    ...inStates(look, JOBS, ['processing'], BY_AGE),
-    { $match: { 'job.leaseUntil': { $gt: look.now } } },
+    ...unfinished,
+    { $match: { state: 'processing', 'job.leaseUntil': { $gt: look.now } } },
     { $project: { _id: 1 } },
   ])
   return held.map(({ _id }) => _id)
 }
 
 /** Steps explain only an operation that has an owner, or that no worker will take. So a backlog costs no look-up. */
-function withSteps(look: Look, held: readonly string[]): Document[] {
+function withSteps(look: Look, unfinished: readonly Document[], held: readonly string[]): Document[] {
   const { now, still } = look
-  const unfinished = inStates(look, JOBS, UNFINISHED, BY_AGE)
   const isBehind = { 'job.behind': { $in: held }, state: 'processing' }
   const needsSteps = { state: 'processing', $or: [{ 'job.leaseUntil': { $gt: now } }, { 'job.dueAt': null }] }
   const light = { $unset: ['job.payload', 'job.events', 'fingerprint'] }
@@ -144,12 +148,11 @@ function someStep(condition: Document): Document {
  * A job may run for hours, so it counts as hanging only while others wait. Workers take the oldest job first, so younger jobs
  * of any kind may wait for the backlog of a kind that runs.
  */
-async function withoutBacklogs(look: Look, groups: readonly Group[]): Promise<Group[]> {
+async function withoutBacklogs(look: Look, groups: readonly Group[], held: readonly string[]): Promise<Group[]> {
   const due = groups.filter(({ state }) => state === 'no-worker')
   if (due.length === 0) return groups.filter(({ state }) => state !== 'job-hangs')
   const running = await aggregated<{ readonly _id: readonly [string | null, number] }>(look, JOBS, [
-    ...inStates(look, JOBS, ['processing'], BY_AGE),
-    { $match: { 'job.leaseUntil': { $gt: look.now } } },
+    { $match: { _id: { $in: held } } },
     { $group: { _id: ['$job.kind', '$job.version'] } },
   ])
   const backlogs = due.filter(({ first }) =>

@@ -6,11 +6,12 @@
 
 import { HOLDING_FORMAT } from '../../../documents/documents.ts'
 import { literal } from '../../connection/expressions.ts'
+import type { Document } from '../../driver.ts'
 import { QUARANTINE, WAITING } from '../../inbox/documents.ts'
 import { OutboxCalls } from '../../outbox/calls.ts'
 import { BY, MESSAGE_FORMAT, MESSAGES } from '../../outbox/documents.ts'
 import { MongoLanes } from '../../outbox/lanes.ts'
-import { aggregated, type First, firstOf, firstRows, type Group, groupsOf, inStates, type Look } from './groups.ts'
+import { aggregated, type First, firstOf, firstOfEach, firstRows, type Group, groupsOf, type Look } from './groups.ts'
 
 const SENT = {
   id: '$id',
@@ -20,6 +21,8 @@ const SENT = {
   dueAt: '$nextAt',
   lastError: '$lastError',
 }
+/** A pipeline has at most 1,000 stages. With more consumers, all documents are judged. */
+const CONSUMERS_MAX = 500
 const TYPE = { $ifNull: ['$type', '$topic'] }
 
 const reasonIs = (reason: string) => ({ $eq: ['$reason', reason] })
@@ -32,8 +35,9 @@ export async function outbox(look: Look): Promise<Group[]> {
     async () => [await lanes.registered(), await lanes.cluster()] as const,
   )
   const owned = registered.filter(({ leaseLeftMs }) => leaseLeftMs > 0).map(({ _id }) => _id)
-  const states = ['pending', 'parked', 'quarantined']
-  const unsettled = inStates(look, MESSAGES, states, { lane: 1, state: 1, seq: 1 }, { lane: { $gte: 0 } })
+  const pending = (await lanes.list()).map(({ lane }) => ({ lane, state: 'pending' }))
+  const aside = ['parked', 'quarantined'].map((state) => ({ lane: { $gte: 0 }, state }))
+  const unsettled = firstOfEach(look, MESSAGES, [...pending, ...aside], { lane: 1, state: 1, seq: 1 })
   const groups = await groupsOf(look, MESSAGES, MESSAGE_FORMAT, unsettled, {
     state: firstOf(
       [{ $eq: ['$state', 'quarantined'] }, 'quarantined'],
@@ -80,8 +84,9 @@ export async function inbox(look: Look): Promise<Group[]> {
 async function waiting(look: Look): Promise<Group[]> {
   const { now, still } = look
   const held = { $and: [{ $gt: ['$owner', null] }, { $gt: ['$dueAt', now] }] }
+  const judged = await sharedByConsumers(look)
   const busy = await aggregated<{ _id: string }>(look, WAITING, [
-    ...firstRows(look, { seq: 1 }),
+    ...judged,
     { $match: { $expr: held } },
     { $group: { _id: '$consumer' } },
   ])
@@ -98,7 +103,7 @@ async function waiting(look: Look): Promise<Group[]> {
     lastError: '$lastError',
   }
   const stages = [
-    ...firstRows(look, { seq: 1 }),
+    ...judged,
     { $project: { format: 1, key: 1, reason: 1, dueAt: 1, receivedAt: 1, held, own } },
     {
       $setWindowFields: {
@@ -123,4 +128,19 @@ async function waiting(look: Look): Promise<Group[]> {
     since: '$receivedAt',
     first: { $cond: [isStopped, '$blocker', '$own'] },
   })
+}
+
+/** With more than `rowsMax` documents the consumers share that number, so that the backlog of one hides no other. */
+async function sharedByConsumers(look: Look): Promise<Document[]> {
+  const { database, rowsMax } = look
+  if (rowsMax === undefined) return []
+  const consumers = await database.run('listing the consumers', async () => {
+    const all = database.collection(WAITING)
+    const count = await all.countDocuments({}, { hint: 'oldest', limit: rowsMax + 1 })
+    return count > rowsMax ? await all.distinct<string>('consumer', {}) : []
+  })
+  if (consumers.length === 0 || consumers.length > CONSUMERS_MAX) return []
+  const share = { ...look, rowsMax: Math.max(1, Math.floor(rowsMax / consumers.length)) }
+  const filters = consumers.map((consumer) => ({ consumer }))
+  return firstOfEach(share, WAITING, filters, { seq: 1 })
 }
