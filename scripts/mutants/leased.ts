@@ -164,7 +164,7 @@ export const leasedMutants: readonly Mutant[] = [
       'B110: a step whose work gets commit past tx is not stored',
     ],
   }),
-  ...inFile('sql/postgres/0036_left_steps.sql', {
+  ...inFile('sql/postgres/0043_call_hashes.sql', {
     'group-of-steps-without-fence': [
       'from given u join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence',
       'from given u join :schema.operation o on o.id = u.id and o.token = u.token',

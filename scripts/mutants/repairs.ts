@@ -6,7 +6,7 @@ const RACES = 'test/domain/admin/undo-races.test.ts'
 const UNTIL_READ = 'I1, I16: a resolved operation can be undone until a caller gets its outcome'
 
 export const repairMutants: readonly Mutant[] = [
-  ...inFile('sql/postgres/0032_evidence.sql', {
+  ...inFile('sql/postgres/0043_call_hashes.sql', {
     'undo-after-read': [
       "elsif v_job.state in ('succeeded', 'rejected') then",
       'elsif false then',

@@ -4,6 +4,22 @@ import { inFile, type Mutant } from './mutant.ts'
 const RELATED = 'test/domain/admin/erase-related.heavy.test.ts'
 
 export const storedDataMutants: readonly Mutant[] = [
+  ...inFile('src/domain/admin/search/calls.ts', {
+    'search-trusts-hash': [
+      'wanted.has(TEXT_IN[part](text))',
+      'true',
+      'test/domain/admin/search/orders.test.ts',
+      'with the same hash',
+    ],
+  }),
+  ...inFile('src/domain/job/encrypted.ts', {
+    'reference-hash-not-keyed': [
+      'referenceHashOf(effect, ring.keys.get(ring.current))',
+      'referenceHashOf(effect)',
+      'test/domain/admin/search/orders.heavy.test.ts',
+      'no hash can be guessed',
+    ],
+  }),
   ...inFile('src/domain/admin/erasure/key.ts', {
     'erase-takes-event-of-other-account': [
       'senders.size === 1',

@@ -58,7 +58,7 @@ export function isReconciled(value: unknown): value is Reconciled<unknown> {
   return typeof value === 'object' && value !== null && BRAND in value
 }
 
-/** What a call is about, for `once.admin.compare`. */
+/** What a call is about, for `once.admin.compare` and `find`. */
 export interface CallFacts {
   /** Whole minor units by ISO 4217: 1250 is 12.50 EUR, 1250 JPY or 1.250 KWD. It needs `currency`. */
   readonly amount?: number | bigint | string | undefined

@@ -11,6 +11,7 @@ import { operatorConsole } from '../../../tools/console/index.ts'
 import { UPLOADS_MAX } from '../../../tools/console/questions.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { tcpProxy } from '../../../tools/services/tcp-proxy.ts'
+import { pay } from '../../domain/admin/search/orders.ts'
 import { createDatabase, migratedDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
 import { ask, FROM_PAGE, listening, send } from '../../support/http/console.ts'
@@ -54,6 +55,18 @@ test('a viewer gets only a name and a role back, and may not act, run or upload'
   for (const name of ['operationData', 'messageData', 'preview', 'act', 'bulk', 'columns', 'compare']) {
     expect(await ask(url, name)).toMatchObject({ status: 403, kind: 'forbidden' })
   }
+})
+
+test('a viewer finds an order without its facts, also right after an operator has searched', async () => {
+  let person: object = ANN
+  const { url, once } = await served(memory(), () => person)
+  const id = await pay(once, 'order-7', { id: 'ch_7' })
+  const search = () => ask(url, 'search', { text: 'ch_7' })
+  expect(await search()).toMatchObject({ hits: [{ calls: [{ reference: 'order-7', amount: '12.50' }] }] })
+  person = { name: 'bob', role: 'viewer' }
+  const seen = await search()
+  expect(seen).toMatchObject({ hits: [{ id }] })
+  expect(JSON.stringify(seen)).not.toMatch(/order-7|12\.50/)
 })
 
 test('the flags for commands name a schema that is not the default', async () => {

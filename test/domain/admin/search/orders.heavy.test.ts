@@ -1,15 +1,17 @@
 /** Finding an order by its reference and its charge id, on each store. */
+
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { hashOf } from '../../../../src/contracts/store/call-hashes.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { createOnce, type EncryptionKeys, found } from '../../../../src/index.ts'
 import type { StoreHarness } from '../../../../tools/conformance/store/harness.ts'
 import { memoryHarness } from '../../../support/harnesses/memory.ts'
-import { sharedMongo } from '../../../support/mongodb.ts'
+import { freshDatabase, sharedMongo } from '../../../support/mongodb.ts'
 import { keyOf } from '../../../support/scenes/card.ts'
 import { ANN, unknownOrder } from '../orders.ts'
 import { idsOf, pay } from './orders.ts'
-import { searchedStores } from './stores.ts'
+import { onceOn, searchedStores } from './stores.ts'
 
 const FIRST = { current: 'a', keys: { a: keyOf(1) } }
 const ROTATED = { current: 'b', keys: { a: keyOf(1), b: keyOf(2) } }
@@ -92,3 +94,24 @@ describe.each([...searchedStores(sharedMongo), ['memory', memoryHarness] as [str
     })
   },
 )
+
+test('MongoDB reads a few steps for a search, however many have hashes or lack them', async () => {
+  const { db } = await freshDatabase(sharedMongo)
+  const once = onceOn(mongodb(db, { answerTimeoutMs: 60_000 }) as unknown as Store<unknown>)
+  const id = await pay(once, 'order-1', { id: 'ch_1' })
+  const steps = db.collection('effectively_once.step')
+  const others = Array.from({ length: 600 }, (_, index) => {
+    const hash = index % 2 === 0 ? hashOf(`other-${index}`, undefined) : undefined
+    const effect = { facts: '{}', referenceHash: hash, firstAttemptAt: new Date(index) }
+    return { operation: `other-${index}`, type: 'effect', result: '1', idHash: hash, effect }
+  })
+  await steps.insertMany(others, { ignoreUndefined: true })
+  await db.command({ profile: 2 })
+  expect([await idsOf(once, 'order-1'), await idsOf(once, 'ch_1')]).toEqual([[id], [id]])
+  await db.command({ profile: 0 })
+  const profile = db.collection('system.profile')
+  const reads = await profile.find({ ns: steps.namespace }).toArray()
+  await profile.drop()
+  expect(reads).not.toEqual([])
+  expect(reads.filter(({ keysExamined, docsExamined }) => keysExamined + docsExamined > 20)).toEqual([])
+})
