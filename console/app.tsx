@@ -13,6 +13,7 @@ import { useShared } from './data/shared.ts'
 import { AttentionPage, troublesOf, useAttention } from './pages/attention.tsx'
 import { AuditPage } from './pages/audit.tsx'
 import { MessagesPage, OperationsPage } from './pages/items.tsx'
+import { JobsPage } from './pages/jobs.tsx'
 import { SearchBox, SearchPage } from './pages/search.tsx'
 import { StatementPage } from './pages/statement.tsx'
 import { SystemPage } from './pages/system.tsx'
@@ -26,6 +27,7 @@ import { isDark, switchTheme } from './parts/theme.ts'
 const NAVIGATION: readonly (readonly [page: string, title: string, icon: IconName])[] = [
   ['attention', 'Attention', 'alert'],
   ['search', 'Search', 'search'],
+  ['jobs', 'Jobs', 'clock'],
   ['operations', 'Operations', 'job'],
   ['messages', 'Messages', 'message'],
   ['system', 'System', 'pulse'],
@@ -37,6 +39,7 @@ const PAGES = new Map(
   Object.entries({
     search: SearchPage,
     timeline: TimelinePage,
+    jobs: JobsPage,
     operations: OperationsPage,
     messages: MessagesPage,
     system: SystemPage,

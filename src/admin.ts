@@ -26,6 +26,7 @@ import type { EraseReport } from './domain/admin/erasure/erasing.ts'
 import type { EraseOptions } from './domain/admin/erasure/options.ts'
 import type { CheckedResolveAnswer, ResolveOptions } from './domain/admin/evidence/checked.ts'
 import type { Evidence } from './domain/admin/evidence/evidence.ts'
+import type { JobsFilter, JobsPage } from './domain/admin/inspection/jobs.ts'
 import type { ListedCall } from './domain/admin/inspection/listed-calls.ts'
 import type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
 import type { Overview } from './domain/admin/inspection/overview.ts'
@@ -93,6 +94,13 @@ export interface LiveAdmin extends OnceAdmin {
    * Declined payments are not listed.
    */
   refused(filter?: RefusedFilter): Promise<readonly RefusedJob[]>
+  /**
+   * One page of jobs by state, kind and scope, also healthy and finished ones. It reads at most about 10,000 rows for each kind,
+   * so a page may be short or empty and still have `after`. `redrive` runs a delayed job now.
+   *
+   * @throws {TypeError} An invalid filter, or a store that cannot browse jobs.
+   */
+  jobs(filter?: JobsFilter): Promise<JobsPage>
 }
 
 /** The members that `LiveAdmin` had in 0.3.0. */

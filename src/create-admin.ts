@@ -16,6 +16,7 @@ const LATER = [
   'timeline',
   'unfinished',
   'refused',
+  'jobs',
   'history',
   'evidence',
   'resolve',

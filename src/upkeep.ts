@@ -15,6 +15,7 @@ import { erase } from './domain/admin/erasure/erase.ts'
 import { evidence } from './domain/admin/evidence/evidence.ts'
 import { standstillsAndFindings } from './domain/admin/inspection/findings.ts'
 import { listHorizons } from './domain/admin/inspection/horizons.ts'
+import { listJobs } from './domain/admin/inspection/jobs.ts'
 import { history, unaccounted, unfinished } from './domain/admin/inspection/operations.ts'
 import { overview } from './domain/admin/inspection/overview.ts'
 import { show } from './domain/admin/inspection/show.ts'
@@ -62,6 +63,7 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     timeline: (reference) => reading(() => timeline(engine, reference)),
     unfinished: (filter) => listing(() => unfinished(engine, filter)),
     refused: (filter) => reading(() => refusedJobs(store, filter)),
+    jobs: (filter) => reading(() => listJobs(store, filter)),
     history: (reference) => listing(() => history(engine, reference)),
     evidence: (...given) => reading(() => evidence(engine, ...given)),
     resolve: onOperation('resolve', resolve) as LiveAdmin['resolve'],

@@ -20,11 +20,13 @@ const VERBS: Readonly<Record<Act['act'], readonly [verb: string, object: string]
   undo: ['Undo', 'the act'],
 }
 
-export function verbOf({ act }: Act): string {
-  return act.startsWith('account') ? 'Account for it' : VERBS[act][0]
+export function verbOf(act: Act): string {
+  if (act.act === 'redrive' && act.isDelayed === true) return 'Run now'
+  return act.act.startsWith('account') ? 'Account for it' : VERBS[act.act][0]
 }
 
 export function titleOf(act: Act): string {
+  if (act.act === 'redrive' && act.isDelayed === true) return 'Run the job now'
   if (act.act === 'undo') return `Undo the ${Object.keys(act.of)[0]}`
   if (act.act === 'resolve' && act.effect !== undefined) return `Resolve the call ${act.effect}`
   return VERBS[act.act].join(' ')

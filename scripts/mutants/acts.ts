@@ -7,6 +7,14 @@ export const actMutants: readonly Mutant[] = [
   ...inFile('src/domain/admin/repair/retention.ts', {
     'act-forgets-retention': ['retentionMs ?? []', 'RETENTION_DEFAULT_MS', ACTS, 'who lacks the kind'],
   }),
+  ...inFile('src/domain/admin/within-scope.ts', {
+    'scope-takes-longer-names': [
+      'slice(0, -1)',
+      'slice(0, -2)',
+      'test/domain/admin/inspection/jobs.test.ts',
+      'whole first parts',
+    ],
+  }),
   ...inFile('src/domain/admin/repair/undo.ts', {
     'undo-ignores-version': ['unlessChanged(acting.store, id, by, undoBy)', 'undoBy(by)', ACTS, 'a stale undo'],
   }),

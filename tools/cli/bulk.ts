@@ -11,6 +11,7 @@ import type { ActFlags } from './act.ts'
 import { type CliIo, ToldError, UsageError } from './io.ts'
 import { type PaceFlags, paceOptions, withProgress } from './pace.ts'
 import { type PeriodFlags, periodOptions } from './period-flags.ts'
+import { SCOPE_FILTER } from './scope-flag.ts'
 import { jsonLine, paragraphs, tableText } from './table.ts'
 import { withOnce } from './with-once.ts'
 
@@ -18,14 +19,14 @@ export interface BulkFlags
   extends ActFlags,
     PaceFlags,
     PeriodFlags,
-    Pick<BulkFilter, 'waiting' | 'cause' | 'error' | 'kind' | 'topic' | 'exact' | 'consumer'>,
+    Pick<BulkFilter, 'waiting' | 'cause' | 'error' | 'kind' | 'scope' | 'topic' | 'exact' | 'consumer'>,
     Pick<BulkOptions, 'final' | 'override' | 'resend' | 'acceptChanged'> {
   readonly all?: boolean
   readonly outbox?: boolean
   readonly inbox?: boolean
 }
 
-const FILTERS = ['all', 'waiting', 'cause', 'error', 'kind', 'topic', 'consumer', 'from', 'to'] as const
+const FILTERS = ['all', 'waiting', 'cause', 'error', 'kind', 'scope', 'topic', 'consumer', 'from', 'to'] as const
 
 export function bulkOptions(command: Command, act: BulkAct): Command {
   command
@@ -33,7 +34,7 @@ export function bulkOptions(command: Command, act: BulkAct): Command {
     .option('--waiting', 'those that wait for their next attempt')
     .option('--cause <cause>', 'the state or reason that `list` shows')
     .option('--error <text>', 'a part of the last error')
-  if (act !== 'discard') command.option('--kind <kind>', 'the kind of job')
+  if (act !== 'discard') command.option('--kind <kind>', 'the kind of job').option(...SCOPE_FILTER)
   if (act !== 'cancel') {
     command.option('--topic <topic>', 'the topic or type of the messages')
     command.option('--consumer <name>', 'with --inbox: the consumer, or listener:NAME')
@@ -61,7 +62,18 @@ export async function actOnMany(act: BulkAct, ids: readonly string[], flags: Bul
     throw new UsageError('For messages add --inbox or --outbox')
   const messageIds = ids.length === 0 ? undefined : ids
   const period = { fromMs: flags.from, toMs: flags.to }
-  const filter = given({ waiting, cause, error, kind, topic, exact, consumer, messageIds, ...period })
+  const filter = given({
+    waiting,
+    cause,
+    error,
+    kind,
+    topic,
+    exact,
+    consumer,
+    scope: flags.scope,
+    messageIds,
+    ...period,
+  })
   const options = {
     actor,
     reason,

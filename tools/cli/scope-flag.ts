@@ -9,6 +9,12 @@ import { UsageError } from './io.ts'
 
 export const SCOPE_EXAMPLE = `'["acme","POST /orders"]'`
 
+export const SCOPE_FILTER: readonly [string, string, typeof scopeOf] = [
+  '--scope <scope>',
+  `only this tenant, or scopes that begin like ${SCOPE_EXAMPLE}`,
+  scopeOf,
+]
+
 export function scopeOf(text: string): ScopeInput {
   try {
     return text.startsWith('[') ? (JSON.parse(text) as ScopeInput) : text

@@ -16,6 +16,7 @@ import type { BulkAct, BulkFilter } from '../../src/domain/admin/bulk/filter.ts'
 import type { BulkProgress } from '../../src/domain/admin/bulk/loop.ts'
 import type { CompareOptions, CompareReport, Difference } from '../../src/domain/admin/comparison/report.ts'
 import type { StatementRow } from '../../src/domain/admin/comparison/row.ts'
+import type { JobsFilter, JobsPage } from '../../src/domain/admin/inspection/jobs.ts'
 import type { ListedCall } from '../../src/domain/admin/inspection/listed-calls.ts'
 import type { ShownOperation } from '../../src/domain/admin/inspection/show.ts'
 import type { ShownMessage } from '../../src/domain/admin/reading/message.ts'
@@ -48,6 +49,7 @@ export interface Reads {
   story: { given: TimelineReference; answer: Story }
   causes: { given: { of: BulkFilter['of'] }; answer: Causes }
   items: { given: { filter: BulkFilter; after?: string | undefined }; answer: Items }
+  jobs: { given: Omit<JobsFilter, 'limit'>; answer: JobsPage }
   system: { given: Nothing; answer: System }
   audit: { given: Omit<AuditFilter, 'limit'>; answer: AuditPage }
 }
@@ -219,7 +221,8 @@ export type Act =
       readonly result?: string | undefined
       readonly againstEvidence?: boolean | undefined
     }
-  | { readonly act: 'redrive'; readonly id: string }
+  /** With `isDelayed`, the page calls it "Run now". */
+  | { readonly act: 'redrive'; readonly id: string; readonly isDelayed?: boolean | undefined }
   | { readonly act: 'acceptChanged'; readonly id: string }
   | { readonly act: 'cancel'; readonly id: string; readonly resend?: boolean | undefined }
   | {

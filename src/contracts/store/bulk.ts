@@ -23,6 +23,8 @@ export interface BulkRow {
   readonly position: string
   /** The kind of job, or the topic. */
   readonly name: string | null
+  /** Of an operation: JSON text. Without it, a filter with a scope is refused. */
+  readonly scope?: string | undefined
   readonly type?: string | undefined
   readonly consumer?: string | undefined
   readonly messageId?: string | undefined

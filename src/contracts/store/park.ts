@@ -7,6 +7,8 @@
 /** The delay with which a job is stored before it is parked, milliseconds: a hundred years, more than `delayMs` allows. */
 export const PARK_DELAY_MS = 3_153_600_000_000
 
+export const isAboutToPark = (dueInMs: number): boolean => dueInMs > PARK_DELAY_MS / 2
+
 export interface Parks<Tx> {
   /**
    * Parks an operation that was never claimed or parked, and that is a closure or was stored with `PARK_DELAY_MS`. Leaves

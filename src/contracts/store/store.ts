@@ -16,6 +16,7 @@ import type { HistoryStore } from './history.ts'
 import type { InboxStore } from './inbox.ts'
 import type { Inspector } from './inspector.ts'
 import type { JobStore } from './job.ts'
+import type { JobPages } from './job-pages.ts'
 import type { MigrateOptions, MigrationReport } from './migration.ts'
 import type { MoveStore } from './move.ts'
 import type { OperationStore } from './operation.ts'
@@ -67,6 +68,8 @@ export interface Store<Tx> {
   evidence?(): Promise<EvidenceStore>
   /** Loads the pages and acts of `once.admin.bulk`, which takes only the quarantine of the inbox without them. */
   bulk?(): Promise<BulkStore>
+  /** @internal Loads the pages of `once.admin.jobs`, which is refused without them. */
+  jobPages?(): Promise<JobPages>
   /** Loads the statements of `once.admin.compare`, which is refused without them. */
   calls?(): Promise<CallStore>
   /** Loads the reading of messages and its audit. Without it, only the quarantine of the inbox can be read, with a warning. */

@@ -12,10 +12,11 @@ import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { effectTable } from '../list/entries.ts'
 import { type PaceFlags, paceOptions, withProgress } from '../pace.ts'
+import { SCOPE_FILTER } from '../scope-flag.ts'
 import { jsonLine, paragraphs, tableText } from '../table.ts'
 import { withOnce } from '../with-once.ts'
 
-interface AccountFlags extends ActFlags, PaceFlags, Pick<AccountFilter, 'cause'> {
+interface AccountFlags extends ActFlags, PaceFlags, Pick<AccountFilter, 'cause' | 'scope'> {
   readonly all?: boolean
   readonly effect?: string
   readonly refused?: boolean
@@ -33,6 +34,7 @@ export function account(program: Command, io: CliIo): void {
     .option('--cause <cause>', 'with --all: the cause that `list` shows')
     .option('--refused', 'with --kind: close all jobs that a provider has refused')
     .option('--kind <kind>', 'the kind of job, for --refused')
+    .option(...SCOPE_FILTER)
     .option('--effect <name>', 'the name of the call, for --all or --rows')
     .option('--rows <count>', 'for a difference of compare: how many rows of the statement are accepted for the call')
     .option(...IF_VERSION)
@@ -47,7 +49,7 @@ async function accountForOne(subject: string, flags: AccountFlags, io: CliIo): P
     throw new UsageError(
       '--all, --cause, --dry-run, --limit and --rate are for many at once: remove them, or the argument',
     )
-  if ((flags.refused ?? flags.kind) !== undefined) throw new UsageError(USAGE)
+  if ((flags.refused ?? flags.kind ?? flags.scope) !== undefined) throw new UsageError(USAGE)
   if (effect === undefined ? rows !== undefined : !/^\d+$/.test(rows ?? '')) throw new UsageError(USAGE)
   await actOnOne('accounted', flags, io, async (admin, act) => {
     if (effect !== undefined) return await admin.accountForRows({ id: subject, effect, rows: Number(rows) }, act)
@@ -69,8 +71,8 @@ async function accountForAll(flags: AccountFlags, io: CliIo): Promise<void> {
   if (report.stopped || 'busy' in report.refused) throw new ToldError()
 }
 
-function filterOf({ all, effect, cause, rows, refused, kind }: AccountFlags): AccountFilter | RefusedOfKind {
-  if (refused === true && kind !== undefined && (effect ?? cause ?? rows) === undefined) return { refused: kind }
-  if (all === true && effect !== undefined && (refused ?? kind ?? rows) === undefined) return { effect, cause }
+function filterOf({ all, effect, cause, rows, refused, kind, scope }: AccountFlags): AccountFilter | RefusedOfKind {
+  if (refused === true && kind !== undefined && (effect ?? cause ?? rows) === undefined) return { refused: kind, scope }
+  if (all === true && effect !== undefined && (refused ?? kind ?? rows) === undefined) return { effect, cause, scope }
   throw new UsageError(USAGE)
 }

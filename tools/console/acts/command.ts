@@ -62,7 +62,8 @@ export function bulkCommand({ act, filter, limit, perSecond, resend }: Bulk, per
     return lineOf(act, undefined, { ...entries, limit, rate: perSecond }, person)
   }
   const [from, to] = [fromMs, toMs].map((atMs) => (atMs === undefined ? undefined : new Date(atMs).toISOString()))
-  const conditions = { cause, error, kind, topic, consumer, from, to }
+  const scope = filter.scope === undefined ? undefined : oneLine([filter.scope].flat())
+  const conditions = { cause, error, kind, topic, consumer, scope, from, to }
   const all = Object.values(conditions).every((value) => value === undefined)
   return lineOf(
     act,

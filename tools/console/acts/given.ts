@@ -28,7 +28,7 @@ const MESSAGE = { box: oneOf('outbox', 'inbox'), id: text }
 const PROOF = { proof: optional(oneOf('found', 'notApplied')), result: optional(text), againstEvidence: optional(flag) }
 const ACTS: Readonly<Record<Act['act'], Shape>> = {
   resolve: { id: text, effect: optional(text), ...PROOF },
-  redrive: { id: text },
+  redrive: { id: text, isDelayed: optional(flag) },
   acceptChanged: { id: text },
   cancel: { id: text, resend: optional(flag) },
   finish: { id: text, job: optional(text), payload: optional(text), status: optional(text) },

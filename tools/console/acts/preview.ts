@@ -18,7 +18,7 @@ import type { Act, Preview } from '../protocol.ts'
 import { commandOf } from './command.ts'
 import { checkAct, checkShape, object } from './given.ts'
 import { resolving } from './resolving.ts'
-import { type Seen, seenOf, UNACCOUNTED_MAX, whyHeld } from './seen.ts'
+import { delayOf, type Seen, seenOf, UNACCOUNTED_MAX, whyHeld } from './seen.ts'
 import { dryRun, type Triable } from './send.ts'
 import { ifLacking, targetOf, undoOf } from './undoing.ts'
 import { inPageWords, withPageVerbs } from './words.ts'
@@ -67,6 +67,9 @@ async function foresee(admin: OnceAdmin, act: Act, seen: Seen): Promise<Foreseen
         return { ...(await tried({ act: 'redrive', id: act.id })), isFinal: true }
       if (refusedCallIn(seen.operation?.unfinished?.reason) !== undefined)
         return await tried({ act: 'redrive', id: act.id }, [MAY_HAVE_PAID, SENT_AGAIN, OWN_KEY_STAYS].join('\n'))
+      const delayMs = delayOf(seen.operation)
+      if (delayMs > 0)
+        return await tried({ act: 'redrive', id: act.id }, `A worker runs it now, instead of in ${age(delayMs)}.`)
       const who = seen.operation?.unfinished?.kind === null ? 'The next retry of its caller' : 'A worker'
       return await tried(
         { act: 'redrive', id: act.id },

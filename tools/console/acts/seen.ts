@@ -7,6 +7,7 @@
 import type { OnceAdmin } from '../../../src/admin.ts'
 import type { InboxQuarantineEntry } from '../../../src/contracts/store/inbox.ts'
 import type { QuarantinedView } from '../../../src/contracts/store/outbox.ts'
+import { isAboutToPark } from '../../../src/contracts/store/park.ts'
 import type { ListedCall } from '../../../src/domain/admin/inspection/listed-calls.ts'
 import type { ShownOperation } from '../../../src/domain/admin/inspection/show.ts'
 import { hash } from '../../../src/shared/crypto.ts'
@@ -59,4 +60,11 @@ export function markOf({ id, providerKey, cause, applied }: Partial<ListedCall>)
 
 export function whyHeld({ reason, attempts, lastError }: Held): string {
   return `Cause: ${reason}. Attempts: ${attempts}.${lastError ? ` Last error: ${lastError}` : ''}`
+}
+
+/** The time until a job is due that waits without a failure or another reason; otherwise 0. */
+export function delayOf(operation: ShownOperation | null | undefined): number {
+  if (operation?.state !== 'processing' || operation.unfinished === null) return 0
+  const { dueInMs, leaseLeftMs, failures, reason } = operation.unfinished
+  return dueInMs === null || isAboutToPark(dueInMs) || failures > 0 || (leaseLeftMs ?? reason) !== null ? 0 : dueInMs
 }

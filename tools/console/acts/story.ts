@@ -14,7 +14,7 @@ import { type Read, Refusal } from '../answering.ts'
 import type { Act, Story } from '../protocol.ts'
 import { ofDiscarded } from './discarded.ts'
 import { checkShape, text } from './given.ts'
-import { type Held, whyHeld } from './seen.ts'
+import { delayOf, type Held, whyHeld } from './seen.ts'
 import { withPageVerbs } from './words.ts'
 
 type Told = Entries & { readonly [Name in 'operation' | 'message']?: Story[Name] | undefined }
@@ -130,6 +130,7 @@ function otherActs(operation: ShownOperation | null): Act[] {
   const { id, unfinished } = operation
   const isFailing = unfinished.kind !== null && unfinished.failures > 0 && (unfinished.dueInMs ?? 0) > 0
   const redrive: Act[] = isFailing && unfinished.leaseLeftMs === null ? [{ act: 'redrive', id }] : []
+  if (delayOf(operation) > 0) redrive.push({ act: 'redrive', id, isDelayed: true })
   return unfinished.cancelled === true ? redrive : [...redrive, { act: 'cancel', id }]
 }
 

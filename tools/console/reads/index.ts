@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { LiveAdmin } from '../../../src/admin.ts'
 import { orderText } from '../../../src/domain/admin/inspection/listed-calls.ts'
 import type { Read } from '../answering.ts'
 import { attention } from './attention.ts'
@@ -11,7 +12,7 @@ import { causes } from './causes.ts'
 import { searchUnquoted } from './search.ts'
 import { systemRead } from './system.ts'
 
-type Name = 'attention' | 'unaccounted' | 'search' | 'causes' | 'items' | 'system'
+type Name = 'attention' | 'unaccounted' | 'search' | 'causes' | 'items' | 'jobs' | 'system'
 
 const PAGE_ITEMS = 25
 
@@ -23,6 +24,7 @@ export function stateReads(): { readonly [One in Name]: Read<One> } {
     search: searchUnquoted,
     causes,
     items: (admin, { filter, after }) => admin.matching(filter, { after, limit: PAGE_ITEMS }),
+    jobs: (admin, filter) => (admin as LiveAdmin).jobs({ ...filter, limit: PAGE_ITEMS }),
     system: systemRead(),
   }
 }

@@ -13,6 +13,7 @@ import { memoryEraser } from './eraser.ts'
 import { memoryEvidence } from './evidence.ts'
 import { MemoryInbox } from './inbox.ts'
 import { memoryInspector } from './inspector.ts'
+import { memoryJobPages } from './job-pages.ts'
 import { MemoryJobs } from './jobs.ts'
 import { MemoryOperations } from './operations.ts'
 import { MemoryOutbox } from './outbox.ts'
@@ -75,6 +76,7 @@ export function memory(): MemoryStore {
     eraser: async () => memoryEraser({ jobs, outbox, inbox, progress }, audit),
     evidence: async () => memoryEvidence(operations.records),
     callFinder: async () => memoryCallFinder(operations.records),
+    jobPages: async () => memoryJobPages(operations.records, () => database.now()),
     wiper: async () => ({ wipe }),
     repairs: memoryRepairs(jobs, outbox, inbox, audit),
     nowMs: () => database.now(),

@@ -94,6 +94,7 @@ export function storeOn(
     callFinder: async () => (await import('./admin/search/calls.ts')).mongoCallFinder(database),
     contents: async () => (await import('./admin/contents.ts')).mongoContents(database),
     history: async () => (await import('./admin/history.ts')).mongoHistory(database),
+    jobPages: async () => (await import('./admin/inspection/job-pages.ts')).mongoJobPages(database),
     checks: async () => (await import('./admin/checks.ts')).mongoChecks(database, COLLECTIONS),
     processes: async () => (await import('./admin/processes.ts')).mongoProcesses(database),
     repeats: async () => (await import('./admin/repeats.ts')).mongoRepeats(database),

@@ -84,6 +84,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     inspector: async () => (await import('./inspection/inspector.ts')).inspector(connections, settings),
     finder: async () => (await import('./search/finder.ts')).finder(connections, settings, schema),
     callFinder: async () => (await import('./search/calls.ts')).callFinder(connections, settings, schema),
+    jobPages: async () => (await import('./inspection/job-pages.ts')).jobPages(connections, settings),
     checks: async () => (await import('./inspection/checks.ts')).postgresChecks(pool, settings, checked.environment),
     processes: async () => (await import('./process/store.ts')).processStore(pool, settings),
     repeats: async () => (await import('./repeat/store.ts')).repeatStore(pool, connections, settings),

@@ -8,9 +8,11 @@ import type { Act } from '../../../contracts/store/act.ts'
 import type { LeftCause, UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
 import { choiceOption, describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import type { Engine } from '../../operation/engine.ts'
+import type { ScopeInput } from '../../operation/identity.ts'
 import { checkAct } from '../act.ts'
 import { LISTED_MAX, type ListedCall, WHY_LISTED, withOrders } from '../inspection/listed-calls.ts'
 import { accountForCall } from '../repair/account.ts'
+import { withinScope } from '../within-scope.ts'
 import { closeAll, type RefusedOfKind } from './close-refused.ts'
 import { PACE_OPTIONS, type PacedReport, type PaceOptions, paceOf, runPaced } from './loop.ts'
 
@@ -20,6 +22,8 @@ export interface AccountFilter {
   readonly effect: string
   /** `extra` takes the calls that have none. */
   readonly cause?: LeftCause | 'extra' | undefined
+  /** A scope or its first parts, such as the tenant. */
+  readonly scope?: ScopeInput | undefined
   /** The console keeps to the entries of its dry run. @internal */
   readonly only?: (call: UnaccountedEffect) => boolean
 }
@@ -73,10 +77,15 @@ export async function accountForAll<Tx>(
 }
 
 function selectionOf(filter: AccountFilter): (call: UnaccountedEffect) => boolean {
-  refuseUnknownOptions(WHERE, filter, ['effect', 'cause', 'only'])
+  refuseUnknownOptions(WHERE, filter, ['effect', 'cause', 'scope', 'only'])
   if (typeof filter?.effect !== 'string' || filter.effect === '')
     throw new TypeError(`${WHERE} effect takes the name of a step, got ${describe(filter?.effect)}`)
   const { effect, cause, only = () => true } = filter
   choiceOption(`${WHERE} cause`, cause, Object.keys(WHY_LISTED), '')
-  return (call) => call.effect === effect && (cause === undefined || cause === (call.cause ?? 'extra')) && only(call)
+  const isInScope = withinScope(filter.scope)
+  return (call) =>
+    call.effect === effect &&
+    isInScope(call.scope) &&
+    (cause === undefined || cause === (call.cause ?? 'extra')) &&
+    only(call)
 }

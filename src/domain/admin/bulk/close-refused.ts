@@ -8,14 +8,18 @@ import type { Act } from '../../../contracts/store/act.ts'
 import type { RefusedRow } from '../../../contracts/store/refused.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
+import type { ScopeInput } from '../../operation/identity.ts'
 import { LISTED_MAX } from '../inspection/listed-calls.ts'
 import { CANCEL_IS_FINAL } from '../repair/notices.ts'
+import { withinScope } from '../within-scope.ts'
 import { type Pace, type PacedReport, runPaced } from './loop.ts'
 
 /** Takes refused jobs instead of calls. Their listed calls stay. */
 export interface RefusedOfKind {
   /** The kind of job. */
   readonly refused: string
+  /** A scope or its first parts, such as the tenant. */
+  readonly scope?: ScopeInput | undefined
   /** As in `AccountFilter`. @internal */
   readonly only?: (job: RefusedRow) => boolean
 }
@@ -27,13 +31,14 @@ export async function closeAll(
   act: Act,
 ): Promise<PacedReport<never> & { readonly message: string }> {
   const where = 'once.admin.accountForAll'
-  refuseUnknownOptions(where, filter, ['refused', 'only'])
+  refuseUnknownOptions(where, filter, ['refused', 'scope', 'only'])
   if (typeof filter.refused !== 'string' || filter.refused === '')
     throw new TypeError(`${where} refused takes a kind of job, got ${describe(filter.refused)}`)
+  const isInScope = withinScope(filter.scope)
   const listed = (await jobs.refused?.page(LISTED_MAX)) ?? []
   const report = await runPaced<RefusedRow>(pace, {
     async *pages() {
-      yield listed.filter((job) => job.kind === filter.refused && filter.only?.(job) !== false)
+      yield listed.filter((job) => job.kind === filter.refused && isInScope(job.scope) && filter.only?.(job) !== false)
     },
     done: ['accounted'],
     async act(batch) {

@@ -9,7 +9,9 @@ import { booleanOption, choiceOption, describe, refuseUnknownOptions } from '../
 import { refusedCallIn } from '../../../shared/refused-reason.ts'
 import { OTHER_SECRET, SHARED_ID } from '../../job/held-event.ts'
 import { EXPIRED } from '../../operation/expired/permit.ts'
+import type { ScopeInput } from '../../operation/identity.ts'
 import { periodOf } from '../period.ts'
+import { withinScope } from '../within-scope.ts'
 
 export type BulkAct = 'redrive' | 'discard' | 'cancel'
 
@@ -33,6 +35,8 @@ export interface BulkFilter {
   readonly error?: string | undefined
   /** The kind of job. */
   readonly kind?: string | undefined
+  /** The scope of an operation or its first parts, such as the tenant. */
+  readonly scope?: ScopeInput | undefined
   /** The topic or the type of a message. */
   readonly topic?: string | undefined
   /**
@@ -81,7 +85,7 @@ const WAITING_CAUSES: Record<BulkFilter['of'], Record<string, string>> = {
 export const FAILING: readonly string[] = ['job-fails', 'no-queue', 'broker-refuses', 'unconfirmed', 'handler-fails']
 
 const OWN_MEMBERS = {
-  operations: ['kind'],
+  operations: ['kind', 'scope'],
   outbox: ['topic', 'messageIds'],
   inbox: ['topic', 'messageIds', 'consumer'],
 }
@@ -109,7 +113,9 @@ export function selectionOf(act: Purpose, filter: BulkFilter, reason: string): S
   const { of, cause, error, kind, topic, exact, consumer } = filter
   const { fromMs, toMs } = periodOf(whereOf(act), filter)
   const messageIds = filter.messageIds && new Set(filter.messageIds)
+  const isInScope = withinScope(filter.scope)
   const isMeant = (row: BulkRow) =>
+    isInScope(row.scope) &&
     (kind === undefined || row.name === kind) &&
     (topic === undefined || row.name === topic || row.type === topic) &&
     (exact !== true || listedName(row) === (kind ?? topic)) &&

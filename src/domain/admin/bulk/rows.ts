@@ -42,10 +42,12 @@ export async function readRows<Tx>(
 
 async function refusedRows(jobs: JobStore<unknown>, page: BulkPage): Promise<BulkRow[]> {
   const rows: BulkRow[] = []
-  for (const { id, position, kind, state, reason, sinceMs } of (await jobs.refused?.page(page.limit, page.after)) ??
-    []) {
+  for (const { id, position, scope, kind, state, reason, sinceMs } of (await jobs.refused?.page(
+    page.limit,
+    page.after,
+  )) ?? []) {
     const wasRedriven = await wasRedrivenFor(jobs, id, page)
-    rows.push({ id, position, name: kind, reason: state, lastError: reason, sinceMs, wasRedriven })
+    rows.push({ id, position, scope, name: kind, reason: state, lastError: reason, sinceMs, wasRedriven })
   }
   return rows
 }
@@ -57,11 +59,12 @@ export function parkedPages<Tx>({ store }: Engine<Tx>): Pick<BulkStore, 'page'> 
       const jobs = await store.jobs.list({ states: ['parked'], limit: page.limit, after: page.after })
       const nowMs = store.nowMs?.() ?? Date.now()
       const rows: BulkRow[] = []
-      for (const { id, kind, reason, ageMs } of jobs) {
+      for (const { id, scope, kind, reason, ageMs } of jobs) {
         const wasRedriven = await wasRedrivenFor(store.jobs, id, page)
         rows.push({
           id,
           position: id,
+          scope,
           name: kind,
           reason: 'failed',
           lastError: reason,
@@ -118,9 +121,9 @@ async function listed<Tx>(
   }
   const jobs = await store.jobs.list({ states: [shelf], limit })
   const nowMs = store.nowMs?.() ?? Date.now()
-  return jobs.map(({ id, kind, failures, claims, reason, ageMs }) => {
+  return jobs.map(({ id, scope, kind, failures, claims, reason, ageMs }) => {
     const cause = failures > 0 || claims > 2 ? 'failed' : 'none'
-    return { id, name: kind, reason: cause, lastError: reason, sinceMs: nowMs - ageMs }
+    return { id, scope, name: kind, reason: cause, lastError: reason, sinceMs: nowMs - ageMs }
   })
 }
 

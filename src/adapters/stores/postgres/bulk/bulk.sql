@@ -5,7 +5,7 @@
 -- name: bulk.operations
 -- prepared: no
 -- The position has the time in microseconds, because its text would depend on the session's settings.
-select id, (extract(epoch from created_at) * 1000000)::bigint || ' ' || id as position, kind as name,
+select id, (extract(epoch from created_at) * 1000000)::bigint || ' ' || id as position, kind as name, scope,
   case when :reason::text <> '' then :schema.operation_version(id) end as version,
   case when kind_version < 0 then 'cancelled' when failures > 0 or claims > 2 then 'failed' else 'none' end as cause,
   /* data */ reason, extract(epoch from created_at) * 1000 as since_ms, (

@@ -69,6 +69,7 @@ function toRow(row: Record<string, unknown>): BulkRow {
     id: String(row['id']),
     position: String(row['position']),
     name: text('name') ?? null,
+    scope: text('scope'),
     type: text('type'),
     consumer: text('consumer'),
     messageId: text('message_id'),

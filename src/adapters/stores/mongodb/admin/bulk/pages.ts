@@ -45,10 +45,11 @@ async function operations(database: MongoDatabase, state: JobDocument['state'], 
     .slice(0, limit)
   const ids = found.map(({ _id }) => _id)
   const redrivenAt = await lastRedrives(database, 'operation.redrive', ids, reason)
-  return found.map(({ _id, token, job }) => ({
+  return found.map(({ _id, scope, token, job }) => ({
     id: _id,
     position: JSON.stringify([job.createdAt.getTime(), _id]),
     name: job.kind,
+    scope,
     reason: job.version < 0 ? 'cancelled' : job.failures > 0 || job.claims > 2 ? 'failed' : 'none',
     lastError: job.reason,
     sinceMs: job.createdAt.getTime(),

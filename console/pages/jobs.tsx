@@ -1,0 +1,132 @@
+/**
+ * Jobs: all jobs by kind, state and customer, also healthy and finished ones.
+ *
+ * @module
+ */
+
+import { useState } from 'preact/hooks'
+import type { JobsFilter, ListedJob } from '../../src/domain/admin/inspection/jobs.ts'
+import { ActButton } from '../acts/act.tsx'
+import { BulkButton } from '../acts/bulk.tsx'
+import { linkTo, linkToStory, type Parameters } from '../data/place.ts'
+import { useRead } from '../data/read.ts'
+import { Choice, Text } from '../parts/fields.tsx'
+import { Answered, Badge, Empty, Name, Page } from '../parts/layout.tsx'
+import { State } from '../parts/states.tsx'
+import { Table } from '../parts/table.tsx'
+import { Time } from '../parts/time.tsx'
+
+const STATES: Readonly<Record<NonNullable<JobsFilter['state']>, string>> = {
+  processing: 'Waiting or running',
+  due: 'Due',
+  running: 'Running',
+  retrying: 'Retrying',
+  delayed: 'Delayed',
+  unknown: 'Result unknown',
+  parked: 'Parked',
+  succeeded: 'Succeeded',
+  rejected: 'Rejected',
+}
+/** A filter that few jobs match reads thousands of rows each time. */
+const POLL_MS = 5_000
+
+export function JobsPage({ state = 'processing', kind, scope, after }: Parameters) {
+  const typed = { state, kind, scope }
+  const chosen = { kind, scope: scopeOf(scope) }
+  const loaded = useRead('jobs', { ...chosen, state: state as JobsFilter['state'], after }, POLL_MS)
+  const { after: next, kinds = [] } = loaded.answer ?? {}
+  const filter = { of: 'operations', waiting: state === 'processing', ...chosen } as const
+  const actions = (
+    <>
+      {state === 'parked' && kind && <BulkButton act="redrive" filter={filter} />}
+      {(filter.waiting ? (kind ?? scope) : state === 'parked' && kind) && <BulkButton act="cancel" filter={filter} />}
+      {after && <a href={linkTo('jobs', typed)}>First page</a>}
+      {next && (
+        <a class="button" href={linkTo('jobs', { ...typed, after: next })}>
+          Next page
+        </a>
+      )}
+    </>
+  )
+  return (
+    <Page title="Jobs" about="A job whose key is encrypted or no longer stored shows its id." actions={actions}>
+      <div class="card">
+        <Filter key={JSON.stringify(typed)} given={typed} kinds={kinds} />
+        <Answered loaded={loaded}>
+          {({ jobs }) =>
+            jobs.length === 0 ? (
+              <Empty icon="search" title={next ? 'None among these rows. Try the next page' : 'No job matches'} />
+            ) : (
+              <Jobs jobs={jobs} />
+            )
+          }
+        </Answered>
+      </div>
+    </Page>
+  )
+}
+
+function Jobs({ jobs }: { readonly jobs: readonly ListedJob[] }) {
+  const has = (member: keyof ListedJob) => jobs.some((job) => job[member] !== null)
+  const name = ({ id, key }: ListedJob) => (
+    <a href={linkToStory({ id })}>
+      <Name text={key ?? id} />
+    </a>
+  )
+  const badges = ({ state, cancelled }: ListedJob) => (
+    <>
+      <State state={state} /> {cancelled && <Badge>aborted</Badge>}
+    </>
+  )
+  const redrive = ({ id, state, dueAtMs }: ListedJob) => {
+    const isDelayed = state !== 'due' && dueAtMs !== null
+    return (isDelayed || state === 'parked') && <ActButton act={{ act: 'redrive', id, isDelayed }} />
+  }
+  return (
+    <Table
+      label="Jobs"
+      rows={jobs}
+      keyOf={({ id }) => id}
+      columns={[
+        [has('key') ? 'Key' : 'Id', name],
+        has('reference') && ['Reference', ({ reference }) => <Name text={reference} />],
+        ['Kind', ({ kind }) => <Name text={kind} />],
+        ['Scope', ({ scope }) => <Name text={scope} />],
+        ['State', badges, 'tight'],
+        has('dueAtMs')
+          ? ['Due', ({ dueAtMs }) => dueAtMs !== null && <Time atMs={dueAtMs} />, 'tight']
+          : ['Created', ({ createdAtMs }) => <Time atMs={createdAtMs} />, 'tight'],
+        ['Actions', redrive, 'actions'],
+      ]}
+    />
+  )
+}
+
+function Filter({ given, kinds }: { readonly given: Parameters; readonly kinds: readonly string[] }) {
+  const [typed, setTyped] = useState(given)
+  const field = (name: string) => ({
+    value: typed[name],
+    onChange: (value: string) => setTyped({ ...typed, [name]: value }),
+  })
+  const submit = (event: Event) => {
+    event.preventDefault()
+    location.hash = linkTo('jobs', typed)
+  }
+  return (
+    <form class="card-body fields" aria-label="Filter" onSubmit={submit}>
+      <Choice label="State" options={Object.entries(STATES)} {...field('state')} />
+      <Text label="Kind" suggestions={kinds} {...field('kind')} />
+      <Text label="Customer or scope" {...field('scope')} />
+      <button type="submit">Filter</button>
+    </form>
+  )
+}
+
+/** The table shows a scope as JSON, and a reader may paste that. */
+function scopeOf(text: string | undefined): JobsFilter['scope'] {
+  try {
+    return text?.startsWith('[') ? (JSON.parse(text) as string[]) : text
+  } catch {
+    return text
+  }
+}

@@ -1,0 +1,81 @@
+/**
+ * The pages of `once.admin.jobs` on MongoDB. Loaded at their first use.
+ *
+ * @module
+ */
+
+import {
+  type JobLabel,
+  type JobPages,
+  type JobRange,
+  PAYLOAD_START_CHARS,
+  type PagedJob,
+} from '../../../../../contracts/store/job-pages.ts'
+import type { MongoDatabase } from '../../connection/database.ts'
+import { NOW } from '../../connection/expressions.ts'
+import type { Document } from '../../driver.ts'
+import { HAS_DUE_TIME, JOBS, STEPS } from '../../job/documents.ts'
+import { HOLDS_KEY } from '../../operation/documents.ts'
+import type { CollectionDeclaration } from '../../schema/declaration.ts'
+import { queuesOf } from './queues.ts'
+
+const ROW = {
+  id: '$_id',
+  scope: 1,
+  state: 1,
+  kind: { $ifNull: ['$job.kind', null] },
+  version: '$job.version',
+  failures: '$job.failures',
+  createdAtMs: { $toDouble: '$job.createdAt' },
+  isHeld: { $gt: ['$job.leaseUntil', NOW] },
+  isExpired: { $not: [HOLDS_KEY] },
+}
+
+export function mongoJobPages(database: MongoDatabase): JobPages {
+  const read = <Row>(from: CollectionDeclaration, pipeline: readonly Document[], hint?: string): Promise<Row[]> =>
+    database.run('listing jobs', () => database.collection(from).aggregate<never>(pipeline, { hint }).toArray())
+  return {
+    queues: async () => ({ queues: await queuesOf(database), nowMs: (await database.now()).getTime() }),
+    async page(range, after, $limit) {
+      const { filter, hint, field } = indexOf(range)
+      const [direction, from, to] = range === 'finished' ? [-1, '$lte', '$gte'] : [1, '$gte', '$lte']
+      const at = new Date(after.atMicros / 1_000)
+      const rest = [filter, { [field]: { [from]: at }, $nor: [{ [field]: at, _id: { [to]: after.id } }] }]
+      // The id breaks ties, and not every index has it. So the index finds the end of the page, and only that part is sorted.
+      const ending = [
+        { $sort: { [field]: direction } },
+        { $skip: $limit - 1 },
+        { $limit: 1 },
+        { $project: { at: `$${field}` } },
+      ]
+      const ends = await read<{ at: Date }>(JOBS, [{ $match: { $and: rest } }, ...ending], hint)
+      const $match = { $and: [...rest, ...ends.map((end) => ({ [field]: { [to]: end.at } }))] }
+      const $project = { ...ROW, atMicros: { $multiply: [{ $toDouble: `$${field}` }, 1_000] } }
+      const $sort = { atMicros: direction, id: direction }
+      const rows = await read<PagedJob>(JOBS, [{ $match }, { $project }, { $sort }, { $limit }], hint)
+      if (ends[0] === undefined || rows.length === $limit) return rows
+      // Workers have taken jobs between the two reads, and a short page would pass for the last one.
+      return [...rows, ...(await this.page(range, rows.at(-1) ?? after, $limit - rows.length))]
+    },
+    async labels(ids) {
+      const $project = { id: '$_id', payloadStart: { $substrCP: ['$job.payload', 0, PAYLOAD_START_CHARS] } }
+      const jobs = await read<JobLabel>(JOBS, [{ $match: { _id: { $in: ids } } }, { $project }])
+      const calls = await read<{ _id: string; facts: string }>(STEPS, [
+        { $match: { operation: { $in: ids }, 'effect.facts': { $type: 'string' } } },
+        { $sort: { operation: 1, position: 1 } },
+        { $group: { _id: '$operation', facts: { $first: '$effect.facts' } } },
+      ])
+      return jobs.map((job) => ({ ...job, facts: calls.find(({ _id }) => _id === job.id)?.facts ?? null }))
+    },
+  }
+}
+
+function indexOf(range: JobRange): { filter: Document; hint: string; field: string } {
+  if (range === 'finished') return { filter: {}, hint: 'purge', field: 'purgeAt' }
+  if (typeof range === 'string') return { filter: { state: range }, hint: 'unfinished', field: 'job.createdAt' }
+  return {
+    filter: { 'job.kind': range.kind, 'job.version': range.version, ...HAS_DUE_TIME },
+    hint: 'due',
+    field: 'job.dueAt',
+  }
+}

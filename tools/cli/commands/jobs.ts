@@ -1,0 +1,60 @@
+/**
+ * `effectively-once jobs`: lists jobs by kind and state, also healthy and finished ones.
+ *
+ * @module
+ */
+
+import { type Command, Option } from 'commander'
+import { JOB_STATES, type JobsFilter, type JobsPage } from '../../../src/domain/admin/inspection/jobs.ts'
+import type { CliIo } from '../io.ts'
+import { withSameTarget } from '../list/same-target.ts'
+import { SCOPE_FILTER } from '../scope-flag.ts'
+import { actCommand, jsonLine, type NextStep, tableText } from '../table.ts'
+import { wholeNumber } from '../whole-number.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
+
+export function jobs(program: Command, io: CliIo): void {
+  onceOptions(program.command('jobs').description('list jobs by kind and state, with key and due time'))
+    .addOption(new Option('--state <state>', 'default: processing, which stands for the next four').choices(JOB_STATES))
+    .option('--kind <kind>', 'the kind of job')
+    .option(...SCOPE_FILTER)
+    .option('--limit <n>', 'jobs (default: 100; at most 1000)', wholeNumber)
+    .option('--after <position>', 'continue after the page before')
+    .action(async (flags: OnceFlags & JobsFilter) => {
+      const { state, kind, scope, limit } = flags
+      const page = await withOnce(flags, io, async ({ admin }) => {
+        for (let { after } = flags; ; io.signal.throwIfAborted()) {
+          const next = await admin.jobs({ state, kind, scope, limit, after })
+          if (next.jobs.length > 0 || next.after === undefined) return next
+          after = next.after
+        }
+      })
+      if (flags.json === true) io.out(jsonLine(page))
+      else withSameTarget(io, flags).out(jobsText(page) || 'No job matches.')
+    })
+}
+
+function jobsText(page: JobsPage): string {
+  const time = (atMs: number | null) => (atMs === null ? null : new Date(atMs).toISOString())
+  const next: NextStep[] = []
+  if (page.jobs.some(({ state }) => state === 'delayed'))
+    next.push(['To run a delayed job now', actCommand('redrive ID')])
+  if (page.after !== undefined) next.push(['To see more, add this option', `--after ${page.after}`])
+  return tableText({
+    title: 'Jobs',
+    columns: ['ID', 'STATE', 'KIND', 'SCOPE', 'KEY', 'REFERENCE', 'CREATED', 'DUE'],
+    rows: page.jobs.map(({ id, state, cancelled, kind, scope, key, reference, createdAtMs, dueAtMs }) => {
+      return [
+        id,
+        cancelled ? `${state}, cancelled` : state,
+        kind,
+        scope,
+        key,
+        reference,
+        time(createdAtMs),
+        time(dueAtMs),
+      ]
+    }),
+    next,
+  })
+}
