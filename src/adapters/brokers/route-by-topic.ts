@@ -55,6 +55,7 @@ export function routeByTopic(routes: Readonly<Record<string, Broker>>, otherwise
   return {
     ...(keeper?.openDeadLetters && !another && { openDeadLetters: keeper.openDeadLetters.bind(keeper) }),
     name: brokers.map(({ name }) => name).join(' and '),
+    nameFor: (topic) => brokerOf(topic).nameFor?.(topic) ?? brokerOf(topic).name,
     burstMax: bursts.length === 0 ? undefined : Math.min(...bursts),
     refusesAtMostOnce: (message) => brokerOf(message.topic).refusesAtMostOnce?.(message) ?? false,
     openPublisher: (options) => new RoutingPublisher(targets, brokerOf, options),

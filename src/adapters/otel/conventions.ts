@@ -30,6 +30,14 @@ const FAILURES: ReadonlySet<string> = new Set([
   'dropped',
 ])
 
+/** By the name of a broker, where the conventions have another one. */
+const SYSTEMS: ReadonlyMap<string, string> = new Map([
+  ['sqs', 'aws_sqs'],
+  ['sns', 'aws.sns'],
+  ['service-bus', 'servicebus'],
+  ['listeners', SCOPE],
+])
+
 export function isMessaging(part: string): part is 'relay' | 'consumer' {
   return part === 'relay' || part === 'consumer'
 }
@@ -49,9 +57,9 @@ export function ownAttributes(part: string, name: string): Attributes {
   return { 'effectively_once.part': part, 'effectively_once.name': name }
 }
 
-export function messagingAttributes(part: 'relay' | 'consumer', name: string): Attributes {
+export function messagingAttributes(part: 'relay' | 'consumer', name: string, broker: string = SCOPE): Attributes {
   return {
-    'messaging.system': SCOPE,
+    'messaging.system': SYSTEMS.get(broker) ?? broker,
     'messaging.operation.name': operationOf(part),
     'messaging.operation.type': operationOf(part),
     [part === 'relay' ? 'messaging.destination.name' : 'messaging.consumer.group.name']: name,

@@ -17,12 +17,15 @@ const BUCKETS = [0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 
 interface Series {
   readonly part: string
   readonly attributes: Attributes
-  /** Only for messages. Several series may share it. */
-  readonly messages: Messages | undefined
+  readonly name: string
+  readonly error: string | undefined
+  /** Only for messages: those of the last event's broker. Several series may share them. */
+  messages: Messages | undefined
   count: number
 }
 
 interface Messages {
+  readonly broker: string | undefined
   readonly part: string
   readonly attributes: Attributes
   count: number
@@ -52,14 +55,15 @@ export class OtelMetrics {
     const instruments = this.#current()
     series.count += event.count ?? 1
     if (series.part === 'relay') return
-    if (series.messages !== undefined && isDelivery(event)) series.messages.count += 1
+    const messages = this.#messagesOf(series, event)
+    if (messages !== undefined && isDelivery(event)) messages.count += 1
     if (event.durationMs === undefined) return
-    if (series.messages === undefined) instruments.own.record(event.durationMs / 1000, series.attributes)
-    else instruments.consumer.record(event.durationMs / 1000, series.messages.attributes)
+    if (messages === undefined) instruments.own.record(event.durationMs / 1000, series.attributes)
+    else instruments.consumer.record(event.durationMs / 1000, messages.attributes)
   }
 
   recordSend(event: OnceEvent): void {
-    const { messages } = this.#seriesOf(event)
+    const messages = this.#messagesOf(this.#seriesOf(event), event)
     if (messages === undefined) return
     messages.count += 1
     this.#current().relay.record((event.durationMs ?? 0) / 1000, messages.attributes)
@@ -101,18 +105,32 @@ export class OtelMetrics {
     const failure = error !== undefined && { 'error.type': error }
     const because = reason !== undefined && { 'effectively_once.reason': reason }
     const attributes = { ...ownAttributes(part, name), 'effectively_once.result': result, ...because, ...failure }
-    if (!isMessaging(part)) return { part, attributes, messages: undefined, count: 0 }
-    const key = `${part}\n${name}\n${error}`
-    const fresh = { part, attributes: { ...messagingAttributes(part, name), ...failure }, count: 0 }
-    if (!this.#messages.has(key)) this.#messages.set(key, fresh)
-    return { part, attributes, messages: this.#messages.get(key), count: 0 }
+    return { part, attributes, name, error, messages: undefined, count: 0 }
+  }
+
+  #messagesOf(series: Series, { broker }: OnceEvent): Messages | undefined {
+    const { part, name, error, messages } = series
+    if (!isMessaging(part) || (messages !== undefined && messages.broker === broker)) return messages
+    const key = `${part}\n${name}\n${error}\n${broker}`
+    const attributes = {
+      ...messagingAttributes(part, name, broker),
+      ...(error !== undefined && { 'error.type': error }),
+    }
+    series.messages = this.#messages.get(key) ?? { part, broker, attributes, count: 0 }
+    this.#messages.set(key, series.messages)
+    return series.messages
   }
 
   #instrumentsOf(provider: MeterProvider): Instruments {
     const meter = provider.getMeter(SCOPE, PACKAGE_VERSION)
     const histogram = (name: string, description: string) =>
       meter.createHistogram(name, { description, unit: 's', advice: { explicitBucketBoundaries: BUCKETS } })
-    const counter = (name: string, unit: string, description: string, rows: () => Omit<Messages, 'part'>[]) => {
+    const counter = (
+      name: string,
+      unit: string,
+      description: string,
+      rows: () => Pick<Series, 'attributes' | 'count'>[],
+    ) => {
       const instrument = meter.createObservableCounter(name, { description, unit })
       const observe: Observe = (result) => {
         for (const { count, attributes } of rows()) if (count > 0) result.observe(count, attributes)

@@ -48,7 +48,12 @@ export class OtelTracer implements Tracer {
     this.#onFailure = onFailure
   }
 
-  start(part: Part, name: string, _: EventFacts | undefined, from: readonly Carrier[] | undefined): Span | undefined {
+  start(
+    part: Part,
+    name: string,
+    facts: EventFacts | undefined,
+    from: readonly Carrier[] | undefined,
+  ): Span | undefined {
     try {
       const { trace } = this.#api
       const stored = from?.slice(0, LINKS_MAX).flatMap((one) => contextOf(one, this.#api) ?? []) ?? NONE
@@ -58,7 +63,8 @@ export class OtelTracer implements Tracer {
       const linked = isMessaging(part) ? stored : stored.filter((one) => one.traceId !== traceId)
       const attributes = ownAttributes(part, name)
       const isBatch = from !== undefined && from.length > 1
-      if (isMessaging(part)) Object.assign(attributes, messagingAttributes(part, name))
+      if (isMessaging(part)) Object.assign(attributes, messagingAttributes(part, name, facts?.broker))
+      if (facts?.source !== undefined) attributes['messaging.destination.name'] = facts.source
       if (isBatch) attributes['messaging.batch.message_count'] = from.length
       const options = { kind: spanKind(part), attributes, links: linked.map((context) => ({ context })) }
       this.#tracer ??= trace.getTracer(SCOPE, PACKAGE_VERSION)

@@ -84,6 +84,8 @@ export interface Publisher {
 /** A broker that a relay publishes to. */
 export interface Broker {
   readonly name: string
+  /** @internal If it stands for several brokers: the name of the one that gets this topic. */
+  nameFor?(topic: string): string
   /**
    * Messages of a topic that the relay sends before it has an answer to one of them. Set it if a few messages for a queue
    * that does not answer block the whole connection. Default: `batchMax` of the relay.
@@ -208,6 +210,8 @@ export interface Depth {
 /** A queue or subscription that a consumer reads. */
 export interface Source {
   readonly name: string
+  /** @internal The `name` of its broker, for telemetry. */
+  readonly brokerName?: string | undefined
   /** Subscribes; resolves when deliveries can arrive. Connects again automatically after a failure. */
   subscribe(options: SubscriptionOptions, signal: AbortSignal): Promise<Subscription>
   /** True for a queue that exists to keep the order of each key, such as a FIFO queue. `orderBy` is then true by default. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OutgoingMessage, Publisher, PublishResult } from '../../contracts/broker/contract.ts'
+import type { Broker, OutgoingMessage, Publisher, PublishResult } from '../../contracts/broker/contract.ts'
 import type { EventName } from '../../shared/events/event.ts'
 import type { EventStream } from '../../shared/events/stream.ts'
 import type { RelayReport } from './events.ts'
@@ -13,10 +13,12 @@ type Unpublished = Extract<RelayReport, { readonly messageId: string }>
 
 export class RelayStream {
   readonly #events: EventStream
+  readonly #broker: Broker
   /** By topic: the confirms since the last settling, and the sum of their times. */
   readonly #confirms = new Map<string, { count: number; sumMs: number }>()
 
-  constructor(events: EventStream) {
+  constructor(events: EventStream, broker: Broker) {
+    this.#broker = broker
     this.#events = events
   }
 
@@ -64,7 +66,11 @@ export class RelayStream {
   #timed(message: OutgoingMessage, settled: (result: PublishResult) => void): (result: PublishResult) => void {
     const { id, topic, atMostOnce } = message
     const { tracer, identifies } = this.#events
-    const facts = tracer && { id, ...(identifies && { identity: identityOf(message) }) }
+    const facts = tracer && {
+      id,
+      broker: this.#broker.nameFor?.(topic) ?? this.#broker.name,
+      ...(identifies && { identity: identityOf(message) }),
+    }
     const span = tracer?.start('relay', topic, facts, [message.headers])
     const sentMs = performance.now()
     return (result) => {

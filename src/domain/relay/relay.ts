@@ -112,7 +112,7 @@ export class RunningRelay implements Relay {
     const { advice = ANY_STORE } = settings.store
     this.#trouble = new RelayTrouble(reportersOf(reporter, settings.onEvent), part, settings.broker, advice)
     this.#routing = routing
-    this.#stream = new RelayStream(reporter.events)
+    this.#stream = new RelayStream(reporter.events, settings.broker)
     const emit = (event: RelayReport) => this.#emit(event, settings.emit)
     this.#settings = { ...settings, trouble: this.#trouble, stream: this.#stream, emit }
   }

@@ -99,6 +99,10 @@ export interface EventFacts {
   /** Of `effect.refused`: the customer's means of payment was declined, which needs no operator. */
   readonly declined?: true | undefined
   readonly identity?: Identity | undefined
+  /** @internal The names of a message's broker and source. Only with a tracer. */
+  readonly broker?: string | undefined
+  /** @internal */
+  readonly source?: string | undefined
 }
 
 /** Later releases add parts, events and members. */

@@ -64,6 +64,8 @@ test('one order is one trace with the names of the conventions, and no key or pa
     status: { code: api.SpanStatusCode.UNSET },
     links: [{ context: { spanId: sdk.named('step book')[0]?.spanContext().spanId } }],
     attributes: {
+      'messaging.system': 'memory',
+      'messaging.destination.name': 'billing',
       'messaging.operation.type': 'process',
       'messaging.consumer.group.name': 'billing',
       'messaging.message.id': sdk.named('send order.paid')[0]?.attributes['messaging.message.id'],
@@ -71,7 +73,9 @@ test('one order is one trace with the names of the conventions, and no key or pa
     },
   })
   for (const metric of ['sent.messages', 'consumed.messages', 'operation.duration']) {
-    expect(await sdk.points(`messaging.client.${metric}`)).toMatchObject([{ count: 1 }])
+    expect(await sdk.points(`messaging.client.${metric}`)).toMatchObject([
+      { count: 1, attributes: { 'messaging.system': 'memory' } },
+    ])
   }
   expect(await sdk.points('messaging.process.duration')).toMatchObject([{ count: 1 }])
   const events = await sdk.points('effectively_once.events')

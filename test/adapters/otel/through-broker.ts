@@ -70,5 +70,9 @@ export async function expectOneTrace<Tx>(
     ['request', 'transaction', 'send order.paid'],
     ['request', 'transaction', 'process billing'],
   ])
+  const system = expect.stringMatching(/^(memory|rabbitmq|kafka|aws_sqs|aws\.sns|servicebus)$/)
+  expect(ends.map(([span]) => span?.attributes)).toMatchObject(
+    ['order.paid', source.name].map((name) => ({ 'messaging.system': system, 'messaging.destination.name': name })),
+  )
   expect(new Set(sdk.spans().map(traceOf))).toEqual(new Set([first, second]))
 }

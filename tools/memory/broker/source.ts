@@ -21,6 +21,7 @@ import type { MemoryQueue, QueueConsumer, QueuedMessage } from './topology.ts'
 
 export class MemorySource implements Source {
   readonly name: string
+  readonly brokerName = 'memory'
   readonly openReplies: (options: PublisherOptions) => Publisher
   readonly #link: MemoryLink
   readonly #queue: MemoryQueue

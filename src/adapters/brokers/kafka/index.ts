@@ -72,6 +72,7 @@ export function kafkaTopic(
   const settings = { ...checked, dialect, topics: names, name: names.join(',') }
   return {
     name: settings.name,
+    brokerName: 'kafka',
     advise,
     horizon: [{ name: `retention of topic "${settings.name}"`, ms: checked.topicRetentionMs ?? RETENTION_DEFAULT_MS }],
     subscribe: (given, signal) => subscribe(settings, given, signal),

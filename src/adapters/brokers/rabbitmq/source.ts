@@ -68,6 +68,7 @@ export interface SourceSettings {
 
 export class RabbitSource implements Source {
   readonly name: string
+  readonly brokerName = 'rabbitmq'
   readonly horizon: Source['horizon']
   readonly advise: typeof advise = advise
   readonly #settings: SourceSettings

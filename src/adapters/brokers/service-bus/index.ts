@@ -81,6 +81,7 @@ export function serviceBusQueue(client: BusClient, options: ServiceBusQueueOptio
   const name = `queue "${entity.name}" (${deliveryLimit} deliveries of up to ${LOCK_MAX_MS} ms)`
   return {
     name: entity.name,
+    brokerName: 'service-bus',
     ordered: sessions,
     horizon: [{ name, ms: deliveryLimit * LOCK_MAX_MS, adds: true }],
     advise: (reason) => advise(reason, !neverRetries(client)),

@@ -94,6 +94,7 @@ export function sqsQueue(client: SqsClient, queueUrl: string, options: SqsQueueO
   const settings = SQS_QUEUE_OPTIONS.read('sqsQueue', options, 'sqsQueue ')
   return {
     name,
+    brokerName: 'sqs',
     advise,
     ordered: isFifo(name),
     horizon: [{ name: `retention of queue "${name}"`, ms: settings.queueRetentionMs, adds: true }],

@@ -75,7 +75,7 @@ export class Dispatcher<Tx> {
     this.#host = host
     this.#replies = settings.replies ? new Replies(consumer, settings.source, settings.batch !== undefined) : undefined
     this.#works = new Works(settings)
-    const stream = new MessageStream(host.events, settings.consumer, settings.expectsBacklog === true)
+    const stream = new MessageStream(host.events, settings.consumer, settings.expectsBacklog === true, settings.source)
     this.#attempts = new Attempts(consumer, settings, this.#replies, stream)
     const hasListener = settings.onEvent !== undefined
     this.#events = new MessageEvents(settings.consumer, host.emit, hasListener, stream, consumer.repeats)

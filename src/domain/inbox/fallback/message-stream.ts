@@ -7,6 +7,7 @@
  * @module
  */
 
+import type { Source } from '../../../contracts/broker/contract.ts'
 import { type Activity, during } from '../../../shared/events/activity.ts'
 import type { EventFacts, EventsOfPart } from '../../../shared/events/event.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'
@@ -24,10 +25,12 @@ export class MessageStream implements Observer {
   readonly #events: EventStream | undefined
   readonly #consumer: string
   readonly #isListener: boolean
+  readonly #origin: EventFacts
   /** Messages whose attempt has ended, and has no event yet. */
   readonly #unreported = new Map<Envelope, Attempted>()
 
-  constructor(events: EventStream | undefined, consumer: string, isListener: boolean) {
+  constructor(events: EventStream | undefined, consumer: string, isListener: boolean, source: Source) {
+    this.#origin = { broker: source.brokerName, source: source.name }
     this.#events = events
     this.#consumer = consumer
     this.#isListener = isListener
@@ -39,7 +42,8 @@ export class MessageStream implements Observer {
 
   async observe(envelopes: readonly Envelope[], attempt: () => Promise<AttemptResult>): Promise<AttemptResult> {
     const [first] = envelopes
-    const facts = first !== undefined && envelopes.length === 1 ? this.#about(first) : { count: envelopes.length }
+    const facts =
+      first !== undefined && envelopes.length === 1 ? this.#about(first) : this.#withOrigin({ count: envelopes.length })
     const from = this.#events?.tracer && envelopes.map(({ message }) => message.headers)
     const activity = this.#events?.begin('consumer', this.#consumer, facts, from)
     const result = await during(activity, attempt)
@@ -63,7 +67,7 @@ export class MessageStream implements Observer {
     const { redelivered, orderingKey: key, correlationId } = delivery
     const identity = this.#events?.identifies === true && { identity: { key, correlationId } }
     const facts = { id: mark.messageId, type, redelivered, reason, ...identity }
-    this.#events?.emit('consumer.quarantined', this.#consumer, facts)
+    this.#events?.emit('consumer.quarantined', this.#consumer, this.#withOrigin(facts))
   }
 
   /** The messages of the batch are tried again in smaller parts. */
@@ -86,12 +90,16 @@ export class MessageStream implements Observer {
     else this.emit('failed', envelope, result.kind)
   }
 
+  #withOrigin(facts: EventFacts): EventFacts {
+    return this.#events?.tracer === undefined ? facts : Object.assign(facts, this.#origin)
+  }
+
   /** The event stands for one message, so it takes back the `count` with which a batch has begun. */
   #about({ mark, message, key }: Envelope, reason?: string): EventFacts {
     const { type, attempt } = message
     // The inbox counts every waiting row as delivered before, but a listener gets each message as such a row.
     const redelivered = this.#isListener ? attempt > 1 : message.redelivered
-    const facts = { id: mark.messageId, type, attempt, redelivered, reason, count: undefined }
+    const facts = this.#withOrigin({ id: mark.messageId, type, attempt, redelivered, reason, count: undefined })
     if (this.#events?.identifies !== true) return facts
     return { ...facts, identity: { key: key ?? message.orderingKey, correlationId: message.correlationId } }
   }
