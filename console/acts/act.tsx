@@ -37,7 +37,7 @@ function open(props: Props): void {
 }
 
 /** `randomUUID` needs HTTPS. */
-function newTicket(): string {
+export function newTicket(): string {
   return crypto.getRandomValues(new Uint32Array(4)).join('-')
 }
 

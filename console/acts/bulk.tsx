@@ -5,15 +5,17 @@
  */
 
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Bulk, Failure, Runs } from '../../tools/console/protocol.ts'
+import type { Bulk, Failure, Reads, Runs } from '../../tools/console/protocol.ts'
 import { failureOf, run } from '../data/ask.ts'
-import { refresh } from '../data/read.ts'
+import { linkToStory } from '../data/place.ts'
+import { refresh, useRead } from '../data/read.ts'
 import { useIsOperator } from '../data/session.ts'
 import { useShared } from '../data/shared.ts'
 import { Dialog, dialog } from '../parts/dialog.tsx'
 import { Choice, Text } from '../parts/fields.tsx'
 import { number, visible } from '../parts/format.ts'
 import { Command, FailureNotice, Loading, Name, Notice, Sentences } from '../parts/layout.tsx'
+import { State } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 import { NoResend, Part } from './act.tsx'
@@ -84,6 +86,7 @@ function BulkDialog({ act, filter }: Props) {
             <Sentences lines={tried.message.split('\n')} />
           </Notice>
         )}
+        {act === 'redrive' && tried?.done === 1 && <Tried {...tried} />}
       </div>
       {dry === undefined ? failure === undefined && <Loading /> : <DryRun {...dry} />}
       <div class="fields">
@@ -99,6 +102,35 @@ function BulkDialog({ act, filter }: Props) {
       {act === 'cancel' && <NoResend resend={resend} onChange={setResend} />}
       {dry && <Command text={dry.command} />}
     </Dialog>
+  )
+}
+
+/** A redrive only hands the work back. Its story shows whether it then succeeds. */
+function Tried({ sample, refused, counted }: Report) {
+  // The act passes over the rows that it refuses, in the order of the sample.
+  const item = sample[Object.values(refused).reduce((sum, count) => sum + count, 0)]
+  if (item === undefined) return null
+  const { id, messageId = id } = item
+  return (
+    <Fate reference={counted.filter.of === 'operations' ? { id } : { messageId }} isRerun={item.cause === 'refused'} />
+  )
+}
+
+/** @param isRerun - A refused job stays rejected, and its story continues with the new run. */
+function Fate({ reference, isRerun }: { readonly reference: Reads['story']['given']; readonly isRerun: boolean }) {
+  const story = useRead('story', reference).answer
+  if (story === undefined) return null
+  const state = isRerun && story.operation ? undefined : (story.operation ?? story.message)?.state
+  return (
+    <Notice>
+      <p>
+        <a href={linkToStory(reference)} target="_blank" rel="noreferrer">
+          The one that was tried
+        </a>{' '}
+        {state && <State state={state} />}
+      </p>
+      <Sentences lines={[...story.entries.slice(-1), ...story.next].map(({ text }) => text)} />
+    </Notice>
   )
 }
 

@@ -6,16 +6,17 @@
 
 import type { BulkProgress } from '../../src/domain/admin/bulk/loop.ts'
 import type { Bulk, Failure } from '../../tools/console/protocol.ts'
-import { failureOf, run } from '../data/ask.ts'
+import { ask, failureOf, run } from '../data/ask.ts'
 import { linkTo } from '../data/place.ts'
 import { refresh } from '../data/read.ts'
 import { Shared, useShared } from '../data/shared.ts'
 import { number, visible } from '../parts/format.ts'
 import { FailureNotice, Sentences } from '../parts/layout.tsx'
+import { newTicket } from './act.tsx'
 
 interface Running {
   readonly bulk: Bulk
-  readonly stop: AbortController
+  readonly stop: () => void
   readonly state: 'running' | 'stopped' | 'ended'
   readonly progress?: BulkProgress
   readonly message?: string
@@ -23,6 +24,8 @@ interface Running {
 }
 
 export const BULK_VERBS = { redrive: 'Redrive', discard: 'Discard', cancel: 'Abort', account: 'Account for' } as const
+
+const STOP_MS = 3_000
 
 export const running = new Shared<Running | null>(null)
 
@@ -32,15 +35,19 @@ addEventListener('beforeunload', (event) => {
 
 export async function start(bulk: Bulk): Promise<void> {
   if (running.value?.state === 'running') return
-  const stop = new AbortController()
+  const [ticket, connection] = [newTicket(), new AbortController()]
+  const close = () => connection.abort()
+  // Behind a load balancer, the question may reach a process that does not run the act.
+  const stop = () =>
+    void ask('stop', { ticket }, AbortSignal.timeout(STOP_MS)).then(({ isStopping }) => isStopping || close(), close)
   let last: Running = { bulk, stop, state: 'running' }
   const change = (members: Partial<Running>) => running.set((last = { ...last, ...members }))
   change({})
   try {
-    const report = await run('bulk', bulk, (progress) => change({ progress }), stop.signal)
+    const report = await run('bulk', { ...bulk, ticket }, (progress) => change({ progress }), connection.signal)
     change({ state: report.stopped ? 'stopped' : 'ended', progress: report, message: report.message })
   } catch (error) {
-    change({ state: 'stopped', failure: stop.signal.aborted ? undefined : failureOf(error) })
+    change({ state: 'stopped', failure: connection.signal.aborted ? undefined : failureOf(error) })
   }
   refresh()
 }
@@ -77,14 +84,14 @@ export function RunningPanel() {
         <div>
           <strong>{bulkTitle(bulk)}</strong>
           <p class="muted">
-            <span role="status">{said}</span>:{' '}
+            <span role="status">{said}</span>: {state === 'stopped' && progress && message === undefined && 'at least '}
             {progress === undefined ? 'counting' : `${number(done)} of ${number(total)} done`}
             {reached > done && `, ${number(reached - done)} left as they were`}
           </p>
         </div>
         <div class="actions">
           {state !== 'ended' && rest.limit !== 0 && (
-            <button type="button" class="main" onClick={() => (state === 'running' ? stop.abort() : void start(rest))}>
+            <button type="button" class="main" onClick={() => (state === 'running' ? stop() : void start(rest))}>
               {state === 'running' ? 'Stop' : 'Resume'}
             </button>
           )}

@@ -16,7 +16,7 @@ import { migratedDatabase } from '../support/database.ts'
 import { listening } from '../support/http/console.ts'
 import { button, isInstalled, link, shows, visits, WAIT } from './visit.ts'
 
-const PAGES = ['Search', 'Operations', 'Messages', 'System', 'Statement', 'Audit', 'Attention']
+const PAGES = ['Search', 'Jobs', 'Operations', 'Messages', 'System', 'Statement', 'Audit', 'Attention']
 const marked = (field: string) => `"'><img/src=x/onerror=alert(1)>${field}`
 
 async function mount(store: Store<unknown>) {
@@ -95,6 +95,8 @@ describe.skipIf(!isInstalled)('the mounted console', { timeout: 300_000 }, () =>
     await user.confirm('Read', marked('reason'))
     await asText(user.dialog, 'effect')
     await user.close()
+    await user.go('Jobs')
+    await asText(user.main, 'kind', 'scope')
     await user.go('Operations')
     await asText(user.main, 'kind')
     await user.isAccessible()

@@ -114,6 +114,7 @@ describe.skipIf(!isInstalled)('a new user of the demo', { timeout: 300_000 }, ()
     await shows(user.dialog, 'Redrive 1,000', 'UNKNOWN_WAREHOUSE')
     await user.isAccessible()
     await user.confirm('Try one')
+    await shows(user.dialog, /The one that was tried\s+applied/i)
     // At this rate the act outlasts WAIT, so Stop comes in time on any machine.
     await user.dialog.getByLabel('Rate').selectOption('10')
     await button(user.dialog, 'Redrive 999').click()
@@ -123,6 +124,8 @@ describe.skipIf(!isInstalled)('a new user of the demo', { timeout: 300_000 }, ()
     await shows(panel, 'Stopped')
     await shows(cause, /\s[1-9]\d?\d?\s/)
     const done = Number(/(\d+) of 999/.exec(await panel.innerText())?.[1])
+    await shows(panel, `Stopped after ${done} of 999`)
+    await shows(cause, new RegExp(`\\s${999 - done}\\s`))
     await user.page.route(/ask=bulk$/, (route) =>
       route.continue({ postData: route.request().postData()?.replace('"perSecond":10', '$&00') ?? '' }),
     )

@@ -67,6 +67,8 @@ export interface Acts {
   preview: { given: { act: Act }; answer: Preview }
   /** `ticket` is random, and the same for each click in one dialog. `version` is that of the preview. */
   act: { given: { act: Act; reason: string; ticket: string; version: string | null }; answer: Acted }
+  /** Ends the bulk act with this ticket, which then sends its report. False if it does not run in this process. */
+  stop: { given: { ticket: string }; answer: { readonly isStopping: boolean } }
 }
 
 /** Questions of operators that are answered with one `Line` after the other. The work stops if the connection closes. */
@@ -276,6 +278,8 @@ export interface Bulk {
   /** For `account`: the entries that its dry run has counted. */
   readonly marks?: readonly string[] | undefined
   readonly resend?: boolean | undefined
+  /** Random, for `stop`. */
+  readonly ticket?: string | undefined
   /** May be empty in a dry run. */
   readonly reason: string
   readonly dryRun?: boolean | undefined

@@ -3,7 +3,7 @@ import 'reflect-metadata'
 import { request as forward, type IncomingMessage, type RequestListener } from 'node:http'
 import { createInterface } from 'node:readline'
 import { json, text } from 'node:stream/consumers'
-import { Module } from '@nestjs/common'
+import { All, Controller, type ExecutionContext, Module, Req, Res, UseGuards } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { FastifyAdapter } from '@nestjs/platform-fastify'
@@ -60,6 +60,29 @@ async function onNest(adapter: ExpressAdapter | FastifyAdapter): Promise<void> {
   await app.use(signInFirst).use('/ops', made()).init()
 }
 
+/** Only the guard signs in, so the console answers 403 unless it has run. */
+async function inNestController(adapter: ExpressAdapter | FastifyAdapter): Promise<void> {
+  const operations = made()
+  function canActivate(context: ExecutionContext): boolean {
+    const request = context.switchToHttp().getRequest()
+    signIn(request, request.headers.cookie)
+    return true
+  }
+  class Operations {
+    serve(...given: Parameters<typeof operations>): void {
+      operations(...given)
+    }
+  }
+  const { prototype } = Operations
+  for (const [at, parameter] of [Req(), Res()].entries()) parameter(prototype, 'serve', at)
+  All()(prototype, 'serve', Object.getOwnPropertyDescriptor(prototype, 'serve') ?? {})
+  UseGuards({ canActivate })(Operations)
+  Controller('ops')(Operations)
+  class Application {}
+  Module({ controllers: [Operations] })(Application)
+  await (await NestFactory.create(Application, adapter, { logger: false, cors: OPEN })).init()
+}
+
 const HOSTS: Record<string, () => Promise<RequestListener>> = {
   'Express 4': onExpress(express4, express4.json()),
   'Express 5': onExpress(express, express.json()),
@@ -96,6 +119,17 @@ const HOSTS: Record<string, () => Promise<RequestListener>> = {
   async 'NestJS on Fastify'() {
     const adapter = new FastifyAdapter()
     await onNest(adapter)
+    return routing(adapter.getInstance())
+  },
+  async 'a controller of NestJS on Express'() {
+    const app = express()
+    await inNestController(new ExpressAdapter(app))
+    return app
+  },
+  async 'a controller of NestJS on Fastify'() {
+    const adapter = new FastifyAdapter({ routerOptions: { ignoreTrailingSlash: true } })
+    adapter.getInstance().addContentTypeParser('application/octet-stream', async () => {})
+    await inNestController(adapter)
     return routing(adapter.getInstance())
   },
   async 'node:http'() {

@@ -5,7 +5,7 @@
  */
 
 import type { BulkReport } from '../../../src/domain/admin/bulk/bulk.ts'
-import type { Run } from '../answering.ts'
+import type { Perform, Run } from '../answering.ts'
 import type { Bulk } from '../protocol.ts'
 import { accountForAll } from './account-all.ts'
 import { bulkCommand } from './command.ts'
@@ -16,11 +16,31 @@ const count = optional(Number.isSafeInteger)
 /** A command takes ids only for waiting messages, and the page sends none. */
 const filter = (given: unknown) => object(given) && !Object.hasOwn(given as object, 'messageIds')
 
-export const bulk: Run<'bulk'> = async ({ admin, person, signal }, given, onProgress) => {
+/** By ticket. Closing the connection stops an act too, but the page then misses the count of its last batches. */
+const running = new Map<string | undefined, AbortController>()
+
+export const stop: Perform<'stop'> = async (_asking, given) => {
+  checkShape('Stop', given, { ticket: text })
+  running.get(given.ticket)?.abort()
+  return { isStopping: running.has(given.ticket) }
+}
+
+export const bulk: Run<'bulk'> = async (asking, given, onProgress) => {
+  const stopped = new AbortController()
+  running.set(given?.ticket, stopped)
+  try {
+    return await actOnMany({ ...asking, signal: AbortSignal.any([asking.signal, stopped.signal]) }, given, onProgress)
+  } finally {
+    running.delete(given?.ticket)
+  }
+}
+
+const actOnMany: Run<'bulk'> = async ({ admin, person, signal }, given, onProgress) => {
   checkShape('Bulk', given, {
     act: text,
     filter,
     reason: text,
+    ticket: optional(text),
     dryRun: optional(flag),
     resend: optional(flag),
     marks: optional((marks) => given.act === 'account' && Array.isArray(marks)),

@@ -8,7 +8,7 @@ import type { Perform, Read, Run } from '../answering.ts'
 import type { Acts } from '../protocol.ts'
 import { oncePerTicket } from './act.ts'
 import { audit } from './audit.ts'
-import { bulk } from './bulk.ts'
+import { bulk, stop } from './bulk.ts'
 import { messageData, operationData } from './data.ts'
 import { preview } from './preview.ts'
 import { story } from './story.ts'
@@ -17,7 +17,7 @@ export const actReads: { readonly story: Read<'story'>; readonly audit: Read<'au
 
 /** Each console calls it once, because `act` remembers its tickets. */
 export function performers(): { readonly [Name in keyof Acts]: Perform<Name> } {
-  return { operationData, messageData, preview, act: oncePerTicket() }
+  return { operationData, messageData, preview, stop, act: oncePerTicket() }
 }
 
 export const runs: { readonly bulk: Run<'bulk'> } = { bulk }
