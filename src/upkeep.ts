@@ -63,7 +63,7 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     timeline: (reference) => reading(() => timeline(engine, reference)),
     unfinished: (filter) => listing(() => unfinished(engine, filter)),
     refused: (filter) => reading(() => refusedJobs(store, filter)),
-    jobs: (filter) => reading(() => listJobs(store, filter)),
+    jobs: (filter) => reading(() => listJobs(engine, filter)),
     history: (reference) => listing(() => history(engine, reference)),
     evidence: (...given) => reading(() => evidence(engine, ...given)),
     resolve: onOperation('resolve', resolve) as LiveAdmin['resolve'],

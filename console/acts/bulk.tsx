@@ -110,17 +110,21 @@ function Tried({ sample, refused, counted }: Report) {
   // The act passes over the rows that it refuses, in the order of the sample.
   const item = sample[Object.values(refused).reduce((sum, count) => sum + count, 0)]
   if (item === undefined) return null
-  const { id, messageId = id } = item
-  return (
-    <Fate reference={counted.filter.of === 'operations' ? { id } : { messageId }} isRerun={item.cause === 'refused'} />
-  )
+  const { id, messageId = id, cause } = item
+  if (counted.filter.of !== 'operations') return <Fate reference={{ messageId }} />
+  return cause === 'refused' ? <NewRun id={id} /> : <Fate reference={{ id }} />
 }
 
-/** @param isRerun - A refused job stays rejected, and its story continues with the new run. */
-function Fate({ reference, isRerun }: { readonly reference: Reads['story']['given']; readonly isRerun: boolean }) {
+/** A refused job stays rejected. The audit log names the run that takes its place. */
+function NewRun({ id }: { readonly id: string }) {
+  const run = useRead('audit', { act: 'rerun', subject: id }, Infinity).answer?.entries[0]?.run
+  return run === undefined ? null : <Fate reference={{ id: run }} />
+}
+
+function Fate({ reference }: { readonly reference: Reads['story']['given'] }) {
   const story = useRead('story', reference).answer
   if (story === undefined) return null
-  const state = isRerun && story.operation ? undefined : (story.operation ?? story.message)?.state
+  const state = (story.operation ?? story.message)?.state
   return (
     <Notice>
       <p>

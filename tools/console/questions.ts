@@ -48,6 +48,8 @@ export function questions(flags: string): (name: string, asking: Asking, body: B
       const read = async () => reads[name](admin, given)
       if (name === 'search' && person.role !== 'operator')
         return withoutFacts((await shared.get(keyOf(name, given), read)) as Reads['search']['answer'])
+      if (name === 'jobs' && person.role !== 'operator')
+        return withoutReferences((await shared.get(keyOf(name, given), read)) as Reads['jobs']['answer'])
       return await (name === 'attention' ? shared.get(name, read, CHECKING) : shared.get(keyOf(name, given), read))
     }
     if (person.role !== 'operator')
@@ -63,6 +65,10 @@ export function questions(flags: string): (name: string, asking: Asking, body: B
     if (waited.kind === 'done') return waited.value
     throw silence(name === 'act' ? ' The act may still take effect: look at the audit log.' : '')
   }
+}
+
+function withoutReferences(page: Reads['jobs']['answer']): Reads['jobs']['answer'] {
+  return { ...page, jobs: page.jobs.map((job) => ({ ...job, reference: null })) }
 }
 
 /** A digest, because `given` may be large. */

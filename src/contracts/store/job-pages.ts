@@ -29,17 +29,10 @@ export interface PagedJob extends Position, Pick<OperationRow, 'scope' | 'state'
 /** A payload may have megabytes. It begins with the key, which has 255 bytes at most before they are escaped. */
 export const PAYLOAD_START_CHARS = 1_600
 
-/** A member is null if it is erased, or closed to this role. */
-export interface JobLabel {
-  readonly id: string
-  readonly payloadStart: string | null
-  /** Of its first call that has any. */
-  readonly facts: string | null
-}
-
 export interface JobPages {
   /** The queues that have a job, and the database's time. */
   queues(): Promise<{ readonly queues: readonly JobQueue[]; readonly nowMs: number }>
   page(range: JobRange, after: Position, limit: number): Promise<readonly PagedJob[]>
-  labels(ids: readonly string[]): Promise<readonly JobLabel[]>
+  /** By id. Null or empty if the payload is gone, or closed to this role. */
+  payloadStarts(ids: readonly string[]): Promise<ReadonlyMap<string, string | null>>
 }

@@ -31,11 +31,9 @@ export function memoryJobPages(records: MemoryRecords, now: () => number): JobPa
       const rest = rows.filter((row) => order(row, after) > 0)
       return rest.sort(order).slice(0, limit)
     },
-    labels: async (ids) =>
-      ids.map((id) => ({
-        id,
-        payloadStart: (records.refused.has(id) ? records.job(id) : records.unfinished(id))?.payload ?? null,
-        facts: [...(records.job(id)?.steps.values() ?? [])].find(({ effect }) => effect?.facts)?.effect?.facts ?? null,
-      })),
+    async payloadStarts(ids) {
+      const withPayload = (id: string) => (records.refused.has(id) ? records.job(id) : records.unfinished(id))
+      return new Map(ids.map((id) => [id, withPayload(id)?.payload ?? null]))
+    },
   }
 }

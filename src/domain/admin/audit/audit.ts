@@ -39,6 +39,8 @@ export interface AuditedAct extends AuditEntry {
   readonly providerKey?: string | undefined
   /** Of `accountForRows`. */
   readonly rows?: number | undefined
+  /** The id of the run that a redrive has started for a refused job. */
+  readonly run?: string | undefined
 }
 
 const WHERE = 'once.admin.audit'
@@ -63,12 +65,16 @@ export async function audit(store: Store<unknown>, filter: AuditFilter = {}): Pr
   return rows.map(({ detail, ...entry }) => ({ ...entry, ...namedIn(detail), text: actSentence({ ...entry, detail }) }))
 }
 
-function namedIn(detail: string | null): Pick<AuditedAct, 'messageId' | 'entryId' | 'providerKey' | 'rows'> {
-  const { messageId, quarantine, providerKey, rows } = Object(JSON.parse(detail ?? '{}')) as Record<string, unknown>
+function namedIn(detail: string | null): Pick<AuditedAct, 'messageId' | 'entryId' | 'providerKey' | 'rows' | 'run'> {
+  const { messageId, quarantine, providerKey, rows, run } = Object(JSON.parse(detail ?? '{}')) as Record<
+    string,
+    unknown
+  >
   return {
     ...(typeof messageId === 'string' && { messageId }),
     ...((typeof quarantine === 'string' || typeof quarantine === 'number') && { entryId: String(quarantine) }),
     ...(typeof providerKey === 'string' && { providerKey }),
     ...(typeof rows === 'number' && { rows }),
+    ...(typeof run === 'string' && { run }),
   }
 }

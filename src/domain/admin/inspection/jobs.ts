@@ -4,17 +4,18 @@
  * @module
  */
 
+import { referenceIn } from '../../../contracts/store/call-hashes.ts'
 import type { Position } from '../../../contracts/store/finder.ts'
 import { keyInPayload } from '../../../contracts/store/job-key.ts'
-import type { JobLabel, JobPages, JobRange, PagedJob } from '../../../contracts/store/job-pages.ts'
+import type { JobPages, JobRange, PagedJob } from '../../../contracts/store/job-pages.ts'
 import { isAboutToPark } from '../../../contracts/store/park.ts'
-import type { Store } from '../../../contracts/store/store.ts'
-import { isEncrypted } from '../../../encryption/text.ts'
 import { choiceOption, describe, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
 import { storeLack } from '../../../shared/store-lack.ts'
-import type { CallFacts } from '../../effect/options.ts'
+import type { Engine } from '../../operation/engine.ts'
 import type { ScopeInput } from '../../operation/identity.ts'
 import { UUID } from '../reference.ts'
+import { callSearch } from '../search/calls.ts'
+import { ifAllowed } from '../search/search.ts'
 import { withinScope } from '../within-scope.ts'
 
 export const JOB_STATES = [
@@ -51,7 +52,7 @@ export interface ListedJob {
   readonly state: Exclude<(typeof JOB_STATES)[number], 'processing'>
   /** Null if it is encrypted, or closed to this role. A finished job does not keep it. */
   readonly key: string | null
-  /** `facts.reference` of its first call with facts. Null also if it is encrypted, erased, or closed to this role. */
+  /** `facts.reference` of its first call that has one, as far as the role and the keys of this process can read it. */
   readonly reference: string | null
   readonly createdAtMs: number
   /** Null unless it waits for a worker or for its time. */
@@ -80,12 +81,14 @@ interface Stretch {
 const WHERE = 'once.admin.jobs'
 /** Read in addition, one after the other, while the page is not full. */
 const FURTHER_ROWS = [1_000, 9_000]
+const CALLS_MAX = 5_000
 const FIRST_ID = '00000000-0000-0000-0000-000000000000'
 const LAST_MICROS = Date.UTC(4000, 0) * 1_000
 const FIRST_MEMBER = /^\{"\w+":"(?:[^"\\]|\\.)*"/
 
-export async function listJobs(store: Store<unknown>, filter: JobsFilter = {}): Promise<JobsPage> {
+export async function listJobs(engine: Engine<unknown>, filter: JobsFilter = {}): Promise<JobsPage> {
   const { state, kind, isInScope, limit, after } = checked(filter)
+  const { store } = engine
   const pages = await store.jobPages?.()
   if (pages === undefined) throw storeLack(new TypeError(`${WHERE}: the store "${store.name}" cannot browse jobs`))
   const { queues, nowMs } = await pages.queues()
@@ -105,8 +108,9 @@ export async function listJobs(store: Store<unknown>, filter: JobsFilter = {}): 
   const reads: Read[] = []
   for (const range of ranges) reads.push(await read(pages, range, stretch))
   const { found, end } = merged(reads, limit, isFinished ? -1 : 1)
-  const labels = new Map((await pages.labels(found.map(({ id }) => id))).map((label) => [label.id, label]))
-  const jobs = found.map((job) => listed(job, labels.get(job.id), nowMs))
+  const ids = found.map(({ id }) => id)
+  const [starts, references] = [await pages.payloadStarts(ids), await referencesOf(engine, ids)]
+  const jobs = found.map((job) => listed(job, starts.get(job.id) ?? '', references.get(job.id) ?? null, nowMs))
   const kinds = [...new Set([...queues, ...jobs].map((one) => one.kind))].sort()
   return { jobs, kinds, ...(end && { after: `${end.atMicros}_${end.id}` }) }
 }
@@ -141,6 +145,15 @@ function merged(reads: readonly Read[], limit: number, direction: 1 | -1): Read 
   return { found: all.slice(0, limit), end: all.length > limit ? all[limit - 1] : cut }
 }
 
+async function referencesOf(engine: Engine<unknown>, ids: readonly string[]): Promise<Map<string, string | undefined>> {
+  const search = await callSearch(engine, new Set())
+  const calls = search && (await ifAllowed(search.unsearched, 'references', () => search.withFacts(ids, CALLS_MAX)))
+  const references = new Map<string, string | undefined>()
+  for (const { operation, text } of calls?.sort((one, other) => one.atMs - other.atMs) ?? [])
+    references.set(operation, references.get(operation) ?? referenceIn(text))
+  return references
+}
+
 function stateOf({ state, isHeld, atMicros, failures }: PagedJob, nowMs: number): ListedJob['state'] {
   if (state !== 'processing') return state
   if (isHeld) return 'running'
@@ -148,17 +161,16 @@ function stateOf({ state, isHeld, atMicros, failures }: PagedJob, nowMs: number)
   return failures > 0 ? 'retrying' : 'delayed'
 }
 
-function listed(job: PagedJob, label: JobLabel | undefined, nowMs: number): ListedJob {
+function listed(job: PagedJob, payloadStart: string, reference: string | null, nowMs: number): ListedJob {
   const { id, kind, scope, createdAtMs, failures } = job
-  const { payloadStart, facts } = label ?? {}
   const atMs = Math.floor(job.atMicros / 1_000)
   return {
     id,
     kind: kind ?? '',
     scope,
     state: stateOf(job, nowMs),
-    key: keyInPayload(FIRST_MEMBER.exec(payloadStart ?? '')?.[0].concat('}') ?? null),
-    reference: facts && !isEncrypted(facts) ? ((JSON.parse(facts) as CallFacts).reference ?? null) : null,
+    key: keyInPayload(FIRST_MEMBER.exec(payloadStart)?.[0].concat('}') ?? null),
+    reference,
     createdAtMs,
     dueAtMs: job.state === 'processing' && !job.isHeld && !isAboutToPark(atMs - nowMs) ? atMs : null,
     failures,

@@ -158,6 +158,8 @@ test('the read-only role reads the present state for the console, through a guar
       expect((await reads.items(admin, { filter })).items).toHaveLength(count)
     }
   }
+  await once.define('remind', { handler: () => null }).start({ scope: 'acme', key: 'closed', payload: null })
+  expect((await reads.jobs(admin, { kind: 'remind' })).jobs).toMatchObject([{ state: 'due', key: null }])
   const dry = { actor: 'ann', reason: 'fix', dryRun: true }
   await expect(admin.bulk('redrive', { of: 'operations' }, dry)).rejects.toThrow('permission denied')
 })

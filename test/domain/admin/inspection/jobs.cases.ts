@@ -8,7 +8,7 @@ import { ANN, unknownOrder } from '../orders.ts'
 
 const HOUR_MS = 3_600_000
 
-export async function openShop(harness: StoreHarness, isEncrypted = false) {
+async function openShop(harness: StoreHarness, isEncrypted = false) {
   const opened = await harness.open()
   const encryption = isEncrypted ? { current: 'a', keys: { a: randomBytes(32) } } : undefined
   const once = createOnce({ store: opened.store, quiet: true, purge: false, encryption })
@@ -105,12 +105,12 @@ export function jobsCases(harness: StoreHarness): void {
     expect(await all({ state: 'succeeded' })).toEqual([])
   })
 
-  test('an encrypted job shows neither key nor reference', async () => {
+  test('an encrypted job shows its reference, and not its key', async () => {
     const { pay, all, until, work } = await openShop(harness, true)
     await pay.start({ scope: 'acme', key: 'secret', payload: 'unknown' })
     await work()
     await until('unknown')
-    expect(await all({ state: 'unknown' })).toMatchObject([{ key: null, reference: null }])
+    expect(await all({ state: 'unknown' })).toMatchObject([{ key: null, reference: 'order-unknown' }])
   })
 
   test('a scope selects whole first parts, in lists and in acts on many', async () => {
@@ -126,5 +126,26 @@ export function jobsCases(harness: StoreHarness): void {
     expect(await once.admin.accountForAll({ refused: 'pay', scope: 'acme' }, ANN)).toMatchObject({ done: 2 })
     const filter = { of: 'operations', cause: 'refused', kind: 'pay', scope: 'eu' } as const
     expect(await once.admin.bulk('redrive', filter, ANN)).toMatchObject({ total: 1, done: 1 })
+  })
+}
+
+export function boundCases(harness: StoreHarness): void {
+  test('more delayed jobs than one page reads hide no due job, and the next page skips none', async () => {
+    const { once, mail, pay, keys } = await openShop(harness)
+    const job = (scope: string, key: string, days: number) => ({
+      scope,
+      key,
+      payload: null,
+      delayMs: days * 86_400_000,
+    })
+    for (let batch = 0; batch < 11; batch += 1)
+      await mail.startMany(Array.from({ length: 1_000 }, (_, at) => job('globex', `${batch}-${at}`, 1)))
+    await mail.startMany([job('acme', 'now', 0), job('acme', 'later', 2)])
+    await pay.start({ scope: 'acme', key: 'last', payload: '' }, { delayMs: 3 * 86_400_000 })
+    expect(await once.admin.jobs({ state: 'due' })).toEqual({
+      jobs: [expect.objectContaining({ key: 'now' })],
+      kinds: ['mail', 'pay'],
+    })
+    expect(await keys({ scope: 'acme' })).toEqual(['now', 'later', 'last'])
   })
 }

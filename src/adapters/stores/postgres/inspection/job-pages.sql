@@ -47,10 +47,7 @@ from (
 ) page
 order by at, page.id;
 
--- name: browse.labels
+-- name: browse.payload_starts
 -- prepared: no
-select id::text as id, pg_catalog.substr(payload, 1, :chars::int) as payload_start, (
-    select facts from (select position, /* data */ facts from :schema.step where operation_id = job.id) step
-    where facts is not null order by position limit 1
-  ) as facts
+select id::text as id, pg_catalog.substr(payload, 1, :chars::int) as payload_start
 from (select id, /* data */ payload from :schema.operation where id = any(:ids::uuid[])) job;

@@ -31,12 +31,10 @@ export function jobPages<C extends PgClient>(connections: Connections<C>, settin
       const branch = typeof range === 'string' ? { range: 'stopped', state: range } : { range: 'queue', ...range }
       return (await read(sql.page({ ...page, ...branch }))).map(toJob)
     },
-    labels: async (ids) =>
-      (await read(sql.labels({ ids, chars: PAYLOAD_START_CHARS }))).map((row) => ({
-        id: String(row['id']),
-        payloadStart: row['payload_start'] as string | null,
-        facts: row['facts'] as string | null,
-      })),
+    async payloadStarts(ids) {
+      const rows = await read(sql.payloadStarts({ ids, chars: PAYLOAD_START_CHARS }))
+      return new Map(rows.map((row) => [String(row['id']), row['payload_start'] as string | null]))
+    },
   }
 }
 

@@ -5,7 +5,6 @@
  */
 
 import {
-  type JobLabel,
   type JobPages,
   type JobRange,
   PAYLOAD_START_CHARS,
@@ -14,9 +13,8 @@ import {
 import type { MongoDatabase } from '../../connection/database.ts'
 import { NOW } from '../../connection/expressions.ts'
 import type { Document } from '../../driver.ts'
-import { HAS_DUE_TIME, JOBS, STEPS } from '../../job/documents.ts'
+import { HAS_DUE_TIME, JOBS } from '../../job/documents.ts'
 import { HOLDS_KEY } from '../../operation/documents.ts'
-import type { CollectionDeclaration } from '../../schema/declaration.ts'
 import { queuesOf } from './queues.ts'
 
 const ROW = {
@@ -32,8 +30,8 @@ const ROW = {
 }
 
 export function mongoJobPages(database: MongoDatabase): JobPages {
-  const read = <Row>(from: CollectionDeclaration, pipeline: readonly Document[], hint?: string): Promise<Row[]> =>
-    database.run('listing jobs', () => database.collection(from).aggregate<never>(pipeline, { hint }).toArray())
+  const read = <Row>(pipeline: readonly Document[], hint?: string): Promise<Row[]> =>
+    database.run('listing jobs', () => database.collection(JOBS).aggregate<never>(pipeline, { hint }).toArray())
   return {
     queues: async () => ({ queues: await queuesOf(database), nowMs: (await database.now()).getTime() }),
     async page(range, after, $limit) {
@@ -48,24 +46,19 @@ export function mongoJobPages(database: MongoDatabase): JobPages {
         { $limit: 1 },
         { $project: { at: `$${field}` } },
       ]
-      const ends = await read<{ at: Date }>(JOBS, [{ $match: { $and: rest } }, ...ending], hint)
+      const ends = await read<{ at: Date }>([{ $match: { $and: rest } }, ...ending], hint)
       const $match = { $and: [...rest, ...ends.map((end) => ({ [field]: { [to]: end.at } }))] }
       const $project = { ...ROW, atMicros: { $multiply: [{ $toDouble: `$${field}` }, 1_000] } }
       const $sort = { atMicros: direction, id: direction }
-      const rows = await read<PagedJob>(JOBS, [{ $match }, { $project }, { $sort }, { $limit }], hint)
+      const rows = await read<PagedJob>([{ $match }, { $project }, { $sort }, { $limit }], hint)
       if (ends[0] === undefined || rows.length === $limit) return rows
       // Workers have taken jobs between the two reads, and a short page would pass for the last one.
       return [...rows, ...(await this.page(range, rows.at(-1) ?? after, $limit - rows.length))]
     },
-    async labels(ids) {
-      const $project = { id: '$_id', payloadStart: { $substrCP: ['$job.payload', 0, PAYLOAD_START_CHARS] } }
-      const jobs = await read<JobLabel>(JOBS, [{ $match: { _id: { $in: ids } } }, { $project }])
-      const calls = await read<{ _id: string; facts: string }>(STEPS, [
-        { $match: { operation: { $in: ids }, 'effect.facts': { $type: 'string' } } },
-        { $sort: { operation: 1, position: 1 } },
-        { $group: { _id: '$operation', facts: { $first: '$effect.facts' } } },
-      ])
-      return jobs.map((job) => ({ ...job, facts: calls.find(({ _id }) => _id === job.id)?.facts ?? null }))
+    async payloadStarts(ids) {
+      const $project = { start: { $substrCP: ['$job.payload', 0, PAYLOAD_START_CHARS] } }
+      const jobs = await read<{ _id: string; start: string }>([{ $match: { _id: { $in: ids } } }, { $project }])
+      return new Map(jobs.map(({ _id, start }) => [_id, start]))
     },
   }
 }
