@@ -1,4 +1,4 @@
-/** Ten tasks of an operator in one demo, each from the first page. Axe checks the pages and dialogs on the way. */
+/** The tasks of an operator in one demo, each from the first page. Axe checks the pages and dialogs on the way. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type ConsoleDemo, startDemo } from '../support/console-demo.ts'
@@ -39,7 +39,7 @@ describe.skipIf(!isInstalled)('a new user of the demo', { timeout: 300_000 }, ()
     )
     await shows(user.row('stock.counted.v1'), '1,000 messages', /\d+ (s|min|h) ago/)
     await shows(user.main, /Messages in quarantine.*Parked operations.*unknown result.*Jobs without a worker/s)
-    await shows(user.row('refund').first(), 'NO_REFUND_ACCOUNT')
+    await shows(user.row('refund').first(), /Error at \S+:\d+/)
     await user.isAccessible()
   })
 
@@ -53,18 +53,18 @@ describe.skipIf(!isInstalled)('a new user of the demo', { timeout: 300_000 }, ()
     await user.isAccessible()
   })
 
-  test.for(['providerKey', 'reference'] as const)('reaches the order from its %s', async (clue) => {
+  test.for(['order', 'providerKey', 'reference'] as const)('reaches the order from its %s', async (clue) => {
     const user = await visit(demo.url)
     await (await user.search(demo[clue])).click()
     await shows(user.main, demo.customer, 'POST /orders')
-    // A provider key leads to the job, whose story begins with a link to the request.
-    if (clue === 'providerKey') await link(user.main.getByRole('listitem'), /./).first().click()
-    await shows(user.main, `/orders/${demo.key}`)
+    // An order's number and a provider key lead to the job, whose story begins with a link to the request.
+    if (clue !== 'reference') await link(user.main.getByRole('listitem'), /./).first().click()
+    await shows(user.main, `/orders/${demo.order}`)
   })
 
   test("is stopped when too early, and resolves an unknown call beside the provider's last answer", async () => {
     const user = await visit(demo.url)
-    await (await user.search(`globex ${demo.unknownKey}`)).click()
+    await (await user.search(demo.unknownOrder)).click()
     await button(user.main, 'Resolve…').click()
     await shows(user.dialog, demo.unknownProviderKey, 'answered "still unknown"')
     await user.dialog.getByLabel('It was not applied').check()
@@ -111,7 +111,7 @@ describe.skipIf(!isInstalled)('a new user of the demo', { timeout: 300_000 }, ()
     await link(user.row('stock.counted.v1'), 'List').click()
     const cause = user.main.getByRole('table', { name: 'Causes' }).getByRole('row', { name: 'stock.counted.v1' })
     await button(cause, 'Redrive all…').click()
-    await shows(user.dialog, 'Redrive 1,000', 'UNKNOWN_WAREHOUSE')
+    await shows(user.dialog, 'Redrive 1,000', / at \S+:\d+/)
     await user.isAccessible()
     await user.confirm('Try one')
     await shows(user.dialog, /The one that was tried\s+applied/i)
@@ -149,6 +149,40 @@ describe.skipIf(!isInstalled)('a new user of the demo', { timeout: 300_000 }, ()
     await user.isAccessible()
     await shows(processes, 'label.print')
     await expect.poll(due, WAIT).toBeLessThan(60)
+  })
+
+  test('reads the message of the error that has parked a job', async () => {
+    const user = await visit(demo.url)
+    await link(user.main.getByRole('table', { name: 'Parked operations' }), 'Open').click()
+    await button(user.main, 'Read error…').click()
+    await user.confirm('Read')
+    await shows(user.dialog, 'the account for refunds is not set')
+  })
+
+  test("sees a second charge in a customer's list", async () => {
+    const user = await visit(demo.url)
+    await user.search(demo.paidTwice)
+    await expect.poll(() => user.row('order-1000').count(), WAIT).toBe(2)
+  })
+
+  test("runs one of thousands of delayed jobs now, and previews the abort of one customer's", async () => {
+    const user = await visit(demo.url)
+    await user.go('Jobs')
+    await user.main.getByLabel('Kind').fill('review.remind')
+    await user.main.getByLabel('Customer').fill('acme')
+    await button(user.main, 'Filter').click()
+    await button(user.main, 'Abort all…').click()
+    await shows(user.dialog, 'Abort 850', `--scope '["acme"]'`)
+    await user.close()
+    await user.isAccessible()
+    await button(user.row('review.remind').first(), 'Run now…').click()
+    await shows(user.dialog, 'A worker runs it now, instead of in')
+    await user.confirm('Run now')
+    await shows(user.dialog, 'Done')
+    await user.close()
+    await user.main.getByLabel('State').selectOption('Succeeded')
+    await button(user.main, 'Filter').click()
+    await shows(user.main.getByRole('table'), /review.remind.*succeeded/is)
   })
 
   test('aborts a hanging job', async () => {

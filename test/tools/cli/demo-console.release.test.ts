@@ -7,7 +7,6 @@ import { startDemo } from '../../support/console-demo.ts'
 import { createDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
 
-const DAY_MS = 86_400_000
 const WAIT_MS = 60_000
 
 test('demo --console shows each trouble, and leaves nothing after SIGINT', { timeout: 3 * WAIT_MS }, async () => {
@@ -39,8 +38,7 @@ test('demo --console shows each trouble, and leaves nothing after SIGINT', { tim
   const { entries } = await ask<Story>('story', { id: demo.reference })
   expect(entries.map(({ event }) => event)).toEqual(expect.arrayContaining(['repeated', 'crashed', 'inDoubt']))
 
-  const fromMs = Date.parse(demo.day)
-  const comparing = { effect: 'charge', fileName: 'statement.csv', options: {}, fromMs, toMs: fromMs + DAY_MS }
+  const comparing = { effect: 'charge', fileName: 'statement.csv', options: {}, ...demo.period }
   const { differences } = await ask<Compared>('compare', comparing, readFileSync(demo.statement, 'utf8'))
   expect(differences.map(({ kind }) => kind)).toEqual(['twice'])
 

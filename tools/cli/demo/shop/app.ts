@@ -4,6 +4,7 @@
  * @module
  */
 
+import { randomUUID } from 'node:crypto'
 import { once as eventOf } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -42,6 +43,7 @@ export interface Kinds {
   readonly refund: Kind<Order>
   readonly ship: Kind<Order>
   readonly print: Kind<Order>
+  readonly remind: Kind<Order>
   readonly exportInvoices: Kind<null>
 }
 
@@ -49,8 +51,8 @@ export interface App {
   readonly web: ShopOnce
   readonly worker: ShopOnce
   readonly kinds: Kinds
-  /** Sends `POST /orders` with the order's name as its key. */
-  post(customer: string, order: Order): Promise<void>
+  /** Sends `POST /orders` with a random key, unless a retry gives the same one again. */
+  post(customer: string, order: Order, key?: string): Promise<void>
   /** Stops the worker while `work` runs. Only once. */
   withoutWorker(work: () => Promise<void>): Promise<void>
   close(): Promise<void>
@@ -60,9 +62,6 @@ export const orderOf = (number: number): Order => ({
   order: `order-${number}`,
   cents: 990 + ((number * 37) % 190) * 100,
 })
-
-/** The console shows the code of an error. Its message is not stored, because it may quote data. */
-const coded = (code: string, error: Error): Error => Object.assign(error, { code })
 
 export function definePay(once: ShopOnce, provider: Payments, leaseMs?: number): Kind<Order> {
   return once.define('pay', {
@@ -102,7 +101,7 @@ export async function startApp(shop: Shop, isPast: boolean): Promise<App> {
     { broker: shop.broker, relay: { history: true }, stopTimeoutMs: 0 },
   )
   const count = () => {
-    if (isPast) throw coded('UNKNOWN_WAREHOUSE', unprocessable('the warehouse "north" is not known'))
+    if (isPast) throw unprocessable('the warehouse "north" is not known')
   }
   for (const [name, handlers] of Object.entries({
     billing: { [PAID]: record('billing') },
@@ -117,7 +116,7 @@ export async function startApp(shop: Shop, isPast: boolean): Promise<App> {
   const route = idempotency(web, { scope, operation: 'POST /orders' }, async (request, response, { tx }) => {
     const payload = (await json(request)) as Order
     await record('orders')({ tx, message: { body: payload } })
-    await pay.start({ scope: [scope(request), 'pay'], key: `pay-${payload.order}`, payload })
+    await pay.start({ scope: [scope(request), 'pay'], key: randomUUID(), payload })
     response.writeHead(201, { 'content-type': 'application/json', location: `/orders/${payload.order}` })
     response.end(JSON.stringify(payload))
   })
@@ -128,8 +127,8 @@ export async function startApp(shop: Shop, isPast: boolean): Promise<App> {
     web,
     worker,
     kinds,
-    async post(customer, order) {
-      const headers = { 'content-type': 'application/json', 'idempotency-key': order.order, 'x-customer': customer }
+    async post(customer, order, key = randomUUID()) {
+      const headers = { 'content-type': 'application/json', 'idempotency-key': key, 'x-customer': customer }
       await (await fetch(url, { method: 'POST', headers, body: JSON.stringify(order) })).arrayBuffer()
     },
     async withoutWorker(work) {
@@ -155,18 +154,19 @@ function defineKinds(once: ShopOnce, provider: Provider, isPast: boolean): Kinds
   return {
     pay: definePay(once, provider),
     print: definePrint(once),
+    remind: once.define('review.remind', { handler: (_op, _order: Order): unknown => null }),
     refund: once.define('refund', {
       failuresMax: 3,
       backoff: { minMs: 10, maxMs: 20 },
       handler(_op, { cents }: Order): unknown {
-        if (isPast) throw coded('NO_REFUND_ACCOUNT', new Error('the account for refunds is not set'))
+        if (isPast) throw new Error('the account for refunds is not set')
         return { cents }
       },
     }),
     ship: once.define('shipment.book', {
       failuresMax: 1_000,
       handler(_op, _order: Order): unknown {
-        throw coded('ECONNREFUSED', new Error('the carrier refuses the connection'))
+        throw new Error('the carrier does not know the postcode')
       },
     }),
     exportInvoices: once.define('invoices.export', {

@@ -9,6 +9,7 @@ import { found, stillUnknown } from '../../../../src/domain/effect/options.ts'
 import { engineOf } from '../../../../src/domain/operation/engine.ts'
 import { References } from '../../../../src/http/routes/references.ts'
 import { type App, COUNTED, CUSTOMERS, definePay, orderOf, PAID, type Shop, startApp } from './app.ts'
+import { localTime, startOfDay } from './local-time.ts'
 import { Past } from './past.ts'
 import { chargeId, type Order, type Payments } from './provider.ts'
 
@@ -18,24 +19,30 @@ const OLDEST_MINUTES = 260
 const YESTERDAY = { first: 1_001, orders: 39, chargedTwice: 1_023 }
 const QUARANTINED = 1_000
 const LABELS = 60
+const REMINDERS = 5_100
+const ORDERED_TWICE = { customer: 'contoso', ...orderOf(1_000) }
 const FEATURED = { customer: 'acme', ...orderOf(1_042) }
 
 /** The names that a visitor needs for the troubles. */
 export interface Clues {
-  /** The order that came three times, crashed, was in doubt and was charged once. The next three lead to it. */
+  /** The order that came three times, crashed, was in doubt and was charged once. The next four lead to it. */
   readonly customer: string
+  readonly order: string
   readonly key: string
   readonly providerKey: string
   readonly reference: string
   /** The unknown call that is too early for "not applied", and the id that the provider has for it. */
-  readonly unknownKey: string
+  readonly unknownOrder: string
   readonly unknownProviderKey: string
   readonly chargeId: string
   /** The message whose id came before with other content. */
   readonly mismatchId: string
-  /** The statement's day in UTC, and the order that it has twice. */
+  /** The statement's day in the shop's zone, and the order that it has twice. */
   readonly day: string
   readonly chargedTwice: string
+  readonly period: { readonly fromMs: number; readonly toMs: number }
+  /** The customer who has sent one order under two keys, on the day before that. */
+  readonly paidTwice: string
 }
 
 interface Stage extends Shop {
@@ -46,22 +53,20 @@ interface Stage extends Shop {
 export async function playScenes(shop: Shop, signal: AbortSignal): Promise<{ clues: Clues; csv: string }> {
   const past = new Past(shop, signal)
   const nowMs = await past.nowMs()
-  const todayMs = nowMs - (nowMs % DAY_MS)
+  const todayMs = startOfDay(nowMs)
+  const yesterdayMs = startOfDay(todayMs - 1)
   // Soon after midnight the troubles are younger, so that none of them falls on the statement's day.
   const minuteMs = Math.min(MINUTE_MS, (nowMs - todayMs) / OLDEST_MINUTES)
   const ago = (minutes: number) => past.at(nowMs - minutes * minuteMs)
   const app = await startApp(shop, true)
   const stage = { ...shop, app, past }
   const { provider } = shop
-  const job = (customer: string, kind: string, payload: Order) => ({
-    scope: [customer, kind],
-    key: `${kind}-${payload.order}`,
-    payload,
-  })
 
-  const csv = await yesterday(stage, todayMs - DAY_MS)
+  await orderTwice(stage, yesterdayMs - DAY_MS / 4)
+  const csv = await yesterday(stage, yesterdayMs)
   await ago(OLDEST_MINUTES)
-  await featuredOrder(stage)
+  const key = randomUUID()
+  await featuredOrder(stage, key)
 
   await ago(205)
   await app.kinds.refund.start(job('initech', 'refund', orderOf(1_009)))
@@ -104,7 +109,7 @@ export async function playScenes(shop: Shop, signal: AbortSignal): Promise<{ clu
   const unknown = orderOf(1_046)
   await loseAnswer(stage, 'globex', unknown)
 
-  const { customer, order: key } = FEATURED
+  const { customer, order } = FEATURED
   const { hits } = await app.web.admin.find({ scope: customer, key })
   const references = await References.read(engineOf('demo', app.web))
   await app.close()
@@ -114,14 +119,17 @@ export async function playScenes(shop: Shop, signal: AbortSignal): Promise<{ clu
   await shop.open().once.admin.resolve({ providerKey }, found({ id }), { actor: 'webhook', reason: 'charge.succeeded' })
   const clues = {
     customer,
+    order,
     key,
-    providerKey: provider.chargeOf(key).providerKey,
+    providerKey: provider.chargeOf(order).providerKey,
     reference: references.of(hits[0]?.id ?? ''),
-    unknownKey: unknown.order,
+    unknownOrder: unknown.order,
     unknownProviderKey: provider.chargeOf(unknown.order).providerKey,
     chargeId: provider.chargeOf(unknown.order).id,
     mismatchId,
-    day: new Date(todayMs - DAY_MS).toISOString().slice(0, 10),
+    day: localTime(yesterdayMs).slice(0, 10),
+    period: { fromMs: yesterdayMs, toMs: todayMs },
+    paidTwice: ORDERED_TWICE.customer,
     chargedTwice: orderOf(YESTERDAY.chargedTwice).order,
   }
   return { clues, csv }
@@ -129,15 +137,30 @@ export async function playScenes(shop: Shop, signal: AbortSignal): Promise<{ clu
 
 export const customerOf = (number: number): string => CUSTOMERS[number % CUSTOMERS.length] ?? ''
 
+const job = (customer: string, kind: string, payload: Order) => ({
+  scope: [customer, kind],
+  key: randomUUID(),
+  payload,
+})
+
+/** The customer's client makes a new key for its retry, so the shop charges again. */
+async function orderTwice(stage: Stage, atMs: number): Promise<void> {
+  const { customer, ...order } = ORDERED_TWICE
+  for (const times of [1, 2]) {
+    await stage.past.at(atMs + times * 9 * MINUTE_MS)
+    await stage.app.post(customer, order)
+    await untilBooked(stage, order, times)
+  }
+}
+
 /** Returns the provider's statement, which has one charge that the shop has not made. */
 async function yesterday(stage: Stage, dayMs: number): Promise<string> {
   const lines = ['id,created,reference,amount,currency,status']
   for (let index = 0; index < YESTERDAY.orders; index += 1) {
     const number = YESTERDAY.first + index
     const { order, cents } = orderOf(number)
-    const atMs = dayMs + (360 + index * 23) * MINUTE_MS + ((number * 7_919) % 900) * 1_000
-    const line = (id: string, ms: number) =>
-      `${id},${new Date(ms).toISOString()},${order},${(cents / 100).toFixed(2)},EUR,succeeded`
+    const atMs = dayMs + (10 + index * 33) * MINUTE_MS + ((number * 7_919) % 900) * 1_000
+    const line = (id: string, ms: number) => `${id},${localTime(ms)},${order},${(cents / 100).toFixed(2)},EUR,succeeded`
     await stage.past.at(atMs)
     await placeOrder(stage, customerOf(number), { order, cents })
     lines.push(line(stage.provider.chargeOf(order).id, atMs))
@@ -146,10 +169,11 @@ async function yesterday(stage: Stage, dayMs: number): Promise<string> {
   return `${lines.join('\n')}\n`
 }
 
-/** The stock counts fail meanwhile, because this scene mostly waits for a lease to end. */
-async function featuredOrder(stage: Stage): Promise<void> {
+/** Reminders are stored and stock counts fail meanwhile, because this scene mostly waits for a lease to end. */
+async function featuredOrder(stage: Stage, key: string): Promise<void> {
   const { app, past, provider } = stage
   const { customer, ...order } = FEATURED
+  const post = (cents = order.cents) => app.post(customer, { ...order, cents }, key)
   const doomed = stage.open()
   const dying: Payments = {
     charge(request, providerKey) {
@@ -161,11 +185,16 @@ async function featuredOrder(stage: Stage): Promise<void> {
   }
   provider.blindSearches.set(order.order, 1)
   await app.withoutWorker(async () => {
-    await app.post(customer, order)
+    await post()
     await doomed.once.worker({ kinds: [definePay(doomed.once, dying, 1_500)], stopTimeoutMs: 0 }).start()
     await past.until(1, `step where state = 'intended'`)
   })
-  await app.post(customer, order)
+  await post()
+  const reminders = Array.from({ length: REMINDERS }, (_, index) => ({
+    ...job(customerOf(index), 'remind', orderOf(index)),
+    delayMs: 2 * DAY_MS + index * 2 * MINUTE_MS,
+  }))
+  await app.kinds.remind.startMany(reminders)
   for (let index = 0; index < QUARANTINED; index += 1) {
     deliver(stage, 'stock', randomUUID(), COUNTED, {
       sku: `sku-${4_000 + index}`,
@@ -174,8 +203,8 @@ async function featuredOrder(stage: Stage): Promise<void> {
     })
   }
   await past.until(1, `job_event where event = 'unknown'`)
-  await app.post(customer, order)
-  await app.post(customer, { ...order, cents: order.cents * 2 })
+  await post()
+  await post(order.cents * 2)
   await untilBooked(stage, order)
   await deliverAgain(stage, order, {})
   await past.until(QUARANTINED, 'inbox_quarantine')
@@ -193,8 +222,8 @@ async function placeOrder(stage: Stage, customer: string, order: Order): Promise
 }
 
 /** The route, two listeners and a consumer each write a row. */
-async function untilBooked({ past }: Stage, { order }: Order): Promise<void> {
-  await past.until(4, 'books where entry = $1', order)
+async function untilBooked({ past }: Stage, { order }: Order, times = 1): Promise<void> {
+  await past.until(4 * times, 'books where entry = $1', order)
   await past.until(0, 'outbox')
 }
 

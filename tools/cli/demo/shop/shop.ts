@@ -4,7 +4,7 @@
  * @module
  */
 
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { setMaxListeners } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { Socket } from 'node:net'
@@ -123,10 +123,10 @@ async function openShop(connectionString: string, closing: Closing): Promise<Sho
 
 async function trickle({ provider }: Shop, app: App, signal: AbortSignal): Promise<void> {
   for (let number = TRICKLE.first; !signal.aborted; number += 1) {
-    const order = orderOf(number)
+    const [order, key] = [orderOf(number), randomUUID()]
     if (number % 11 === 0) provider.faults.set(order.order, 'busy')
     // The console should be seen to survive an outage of the database, so the shop does too.
-    const post = () => app.post(customerOf(number), order).catch(() => {})
+    const post = () => app.post(customerOf(number), order, key).catch(() => {})
     await post()
     if (number % 7 === 0) await post()
     const meanMs = number < TRICKLE.first + TRICKLE.briskOrders ? TRICKLE.briskMs : TRICKLE.slowMs
@@ -138,10 +138,13 @@ function invitation(facts: ShopFacts): string {
   return `
 The console of the shop: ${facts.url}
 
-  Follow an order    search for: ${facts.customer} ${facts.key}
+  Follow an order    search for: ${facts.order}
+                     or its customer and key: ${facts.customer} ${facts.key}
                      or its provider key: ${facts.providerKey}
                      or its reference: ${facts.reference}
-  Resolve a call     the provider has charged globex's ${facts.unknownKey}: {"id":"${facts.chargeId}"}
+  A second charge    search for the customer: ${facts.paidTwice}
+  Find a bug         open the parked refund, and read its error
+  Resolve a call     the provider has charged globex's ${facts.unknownOrder}: {"id":"${facts.chargeId}"}
   Compare ${facts.day} with the effect charge: ${facts.statement}
   Press Enter here   to start the missing worker for label.print
 
