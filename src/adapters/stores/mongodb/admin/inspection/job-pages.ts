@@ -15,7 +15,7 @@ import { NOW } from '../../connection/expressions.ts'
 import type { Document } from '../../driver.ts'
 import { HAS_DUE_TIME, JOBS } from '../../job/documents.ts'
 import { HOLDS_KEY } from '../../operation/documents.ts'
-import { queuesOf } from './queues.ts'
+import { kindsWithDueTime } from './backlogs.ts'
 
 const ROW = {
   id: '$_id',
@@ -33,7 +33,11 @@ export function mongoJobPages(database: MongoDatabase): JobPages {
   const read = <Row>(pipeline: readonly Document[], hint?: string): Promise<Row[]> =>
     database.run('listing jobs', () => database.collection(JOBS).aggregate<never>(pipeline, { hint }).toArray())
   return {
-    queues: async () => ({ queues: await queuesOf(database), nowMs: (await database.now()).getTime() }),
+    async queues() {
+      const kinds = await kindsWithDueTime(database)
+      const queues = kinds.map((one) => ({ kind: String(one['job.kind']), version: Number(one['job.version']) }))
+      return { queues, nowMs: (await database.now()).getTime() }
+    },
     async page(range, after, $limit) {
       const { filter, hint, field } = indexOf(range)
       const [direction, from, to] = range === 'finished' ? [-1, '$lte', '$gte'] : [1, '$gte', '$lte']
