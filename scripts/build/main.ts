@@ -33,6 +33,9 @@ const CHILDREN = [
   'tools/drill/process/child.ts',
   'tools/drill/runner/child.ts',
 ]
+/** Stands for the code of an application, so it must not be among the chunks. */
+const DEMO_BUGS = 'tools/cli/demo/shop/bugs.ts'
+
 /** Its chunk also holds the static imports of the main door. Modules loaded at first use get chunks of their own. */
 const CORE = /\/src\/index\.ts$/
 /** The doors for HTTP import all of these, and a further file costs more time than its code. */
@@ -99,7 +102,7 @@ const all = doors()
 writeDeclarations(all.map(({ source }) => source))
 const client = all.filter(({ source }) => source.startsWith(CLIENT))
 const server = all.filter(({ source }) => !source.startsWith(CLIENT))
-await bundle(server, [...Object.values(manifest().bin).map(sourceOf), ...CHILDREN], 'shared/chunks')
+await bundle(server, [...Object.values(manifest().bin).map(sourceOf), ...CHILDREN, DEMO_BUGS], 'shared/chunks')
 await bundle(client, [], 'client/shared')
 await writeCommonJs(server, 'shared/cjs')
 await writeCommonJs(client, 'client/cjs')

@@ -16,6 +16,7 @@ import type { FullKind } from '../../../../src/domain/job/kind.ts'
 import type { Once } from '../../../../src/once.ts'
 import { pause } from '../../../../src/shared/waiting.ts'
 import type { MemoryBroker } from '../../../memory/broker/index.ts'
+import { bookShipment, countStock, refundAccount } from './bugs.ts'
 import type { Order, Payments, Provider } from './provider.ts'
 
 export const PAID = 'order.paid.v1'
@@ -101,7 +102,7 @@ export async function startApp(shop: Shop, isPast: boolean): Promise<App> {
     { broker: shop.broker, relay: { history: true }, stopTimeoutMs: 0 },
   )
   const count = () => {
-    if (isPast) throw unprocessable('the warehouse "north" is not known')
+    if (isPast) countStock(unprocessable)
   }
   for (const [name, handlers] of Object.entries({
     billing: { [PAID]: record('billing') },
@@ -159,14 +160,14 @@ function defineKinds(once: ShopOnce, provider: Provider, isPast: boolean): Kinds
       failuresMax: 3,
       backoff: { minMs: 10, maxMs: 20 },
       handler(_op, { cents }: Order): unknown {
-        if (isPast) throw new Error('the account for refunds is not set')
+        if (isPast) refundAccount()
         return { cents }
       },
     }),
     ship: once.define('shipment.book', {
       failuresMax: 1_000,
       handler(_op, _order: Order): unknown {
-        throw new Error('the carrier does not know the postcode')
+        return bookShipment()
       },
     }),
     exportInvoices: once.define('invoices.export', {
