@@ -6,7 +6,7 @@ import { quorumQueue, rabbitmqQueue } from 'effectively-once/rabbitmq'
 import pg from 'pg'
 
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL })
-const once = createOnce({ store: postgres(pool) })
+const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query(`
   create table if not exists invoices (order_id text);

@@ -6,7 +6,7 @@ import { postgres } from 'effectively-once/postgres'
 import express from 'express'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
-const once = createOnce({ store: postgres(pool) })
+const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query('create table if not exists orders (id serial primary key, charge text)')
 

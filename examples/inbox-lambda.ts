@@ -6,7 +6,7 @@ import { postgres } from 'effectively-once/postgres'
 import { sqsLambda } from 'effectively-once/sqs'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString })
-const once = createOnce({ store: postgres(pool) })
+const once = createOnce({ store: postgres(pool), errorDetails: true })
 // #endregion
 await once.migrate()
 await pool.query('create table invoices (order_id text)')

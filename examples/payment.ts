@@ -5,7 +5,7 @@ import { postgres } from 'effectively-once/postgres'
 import { fakeProvider } from 'effectively-once/testing'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
-const once = createOnce({ store: postgres(pool) })
+const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query('create table if not exists invoices (id text primary key, charge text)')
 const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider

@@ -4,7 +4,7 @@ import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
-const once = createOnce({ store: postgres(pool) })
+const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query(`
   create table if not exists carts (id int, touched_at timestamptz);

@@ -8,7 +8,7 @@ import { fakeProvider } from 'effectively-once/testing'
 import express from 'express'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
-const once = createOnce({ store: postgres(pool) })
+const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query(
   'create table if not exists orders (id serial primary key, cents int, charge text)',

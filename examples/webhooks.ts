@@ -8,7 +8,7 @@ import { custom, github, stripe } from 'effectively-once/webhooks'
 import express from 'express'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
-const once = createOnce({ store: postgres(pool) })
+const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query(`
   create table customers (id text primary key, email text, as_of bigint, deleted boolean default false);

@@ -45,11 +45,12 @@ import { type FingerprintSecrets, validateFingerprintSecrets } from './fingerpri
 import type { LiveOnce } from './live-once.ts'
 import { type OnceOn, onceOn, type WithMembers } from './once-on.ts'
 import { reportChangedLibrariesTo } from './shared/changed-libraries.ts'
+import { type ErrorAbout, ErrorChannel } from './shared/error-channel.ts'
 import { copyOf, EventStream } from './shared/events/stream.ts'
 import { FirstUse } from './shared/first-use.ts'
 import { failureOf } from './shared/listener.ts'
 import { type LogEntry, type Logger, log } from './shared/logger.ts'
-import { AS_GIVEN, boolean, choice, integer, OptionTable } from './shared/option-table.ts'
+import { AS_GIVEN, boolean, CALLBACK, choice, integer, OptionTable } from './shared/option-table.ts'
 import { describe } from './shared/options.ts'
 import { Registry } from './shared/registry.ts'
 import { Reporter, type Warning } from './shared/reporter.ts'
@@ -92,6 +93,10 @@ export interface OnceOptions<Tx> {
   readonly onEvent?: ((event: Warning) => unknown) | undefined
   /** pino or `console`. It gets every warning with a level and fields, in place of stderr. Default: none. */
   readonly logger?: Logger | undefined
+  /** Gets the original error of each failure in any part, for an error tracker. It silences nothing, and is not awaited. Default: none. */
+  readonly onError?: ((error: unknown, about: ErrorAbout) => unknown) | undefined
+  /** Logs and stores the message, causes and stack of errors, which may quote personal data. Default false. */
+  readonly errorDetails?: boolean | undefined
   /** Turns off warnings on stderr. Default false. */
   readonly quiet?: boolean | undefined
   /** Adds keys, scopes and correlation ids to events, logs and spans. Default false. */
@@ -106,7 +111,7 @@ interface OptionsOn<Tx, Has extends PropertyKey> extends Omit<OnceOptions<Tx>, '
 
 export const ONCE_OPTIONS: OptionTable<
   OnceOptions<unknown>,
-  'secrets' | 'encryption' | 'outbox' | 'horizon' | 'purge' | 'onEvent' | 'logger'
+  'secrets' | 'encryption' | 'outbox' | 'horizon' | 'purge' | 'onEvent' | 'logger' | 'onError'
 > = /* @__PURE__ */ new OptionTable(() => ({
   store: AS_GIVEN,
   secrets: AS_GIVEN,
@@ -121,6 +126,8 @@ export const ONCE_OPTIONS: OptionTable<
   weakKeys: choice(['report', 'refuse', 'allow'], 'report'),
   onEvent: AS_GIVEN,
   logger: { default: undefined, check: loggerOption },
+  onError: CALLBACK,
+  errorDetails: boolean(false),
   quiet: boolean(false),
   identify: boolean(false),
 }))
@@ -247,9 +254,14 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   if (traits.partitioned === true) refuseWithDebezium(chosen, 'A partitioned store')
   // A warning about a request must not be rolled back with it, if the callback stores it or starts a job.
   const listener = onEvent && ((event: Warning) => withoutWork(() => onEvent(event)))
-  const events = new EventStream(settings.identify)
-  const { logger, identify } = settings
-  const toLogger = logger && ((entry: LogEntry) => withoutWork(() => log(logger, identify, entry)))
+  const { logger, identify, onError, errorDetails } = settings
+  const receiver = onError && {
+    onError: (error: unknown, about: ErrorAbout) => withoutWork(() => onError(error, about)),
+    onFailure: (error: unknown): void => failureOf('onError of createOnce', reporter)(error),
+    identifies: identify,
+  }
+  const events = new EventStream(identify, new ErrorChannel(errorDetails, receiver))
+  const toLogger = logger && ((entry: LogEntry) => withoutWork(() => log(logger, identify, entry, errorDetails)))
   const reporter = new Reporter({ onEvent: listener, log: toLogger, quiet, events }, () => given.shortage?.())
   const origin = { store: given.identity ?? given, reporter }
   const ring: KeyRing | undefined =

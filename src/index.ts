@@ -209,6 +209,7 @@ export {
 } from './fingerprint/request.ts'
 export type { LiveOnce } from './live-once.ts'
 export { type Once } from './once.ts'
+export type { ErrorAbout } from './shared/error-channel.ts'
 export { ERRORS, type ErrorCode, type ErrorFacts, isOnceError, OnceError } from './shared/errors.ts'
 export type { HorizonSource } from './shared/horizon-source.ts'
 export type { Logger } from './shared/logger.ts'

@@ -19,6 +19,7 @@ import { listJobs } from './domain/admin/inspection/jobs.ts'
 import { history, unaccounted, unfinished } from './domain/admin/inspection/operations.ts'
 import { overview } from './domain/admin/inspection/overview.ts'
 import { show } from './domain/admin/inspection/show.ts'
+import { withFirstPlaces } from './domain/admin/places.ts'
 import { purge } from './domain/admin/purge/purge.ts'
 import { message } from './domain/admin/reading/message.ts'
 import { refusedJobs } from './domain/admin/refused/list.ts'
@@ -56,7 +57,8 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     async (...given: Given) =>
       waking(workers, await acting(name, given, () => act(engine, ...given)))
   return {
-    standstills: (filter) => listing(() => standstillsAndFindings(store, filter)),
+    standstills: (filter) =>
+      listing(async () => await withFirstPlaces(engine, await standstillsAndFindings(store, filter))),
     overview: () => reading(() => overview(engine)),
     find: (query) => reading(() => find(engine, query)),
     show: (...given) => listing(() => show(engine, ...given)),

@@ -13,7 +13,7 @@ import { useIsOperator } from '../data/session.ts'
 import { useShared } from '../data/shared.ts'
 import { Dialog, dialog } from '../parts/dialog.tsx'
 import { Choice, Text } from '../parts/fields.tsx'
-import { number, visible } from '../parts/format.ts'
+import { number, placedError, visible } from '../parts/format.ts'
 import { Command, FailureNotice, Loading, Name, Notice, Sentences } from '../parts/layout.tsx'
 import { State } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
@@ -152,7 +152,7 @@ function DryRun({ message, sample, counted }: Report) {
             ['Since', ({ sinceMs }) => <Time atMs={sinceMs} as="age" />, 'tight'],
             counted.act === 'account'
               ? ['Order', ({ name }) => visible(name || '–'), 'wide']
-              : ['Last error', ({ lastError }) => visible(lastError ?? '–'), 'wide'],
+              : ['Last error', (item) => visible(placedError(item) || '–'), 'wide'],
           ]}
         />
       )}

@@ -24,13 +24,14 @@ interface Props {
 
 /** A longer text would stall the page. */
 const CHARS_MAX = 100_000
+const NO_DETAILS = 'Its message and stack were not stored. For later errors, set errorDetails: true in createOnce.'
 
-export function RevealButton(props: Props) {
+export function RevealButton({ label, ...props }: Props & { readonly label?: string }) {
   if (!useIsOperator()) return null
   return (
     <button type="button" onClick={() => dialog.set(<RevealDialog key={props.id} {...props} />)}>
       <Icon name="lock" />
-      {props.of === 'message' ? 'Read body…' : 'Read data…'}
+      {label ?? (props.of === 'message' ? 'Read body…' : 'Read data…')}
     </button>
   )
 }
@@ -77,8 +78,10 @@ function RevealDialog({ of, id, isEntry }: Props) {
   )
 }
 
-function OperationData({ payload, outcome, steps }: ShownOperation) {
+function OperationData({ payload, outcome, steps, history }: ShownOperation) {
+  const failed = history.findLast(({ place, errorDetails }) => place ?? errorDetails)
   const texts = [
+    ['Last error', failed && (failed.errorDetails ?? `${failed.detail} at ${failed.place}\n${NO_DETAILS}`)],
     ['Payload', payload],
     ['Outcome', outcome],
     ...steps.flatMap(({ name, request, result }) => [
@@ -101,8 +104,11 @@ function Copy({
   encoding,
   unreadable,
   difference,
+  lastError,
+  errorDetails,
 }: ShownMessage) {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}`)
+  const error = errorDetails ?? (/:\d+$/.test(lastError ?? '') && `${lastError}\n${NO_DETAILS}`)
   const place =
     state === 'published' ? 'In the history' : `${state === 'waiting' ? 'Waiting' : 'Quarantined'} in the ${of}`
   return (
@@ -126,6 +132,7 @@ function Copy({
           <Sentences lines={[unreadable]} />
         </Notice>
       )}
+      {error && <Block title="Last error" text={error} />}
       {body !== undefined && <Block title={encoding === 'base64' ? 'Body, as base64' : 'Body'} text={body} />}
       {lines.length > 0 && <Block title="Headers" text={lines.join('\n')} />}
     </section>

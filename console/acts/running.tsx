@@ -52,11 +52,11 @@ export async function start(bulk: Bulk): Promise<void> {
   refresh()
 }
 
-export function subjectOf({ of, waiting, cause, consumer, kind, topic, scope }: Bulk['filter']): string {
+export function subjectOf({ of, waiting, cause, error, consumer, kind, topic, scope }: Bulk['filter']): string {
   const rows = of === 'operations' ? of : of === 'outbox' ? 'events' : 'messages'
   const state =
     waiting === true ? 'waiting ' : waiting === undefined ? '' : of === 'operations' ? 'stopped ' : 'quarantined '
-  return visible([state + rows, scope, consumer, kind, topic, cause].filter(Boolean).join(' · '))
+  return visible([state + rows, scope, consumer, kind, topic, cause, error].filter(Boolean).join(' · '))
 }
 
 export function bulkTitle({ act, filter }: Pick<Bulk, 'act' | 'filter'>): string {

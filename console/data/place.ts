@@ -43,18 +43,21 @@ export function linkToStory(reference: TimelineReference): string {
   return linkTo('timeline', reference)
 }
 
-export function linkToItems({ of, waiting, cause, consumer, kind, topic, exact }: BulkFilter, after?: string): string {
-  const chosen = { waiting: waiting?.toString(), cause, consumer, kind, topic, exact: exact?.toString(), after }
+export function linkToItems(
+  { of, waiting, cause, error, consumer, kind, topic, exact }: BulkFilter,
+  after?: string,
+): string {
+  const chosen = { waiting: waiting?.toString(), cause, error, consumer, kind, topic, exact: exact?.toString(), after }
   return of === 'operations' ? linkTo('operations', chosen) : linkTo('messages', { of, ...chosen })
 }
 
 /** The reverse of `linkToItems`. */
 export function filterOf(
   of: BulkFilter['of'],
-  { waiting, cause, consumer, kind, topic, exact }: Parameters,
+  { waiting, cause, error, consumer, kind, topic, exact }: Parameters,
 ): BulkFilter {
   const flag = (text: string | undefined) => (text === undefined ? undefined : text === 'true')
-  return { of, waiting: flag(waiting), cause, consumer, kind, topic, exact: flag(exact) }
+  return { of, waiting: flag(waiting), cause, error, consumer, kind, topic, exact: flag(exact) }
 }
 
 function placeOf(hash: string): Place {

@@ -12,7 +12,7 @@ import { BulkButton } from '../acts/bulk.tsx'
 import { filterOfGroup } from '../data/group.ts'
 import { linkTo, linkToItems, linkToStory } from '../data/place.ts'
 import { type Loaded, useRead } from '../data/read.ts'
-import { counted, number, scopeParts, visible } from '../parts/format.ts'
+import { counted, number, placedError, scopeParts, visible } from '../parts/format.ts'
 import { Icon } from '../parts/icon.tsx'
 import { Answered, Badge, Commands, Empty, Gaps, Loading, Name, Page, Sentences } from '../parts/layout.tsx'
 import { troubleOf, WHY_LISTED } from '../parts/states.tsx'
@@ -166,9 +166,13 @@ function Groups({ groups, since }: { readonly groups: readonly Group[]; readonly
         ['Since', ({ oldestMs }) => since(oldestMs), 'tight'],
         [
           'The oldest',
-          ({ of, first: { id, scope, key, lastError } }) => (
+          ({ of, first: { id, scope, key, ...error } }) => (
             <span class="muted">
-              {visible([of === 'transactions' && id, scopeParts(scope)[0], key, lastError].filter(Boolean).join(' · '))}
+              {visible(
+                [of === 'transactions' && id, scopeParts(scope)[0], key, placedError(error)]
+                  .filter(Boolean)
+                  .join(' · '),
+              )}
             </span>
           ),
           'wide',

@@ -13,11 +13,12 @@ import { RevealButton } from '../acts/reveal.tsx'
 import { subjectOf } from '../acts/running.tsx'
 import { filterOf, linkToItems, linkToStory, type Parameters } from '../data/place.ts'
 import { useRead } from '../data/read.ts'
-import { number, visible } from '../parts/format.ts'
+import { number, placedError, visible } from '../parts/format.ts'
 import { Answered, Badge, Card, Empty, Name, Page } from '../parts/layout.tsx'
 import { causeOf } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
+import { Places } from './error-places.tsx'
 
 type Of = BulkFilter['of']
 
@@ -56,7 +57,9 @@ function Unfinished({ of, parameters }: { readonly of: Of; readonly parameters: 
   const isChosen = ({ filter: own }: Cause) =>
     filter.waiting !== undefined &&
     (filter.exact !== true || (filter.kind ?? filter.topic) === (own.kind ?? own.topic)) &&
-    Object.entries(filter).every(([name, value]) => value === undefined || value === Reflect.get(own, name))
+    Object.entries(filter).every(
+      ([name, value]) => name === 'error' || value === undefined || value === Reflect.get(own, name),
+    )
   return (
     <>
       <Card title="By cause">
@@ -99,9 +102,10 @@ function causeColumns(isCut: boolean) {
     ['State', ({ filter }: Cause) => <Shelf {...filter} />, 'tight'],
     [
       'What',
-      ({ filter: { kind, topic, consumer } }: Cause) => (
+      ({ filter, filter: { kind, topic, consumer }, places }: Cause) => (
         <>
           <Name text={kind ?? topic} /> {consumer && <span class="muted">at {visible(consumer)}</span>}
+          <Places filter={filter} places={places} />
         </>
       ),
       'wide',
@@ -136,6 +140,7 @@ function Rows({ filter, after }: { readonly filter: BulkFilter; readonly after: 
   const next = loaded.answer?.after
   const pages = (
     <>
+      {filter.error !== undefined && <BulkButtons filter={filter} />}
       {after && <a href={linkToItems(filter)}>First page</a>}
       {next && (
         <a class="button" href={linkToItems(filter, next)}>
@@ -171,7 +176,7 @@ function Rows({ filter, after }: { readonly filter: BulkFilter; readonly after: 
                 (filter.kind ?? filter.topic) === undefined && ['What', ({ name }) => <Name text={name} />],
                 filter.cause === undefined && ['Cause', ({ cause }) => causeOf(cause, of)],
                 ['Since', ({ sinceMs }) => <Time atMs={sinceMs} />, 'tight'],
-                ['Last error', ({ lastError }) => <span class="muted">{visible(lastError ?? '')}</span>, 'wide'],
+                ['Last error', (item) => <span class="muted">{visible(placedError(item))}</span>, 'wide'],
                 ['Actions', (item) => <RowActs filter={filter} item={item} />, 'actions'],
               ]}
             />

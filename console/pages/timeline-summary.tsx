@@ -75,7 +75,7 @@ function troubles(entries: readonly TimelineEntry[]): Figure[] {
     ['failed', 'Failed attempts', 'the handler threw'],
   ] as const
   return kinds.flatMap(([code, label, note]) => {
-    const count = total(entries.filter(({ event }) => event === code))
+    const count = total(entries.filter(({ event, isFailure }) => (isFailure ? 'failed' : event) === code))
     return count === 0 ? [] : { label, value: number(count), note, tone: 'bad' }
   })
 }

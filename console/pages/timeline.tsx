@@ -15,6 +15,7 @@ import { Icon } from '../parts/icon.tsx'
 import { Answered, Badge, Card, Commands, Empty, Facts, Name, Page, Sentences } from '../parts/layout.tsx'
 import { State } from '../parts/states.tsx'
 import { Time } from '../parts/time.tsx'
+import { LastError } from './error-places.tsx'
 import { Lanes } from './timeline-lanes.tsx'
 import { Summary } from './timeline-summary.tsx'
 
@@ -69,6 +70,7 @@ function Told(story: Story) {
         <>
           <About {...story} />
           <Summary entries={entries} />
+          <LastError {...story} />
           {next.length > 0 && <Next {...story} />}
           <Card title="What happened">
             <Lanes entries={entries} shownId={operation?.id ?? message?.id ?? ''} />

@@ -46,3 +46,14 @@ export function localInput(atMs: number): string {
 export function withFlags(command: string, flags: string | undefined): string {
   return flags ? command.replace(/^npx --no effectively-once \S+/, (start) => `${start} ${flags}`) : command
 }
+
+/** The last error of a message has its place already, and that of a job has none. */
+export function placedError({
+  lastError,
+  place,
+}: {
+  readonly lastError?: string | null | undefined
+  readonly place?: string | undefined
+}): string {
+  return place === undefined || lastError?.includes(place) === true ? (lastError ?? '') : `${lastError} at ${place}`
+}

@@ -15,6 +15,9 @@ declare const scope: () => string, intent: (transfer: Transfer) => Omit<Transfer
   'docs/operate/opentelemetry.md': `
 import { openTelemetry } from 'effectively-once/otel'
 import * as api from '@opentelemetry/api'`,
+  'docs/operate/your-errors.md': `
+declare const tracker: { captureException(error: unknown, context: { tags: Record<string, string> }): void }
+declare const count: (event: string, name: string) => void`,
   'docs/guides/client.md': `
 import { createOperation } from 'effectively-once/client'
 declare const url: string, body: { cents: number }`,

@@ -8,6 +8,7 @@ import { cosmosMutants } from './cosmos.ts'
 import { drillResultMutants } from './drill-results.ts'
 import { drillServiceMutants } from './drill-services.ts'
 import { endingMutants } from './endings.ts'
+import { errorMutants } from './errors.ts'
 import { finishMutants } from './finish.ts'
 import { formMutants } from './forms.ts'
 import { httpMutants } from './http.ts'
@@ -60,6 +61,7 @@ export const mutants: readonly Mutant[] = [
   ...endingMutants,
   ...refusedMutants,
   ...comparisonMutants,
+  ...errorMutants,
   ...actMutants,
   ...repairMutants,
   ...standstillMutants,

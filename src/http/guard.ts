@@ -218,6 +218,8 @@ export class Guard<Tx, Req> {
 
   #answered(answer: GuardAnswer, exchange: Exchange<Tx, Req>, counts: RouteCounts): GuardAnswer {
     exchange.watch?.end()
+    // With `gate: 'first-statement'` the handler of every duplicate fails.
+    if (answer.kind !== 'instead' || answer.response.status >= 500) this.#passUncaught(exchange)
     const { trouble, replayHeader, scope, authorizeReplay } = this.policy
     if (answer.kind === 'instead') {
       const { response } = answer
@@ -238,6 +240,14 @@ export class Guard<Tx, Req> {
     trouble.outage.served(status < 400)
     if (status < 500) trouble.crowd.served(exchange, this.#engine.store)
     return answer
+  }
+
+  /** An error that the framework has turned into a status below 500 is an answer. */
+  #passUncaught(exchange: Exchange<Tx, Req>): void {
+    const error = this.policy.trouble.isTracked ? exchange.uncaught?.() : undefined
+    if (error === undefined || error instanceof EffectRefused) return
+    const produced = exchange.produced?.()
+    if (produced === undefined || headOf(produced).status >= 500) this.policy.trouble.met(error, exchange)
   }
 
   #failed(thrown: unknown, exchange: Exchange<Tx, Req>, counts: RouteCounts, hasKey = false): Instead {

@@ -9,6 +9,7 @@ import { isOnceError } from './errors.ts'
 
 const CHARS_MAX = 500
 const FRAMES_MAX = 50
+const PLACE_CHARS_MAX = 120
 /** A linked package is not below node_modules, so its chunks are named too. */
 const NOT_APPLICATION = /node:|[/\\](node_modules|dist[/\\]shared[/\\]chunks)[/\\]/
 
@@ -59,14 +60,14 @@ export function nameOfError(error: unknown): string {
 export function describeError(error: unknown): string {
   if (isOnceError(error) || !(error instanceof Error)) return nameOfError(error)
   if (OWN_WORDS in error) return stored(`${error.name}: ${withoutData(error.message)}`)
-  if (OWN_ERROR in error) return stored(`${nameOfError(error)}${placeOf(error)}: ${withoutData(error.message)}`)
+  if (OWN_ERROR in error) return stored(`${nameOfError(error)}${atPlace(error)}: ${withoutData(error.message)}`)
   const about = ABOUT.map((part) => [part, memberText(error, part)]).filter(([, name]) => name !== '')
-  return stored([nameOfError(error), ...about.map((named) => named.join(' '))].join(', ') + placeOf(error))
+  return stored([nameOfError(error), ...about.map((named) => named.join(' '))].join(', ') + atPlace(error))
 }
 
-/** Text that every store accepts: bounded, without NUL and without half characters. */
+/** Text that every store accepts: bounded, without NUL, the mark before an error's details, and half characters. */
 export function stored(text: string): string {
-  return text.replaceAll('\0', '').slice(0, CHARS_MAX).toWellFormed()
+  return text.replaceAll('\0', '').replaceAll('\x1e', '').slice(0, CHARS_MAX).toWellFormed()
 }
 
 function memberText(error: Error, member: string): string {
@@ -76,19 +77,28 @@ function memberText(error: Error, member: string): string {
 
 /** The lines of the stack without the message, whose own lines may look like frames. */
 export function framesOf({ stack, message }: Error): readonly string[] {
-  const head = typeof stack === 'string' ? stack.indexOf(message) : -1
-  if (stack === undefined || head === -1) return []
-  const lines = stack.slice(head + message.length).split('\n', FRAMES_MAX)
-  return lines.filter((line) => line.startsWith('    at '))
+  if (typeof stack !== 'string') return []
+  const head = stack.indexOf(message)
+  const lines = stack.slice(head === -1 ? 0 : head + message.length).split('\n', FRAMES_MAX)
+  const frames = lines.filter((line) => line.startsWith('    at '))
+  if (head !== -1) return frames
+  // Code often adds words to the message of a caught error. If it has replaced the message, the end of the old one is unknown.
+  const isExtended = String(message).includes(lines[0]?.replace(/^[^:]*(: )?/, '') ?? '')
+  return isExtended ? frames.filter((frame) => !String(message).includes(frame)) : []
 }
 
 /** Where the user's code was, as `src/orders.ts:12:5`: the first frame that is not of Node.js or a package. */
-function placeOf(error: Error): string {
+export function placeOf(error: Error, skipped: RegExp = NOT_APPLICATION): string | undefined {
   for (const line of framesOf(error)) {
-    const frame = line.slice(line.lastIndexOf('(') + 1)
-    if (NOT_APPLICATION.test(frame)) continue
-    const place = frame.split(/[/\\]/).slice(-2).join('/').replace(/\)$/, '')
-    if (/:\d+:\d+$/.test(place)) return ` at ${place}`
+    const frame = line.slice(line.lastIndexOf(' (') + 1).replace(/^(\(| +at )/, '')
+    if (skipped.test(frame)) continue
+    const place = frame.split(/[/\\]/).slice(-2).join('/').replace(/\)$/, '').slice(-PLACE_CHARS_MAX)
+    if (/:\d+:\d+$/.test(place)) return place.replace(/\p{C}/gu, '?')
   }
-  return ''
+  return undefined
+}
+
+function atPlace(error: Error): string {
+  const place = placeOf(error)
+  return place === undefined ? '' : ` at ${place}`
 }

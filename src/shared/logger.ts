@@ -8,6 +8,7 @@
  */
 
 import { causeOf } from './cause.ts'
+import { detailsOf } from './error-details.ts'
 import { framesOf } from './error-name.ts'
 import type { Identity } from './events/event.ts'
 
@@ -18,7 +19,7 @@ export interface Logger {
   error(fields: object, message: string): unknown
 }
 
-/** The subject of a warning. Only a logger gets these facts. */
+/** The subject of a warning. Only a logger and `onError` get these facts. */
 export interface WarningFacts {
   readonly operationId?: string | undefined
   readonly messageId?: string | undefined
@@ -87,11 +88,22 @@ export function loggedText(message: string, quotes: string | undefined, identifi
 }
 
 /** Returns the result of the logger's method, which may be a promise that rejects. */
-export function log(logger: Logger, identifies: boolean, { code, message, count, facts = {} }: LogEntry): unknown {
+export function log(
+  logger: Logger,
+  identifies: boolean,
+  { code, message, count, facts = {} }: LogEntry,
+  hasDetails = false,
+): unknown {
   const { error, identity, quotes, ...ids } = facts
   const level = code === 'recovered' ? 'info' : NEEDS_PERSON.includes(code) ? 'error' : 'warn'
   const text = loggedText(message, quotes, identifies)
-  const all = { code, count, ...ids, ...(identifies && identity), err: error === undefined ? error : harmless(error) }
+  const all = {
+    code,
+    count,
+    ...ids,
+    ...(identifies && identity),
+    err: error === undefined ? error : copyOf(error, hasDetails),
+  }
   const fields = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined))
   if (!('groupCollapsed' in logger)) return logger[level](fields, oneLine(text))
   // A console prints its arguments in their order, and reads `%` in the first one.
@@ -103,8 +115,8 @@ function oneLine(text: string): string {
   return line.length > LINE_MAX ? `${line.slice(0, LINE_MAX)}...` : line
 }
 
-/** A new error with the name, code and frames of `error`, and the words that ./cause.ts allows. */
-function harmless(error: unknown): Error {
+/** A new error with the name, code and frames of `error`, and the words that ./cause.ts allows or its details. */
+function copyOf(error: unknown, hasDetails: boolean): Error {
   const copy = new Error(oneLine(causeOf(error)))
   let frames: readonly string[] = []
   try {
@@ -117,6 +129,7 @@ function harmless(error: unknown): Error {
   } catch {
     // An accessor has thrown, and the warning is logged without its value.
   }
-  copy.stack = [`${copy.name}: ${copy.message}`, ...frames].join('\n')
+  copy.stack = hasDetails ? detailsOf(error) : [`${copy.name}: ${copy.message}`, ...frames].join('\n')
+  if (hasDetails) copy.message = copy.stack.replace(/\n.*/s, '').replace(`${copy.name}: `, '')
   return copy
 }

@@ -2,11 +2,13 @@
  * Reporter: warns about mistakes in the application, once for each cause, and about failures, which it sums up.
  *
  * Warnings go to `logger` and `onEvent` if one is set, otherwise to stderr unless `quiet` is set. A line names the cause and
- * the option, line or command that fixes it, never a payload, a key or a secret.
+ * the option, line or command that fixes it, never a payload, a key or a secret, unless an error quotes it under `errorDetails`.
  *
  * @module
  */
 
+import { originalOf } from './error-channel.ts'
+import { detailsOf, withMessage } from './error-details.ts'
 import { isOnceError } from './errors.ts'
 import { EventStream } from './events/stream.ts'
 import { failureOf, tell } from './listener.ts'
@@ -67,11 +69,12 @@ export class Reporter {
    * @param about - Distinguishes causes with the same code: a route, a consumer's name. Default: the message.
    */
   report(code: string, message: string, about: string = message, facts?: WarningFacts): void {
+    this.events.errors.warned(code, facts)
     const causes = this.#reported.get(code) ?? new Set()
     if (causes.has(about) || causes.size >= CAUSES_MAX) return
     this.#reported.set(code, causes.add(about))
     const text = causes.size < CAUSES_MAX ? message : `${message} (further warnings "${code}" are left out)`
-    this.#say(code, text, undefined, facts)
+    this.#say(code, this.#withMessage(text, facts), undefined, facts)
   }
 
   /**
@@ -81,7 +84,10 @@ export class Reporter {
    * @param afterMs - Stays silent if `recovered` is called within this time.
    */
   trouble(code: string, message: string, about = '', facts?: WarningFacts, afterMs = 0): void {
-    this.#troubles.occurred(code, about, message, afterMs, this.isLogged ? facts : undefined)
+    const { errors } = this.events
+    errors.warned(code, facts)
+    const kept = this.isLogged || errors.hasDetails ? facts : undefined
+    this.#troubles.occurred(code, about, this.#withMessage(message, facts), afterMs, kept)
   }
 
   /**
@@ -127,6 +133,10 @@ export class Reporter {
     this.#silent?.endTimers()
   }
 
+  #withMessage(warning: string, facts: WarningFacts | undefined): string {
+    return withMessage(warning, originalOf(facts?.error), this.events.errors.hasDetails)
+  }
+
   #say(code: string, message: string, count?: number, facts?: WarningFacts, ended?: string): void {
     if (code !== 'recovered') this.events.tally.warnings.set(code, performance.now())
     this.events.emit(code === 'recovered' ? 'warning.recovered' : 'warning.raised', ended ?? code, {
@@ -137,7 +147,11 @@ export class Reporter {
 
   #write(code: string, message: string, count?: number, facts?: WarningFacts): void {
     if (this.#onEvent === undefined && this.#log === undefined) {
-      if (!this.#quiet) console.error(lineOf(code, loggedText(message, facts?.quotes, this.events.identifies)))
+      if (this.#quiet) return
+      const line = lineOf(code, loggedText(message, facts?.quotes, this.events.identifies))
+      const error = this.events.errors.hasDetails ? originalOf(facts?.error) : undefined
+      // Indented, so that a message cannot imitate a line of the log.
+      console.error(error === undefined ? line : `${line}\n${detailsOf(error).replace(/^/gm, '    ')}`)
       return
     }
     const toConsole = (name: string) => (error: unknown) => {
@@ -146,7 +160,8 @@ export class Reporter {
       this.#console.#write(code, message, count, facts)
     }
     const warning = { event: 'warning', kind: 'warning', code, message } as const
-    tell(this.#log, { code, message, count, facts }, toConsole('logger of createOnce'))
+    const logged = this.events.errors.hasDetails ? { ...facts, error: originalOf(facts?.error) } : facts
+    tell(this.#log, { code, message, count, facts: logged }, toConsole('logger of createOnce'))
     tell(this.#onEvent, count === undefined ? warning : { ...warning, count }, toConsole('onEvent of createOnce'))
   }
 }

@@ -5,6 +5,7 @@
  */
 
 import type { Command } from 'commander'
+import { withPlace } from '../../src/contracts/store/failure-text.ts'
 import type { BulkItem, BulkOptions } from '../../src/domain/admin/bulk/bulk.ts'
 import type { BulkAct, BulkFilter } from '../../src/domain/admin/bulk/filter.ts'
 import type { ActFlags } from './act.ts'
@@ -33,7 +34,7 @@ export function bulkOptions(command: Command, act: BulkAct): Command {
     .option('--all', 'instead of an id: all that are parked or in quarantine; the next options select some')
     .option('--waiting', 'those that wait for their next attempt')
     .option('--cause <cause>', 'the state or reason that `list` shows')
-    .option('--error <text>', 'a part of the last error')
+    .option('--error <text>', 'a part of the last error, or its place: src/tax.ts:12')
   if (act !== 'discard') command.option('--kind <kind>', 'the kind of job').option(...SCOPE_FILTER)
   if (act !== 'cancel') {
     command.option('--topic <topic>', 'the topic or type of the messages')
@@ -82,8 +83,8 @@ export async function actOnMany(act: BulkAct, ids: readonly string[], flags: Bul
   const report = await withOnce(flags, io, ({ admin }) =>
     withProgress(flags, io, (pace) => admin.bulk(act, { ...filter, of }, { ...options, ...pace })),
   )
-  const sample = flags.dryRun === true ? sampleText(report.sample, report.total) : ''
-  io.out(flags.json === true ? jsonLine(report) : paragraphs([sample, report.message]))
+  const sample = flags.dryRun === true ? [sampleText(report.sample, report.total), placesText(report.places)] : []
+  io.out(flags.json === true ? jsonLine(report) : paragraphs([...sample, report.message]))
   if (report.stopped || Object.keys(report.refused).some((answer) => answer !== 'changed')) throw new ToldError()
 }
 
@@ -95,8 +96,16 @@ function sampleText(sample: readonly BulkItem[], total: number): string {
   return tableText({
     title: `The first ${sample.length} of ${total}`,
     columns: ['SINCE', 'ID', 'CAUSE', 'KIND OR TOPIC', 'CONSUMER', 'MESSAGE ID', 'LAST ERROR'],
-    rows: sample.map(({ sinceMs, id, cause, name, consumer, messageId, lastError }) => {
-      return [new Date(sinceMs).toISOString(), id, cause, name, consumer, messageId, lastError]
+    rows: sample.map(({ sinceMs, id, cause, name, consumer, messageId, lastError, place }) => {
+      return [new Date(sinceMs).toISOString(), id, cause, name, consumer, messageId, withPlace(lastError, place)]
     }),
+  })
+}
+
+function placesText(places: Readonly<Record<string, number>> = {}): string {
+  return tableText({
+    title: 'By the place of the last error; --error PLACE takes one',
+    columns: ['PLACE', 'COUNT'],
+    rows: Object.entries(places).sort(([, one], [, other]) => other - one),
   })
 }

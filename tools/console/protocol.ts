@@ -138,6 +138,8 @@ export interface Cause {
   readonly count: number
   readonly oldestAtMs: number
   readonly lastError: string | null
+  /** The counted rows by the file and line of their last error. */
+  readonly places?: Readonly<Record<string, number>> | undefined
 }
 
 export interface Causes {

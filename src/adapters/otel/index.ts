@@ -40,7 +40,7 @@ export function openTelemetry(once: object, api: OpenTelemetryApi): () => void {
   if (events.tracer !== undefined) throw new TypeError('openTelemetry was already called for this once')
   const onFailure = (error: unknown) => {
     const message = `The OpenTelemetry SDK threw ${describeError(error)}. The work continues, but spans or metrics are missing`
-    reporter.report('telemetry-failed', message, 'otel')
+    reporter.report('telemetry-failed', message, 'otel', { error })
   }
   const shared = tables.get(api.metrics) ?? { metrics: new OtelMetrics(api), users: 0 }
   tables.set(api.metrics, shared)

@@ -31,6 +31,8 @@ export interface BulkRow {
   /** The stored reason of a message. An operation has `cancelled`, `failed` after a failure or crashes, or else `none`. */
   readonly reason: string
   readonly lastError: string | null
+  /** The file and line of the last error. Set by `once.admin`. */
+  readonly place?: string | undefined
   /** When it was quarantined, or else created. */
   readonly sinceMs: number
   /** Of an operation, for `ifVersion`. */

@@ -17,6 +17,7 @@ export interface WaitingContent {
   readonly markId: string
   readonly consumer: string
   readonly delivery: KeptDelivery
+  readonly lastError?: string | null | undefined
 }
 
 export interface ActOnSubjects {

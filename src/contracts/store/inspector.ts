@@ -79,6 +79,8 @@ export interface Standstill {
     readonly dueInMs?: number | undefined
     /** In the quarantine of the inbox, the reason if there is no error. */
     readonly lastError?: string | undefined
+    /** The file and line of an operation's last error. That of a message is part of `lastError`. */
+    readonly place?: string | undefined
   }
 }
 

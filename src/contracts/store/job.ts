@@ -278,6 +278,8 @@ export interface Release {
   readonly failed: boolean
   /** @internal Replaces the stored counts. A store that ignores it counts every failed attempt. */
   readonly count?: { readonly failures: number; readonly excused: Excused } | undefined
+  /** @internal For the history, in place of `reason` (./failure-text.ts). It must not be shortened. */
+  readonly detail?: string | undefined
   /** Code or name, at most 500 characters; for people. */
   readonly reason: string
 }
@@ -406,6 +408,8 @@ export interface JobSummary extends Omit<JobRecord, 'payload' | 'fingerprint' | 
   readonly key: string | null
   /** Set by `once.admin.unfinished`, whose `version` is never negated. */
   readonly cancelled?: true
+  /** The file and line of the last error. Set by `once.admin.unfinished`. */
+  readonly place?: string | undefined
   /** Calls without a known result, including those that a crashed process left open. */
   readonly unknownEffects: readonly UnknownEffect[]
 }
@@ -427,6 +431,8 @@ export interface JobEvent {
     | 'undone'
     | 'unaccounted'
   readonly detail: string | null
+  /** The file and line of the attempt's error. Set by `once.admin`. */
+  readonly place?: string | undefined
 }
 
 export interface JobStore<Tx>
@@ -537,6 +543,8 @@ export interface JobStore<Tx>
     readonly after?: string | undefined
   }): Promise<readonly JobSummary[]>
   history(id: string): Promise<readonly JobEvent[]>
+  /** @internal By id, the summary in the newest of the `ATTEMPT_ENDS` of each history (./failure-text.ts). */
+  lastEnds?(ids: readonly string[]): Promise<ReadonlyMap<string, string>>
   /** @internal */
   readonly left?: LeftSteps<Lease> | undefined
   /** @internal */

@@ -53,7 +53,7 @@ export async function attemptCall<Request, Result>(
     const declined = failure.kind === 'refused' && !paysOut(settings.name) && declinedBy(settings.profile, failure)
     activity?.end(RESULT_OF_ANSWER[failure.kind], { reason: failure.kind, ...(declined && { declined }) })
     // A call that its owner aborted is no failure of the provider.
-    if (!context.signal.aborted) reportFailure(caller, settings, failure, error)
+    if (!context.signal.aborted) reportFailure(caller, settings, failure, error, declined)
     return { kind: 'failed', failure, error }
   } finally {
     watch.end()
@@ -114,7 +114,7 @@ export function classified<Request, Result>(
     if (isAnswerKind(said)) kind = said
     else if (said !== undefined) reportClassify(caller, settings, 'returned an invalid value')
   } catch (thrown) {
-    reportClassify(caller, settings, `threw ${causeOf(thrown)}`)
+    reportClassify(caller, settings, `threw ${causeOf(thrown)}`, thrown)
   }
   return kind === undefined ? byProfile : { ...byProfile, kind, decides: 'attempt' }
 }

@@ -10,6 +10,7 @@
 
 import { isInDoubt } from '../../contracts/store/effect-resolution.ts'
 import { LOOKS_PROVEN, LOOKS_REFUTED, type StepRecord } from '../../contracts/store/job.ts'
+import { standingFor } from '../../shared/error-channel.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { downstreamKey } from '../transaction/downstream-key.ts'
@@ -434,7 +435,8 @@ class Effect<Request, Result> {
     if (known.unknownSinceMs === null)
       emitUnknown(this.#port, this.#name, this.#settings.reconcile === undefined ? 'no-reconcile' : 'no-proof')
     const ageMs = known.unknownSinceMs === null ? 0 : performance.now() - known.unknownSinceMs
-    throw new Suspended(this.#name, 'unknown', dueInMs === undefined ? askAgainInMs(ageMs) : dueInMs, reason)
+    const doubt = new Suspended(this.#name, 'unknown', dueInMs === undefined ? askAgainInMs(ageMs) : dueInMs, reason)
+    throw this.#failed === undefined ? doubt : standingFor(this.#failed.error, doubt)
   }
 
   /** A webhook or a person was faster: their proof is the answer. */

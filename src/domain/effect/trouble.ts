@@ -38,7 +38,17 @@ const FAILING_MAX = 100
 /** The first cause of each failing effect. It stands for the outage, so that one line ends it. */
 const failing = new WeakMap<Reporter, Map<string, string>>()
 
-export function reportFailure(caller: Caller, effect: Effect, failure: Classified, error: unknown): void {
+export function reportFailure(
+  caller: Caller,
+  effect: Effect,
+  failure: Classified,
+  error: unknown,
+  isDecline: boolean,
+): void {
+  if (failure.kind !== 'applied' && !isDecline) {
+    const passedAs = failure.kind === 'refused' ? 'effect-refused' : 'provider-failed'
+    caller.reporter.events.errors.failed(passedAs, factsOf(caller, effect, error))
+  }
   // Both are answers: the handler gets the refusal or the result.
   if (failure.kind === 'refused' || failure.kind === 'applied') return
   const { reporter } = caller
@@ -87,9 +97,12 @@ export function reportReconcile(caller: Caller, effect: Effect, error: unknown):
 }
 
 /** @param fault - Completes "The classify of this effect". */
-export function reportClassify({ reporter }: Caller, { name, profile }: Effect, fault: string): void {
+export function reportClassify({ reporter }: Caller, { name, profile }: Effect, fault: string, error?: unknown): void {
   const next = `Make it return a kind such as 'transient', or undefined, without a promise; until then profile ${profile.name} decides`
-  reporter.report('classify-failed', `The classify of effect "${name}" ${fault}. ${next}`, fault)
+  reporter.report('classify-failed', `The classify of effect "${name}" ${fault}. ${next}`, fault, {
+    effect: name,
+    error,
+  })
 }
 
 export function reportLeft({ reporter, operationId }: Caller, steps: readonly string[]): void {

@@ -1,18 +1,20 @@
 /**
- * Stored error texts. They never hold the message of an error, but its name, its code and the words of a broker or a provider
- * may still quote users' data.
+ * Stored error texts. A summary never holds the message of an error, but its name, its code and the words of a broker or a provider
+ * may still quote users' data. The details after it are left out of every list, and only an audited read returns them.
  *
  * The store copies these texts into histories and the audit log, so they are not bound to a row.
  *
  * @module
  */
 
+import { detailsIn, failureText, summaryIn } from '../../contracts/store/failure-text.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, hasKeyOf, isEncrypted, keyNameOf, opens } from '../../encryption/text.ts'
 import { ERRORS } from '../../shared/errors.ts'
 import { bareRefusal } from '../../shared/refused-reason.ts'
 
 const PLACE = 'error'
+const DETAILS_PLACE = 'error details'
 /** The store keeps 500 characters of a job's reason. Encrypted, this many bytes fit. */
 const REASON_BYTES_MAX = 300
 /** The members in which stores return error texts. */
@@ -21,7 +23,21 @@ const INSIDE_JSON = /"(encrypted:[\w+/=]+)"/g
 
 /** The codes of this package stay readable: statements compare them. */
 export function encryptedError(text: string, ring: KeyRing): string {
-  return Object.hasOwn(ERRORS, text) ? text : encryptText(text, PLACE, ring)
+  const [summary, details] = [summaryIn(text), detailsIn(text)]
+  return failureText(
+    Object.hasOwn(ERRORS, summary) ? summary : encryptText(summary, PLACE, ring),
+    details && encryptedDetails(details, ring),
+  )
+}
+
+export function encryptedDetails(details: string, ring: KeyRing | undefined): string {
+  return ring === undefined ? details : encryptText(details, DETAILS_PLACE, ring)
+}
+
+/** The details in a stored text. The caller must write the audit. */
+export function revealedDetails(text: string | null | undefined, ring: KeyRing | undefined): string | undefined {
+  const details = detailsIn(text)
+  return details && opened(details, DETAILS_PLACE, ring)
 }
 
 export function encryptedReason(reason: string, ring: KeyRing): string {
@@ -43,7 +59,7 @@ export function withReadableErrors<Value>(value: Value, ring: KeyRing | undefine
 }
 
 function walk(value: unknown, ring: KeyRing | undefined, isError: boolean): unknown {
-  if (typeof value === 'string') return isError ? readable(value, ring) : value
+  if (typeof value === 'string') return isError ? readableError(value, ring) : value
   if (Array.isArray(value)) return value.map((item) => walk(item, ring, isError))
   if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) return value
   // The descriptors include a `toJSON` that is not enumerable.
@@ -59,9 +75,14 @@ function walk(value: unknown, ring: KeyRing | undefined, isError: boolean): unkn
   return Object.create(Object.prototype, members)
 }
 
-function readable(text: string, ring: KeyRing | undefined): string {
-  if (text.startsWith('{')) return text.replace(INSIDE_JSON, (_, one: string) => JSON.stringify(readable(one, ring)))
+export function readableError(stored: string, ring: KeyRing | undefined): string {
+  const text = summaryIn(stored)
+  if (!text.startsWith('{')) return opened(text, PLACE, ring)
+  return text.replace(INSIDE_JSON, (_, one: string) => JSON.stringify(opened(one, PLACE, ring)))
+}
+
+function opened(text: string, place: string, ring: KeyRing | undefined): string {
   if (!isEncrypted(text)) return text
   if (ring === undefined || !hasKeyOf(text, ring)) return `(encrypted with ${keyNameOf(text)})`
-  return opens(text, PLACE, ring) ? (decryptText(text, PLACE, ring) ?? '') : '(cannot be decrypted)'
+  return opens(text, place, ring) ? (decryptText(text, place, ring) ?? '') : '(cannot be decrypted)'
 }

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { detailsIn, failureText, summaryIn } from '../../contracts/store/failure-text.ts'
 import type { InboxStore } from '../../contracts/store/inbox.ts'
 import type { JobStore } from '../../contracts/store/job.ts'
 import { openInbox, openOperation, openStep } from '../../contracts/store/open.ts'
@@ -63,7 +64,13 @@ function jobsOf<Tx>(store: JobStore<Tx>, ring: KeyRing): Carriers<Tx, 'jobs'> {
   return {
     openGuarded: async (lease, options) => encrypting(await openStep(store, lease, options), ring),
     complete: (lease, record) => store.complete(lease, encryptedRecord(record, ring)),
-    release: (lease, release) => store.release(lease, { ...release, reason: encryptedReason(release.reason, ring) }),
+    release: (lease, { reason, detail, ...release }) =>
+      store.release(lease, {
+        ...release,
+        reason: encryptedReason(reason, ring),
+        // The owner has encrypted the details, because a kind may have keys of its own.
+        detail: detail && failureText(encryptedReason(summaryIn(detail), ring), detailsIn(detail)),
+      }),
     find: async (id) => withReadableErrors(await store.find(id), ring),
   }
 }

@@ -38,7 +38,7 @@ export function consumerPart(name: string, kind: 'Consumer' | 'Inbox' = 'Consume
       step: "Add a handler, or set otherTypes: 'ignore' or 'quarantine' if no version of this consumer needs them",
     },
     mismatchStep: 'Give each message its own id, or set ignoreMembers',
-    errorStep: 'To see the whole error, log it in the handler',
+    errorStep: 'The onError option of createOnce gets the error itself',
   }
 }
 

@@ -51,7 +51,7 @@ export function reportFailed(reporter: Reporter, subject: Subject, { dueInMs, fa
   // The effect has reported its provider.
   if (dueInMs === null || !failed || cause instanceof Suspended) return
   const why = thrownWords(cause)
-  const next = 'Fix the cause; the job is tried again. The onEvent option of once.worker gets the error itself'
+  const next = 'Fix the cause; the job is tried again'
   reporter.trouble(
     'job-failed',
     `${named(subject)} failed: ${why}. ${next}`,

@@ -107,14 +107,14 @@ export class FanOut<Tx> implements Publisher {
       while (this.#queue.length > 0) await this.#nextBatch()
     } catch (error) {
       const message = `${CANNOT_STORE} and keeps trying: ${causeOf(error)}`
-      this.#refuseQueue('listeners-unavailable', message)
+      this.#refuseQueue('listeners-unavailable', message, error)
     }
     this.#isFlushing = false
   }
 
   /** Later messages fail with the batch, or they would overtake it. */
-  #refuseQueue(code: string, reason: string): void {
-    this.#host.engine.reporter.trouble(code, reason, 'fan-out')
+  #refuseQueue(code: string, reason: string, error?: unknown): void {
+    this.#host.engine.reporter.trouble(code, reason, 'fan-out', { error })
     this.#failures += 1
     for (const { settled } of this.#queue.splice(0)) settled?.(withheld(reason))
   }

@@ -5,7 +5,7 @@
  */
 
 import type { Attempt, FoundRecord, OperationRecord } from '../../contracts/store/operation.ts'
-import { ownCodeOf } from './call.ts'
+import { ownCodeOf, resultOfError } from './call.ts'
 import type { Engine } from './engine.ts'
 import { type Outcome, outcomeOf, ownOutcome } from './operation.ts'
 
@@ -32,4 +32,14 @@ export async function outcomeOfCall<Tx, T, R>(
 export interface Found {
   readonly record: OperationRecord
   readonly replayed: boolean
+}
+
+/** Also passes an error of the work to `onError`. A refusal of the key is an answer. */
+export function reportingWork<Tx>({ reporter }: Engine<Tx>, { id }: Attempt, finding: Promise<Found>): Promise<Found> {
+  const { errors } = reporter.events
+  if (!errors.isHeard) return finding
+  return finding.catch((error: unknown) => {
+    if (resultOfError(error) === 'failed') errors.thrown('transaction-failed', { operationId: id, error })
+    throw error
+  })
 }

@@ -18,7 +18,7 @@ import { unlessExpired } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
 import { newRecord, type Operation, type Outcome, refuseOther, unfinished } from './operation.ts'
 import { STATEMENT_OPTIONS, type StatementOptions } from './options.ts'
-import { outcomeOfCall } from './outcome-of-call.ts'
+import { outcomeOfCall, reportingWork } from './outcome-of-call.ts'
 import { screenKey } from './weak-key.ts'
 
 const RETRY = { minMs: 5, maxMs: 250 }
@@ -40,7 +40,7 @@ export async function runStatement<Tx, Row>(
   await screenKey(engine, first, operation.key)
   engine.horizons.stateCall('once.statement', settings)
   const finding = unlessExpired(engine, first, settings, () => settle(engine, first, statement, settings))
-  return await outcomeOfCall<Tx, Row[], never>(engine, first, finding)
+  return await outcomeOfCall<Tx, Row[], never>(engine, first, reportingWork(engine, first, finding))
 }
 
 async function settle<Tx>(

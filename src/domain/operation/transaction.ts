@@ -21,13 +21,13 @@ import type { LiveWorkContext } from '../transaction/context.ts'
 import { connectionLost } from '../transaction/flow.ts'
 import { refuseNesting } from '../transaction/running.ts'
 import { type AttemptEnd, type AttemptOptions, runAttempt } from './attempt.ts'
-import { type Call, fromWork } from './call.ts'
+import { type Call, EVENT_NAME, fromWork } from './call.ts'
 import type { Engine } from './engine.ts'
 import { unlessExpired } from './expired/expiry.ts'
 import { firstAttempt } from './first-attempt.ts'
 import { type Operation, type Outcome, refuseOther, reused, unfinished } from './operation.ts'
 import { TRANSACTION_OPTIONS, type TransactionOptions } from './options.ts'
-import { type Found, outcomeOfCall } from './outcome-of-call.ts'
+import { type Found, outcomeOfCall, reportingWork } from './outcome-of-call.ts'
 import { screenKey } from './weak-key.ts'
 
 /** How long a lost COMMIT is looked for before COMMIT_UNRESOLVED, milliseconds. */
@@ -76,7 +76,10 @@ export async function runTransaction<Tx, T, R>(
   engine.horizons.stateCall('once.transaction', settings)
   const screening = isOurKey ? undefined : screenKey(engine, first, operation.key)
   if (screening !== undefined) await screening
-  return await outcomeOfCall(engine, first, settle(engine, first, work, settings), isOurKey)
+  const finding = settle(engine, first, work, settings)
+  // Runners, webhooks and streams know which of their errors are failures.
+  const isOfPart = isOurKey || (options !== undefined && EVENT_NAME in options)
+  return await outcomeOfCall(engine, first, isOfPart ? finding : reportingWork(engine, first, finding), isOurKey)
 }
 
 /** Runs the work unless there is a record, and gives the record. `first` is the first attempt of this call. */

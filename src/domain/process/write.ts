@@ -56,7 +56,7 @@ export class RowWriter {
     } catch (error) {
       if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
       const message = `This process cannot write its row, so list does not show it. Its work is not affected. ${causeOf(error)}`
-      reporter.report('process-row-refused', message, '')
+      reporter.report('process-row-refused', message, '', { error })
     }
   }
 

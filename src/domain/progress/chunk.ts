@@ -128,7 +128,11 @@ export async function runChunk<Tx, Position>(
         return { position: ring === undefined ? text : encryptText(text, placeOf(identity), ring) }
       },
       transaction,
-    )
+    ).catch((error: unknown) => {
+      if (scope !== OWN_SCOPE && resultOfError(error) === 'failed')
+        engine.reporter.events.errors.thrown('transaction-failed', { error })
+      throw error
+    })
     if (ended === 'advanced') return { advanced: true, number: at.number + 1, position: next }
     if (ended === 'idle') return { advanced: false, number: at.number, position }
   }

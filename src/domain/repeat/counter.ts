@@ -113,6 +113,6 @@ export class RepeatCounter {
     // Other parts report an outage, and a program may end its pool without `once.close()`.
     if (!isOnceError(error, 'SCHEMA_MISSING')) return
     const message = `This process cannot record repeats, so show leaves them out. Its work is not affected. ${causeOf(error)}`
-    this.#host.reporter.report('repeats-refused', message, '')
+    this.#host.reporter.report('repeats-refused', message, '', { error })
   }
 }

@@ -103,6 +103,7 @@ export class RouteFinish<Tx, Req> {
       `finish.payload of ${route} failed (${describeError(error)}). The request runs, but no job will finish it. ` +
         'Return plain JSON data within jobPayloadBytesMax, for example (request, body) => body.json()',
       route,
+      { route, error },
     )
   }
 }

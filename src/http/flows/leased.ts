@@ -18,6 +18,7 @@ import { ownCodeOf } from '../../domain/operation/call.ts'
 import { LeftToCaller } from '../../domain/operation/caller.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { runStep } from '../../domain/transaction/running.ts'
+import { standingFor } from '../../shared/error-channel.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { isOnceError, type OnceError } from '../../shared/errors.ts'
 import {
@@ -111,7 +112,7 @@ export class LeasedFlow<Tx, Req> {
       const sender = { key, headers: exchange.headers }
       const ending = endingOfResponse(produced, attempt.id, this.#policy, { sender, resource: resourceOf(op) })
       if (ending === undefined)
-        throw headOf(produced).status < 500 ? new LeftToCaller('RequestRefused') : new NotFinal()
+        throw headOf(produced).status < 500 ? new LeftToCaller('RequestRefused') : standingFor(uncaught, new NotFinal())
       if (produced.kind === 'unstorable' && this.#policy.tellsUnstorable) {
         this.#policy.trouble.failed(notStorable(produced.reason), exchange)
       }

@@ -92,6 +92,18 @@ export class RouteTrouble<Req> {
     }
   }
 
+  /** Passes an error to `onError` of createOnce, even if the framework gets it too. */
+  met(error: unknown, routed: RoutedRequest<Req>): void {
+    const { errors } = this.#reporter.events
+    if (errors.isHeard && !isFailedCall(error))
+      errors.failed('route-error', this.#factsOf(routed, error), routed.request)
+  }
+
+  /** Whether createOnce has an `onError`. */
+  get isTracked(): boolean {
+    return this.#reporter.events.errors.isHeard
+  }
+
   /** Reports a further error of a request whose cause `onError` has got already. */
   alsoFailed(part: string, error: unknown, matched: Matched): void {
     const cause = `${part} failed too: ${causeOf(error)}`
@@ -223,6 +235,7 @@ export class RouteTrouble<Req> {
 
   /** An `onError` that throws or rejects must not fail the request or crash the process. */
   #callOnError(error: unknown, routed: RoutedRequest<Req>): void {
+    this.met(error, routed)
     const failed = (own: unknown): void => this.alsoFailed('the onError callback', own, routed)
     try {
       const answer = this.#onError?.call(undefined, error, routed.request)

@@ -28,7 +28,11 @@ export function problemOrRethrow<Tx, Req>(
     return plainProblem(problems, 500, 'Internal Server Error', 'The request was not processed.')
   }
   const error = store.operations.failureOf(thrown) === 'retry' ? conflicted(thrown) : (fullDiskError(thrown) ?? thrown)
-  if (!isOnceError(error)) throw error
+  if (!isOnceError(error)) {
+    // A hook may throw to refuse its caller.
+    if (!isClientError(error)) trouble.met(error, routed)
+    throw error
+  }
   if (hasReason(error, 'timedOut')) {
     trouble.timedOut(error, (run ?? transaction).timeoutMs, routed)
     return problemOf(error, problems, { title: 'The request timed out' })
@@ -68,4 +72,9 @@ function conflicted(cause: unknown): OnceError {
     'conflict',
     new OnceError('STORE_UNAVAILABLE', message, { cause, hint: 'Retry with the same key.' }),
   )
+}
+
+function isClientError(error: unknown): boolean {
+  const { status, statusCode } = Object(error) as Record<string, unknown>
+  return Number(status ?? statusCode ?? 500) < 500
 }

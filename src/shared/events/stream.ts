@@ -4,6 +4,7 @@
  * @module
  */
 
+import { ErrorChannel } from '../error-channel.ts'
 import { tell } from '../listener.ts'
 import { Activity } from './activity.ts'
 import type { EventFacts, EventName, OnceEvent, Part } from './event.ts'
@@ -27,9 +28,12 @@ export class EventStream {
   /** `identify` of createOnce. Facts get an `identity` only if this is set. */
   readonly identifies: boolean
   readonly tally: Tally = new Tally()
+  /** Events hold no errors, but every part that has the stream also needs this. */
+  readonly errors: ErrorChannel
   tracer: Tracer | undefined
 
-  constructor(identifies = false) {
+  constructor(identifies = false, errors: ErrorChannel = new ErrorChannel()) {
+    this.errors = errors
     this.identifies = identifies
   }
 

@@ -69,7 +69,13 @@ export class Customer {
     this.data = { customer: id, card }
     this.scope = ['shop', id]
     this.#history = history
-    const once = createOnce({ store, encryption, secrets: hasSecrets ? SECRETS : undefined, quiet: true })
+    const once = createOnce({
+      store,
+      encryption,
+      secrets: hasSecrets ? SECRETS : undefined,
+      quiet: true,
+      errorDetails: true,
+    })
     this.once = once
     this.kinds = {
       pay: once.define('pay', { failuresMax: 1, handler: (op, data: Data) => this.pay(op, data) }),
@@ -98,7 +104,7 @@ export class Customer {
   /** Name and code of an error are stored, and so are its fields if a handler catches it. */
   failure(): Error {
     const { card } = this.data
-    return Object.assign(new Error(`card ${card}`), { name: `Declined${card}`, code: card })
+    return Object.assign(new Error(`card ${card}`, { cause: new Error(card) }), { name: `Declined${card}`, code: card })
   }
 
   /** Its result does not name the customer. */

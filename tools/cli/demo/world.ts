@@ -54,7 +54,7 @@ export interface OrderRequest {
 export async function openWorld(settings: WorldSettings, parentBroker?: MemoryBroker): Promise<World> {
   const { pg, amqp } = await loadDrivers(settings.amqpUrl !== undefined)
   const pool = new pg.Pool({ connectionString: settings.databaseUrl, pipeline: true, max: 8 })
-  const once = createOnce({ store: postgres(pool, { schema: settings.schema }) })
+  const once = createOnce({ store: postgres(pool, { schema: settings.schema }), errorDetails: true })
   return {
     once,
     ...transport(settings, amqp, parentBroker),

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { withPlace } from '../../../src/contracts/store/failure-text.ts'
 import type { JobSummary } from '../../../src/contracts/store/job.ts'
 import { heldSteps, isHeldEvent } from '../../../src/domain/admin/held-advice.ts'
 import { ACCOUNT_STEP, quarantineStep } from '../../../src/domain/admin/inspection/advice.ts'
@@ -63,7 +64,7 @@ function operationTable({ operations }: Entries): Table {
       job.scope,
       job.key ?? '-',
       marked(job.kind ?? NO_KIND, job.cancelled),
-      reasonText(job.reason) ?? '-',
+      withPlace(reasonText(job.reason), job.place) ?? '-',
       job.unknownEffects
         .map((effect) => `${effect.name} (${age(effect.ageMs)}, provider key ${effect.providerKey})`)
         .join(', '),

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { withPlace } from '../../../src/contracts/store/failure-text.ts'
 import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/inspector.ts'
 import { GROUP_STEPS, GROUP_STEPS_ON_MONGO } from '../../../src/domain/admin/inspection/advice.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
@@ -25,7 +26,7 @@ const SIZE: Columns = {
 const TRIES: Columns = {
   TRIES: ({ first }) => (first.attempts === 0 ? undefined : first.attempts),
   'NEXT TRY': ({ first }) => nextTry(first.dueInMs),
-  'LAST ERROR': ({ first }) => first.lastError,
+  'LAST ERROR': ({ first }) => withPlace(first.lastError, first.place),
 }
 const MESSAGE: Columns = { 'OLDEST ID': ({ first }) => first.id, 'ORDERING KEY': ({ first }) => first.key, ...TRIES }
 

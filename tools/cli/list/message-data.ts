@@ -6,8 +6,10 @@
 
 import type { Command } from 'commander'
 import type { OnceAdmin } from '../../../src/admin.ts'
+import { placeIn } from '../../../src/contracts/store/failure-text.ts'
 import type { ReadOptions } from '../../../src/domain/admin/reading/audited.ts'
 import type { ShownMessage } from '../../../src/domain/admin/reading/message.ts'
+import { SEE_DETAILS } from '../../../src/shared/error-details.ts'
 import type { CliIo } from '../io.ts'
 import { paragraphs } from '../table.ts'
 
@@ -22,7 +24,10 @@ const CHARS_MAX = 16_384
 
 export function readOptions(command: Command): Command {
   return command
-    .option('--data', 'also print payloads, outcomes, steps or bodies, which may contain personal data; audited')
+    .option(
+      '--data',
+      'also print payloads, outcomes, steps, bodies and errors, which may contain personal data; audited',
+    )
     .option('--actor <who>', "with --data: who reads, for the audit log (default: the database's role)")
     .option('--reason <why>', 'with --data: why, for the audit log')
 }
@@ -50,8 +55,10 @@ function messageText(message: ShownMessage): string {
   const { of, state, entryId, consumer, topic, contentType, headers = {}, body, difference, unreadable } = message
   const facts = { entry: entryId, consumer, topic, type: contentType, mismatch: difference?.text, unreadable }
   const label = message.encoding === 'base64' ? 'base64' : 'body'
+  const error = message.errorDetails ?? (placeIn(message.lastError) && SEE_DETAILS)
   const lines = [
     ...Object.entries(facts).flatMap(([name, text]) => (text === undefined ? [] : [[name, text] as const])),
+    ...(error?.split('\n') ?? []).map((line) => ['error', line] as const),
     ...Object.entries(headers).map(([name, value]) => ['header', cut(`${name}: ${value}`)] as const),
     ...(body === undefined ? [] : cut(body).split(/\r?\n/)).map((line) => [label, line] as const),
   ]
@@ -64,6 +71,6 @@ function cut(text: string): string {
 }
 
 /** An invisible character may be the fault that the reader looks for, so it is written out. */
-function escaped(text: string): string {
+export function escaped(text: string): string {
   return text.replace(/(?! )[\p{C}\p{Z}]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`)
 }

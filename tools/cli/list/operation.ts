@@ -9,12 +9,14 @@ import { needsCaller, reasonText } from '../../../src/domain/admin/next-steps.ts
 import type { Timeline } from '../../../src/domain/admin/timeline/timeline.ts'
 import { age, flattened, paragraphs, tableText } from '../table.ts'
 import { marked, NO_KIND } from './groups.ts'
+import { escaped } from './message-data.ts'
 import { timelineText } from './timeline.ts'
 
 export function operationText(operation: ShownOperation, timeline: Timeline): string {
   const { steps } = operation
   return paragraphs([
     factsText(operation),
+    errorText(operation),
     tableText({
       title: 'Steps',
       columns: ['TYPE', 'NAME', 'STATE', 'CALLS', 'LAST CALL', 'PROVIDER KEY'],
@@ -71,4 +73,15 @@ function dataLines({ name, request = 'null', result = 'null' }: ShownStep): stri
   return Object.entries({ Request: request, Result: result })
     .filter(([, json]) => json !== 'null')
     .map(([part, json]) => flattened(`${part} of ${name}: ${json}`))
+}
+
+/** Each line begins with our own text, so that a message cannot imitate the output. */
+function errorText({ history }: ShownOperation): string {
+  const last = history.findLast(({ place, errorDetails }) => place ?? errorDetails)
+  if (last === undefined) return ''
+  const lines = last.errorDetails?.split('\n') ?? [
+    `${last.detail} at ${last.place}`,
+    '--data prints its message and stack, if errorDetails: true of createOnce has stored them.',
+  ]
+  return lines.map((line) => `Error      ${escaped(line)}`).join('\n')
 }

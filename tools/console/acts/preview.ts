@@ -5,6 +5,7 @@
  */
 
 import type { OnceAdmin } from '../../../src/admin.ts'
+import { ATTEMPT_ENDS, withPlace } from '../../../src/contracts/store/failure-text.ts'
 import { UNDO_MS } from '../../../src/contracts/store/repair.ts'
 import { age } from '../../../src/domain/admin/age.ts'
 import { NO_SUCH_CALL, ROWS_UNDOING } from '../../../src/domain/admin/comparison/sentences.ts'
@@ -129,13 +130,14 @@ const callLine = (call: ListedCall) => withPageVerbs(`${listedText(call)} (${ord
 
 function evidenceOf({ operation, held, earlier }: Seen): string[] {
   const { state, unfinished } = operation ?? {}
+  const lastEnd = operation?.history.findLast(({ event }) => ATTEMPT_ENDS.includes(event))
   const when = earlier?.atMs === undefined ? '' : `, ${age(Math.max(0, Date.now() - earlier.atMs))} ago`
   return [
     unfinished === null && `The operation has ended as ${state}.`,
     unfinished &&
       `The operation began ${age(unfinished.ageMs)} ago. State: ${state}. Failed attempts: ${unfinished.failures}.`,
     typeof unfinished?.leaseLeftMs === 'number' && 'A process is working on it.',
-    unfinished?.reason && `Last reason: ${unfinished.reason}`,
+    unfinished?.reason && `Last reason: ${withPlace(unfinished.reason, lastEnd?.place)}`,
     operation?.refused?.state === 'read' && 'A caller could read its rejection, and may have acted on it.',
     held && `The message ${held.topic} is in the quarantine of ${'consumer' in held ? held.consumer : 'the outbox'}.`,
     held && whyHeld(held),

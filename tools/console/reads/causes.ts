@@ -8,6 +8,7 @@ import type { OnceAdmin } from '../../../src/admin.ts'
 import { type BulkFilter, listedName } from '../../../src/domain/admin/bulk/filter.ts'
 import type { MatchingPage } from '../../../src/domain/admin/bulk/matching.ts'
 import type { BulkItem } from '../../../src/domain/admin/bulk/rows.ts'
+import { countPlaces } from '../../../src/domain/admin/places.ts'
 import type { Cause, Causes } from '../protocol.ts'
 
 /** Of each shelf, so that a flood on one hides no other. */
@@ -31,7 +32,8 @@ export async function causes(admin: OnceAdmin, { of }: Pick<BulkFilter, 'of'>): 
       const key = JSON.stringify(filter)
       const { count = 0, oldestAtMs = item.sinceMs, lastError = null } = groups.get(key) ?? {}
       const oldest = Math.min(oldestAtMs, item.sinceMs)
-      groups.set(key, { filter, count: count + 1, oldestAtMs: oldest, lastError: item.lastError ?? lastError })
+      const places = countPlaces([item], groups.get(key)?.places)
+      groups.set(key, { filter, places, count: count + 1, oldestAtMs: oldest, lastError: item.lastError ?? lastError })
     }
     found.push(...groups.values())
   }

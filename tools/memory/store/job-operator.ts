@@ -16,6 +16,7 @@ import {
   type Resolution,
   resolutionOf,
 } from '../../../src/contracts/store/effect-resolution.ts'
+import { ATTEMPT_ENDS, summaryIn } from '../../../src/contracts/store/failure-text.ts'
 import { type HandOver, isGivenUp } from '../../../src/contracts/store/hand-over.ts'
 import {
   type CallFinding,
@@ -224,6 +225,12 @@ export class MemoryJobOperator implements Unaccounted {
       if (overdueMs >= (oldest.get(name)?.overdueMs ?? 0)) oldest.set(name, { kind, version, overdueMs })
     }
     return [...oldest.values()]
+  }
+
+  async lastEnds(ids: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    const endOf = (id: string) =>
+      this.#table.records.job(id)?.events.findLast(({ event }) => ATTEMPT_ENDS.includes(event))
+    return new Map(ids.map((id) => [id, summaryIn(endOf(id)?.detail ?? '')]))
   }
 
   async history(id: string): Promise<readonly JobEvent[]> {

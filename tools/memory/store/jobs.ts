@@ -194,7 +194,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
         }),
       },
       event,
-      reason,
+      release.detail ?? reason,
     )
     return 'stored'
   }

@@ -9,6 +9,7 @@
  */
 
 import { type Act, isRedriveFor } from '../../../contracts/store/act.ts'
+import { summaryIn } from '../../../contracts/store/failure-text.ts'
 import type {
   ClaimDueOptions,
   ClaimedDue,
@@ -213,7 +214,12 @@ export class Holding {
   async quarantine(rows: readonly NewQuarantine[]): Promise<void> {
     for (const { mark, delivery, reason, attempts, error = null, redelivered } of rows) {
       const nowMs = await this.#documents.nowMs()
-      const history = withEvent([], nowMs, { attempt: attempts, event: 'quarantined', reason, error })
+      const history = withEvent([], nowMs, {
+        attempt: attempts,
+        event: 'quarantined',
+        reason,
+        error: error && summaryIn(error),
+      })
       const state = { reason, attempts, history, lastError: error, receivedAtMs: nowMs, quarantinedAtMs: nowMs }
       const entry = { ...toMessage(mark, delivery), ...state, markId: mark.id, messageId: mark.messageId ?? null }
       await this.#entries.add(entry, mark.messageId !== undefined || redelivered ? {} : undefined)

@@ -5,6 +5,7 @@
  */
 
 import { hash } from 'node:crypto'
+import { summaryIn } from '../../../contracts/store/failure-text.ts'
 import type {
   InboxMark,
   InboxQuarantineEntry,
@@ -107,7 +108,10 @@ export function withFailure(
   atMs: number,
 ): Pick<HeldMessage, 'history' | 'lastError'> {
   if (error === undefined) return { history, lastError }
-  return { lastError: error, history: withEvent(history, atMs, { attempt: attempts, event: 'failed', error }) }
+  return {
+    lastError: error,
+    history: withEvent(history, atMs, { attempt: attempts, event: 'failed', error: summaryIn(error) }),
+  }
 }
 
 export function base64(bytes: Uint8Array): string {

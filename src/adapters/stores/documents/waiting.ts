@@ -8,6 +8,7 @@
  * @module
  */
 
+import { summaryIn } from '../../../contracts/store/failure-text.ts'
 import type { InboxQuarantineReason, WaitingClaim } from '../../../contracts/store/inbox.ts'
 import { storedAttempts } from '../../../contracts/store/stored-attempts.ts'
 import type { Content, WaitingDocument } from './documents.ts'
@@ -153,7 +154,8 @@ export class WaitingRows {
     const leaving = { key: row.key, reason: why?.reason ?? null }
     const members = { leaving, key: null, shelf: 'claimed', reason: 'claimed' } as const
     if (why === undefined) return members
-    const event = { attempt: why.attempts, event: 'quarantined', reason: why.reason, error: why.error ?? null }
+    const error = why.error === undefined ? null : summaryIn(why.error)
+    const event = { attempt: why.attempts, event: 'quarantined', reason: why.reason, error }
     const history = withEvent(row.history, await this.#documents.nowMs(), event)
     return { ...members, history, attempts: why.attempts, lastError: why.error ?? row.lastError }
   }

@@ -14,6 +14,7 @@ import { storeLack } from '../../../shared/store-lack.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { checkAct, flagOf } from '../act.ts'
 import { asAct } from '../act-event.ts'
+import { countPlaces } from '../places.ts'
 import { cancel } from '../repair/cancel.ts'
 import { discardMessages, sendBack } from '../repair/quarantine.ts'
 import { redrive } from '../repair/redrive.ts'
@@ -42,6 +43,8 @@ export interface BulkReport extends PacedReport<BulkItem> {
   readonly redrivenBefore: number
   /** The time of the newest row of `total`, or 0. After a dry run, a later `toMs` keeps newer rows out of the act. */
   readonly newestMs?: number | undefined
+  /** The rows of `total` by the file and line of their last error. Absent if none has one. */
+  readonly places?: Readonly<Record<string, number>> | undefined
   /** A few lines for a person. The wording may improve. */
   readonly message: string
 }
@@ -82,6 +85,7 @@ export async function bulk<Tx>(
   let passes = 0
   let redrivenBefore = 0
   let sawRefused = false
+  let places: Record<string, number> | undefined
   // The newest row that was counted. Rows that arrive later are left alone, so the act ends.
   let newestMs = 0
   async function* pages(): AsyncIterable<readonly Row[]> {
@@ -96,6 +100,7 @@ export async function bulk<Tx>(
         const open = matching.filter((row) => act !== 'redrive' || !row.wasRedriven)
         if (passes === 1) {
           sawRefused ||= rows.some((row) => causeOf(shelf, row) === 'refused-call')
+          places = countPlaces(open, places)
           redrivenBefore += matching.length - open.length
           newestMs = Math.max(newestMs, ...open.map((row) => row.sinceMs))
         }
@@ -130,7 +135,7 @@ export async function bulk<Tx>(
     acceptChanged: options.acceptChanged,
     dryRun: pace.dryRun,
   })
-  return { ...counts, newestMs, message }
+  return { ...counts, newestMs, ...(places && { places }), message }
 }
 
 /** The rows of a batch are from one shelf. The answers are in any order. */

@@ -5,6 +5,7 @@
  */
 
 import { type BulkRow, type BulkShelf, setAsideError } from '../../../contracts/store/bulk.ts'
+import { withPlace } from '../../../contracts/store/failure-text.ts'
 import { booleanOption, choiceOption, describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { refusedCallIn } from '../../../shared/refused-reason.ts'
 import { OTHER_SECRET, SHARED_ID } from '../../job/held-event.ts'
@@ -31,7 +32,7 @@ export interface BulkFilter {
    * `refused` with a `kind`, and `refused-call`, redrive operations that a provider has refused.
    */
   readonly cause?: string | undefined
-  /** A part of the last error. */
+  /** A part of the last error, or its place, such as `src/tax.ts:12`. */
   readonly error?: string | undefined
   /** The kind of job. */
   readonly kind?: string | undefined
@@ -127,7 +128,7 @@ export function selectionOf(act: Purpose, filter: BulkFilter, reason: string): S
     if (isWaiting && act === 'discard' && row.lastError === setAsideError(reason)) return true
     if (isWaiting && shelf.endsWith('Quarantine')) return false
     if (row.sinceMs < fromMs || row.sinceMs >= toMs) return false
-    if (error !== undefined && row.lastError?.includes(error) !== true) return false
+    if (error !== undefined && !hasError(row, error)) return false
     // The customer may have paid in another way since, so the operator has to ask for refused work.
     if (act === 'redrive' && of === 'operations' && refusedCallIn(row.lastError) !== undefined)
       return REFUSED_CAUSES.includes(cause ?? '')
@@ -139,6 +140,12 @@ export function selectionOf(act: Purpose, filter: BulkFilter, reason: string): S
     return act !== 'redrive' || (isWaiting ? FAILING.includes(own) : !DOUBTFUL.includes(own) || cause === own)
   }
   return { shelves: shelvesOf(act, of, isWaiting, cause), isWaiting, takes }
+}
+
+/** Line 12 is not a part of line 120. The name of a file counts only with its line, so a word takes no further jobs by their file. */
+function hasError({ lastError, place }: BulkRow, part: string): boolean {
+  if (place === undefined || !/:\d+$/.test(part)) return lastError?.includes(part) === true
+  return `${withPlace(lastError, place)}:`.includes(`${part}:`)
 }
 
 function shelvesOf(act: Purpose, of: BulkFilter['of'], isWaiting: boolean, cause: string | undefined): Shelf[] {

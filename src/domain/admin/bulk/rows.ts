@@ -6,16 +6,18 @@
 
 import { isRedriveFor } from '../../../contracts/store/act.ts'
 import { type BulkPage, type BulkRow, type BulkShelf, type BulkStore, NO_ACT } from '../../../contracts/store/bulk.ts'
+import { placeIn } from '../../../contracts/store/failure-text.ts'
 import type { InboxQuarantineEntry } from '../../../contracts/store/inbox.ts'
 import type { JobStore } from '../../../contracts/store/job.ts'
 import { hasKeyOf, isEncrypted, keyMissing } from '../../../encryption/text.ts'
 import { withReadableErrors } from '../../encrypted/error-text.ts'
 import type { Engine } from '../../operation/engine.ts'
+import { withPlaces } from '../places.ts'
 import { type BulkFilter, causeOf, type Shelf } from './filter.ts'
 
 /** An operation or a message that matches. */
 export interface BulkItem
-  extends Pick<BulkRow, 'id' | 'name' | 'type' | 'consumer' | 'messageId' | 'lastError' | 'sinceMs'> {
+  extends Pick<BulkRow, 'id' | 'name' | 'type' | 'consumer' | 'messageId' | 'lastError' | 'place' | 'sinceMs'> {
   readonly cause: string
 }
 
@@ -37,7 +39,10 @@ export async function readRows<Tx>(
     if (isEncrypted(lastError) && !hasKeyOf(lastError, ring)) throw keyMissing(lastError, 'An error text')
   }
   const { lastError: errors } = withReadableErrors({ lastError: rows.map((row) => row.lastError) }, ring)
-  return rows.map((row, at) => ({ shelf, ...row, lastError: errors[at] ?? null }))
+  const readable = rows.map((row, at) => ({ shelf, ...row, lastError: errors[at] ?? null }))
+  if (filter.of !== 'operations') return readable.map((row) => ({ ...row, place: placeIn(row.lastError) }))
+  // A refused job has ended by the refusal, whatever has failed before.
+  return shelf === 'refused' ? readable : await withPlaces({ store, ring }, readable, ({ lastError }) => lastError)
 }
 
 async function refusedRows(jobs: JobStore<unknown>, page: BulkPage): Promise<BulkRow[]> {
@@ -83,9 +88,9 @@ async function wasRedrivenFor(jobs: JobStore<unknown>, id: string, { reason }: B
 }
 
 export function itemOf(row: Row): BulkItem {
-  const { id, name, type, consumer, messageId, lastError, sinceMs } = row
+  const { id, name, type, consumer, messageId, lastError, place, sinceMs } = row
   const cause = causeOf(row.shelf, row)
-  return { id, name, type, consumer, messageId: messageId || undefined, cause, lastError, sinceMs }
+  return { id, name, type, consumer, messageId: messageId || undefined, cause, lastError, place, sinceMs }
 }
 
 /** For a store without `bulk`. Its lists begin at their start, so a position is a count, which no act may rely on. */

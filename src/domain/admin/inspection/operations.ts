@@ -3,6 +3,7 @@
  *
  * @module
  */
+
 import { withMark } from '../../../contracts/store/cancel.ts'
 import type { JobEvent, JobRecord, JobSummary } from '../../../contracts/store/job.ts'
 import { isOnceError } from '../../../shared/errors.ts'
@@ -10,6 +11,7 @@ import { loggable } from '../../../shared/loggable.ts'
 import { integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
 import { compensatingReason, isCompensating } from '../../job/step/rejection-row.ts'
 import type { Engine } from '../../operation/engine.ts'
+import { placedEvent, withPlaces } from '../places.ts'
 import { checkId, idOf, type OperationReference } from '../reference.ts'
 import { type ListedCall, withOrders } from './listed-calls.ts'
 
@@ -47,7 +49,8 @@ export async function unfinished<Tx>(
   const limit = limitOf(filter)
   if (filter.after !== undefined) checkId(filter.after)
   const listed: JobSummary[] = []
-  for (const job of await engine.store.jobs.list({ states, limit, after: filter.after })) {
+  const jobs = await engine.store.jobs.list({ states, limit, after: filter.after })
+  for (const job of await withPlaces(engine, jobs, ({ reason }) => reason)) {
     listed.push(loggable(withMark({ ...job, reason: await reasonOf(engine, job) })))
   }
   return listed
@@ -65,7 +68,7 @@ async function reasonOf<Tx>({ store }: Engine<Tx>, job: JobSummary): Promise<str
 }
 
 export async function history<Tx>(engine: Engine<Tx>, reference: OperationReference): Promise<readonly JobEvent[]> {
-  return (await engine.store.jobs.history(idOf(reference))).map((event) => loggable({ ...event }))
+  return (await engine.store.jobs.history(idOf(reference))).map((event) => loggable(placedEvent(event, engine.ring)))
 }
 
 function limitOf({ limit }: { readonly limit?: number | undefined }): number {

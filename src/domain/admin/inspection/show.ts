@@ -5,6 +5,7 @@
  */
 
 import { withMark } from '../../../contracts/store/cancel.ts'
+import { ATTEMPT_ENDS } from '../../../contracts/store/failure-text.ts'
 import type { AuditEntry } from '../../../contracts/store/inspector.ts'
 import type { JobSummary } from '../../../contracts/store/job.ts'
 import { type JobEvent, type JobRecord, LOOKS_PROVEN, type StepRecord } from '../../../contracts/store/job.ts'
@@ -14,6 +15,7 @@ import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted, isEncryptedEverywhere } from '../../../encryption/text.ts'
 import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { storeLack } from '../../../shared/store-lack.ts'
+import { revealedDetails } from '../../encrypted/error-text.ts'
 import { outcomePlace, payloadPlace, stepPlace } from '../../job/encrypted.ts'
 import { pathOf } from '../../job/step/failure-rows.ts'
 import { compensatingReason, isCompensating } from '../../job/step/rejection-row.ts'
@@ -25,6 +27,7 @@ import { refuseWrongPartition } from '../../operation/store-parts.ts'
 import { type CallEvidence, callEvidence } from '../evidence/call.ts'
 import { versionOf } from '../evidence/version.ts'
 import { peek } from '../peek.ts'
+import { placedEvent } from '../places.ts'
 import { auditRead, checkRead, READ_OPTIONS, type ReadOptions } from '../reading/audited.ts'
 import { checkReference, findId, isName, type OperationReference } from '../reference.ts'
 import { type RefusedJob, refusedJobOf } from '../refused/list.ts'
@@ -39,7 +42,7 @@ export type ShowReference =
 
 export interface ShowOptions extends ReadOptions {
   /**
-   * Includes the payload or outcome, and the requests and results of steps, which may contain personal data. With `encryption` of createOnce they are
+   * Includes the payload or outcome, the details of errors, and the requests and results of steps, which may contain personal data. With `encryption` of createOnce they are
    * decrypted, which needs their key; other encrypted ones stay so. Written to the audit log. Default false.
    */
   readonly data?: boolean | undefined
@@ -87,7 +90,8 @@ export interface ShownOperation {
   readonly listed?: readonly ListedCall[] | undefined
   /** Set while it is listed as refused. It then has its key and payload. */
   readonly refused?: RefusedJob | undefined
-  readonly history: readonly Omit<JobEvent, 'fence'>[]
+  /** With the option `data`, a failed attempt has the message, causes and stack that `errorDetails` of createOnce has stored. */
+  readonly history: readonly (Omit<JobEvent, 'fence'> & { readonly errorDetails?: string | undefined })[]
   /** Null if the store has no inspector. */
   readonly audit: readonly AuditEntry[] | null
 }
@@ -128,7 +132,10 @@ export async function show(
     steps: pathOf(data ? steps.map((step) => opened(step, id, ring)) : steps).steps.map((step) =>
       shownStep(step, data),
     ),
-    history: (await store.jobs.history(id)).map(({ atMs, event, detail }) => ({ atMs, event, detail })),
+    history: (await store.jobs.history(id)).map(({ atMs, event, detail }) => {
+      const errorDetails = data && ATTEMPT_ENDS.includes(event) ? revealedDetails(detail, ring) : undefined
+      return placedEvent({ atMs, event, detail, ...(errorDetails && { errorDetails }) }, ring)
+    }),
     audit: (await (await store.inspector?.())?.audit(id)) ?? null,
   }
   if (data) await auditRead({ store, reporter }, 'operation.read', [id], options)

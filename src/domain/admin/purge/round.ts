@@ -45,7 +45,7 @@ export async function purgeIfDue(engine: Engine<unknown>, rounds: Rounds): Promi
     const isRefused = isOnceError(error, 'SCHEMA_MISSING')
     if (isRefused || rounds.failures >= FAILURES_TO_WARN) {
       const next = (isRefused && error.hint) || 'It tries again by itself.'
-      warn(engine, isOnceError(error) ? error.code : 'other', `${causeOf(error)}. ${next}`)
+      warn(engine, isOnceError(error) ? error.code : 'other', `${causeOf(error)}. ${next}`, error)
     }
     return isRefused ? REFUSED_REST_MS : EVERY_MS
   }
@@ -75,7 +75,7 @@ async function round(engine: Engine<unknown>, { historyMs, signal }: Rounds): Pr
   return EVERY_MS
 }
 
-function warn({ reporter }: Engine<unknown>, about: string, cause: string): void {
+function warn({ reporter }: Engine<unknown>, about: string, cause: string, error?: unknown): void {
   const message = `This process cannot purge expired rows, so the tables may grow. ${cause} If another one purges, set purge: false`
-  reporter.report('purge-failed', message, about)
+  reporter.report('purge-failed', message, about, { error })
 }

@@ -5,14 +5,14 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import type { SentContent } from '../../../contracts/store/content.ts'
+import type { SentContent, WaitingContent } from '../../../contracts/store/content.ts'
 import type { InboxQuarantineEntry, KeptDelivery } from '../../../contracts/store/inbox.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { keyMissing } from '../../../encryption/text.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import { storeLack } from '../../../shared/store-lack.ts'
 import { decryptedDelivery } from '../../encrypted/delivery.ts'
-import { withReadableErrors } from '../../encrypted/error-text.ts'
+import { readableError, revealedDetails, withReadableErrors } from '../../encrypted/error-text.ts'
 import { decryptedMessage } from '../../encrypted/message.ts'
 import { normalisedId } from '../../inbox/message/identity.ts'
 import { retoStored } from '../../inbox/message/stored-delivery.ts'
@@ -32,6 +32,7 @@ export interface Copy {
   readonly consumer?: string
   readonly markId?: string
   readonly entry?: InboxQuarantineEntry
+  readonly failure?: { readonly lastError: string; readonly errorDetails: string | undefined } | undefined
   /** A text says why it cannot be read. */
   readonly content: Content | string
 }
@@ -71,11 +72,14 @@ export async function copiesOf({ store, ring }: Pick<Engine<unknown>, 'store' | 
 }
 
 function received(
-  { markId, consumer }: { readonly markId: string; readonly consumer: string },
+  { markId, consumer, lastError }: Omit<WaitingContent, 'delivery'>,
   delivery: KeptDelivery,
   ring: KeyRing | undefined,
 ): Omit<Copy, 'state' | 'messageId'> {
-  const names = { markId, consumer, topic: delivery.topic, contentType: delivery.contentType }
+  const failure = lastError
+    ? { lastError: readableError(lastError, ring), errorDetails: revealedDetails(lastError, ring) }
+    : undefined
+  const names = { markId, consumer, failure, topic: delivery.topic, contentType: delivery.contentType }
   try {
     return { ...names, content: retoStored(decryptedDelivery(delivery, markId, ring)) }
   } catch (error) {

@@ -30,6 +30,10 @@ export interface ShownMessage {
   readonly encoding?: 'text' | 'base64' | undefined
   /** Why `headers` and `body` are missing, for example for lack of a key. */
   readonly unreadable?: string | undefined
+  /** In the inbox: the name, code and place of the last error. */
+  readonly lastError?: string | undefined
+  /** Its message, causes and stack, if `errorDetails` of createOnce has stored them. */
+  readonly errorDetails?: string | undefined
   /** Of a mismatch: how it differs from the first content of its id. */
   readonly difference?: Difference | undefined
 }
@@ -51,9 +55,11 @@ export async function message(
     const others = async () => (canSearch ? await copiesOf(engine, messageId) : copies)
     const isMismatch = entry?.reason === 'mismatch'
     const difference = isMismatch ? await differenceOf(engine.store.inbox, entry, content, others) : undefined
-    shown.push({ ...shownCopy(copy), difference })
+    shown.push({ ...shownCopy(copy), ...copy.failure, difference })
   }
-  const read = shown.filter(({ body }) => body !== undefined).map(({ messageId }) => messageId ?? id)
+  const read = shown
+    .filter(({ body, errorDetails }) => (body ?? errorDetails) !== undefined)
+    .map(({ messageId }) => messageId ?? id)
   if (read.length > 0) await auditRead(engine, 'message.read', [...new Set(read)], options)
   return shown
 }

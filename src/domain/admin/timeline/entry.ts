@@ -20,6 +20,10 @@ export interface TimelineEntry {
   readonly name?: string | undefined
   /** The entry stands for this many occurrences. */
   readonly count?: number | undefined
+  /** An attempt of the operation has failed. The last one has the event `parked`. */
+  readonly isFailure?: true | undefined
+  /** The file and line of the error. */
+  readonly place?: string | undefined
   readonly providerKey?: string | undefined
   /** Of a next step in the quarantine of the inbox: the id for `redriveMessages` and `discardMessages`. */
   readonly entryId?: string | undefined

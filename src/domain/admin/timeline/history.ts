@@ -4,11 +4,15 @@
  * @module
  */
 
+import { ATTEMPT_ENDS, placeIn, withPlace } from '../../../contracts/store/failure-text.ts'
 import type { AuditEntry } from '../../../contracts/store/inspector.ts'
 import type { JobEvent } from '../../../contracts/store/job.ts'
+import { OTHER_SECRET, SHARED_ID } from '../../job/held-event.ts'
 import { wasGivenBack } from '../../job/owner/taken-over.ts'
+import { EXPIRED } from '../../operation/expired/permit.ts'
 import { actSentence } from '../audit/sentence.ts'
 import { reasonText } from '../next-steps.ts'
+import { placedEvent } from '../places.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type Member } from './member.ts'
 
@@ -26,6 +30,9 @@ const AUDITED: Partial<Record<JobEvent['event'], RegExp>> = {
   unaccounted: /\.unaccounted$/,
 }
 
+/** The reasons for parking that are no failure of an attempt. */
+const NOT_FAILED: readonly unknown[] = ['claims', EXPIRED, SHARED_ID, OTHER_SECRET]
+
 const PROOFS: Readonly<Record<string, string>> = {
   done: 'has taken effect',
   refused: 'was refused',
@@ -42,7 +49,7 @@ export function historyEntries(member: Member): TimelineEntry[] {
     const act = [...acts].find(
       (one) => AUDITED[event]?.test(one.act) === true && Math.abs((one.atMs ?? atMs) - atMs) < SAME_ACT_MS,
     )
-    if (act === undefined) return entryOf(member, ...told(member, happened), { atMs })
+    if (act === undefined) return entryOf(member, ...told(member, happened), { atMs, ...failureOf(happened) })
     acts.delete(act)
     const [code, text] = told(member, happened, act)
     return entryOf(member, code, `${text}. ${by(act)}`, { atMs, part: 'act' })
@@ -59,9 +66,15 @@ export function historyEntries(member: Member): TimelineEntry[] {
   return entries
 }
 
+function failureOf({ event, detail, fence }: JobEvent): Pick<TimelineEntry, 'isFailure' | 'place'> {
+  const isFailure = event === 'failed' || (event === 'parked' && fence > 0n && !NOT_FAILED.includes(detail))
+  const place = ATTEMPT_ENDS.includes(event) ? placeIn(detail) : undefined
+  return { ...(isFailure && { isFailure }), ...(place !== undefined && { place }) }
+}
+
 function told({ noun, history }: Member, happened: JobEvent, act?: AuditEntry): [event: string, text: string] {
-  const { event, detail, fence } = happened
-  const why = detail === null ? '' : ` (${reasonText(detail)})`
+  const { event, detail, fence, place } = placedEvent(happened, undefined)
+  const why = detail === null ? '' : ` (${withPlace(reasonText(detail), place)})`
   switch (event) {
     case 'takenOver':
       // MongoDB drops the oldest entries, which would show how the attempt before has ended.

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { placeIn } from '../../../contracts/store/failure-text.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { actSentence } from '../audit/sentence.ts'
 import { act } from '../next-steps.ts'
@@ -16,7 +17,7 @@ export interface MessageEntries extends Entries {
   readonly hits?: readonly Hit[]
 }
 
-type Said = Pick<TimelineEntry, 'event' | 'text' | 'atMs' | 'commands' | 'entryId'>
+type Said = Pick<TimelineEntry, 'event' | 'text' | 'atMs' | 'commands' | 'entryId' | 'place'>
 
 const CAUSES: Readonly<Record<string, string>> = {
   returned: 'no queue takes its topic',
@@ -88,7 +89,7 @@ function pastOf(row: PlacedRow, sent: string | undefined): Said[] {
     case 'waiting':
       return [received]
     case 'quarantined':
-      return [received, quarantined(`The ${who} put the message into quarantine`)]
+      return [received, { ...quarantined(`The ${who} put the message into quarantine`), place: placeIn(row.lastError) }]
     case 'applied':
       return [
         { event: 'applied', atMs, text: `The ${who} applied the message${sent === undefined ? '' : ` ${sent}`}.` },
@@ -127,7 +128,12 @@ function nextOf(row: PlacedRow): Said[] {
               atMs,
               text: `The ${whoOf(row)} works on ${topic}. If its process has died, another retries.`,
             }
-          : { event: 'waiting', atMs, text: `The message ${topic} waits for the ${whoOf(row)}: ${causeOf(row)}.` },
+          : {
+              event: 'waiting',
+              atMs,
+              place: placeIn(row.lastError),
+              text: `The message ${topic} waits for the ${whoOf(row)}: ${causeOf(row)}.`,
+            },
       ]
   }
 }

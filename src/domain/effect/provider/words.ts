@@ -18,6 +18,8 @@ const CODES_MAX = 3
 const CODE = /^[\w.:#-]{1,64}$/
 const MESSAGES_AT = ['error.message', 'message', 'error_description', 'errors.*.message', 'errors.*.detail', 'error']
 const WORDS_MAX = 20
+/** A message may quote a whole body, and `withoutData` takes quadratic time on some. */
+const CHARS_MAX = 2_000
 const VOCABULARY: ReadonlySet<string> = new Set(
   `a access account an api authentication authorization bad been client credentials denied did disabled does down error
   exceeded expired failed for forbidden found gateway has have header incorrect insufficient internal invalid is key limit
@@ -44,10 +46,14 @@ export function failureWords(profile: ProviderProfile, error: unknown): string {
 export function thrownWords(error: unknown): string {
   const cause = causeOf(error)
   try {
-    if (!(error instanceof Error) || cause.includes(withoutData(error.message)) || wordsOf(error) !== undefined)
+    if (
+      !(error instanceof Error) ||
+      cause.includes(withoutData(error.message.slice(0, CHARS_MAX))) ||
+      wordsOf(error) !== undefined
+    )
       return cause
     const words = harmlessStart(error.message)
-    return words === '' ? `${cause} (its message is left out, because it may quote data)` : `${cause}, "${words}"`
+    return words === '' ? cause : `${cause}, "${words}"`
   } catch {
     return cause
   }
@@ -64,7 +70,7 @@ function withoutRetry({ message, hint, code, retryable }: OnceError): string {
 }
 
 function harmlessStart(message: string): string {
-  const words = message.trim().split(/\s+/, WORDS_MAX)
+  const words = message.slice(0, CHARS_MAX).trim().split(/\s+/, WORDS_MAX)
   const end = words.findIndex((word) => !isHarmless(word))
   if (end === -1) return words.join(' ')
   return end === 0 ? '' : `${words.slice(0, end).join(' ')} ...`

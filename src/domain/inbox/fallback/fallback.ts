@@ -5,6 +5,7 @@
  * @module
  */
 
+import { failureText, placeIn, withPlace } from '../../../contracts/store/failure-text.ts'
 import type {
   DeliveryClaim,
   InboxQuarantineReason,
@@ -15,8 +16,11 @@ import type {
 } from '../../../contracts/store/inbox.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
-import { describeError } from '../../../shared/error-name.ts'
-import { OnceError } from '../../../shared/errors.ts'
+import { originalOf } from '../../../shared/error-channel.ts'
+import { detailsOf } from '../../../shared/error-details.ts'
+import { describeError, isOwnError } from '../../../shared/error-name.ts'
+import { sourceOf } from '../../../shared/error-source.ts'
+import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { type AttemptResult, isTrouble } from '../apply/attempt.ts'
 import type { Replies } from '../apply/replies.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
@@ -123,7 +127,7 @@ export class Fallback<Tx> {
   /** Quarantines unusable deliveries together, or one by one if the store rejects one of them. */
   async refuse(refusals: readonly Refusal[]): Promise<[Refusal, Disposition][]> {
     try {
-      await this.#store.quarantine(refusals.map(quarantineRow))
+      await this.#store.quarantine(refusals.map((one) => quarantineRow(one, this.#toStore(one.thrown))))
       for (const refusal of refusals) this.#events.refused(refusal)
       return refusals.map((refusal) => [refusal, QUARANTINED])
     } catch (error) {
@@ -265,6 +269,7 @@ export class Fallback<Tx> {
   }
 
   async #failed(envelope: Envelope, error: unknown): Promise<Disposition> {
+    this.#events.threw(envelope, error)
     const { undecodable, notDecoded, attempt } = envelope.message
     if (notDecoded !== undefined && (notDecoded.isLate === true || isOutage(notDecoded.error))) {
       const dueInMs = Math.min(REJECTED_PAUSE_MS_MAX, this.#settings.backoff.maxMs)
@@ -293,12 +298,12 @@ export class Fallback<Tx> {
   async #wait(envelope: Envelope, wait: WaitDecision, error?: unknown): Promise<Disposition> {
     if (envelope.claim === undefined) {
       if (this.#settings.whenFailed === 'throw') return returned(envelope, wait, error)
-      const [result] = await this.#store.wait([waitingRow(envelope, wait, error)])
+      const [result] = await this.#store.wait([waitingRow(envelope, wait, this.#toStore(error))])
       if (result === 'mismatch') return await this.#verdict(envelope, result)
       if (result === 'stored') this.#events.cameAgain(envelope, 'busy')
     } else {
       const { reason, dueInMs } = wait
-      const result = await this.#store.postpone(envelope.claim, { reason, dueInMs, error: errorToStore(error) })
+      const result = await this.#store.postpone(envelope.claim, { reason, dueInMs, error: this.#toStore(error) })
       if (result === 'fenced') return this.#fenced(envelope)
     }
     this.#events.waiting(envelope, wait, error)
@@ -313,7 +318,7 @@ export class Fallback<Tx> {
     cause?: string | Difference,
   ): Promise<Disposition> {
     const { mark, message, claim } = envelope
-    const why = { reason, error: (typeof cause === 'object' ? cause.text : cause) ?? errorToStore(error) }
+    const why = { reason, error: (typeof cause === 'object' ? cause.text : cause) ?? this.#toStore(error) }
     const attempts = claim?.attempts ?? (reason === 'exhausted' || error !== undefined ? message.attempt : 0)
     if (claim === undefined) {
       const { redelivered } = message
@@ -324,21 +329,29 @@ export class Fallback<Tx> {
     this.#events.quarantined(envelope, reason, attempts, error, cause)
     return QUARANTINED
   }
+
+  #toStore(error: unknown): string | undefined {
+    if (error === undefined) return undefined
+    return failureText(summaryOf(error), this.#events.stream.storesDetails ? detailsOf(originalOf(error)) : undefined)
+  }
 }
 
 export function refused(verdict: InboxVerdict): NotApplied {
   return { kind: 'refused', verdicts: [verdict] }
 }
 
-function waitingRow(envelope: Envelope, { reason, dueInMs }: WaitDecision, error?: unknown): NewWaiting {
+function waitingRow(envelope: Envelope, { reason, dueInMs }: WaitDecision, error?: string): NewWaiting {
   const attempts = reason === 'failed' ? envelope.message.attempt : 0
-  return { mark: envelope.mark, delivery: envelope.stored(), reason, attempts, dueInMs, error: errorToStore(error) }
+  return { mark: envelope.mark, delivery: envelope.stored(), reason, attempts, dueInMs, error }
 }
 
-function quarantineRow({ mark, stored, reason, error, delivery }: Refusal): NewQuarantine {
-  return { mark, delivery: stored, reason, attempts: 0, error, redelivered: delivery.redelivered }
+function quarantineRow({ mark, stored, reason, error, delivery }: Refusal, text = error): NewQuarantine {
+  return { mark, delivery: stored, reason, attempts: 0, error: text, redelivered: delivery.redelivered }
 }
 
-function errorToStore(error: unknown): string | undefined {
-  return error === undefined ? undefined : describeError(error)
+/** The codes and words of this package stay as they are, because programs compare them. */
+function summaryOf(error: unknown): string {
+  const summary = describeError(error)
+  const isOurs = isOnceError(error) || (error instanceof Error && isOwnError(error))
+  return isOurs || placeIn(summary) !== undefined ? summary : withPlace(summary, sourceOf(error))
 }

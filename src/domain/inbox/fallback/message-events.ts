@@ -122,7 +122,16 @@ export class MessageEvents {
     const { consumer, source, messageId: id } = mark
     const type = stored.type ?? stored.topic
     this.stream.refused(refusal, type)
-    this.#emit({ event: 'quarantined', consumer, id, source, type, reason, attempts: 0, cause })
+    const { thrown: error } = refusal
+    if (error !== undefined) this.stream.threw({ error, messageId: id, topic: stored.topic })
+    const event = { event: 'quarantined', consumer, id, source, type, reason, attempts: 0, cause } as const
+    FAILURES.set(event, { error })
+    this.#emit(event)
+  }
+
+  threw({ mark, message }: Envelope, error: unknown): void {
+    const identity = { key: message.orderingKey, correlationId: message.correlationId }
+    this.stream.threw({ error, messageId: mark.messageId, topic: message.topic, identity })
   }
 
   /** The store is available, but has rejected this message. */
@@ -143,6 +152,7 @@ export class MessageEvents {
   }
 
   split(batch: readonly Envelope[], error: unknown): void {
+    this.stream.threw({ error })
     this.stream.split(batch, reasonOf(error))
     this.#emit({ event: 'split', consumer: this.#consumer, size: batch.length, errorName: kindOfError(error) })
   }

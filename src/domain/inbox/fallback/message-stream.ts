@@ -12,6 +12,7 @@ import { type Activity, during } from '../../../shared/events/activity.ts'
 import type { EventFacts, EventsOfPart } from '../../../shared/events/event.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'
 import type { EventStream } from '../../../shared/events/stream.ts'
+import { type WarningFacts } from '../../../shared/logger.ts'
 import type { AttemptResult, Observer } from '../apply/attempt.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
 import type { Disposition } from './disposition.ts'
@@ -38,6 +39,16 @@ export class MessageStream implements Observer {
 
   get isHeard(): boolean {
     return this.#unreported.size > 0 || this.#events?.isHeard === true
+  }
+
+  get storesDetails(): boolean {
+    return this.#events?.errors.hasDetails === true
+  }
+
+  /** Passes an error of the application's code to `onError` of createOnce. */
+  threw(facts: WarningFacts): void {
+    const code = this.#isListener ? 'listener-failed' : 'consumer-failed'
+    this.#events?.errors.failed(code, { consumer: this.#consumer, ...facts })
   }
 
   async observe(envelopes: readonly Envelope[], attempt: () => Promise<AttemptResult>): Promise<AttemptResult> {

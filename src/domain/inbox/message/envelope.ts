@@ -71,6 +71,8 @@ export interface Refusal {
   readonly delivery: Delivery
   readonly reason: Extract<InboxQuarantineReason, 'no-identity' | 'undecodable'>
   readonly error: string
+  /** The error itself, if reading the message has thrown. */
+  readonly thrown?: unknown
   readonly mark: Omit<InboxMark, 'messageId'> & { readonly messageId: string | undefined }
   readonly stored: KeptDelivery
 }
@@ -144,7 +146,7 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
     const error = readable(thrown)
     // If `identify` throws, the message has no id. Every other error is about its content.
     const reason = identified || error instanceof UndecodableBody ? 'undecodable' : 'no-identity'
-    return refusal(delivery, event, settings, identity, reason, describeError(error))
+    return { ...refusal(delivery, event, settings, identity, reason, describeError(error)), thrown: error }
   }
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
+import { standingFor } from '../../../shared/error-channel.ts'
 import { describeError, inOwnWords } from '../../../shared/error-name.ts'
 import { plausible } from '../../retention/age.ts'
 import { Unprocessable } from '../unprocessable.ts'
@@ -180,7 +181,9 @@ function isThenable(value: unknown): value is PromiseLike<unknown> {
 
 /** A decoder's own message may quote the body. */
 function undecodable(error: unknown): UndecodableBody {
-  return error instanceof UndecodableBody ? error : new UndecodableBody(`decode failed: ${describeError(error)}`)
+  return error instanceof UndecodableBody
+    ? error
+    : standingFor(error, new UndecodableBody(`decode failed: ${describeError(error)}`))
 }
 
 function typeOf(delivery: Delivery, event: StructuredEvent | undefined, headers: boolean): string {

@@ -29,7 +29,7 @@ import { encodeDone } from '../../operation/done-outcome.ts'
 import { Ending, endingOf } from '../../operation/ending.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { recordWith } from '../../operation/operation.ts'
-import { named, type Subject } from '../../operation/subject.ts'
+import { factsOf, named, type Subject } from '../../operation/subject.ts'
 import { Watch } from '../../transaction/watch.ts'
 import { cancelledEnding } from '../cancel/outcome.ts'
 import { type OwnerEngine, ownerEngine, refuseEncrypted } from '../encrypted.ts'
@@ -42,6 +42,7 @@ import { compensatingReason, REJECTION_POSITION, Rejection, storedRejection } fr
 import { reportFailed, reportRefused, reportSlow, reportWaiting } from '../trouble.ts'
 import { replayCancelled } from './cancelled.ts'
 import { excusedOf, pausesInSlot } from './failure-count.ts'
+import { isHandlersError, withDetail } from './failure-detail.ts'
 import { endUnfinished } from './job-events.ts'
 import { saveLate } from './late-save.ts'
 import { listingOf, parksHandler, releaseAfterRefusal } from './refusal.ts'
@@ -370,7 +371,7 @@ class JobAttempt<Tx> {
         })
     const reason = this.#isCompensating ? compensatingReason(plain.reason) : plain.reason
     const compensates = this.#compensation !== undefined && this.#compensation.names.length > 0
-    const release = { ...plain, reason, ...(compensates && { compensates }) }
+    const release = this.#recordError({ ...plain, reason, ...(compensates && { compensates }) }, cause)
     try {
       for (let tries = 1; ; tries++) {
         const answer = await this.#engine.store.jobs.release(this.#claimed.lease, release)
@@ -389,6 +390,18 @@ class JobAttempt<Tx> {
       void releaseLate(this.#engine.store.jobs, this.#held, late)
       return this.#released(late, cause)
     }
+  }
+
+  /** Passes the handler's error to `onError`, and adds it to the release. */
+  #recordError(release: Release, cause: unknown): Release {
+    const { errors } = this.#engine.reporter.events
+    const detailed = withDetail(release, cause, errors.hasDetails, this.#settings.encryption?.ring ?? this.#engine.ring)
+    // A route passes its own errors.
+    if (this.#settings.saveLater === true || !isHandlersError(release, cause)) return detailed
+    const facts = factsOf(this.#subject, cause)
+    if (this.#claimed.workerReporter === undefined) errors.thrown('run-failed', facts)
+    else errors.failed('job-failed', facts)
+    return detailed
   }
 
   #released(release: Release, cause: unknown): Attempted {

@@ -203,7 +203,7 @@ test("the read-only role can write no table, and call no function that writes wi
 test('list shows the read-only role the same work as the application, without keys and error texts', async () => {
   // A retry that became due between the two commands would change its state.
   await pools.root.query(`update effectively_once.inbox_waiting set due_at = now() + interval '1 day'`)
-  const closed = /^(key|reason|lastError|history)$/
+  const closed = /^(key|reason|lastError|place|history)$/
   const listed = async (role: string) => {
     const { code, out } = await printed(role, 'list --json --still-ms 0')
     expect(code, out).toBe(0)

@@ -87,7 +87,7 @@ function timelineCases(open: () => Store<unknown>, options = {}): void {
       'job succeeded pay',
     ])
     expect(before.entries[0]?.atMs).toBeGreaterThan(0)
-    expect(before.entries[3]?.text).toBe('Attempt 1 of the job pay failed (RangeError).')
+    expect(before.entries[3]?.text).toMatch(/^Attempt 1 of the job pay failed \(RangeError at \S+\.ts:\d+:\d+\)\.$/)
     expect(before.entries[5]).toMatchObject({ providerKey, text: expect.stringContaining(providerKey) })
     expect(before.next.map(({ event, name }) => `${event} ${name}`)).toEqual([
       'due mail',

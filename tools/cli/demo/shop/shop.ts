@@ -105,6 +105,7 @@ async function openShop(connectionString: string, closing: Closing): Promise<Sho
       store: postgres(pool, { schema }),
       secrets,
       quiet: true,
+      errorDetails: true,
       purge: { historyMs: HISTORY_MS },
     })
     const kill = () => {

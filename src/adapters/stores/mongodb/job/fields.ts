@@ -4,6 +4,7 @@
  * @module
  */
 
+import { ATTEMPT_ENDS, detailsIn, failureText, summaryIn } from '../../../../contracts/store/failure-text.ts'
 import type { JobEvent, Lease, NewJob } from '../../../../contracts/store/job.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
@@ -101,7 +102,9 @@ export function finishedWith(record: NewRecord): Document {
 
 /** Appends to the history. A pipeline's stage reads the old fence, so a takeover passes the new one. */
 export function happened(event: JobEvent['event'], detail: string | null = null, fence?: number): Document {
-  const entry = { at: NOW, fence: fence ?? '$job.fence', event, detail: literal(detail && shortened(detail)) }
+  const details = ATTEMPT_ENDS.includes(event) ? detailsIn(detail) : undefined
+  const kept = detail && failureText(shortened(summaryIn(detail)), details)
+  const entry = { at: NOW, fence: fence ?? '$job.fence', event, detail: literal(kept) }
   return {
     'job.events': { $slice: [{ $concatArrays: ['$job.events', [entry]] }, -EVENTS_MAX] },
     'job.eventCount': { $add: ['$job.eventCount', 1] },

@@ -88,7 +88,10 @@ export class MongoLeases {
   }
 
   /** If an effect was resolved during this lease, the owner may have read it before, so `unknown` becomes due at once. */
-  release(lease: Lease, { state, dueInMs, failed, reason, compensates, count }: Release): Promise<FencedAnswer> {
+  release(
+    lease: Lease,
+    { state, dueInMs, failed, reason, detail, compensates, count }: Release,
+  ): Promise<FencedAnswer> {
     const isProven = state === 'unknown' && '$job.isResolved'
     return this.#asOwner('giving an operation back', lease, {
       state: { $cond: [isProven, 'processing', state] },
@@ -103,7 +106,7 @@ export class MongoLeases {
         'job.excused.waitingSince': count.excused.waitedMs === null ? null : fromNow(-count.excused.waitedMs),
       }),
       ...jobFields({ reason: shortened(reason), leaseUntil: null, isResolved: false }),
-      ...happened(state === 'processing' ? (failed ? 'failed' : 'released') : state, reason),
+      ...happened(state === 'processing' ? (failed ? 'failed' : 'released') : state, detail ?? reason),
     })
   }
 

@@ -7,6 +7,7 @@
 import type { Act, VersionedAct } from '../../../../contracts/store/act.ts'
 import { isCancelled } from '../../../../contracts/store/cancel.ts'
 import { isInDoubt } from '../../../../contracts/store/effect-resolution.ts'
+import { ATTEMPT_ENDS, DETAILS_MARK } from '../../../../contracts/store/failure-text.ts'
 import { type HandOver, isGivenUp } from '../../../../contracts/store/hand-over.ts'
 import {
   type JobEvent,
@@ -30,7 +31,7 @@ import { NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver.ts'
 import type { LeasedParts } from '../operation/documents.ts'
 import { audit } from '../schema/audit.ts'
-import { STEPS } from './documents.ts'
+import { JOBS, STEPS } from './documents.ts'
 import { dueNow, finishedWith, happened, JOB_BYTES_MAX, jobFields } from './fields.ts'
 import { remember } from './former.ts'
 import { listLeft } from './left-steps.ts'
@@ -137,6 +138,19 @@ export class MongoJobOperator {
       isLastPage = page.length < size
     }
     return summaries.slice(0, limit)
+  }
+
+  async lastEnds(ids: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    const ends = { $filter: { input: '$job.events', cond: { $in: ['$$this.event', ATTEMPT_ENDS] } } }
+    const stages = [
+      { $match: { _id: { $in: ids } } },
+      { $project: { end: { $last: ends } } },
+      { $project: { summary: { $first: { $split: [{ $ifNull: ['$end.detail', ''] }, DETAILS_MARK] } } } },
+    ]
+    const found = await this.#database.run('reading last errors', () =>
+      this.#database.collection(JOBS).aggregate<{ _id: string; summary: string }>(stages).toArray(),
+    )
+    return new Map(found.map(({ _id, summary }) => [_id, summary]))
   }
 
   async history(id: string): Promise<readonly JobEvent[]> {

@@ -109,6 +109,7 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
     redrive: (id, act) => operator.redrive(id, act, false) as Promise<'redriven' | 'notFound' | 'busy'>,
     handOver: (job, act) => operator.handOver(job, act),
     list: (filter) => operator.list(filter),
+    lastEnds: (ids) => operator.lastEnds(ids),
     history: (id) => operator.history(id),
   }
 }

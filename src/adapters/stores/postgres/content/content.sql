@@ -14,7 +14,7 @@ limit :limit::int;
 -- name: content.waiting
 -- prepared: no
 select id::text as id, consumer, queue, topic, type, content_type, ordering_key,
-  extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body
+  extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, last_error
 from :schema.inbox_waiting
 where message_id = :messageId::text
 order by seq

@@ -35,6 +35,7 @@ export function contentStore<C extends PgClient>(
         markId: String(row['id']),
         consumer: String(row['consumer']),
         delivery: toKeptDelivery(row),
+        lastError: row['last_error'] as string | null,
       })),
     quarantined: async (messageId, limit) =>
       (await read(sql.quarantined({ messageId, limit }))).map((row) => String(row['id'])),

@@ -13,7 +13,8 @@ insert into :schema.inbox_quarantine (
 select mark_id, reason, pg_catalog.clock_timestamp(), consumer, message_id, source, fingerprint, attempts,
   queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000), transport, body, error,
   pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
-    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', reason, 'error', error
+    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', reason,
+    'error', pg_catalog.split_part(error, pg_catalog.chr(30), 1)
   ))
 from unnest(
   :ids::uuid[], :consumers::text[], :sources::text[], :messageIds::text[], :fingerprints::bytea[], :reasons::text[],
@@ -46,7 +47,8 @@ insert into :schema.inbox_quarantine (
 select id, :reason::text, created_at, consumer, message_id, source, fingerprint, :attempt::int,
   queue, topic, type, content_type, ordering_key, sent_at, transport, body, coalesce(:error::text, last_error),
   :schema.inbox_history(history, pg_catalog.jsonb_build_object(
-    'attempt', :attempt::int, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', :reason::text, 'error', :error::text
+    'attempt', :attempt::int, 'at', pg_catalog.clock_timestamp(), 'event', 'quarantined', 'reason', :reason::text,
+    'error', pg_catalog.split_part(:error::text, pg_catalog.chr(30), 1)
   ))
 from moved;
 

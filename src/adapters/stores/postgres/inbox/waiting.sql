@@ -26,7 +26,8 @@ with stored as (
     end,
     queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000), transport, body, error,
     case when error is null then '[]'::jsonb else pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
-      'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'failed', 'error', error
+      'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'failed',
+      'error', pg_catalog.split_part(error, pg_catalog.chr(30), 1)
     )) end, wakes
   from unnest(
     :ids::uuid[], :consumers::text[], :sources::text[], :messageIds::text[], :fingerprints::bytea[], :reasons::text[],
@@ -164,7 +165,8 @@ set owner = null,
   attempts = case when :reason::text = 'failed' then :attempt::int else :attempt::int - 1 end,
   last_error = coalesce(:error::text, last_error),
   history = case when :error::text is null then history else :schema.inbox_history(history, pg_catalog.jsonb_build_object(
-    'attempt', :attempt::int, 'at', pg_catalog.clock_timestamp(), 'event', 'failed', 'error', :error::text
+    'attempt', :attempt::int, 'at', pg_catalog.clock_timestamp(), 'event', 'failed',
+    'error', pg_catalog.split_part(:error::text, pg_catalog.chr(30), 1)
   )) end
 where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int;
 

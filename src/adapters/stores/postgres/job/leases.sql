@@ -122,6 +122,6 @@ with released as (
   returning job.id, job.fence, job.reason
 )
 insert into :schema.job_event (operation_id, fence, event, detail)
-select id, fence, :event::text, reason
+select id, fence, :event::text, coalesce(:detail::text, reason)
 from released
 returning 'stored' as answer;

@@ -90,6 +90,14 @@ from :schema.job_event
 where operation_id = :id::uuid
 order by seq;
 
+-- name: job.last_ends
+-- prepared: no
+select id::text as id, pg_catalog.split_part(detail, pg_catalog.chr(30), 1) as summary
+from pg_catalog.unnest(:ids::uuid[]) id, lateral (
+  select detail from :schema.job_event where operation_id = id and event = any(:events::text[]) order by seq desc limit 1
+) newest
+where detail is not null;
+
 -- name: job.unaccounted
 -- prepared: no
 select operation_id, scope, name, provider_key, applied, /* data */ cause,

@@ -14,6 +14,7 @@ import {
   resolutionOf,
   withProof,
 } from '../../../../contracts/store/effect-resolution.ts'
+import { ATTEMPT_ENDS } from '../../../../contracts/store/failure-text.ts'
 import type { HandOver } from '../../../../contracts/store/hand-over.ts'
 import type {
   CallFinding,
@@ -141,6 +142,11 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
       version: Number(row['kind_version']),
       overdueMs: Number(row['overdue_ms']),
     }))
+  }
+
+  async lastEnds(ids: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    const { rows } = await this.#runner.ask(this.#sql.lastEnds({ ids, events: ATTEMPT_ENDS }), 'reading last errors')
+    return new Map(rows.map((row) => [String(row['id']), String(row['summary'])]))
   }
 
   async history(id: string): Promise<readonly JobEvent[]> {

@@ -296,7 +296,10 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     return this.#completions.add(outcomeValues(lease, record))
   }
 
-  async release(lease: Lease, { state, dueInMs, failed, reason, compensates, count }: Release): Promise<FencedAnswer> {
+  async release(
+    lease: Lease,
+    { state, dueInMs, failed, reason, detail, compensates, count }: Release,
+  ): Promise<FencedAnswer> {
     const event = state === 'processing' ? (failed ? 'failed' : 'released') : state
     const values = {
       ...leaseValues(lease),
@@ -307,6 +310,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
       excused: count?.excused.attempts ?? null,
       waitedMs: wholeMs(count?.excused.waitedMs ?? null),
       reason,
+      detail: detail ?? null,
       event,
       compensates: compensates ?? null,
     }

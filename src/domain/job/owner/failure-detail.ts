@@ -1,0 +1,36 @@
+/**
+ * Failure detail: the entry of a failed attempt in the history. The operation's `reason` stays bare, because programs compare it.
+ *
+ * @module
+ */
+
+import { failureText, withPlace } from '../../../contracts/store/failure-text.ts'
+import type { Release } from '../../../contracts/store/job.ts'
+import type { KeyRing } from '../../../encryption/key-ring.ts'
+import { originalOf } from '../../../shared/error-channel.ts'
+import { detailsOf } from '../../../shared/error-details.ts'
+import { sourceOf } from '../../../shared/error-source.ts'
+import { EffectRefused } from '../../effect/failure.ts'
+import { Suspended } from '../../effect/suspended.ts'
+import { encryptedDetails } from '../../encrypted/error-text.ts'
+import { LeftToCaller } from '../../operation/caller.ts'
+import { isGivenBack } from './given-back.ts'
+
+/** Leaves room for the place in an encrypted summary. */
+const REASON_CHARS_MAX = 150
+
+/** Whether the handler has failed, and not one of its calls. */
+export function isHandlersError({ failed }: Release, cause: unknown): boolean {
+  const isOurs = cause instanceof Suspended || cause instanceof EffectRefused || cause instanceof LeftToCaller
+  return failed && !isOurs && !isGivenBack(cause)
+}
+
+/** @param ring - That of the payload. */
+export function withDetail(release: Release, cause: unknown, hasDetails: boolean, ring: KeyRing | undefined): Release {
+  if (!(cause instanceof Suspended || isHandlersError(release, cause))) return release
+  const original = originalOf(cause)
+  const error = original instanceof Suspended ? original.cause : original
+  if (error === undefined) return release
+  const summary = withPlace(release.reason.slice(0, REASON_CHARS_MAX).toWellFormed(), sourceOf(error))
+  return { ...release, detail: failureText(summary, hasDetails ? encryptedDetails(detailsOf(error), ring) : undefined) }
+}
