@@ -15,7 +15,6 @@ export interface Draft {
   readonly columns?: Columns
   readonly effect: string
   readonly resultField: string
-  readonly isRefunds: boolean
   /** As a person has typed them. An end that is not typed follows the rows. */
   readonly from?: string
   readonly to?: string
@@ -31,7 +30,7 @@ export interface Draft {
 /** Enough for the header, and for the period of a small file. */
 const START_BYTES = 262_144
 
-const EMPTY: Draft = { options: {}, effect: '', resultField: '', isRefunds: false, edgeMinutes: '', mended: [] }
+const EMPTY: Draft = { options: {}, effect: '', resultField: '', edgeMinutes: '', mended: [] }
 
 export const draft = new Shared<Draft>(EMPTY)
 
@@ -71,7 +70,7 @@ export async function readColumns(options: StatementOptions): Promise<void> {
 }
 
 export async function compare(): Promise<void> {
-  const { file, options, effect, resultField, isRefunds, edgeMinutes } = draft.value
+  const { file, options, effect, resultField, edgeMinutes } = draft.value
   if (file === undefined) return
   const given: Comparing = {
     options,
@@ -80,7 +79,7 @@ export async function compare(): Promise<void> {
     ...periodOf(draft.value),
     edgeMs: edgeMinutes === '' ? undefined : Math.round(Number(edgeMinutes) * 60_000),
     resultField: resultField || undefined,
-    sign: isRefunds ? 'negative' : undefined,
+    sign: options.sign,
   }
   await asked(async (signal) => {
     change({ share: 0 })

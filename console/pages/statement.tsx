@@ -118,8 +118,10 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
       onChange={(column) => set({ column: { ...options.column, [name]: column } })}
     />
   )
-  const [[whereColumn, whereValue] = ['', '']] = options.where ?? []
-  const where = (column: string, value: string) => set({ where: column === '' ? undefined : [[column, value]] })
+  const whereColumn = options.where?.[0]?.[0] ?? ''
+  const whereValue = options.where?.map(([, value]) => value).join() ?? ''
+  const where = (column: string, values: string) =>
+    set({ where: column === '' ? undefined : values.split(',').map((value) => [column, value]) })
   return (
     <Card title="Check the columns" about={reading && `Read as ${reading.report ?? reading.format}.`}>
       <div class="card-body">
@@ -161,7 +163,12 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
               onChange={(column) => where(column, whereValue)}
             />
             {whereColumn && (
-              <Text label="has the value" value={whereValue} onChange={(value) => where(whereColumn, value)} />
+              <Text
+                label="has the value"
+                hint="Separate several with commas."
+                value={whereValue}
+                onChange={(value) => where(whereColumn, value)}
+              />
             )}
           </div>
           <Check
@@ -190,7 +197,7 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
   )
 }
 
-function Period({ columns, options, effect, resultField, isRefunds, from, to, edgeMinutes, share }: Draft) {
+function Period({ columns, options, effect, resultField, from, to, edgeMinutes, share }: Draft) {
   const [first, last] = proposedEnds(columns?.period)
   const zone = visible(options.zone ?? new Intl.DateTimeFormat().resolvedOptions().timeZone)
   const submit = (event: Event) => {
@@ -243,8 +250,8 @@ function Period({ columns, options, effect, resultField, isRefunds, from, to, ed
         </div>
         <Check
           label="Compare the negative rows, such as refunds"
-          checked={isRefunds}
-          onChange={(is) => change({ isRefunds: is })}
+          checked={options.sign === 'negative'}
+          onChange={(is) => void readColumns({ ...options, sign: is ? 'negative' : undefined })}
         />
         {share !== undefined && <progress aria-label="Comparing" {...(share < 1 && { value: share })} />}
         <div class="actions">

@@ -64,3 +64,10 @@ export function shifted(number: string, places: number, decimalsMin = 0): string
   const decimals = digits.slice(point).replace(/0+$/, '').padEnd(decimalsMin, '0')
   return (digits.slice(0, point).replace(/^0+/, '') || '0') + (decimals === '' ? '' : `.${decimals}`)
 }
+
+export function sumOf(...amounts: string[]): string {
+  const decimals = Math.max(...amounts.map((amount) => amount.split('.')[1]?.length ?? 0))
+  const unitsOf = (amount: string) => BigInt(amount.replace(/[\d.]+/, (number) => shifted(number, decimals)))
+  const sum = amounts.reduce((units, amount) => units + unitsOf(amount), 0n)
+  return String(sum).replace(/\d+/, (units) => shifted(units, -decimals, decimals))
+}

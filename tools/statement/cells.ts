@@ -19,3 +19,15 @@ export interface Table {
   /** Many rows at a time. */
   readonly rows: AsyncIterable<readonly Cells[]>
 }
+
+/** `Created (UTC)` and `created_utc` are one name. */
+export const plain = (name: string): string => name.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '')
+
+export function textAt({ cells }: Cells, at: number | undefined): string {
+  const text = at === undefined ? '' : (cells[at]?.trim() ?? '')
+  // Exports write ="007" so that a spreadsheet keeps the text.
+  return text.startsWith('="') && text.endsWith('"') ? text.slice(2, -1) : text
+}
+
+/** Programs that took an id for a number have written '007 or 4711.0. */
+export const idIn = (text: string): string => text.replace(/^'(\d+)$|^(\d{3,15})\.0$/, '$1$2')

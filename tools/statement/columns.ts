@@ -1,101 +1,35 @@
 /**
- * Which column means what, and which rows are payments: by the flags, by a provider's report, or by usual names.
+ * Which column means what: by the flags, by the layout of a provider's export, or by usual names.
  *
  * @module
  */
 
+import { plain } from './cells.ts'
+import { type Filter, ruleFilter } from './filters.ts'
+import { LAYOUTS } from './layouts/all.ts'
+import type { Layout, Names } from './layouts/layout.ts'
+import { ANY_FILE } from './layouts/usual.ts'
 import { quoted, ROLES, type Role, StatementError, type StatementOptions } from './options.ts'
 
-interface Report {
-  readonly name?: string
-  /** Columns that together only this report has. */
-  readonly marks: readonly string[]
-  /** The first name that the header has is taken. */
-  readonly columns: Readonly<Partial<Record<Role, readonly string[]>>>
-  /** A row is compared if each of these columns, where the file has it, matches. Values are given as `plain` makes them. */
-  readonly payments: Readonly<Record<string, RegExp>>
-}
-
-const STRIPE = {
-  name: "Stripe's itemized balance or payout report",
-  marks: ['reporting_category', 'gross'],
-  columns: {
-    id: ['source_id', 'charge_id', 'payment_intent_id'],
-    amount: ['gross'],
-    currency: ['currency'],
-    date: ['created_utc', 'created'],
-  },
-  payments: { reporting_category: /^charge$/ },
-} as const
-
-const REPORTS: readonly Report[] = [
-  // `gross` is converted to the currency of the balance, while our call named the customer's.
-  {
-    ...STRIPE,
-    marks: ['reporting_category', 'customer_facing_amount', 'customer_facing_currency'],
-    columns: { ...STRIPE.columns, amount: ['customer_facing_amount'], currency: ['customer_facing_currency'] },
-  },
-  STRIPE,
-  {
-    name: "PayPal's activity download",
-    marks: ['Transaction ID', 'Gross', 'TimeZone', 'Type', 'Status'],
-    columns: {
-      id: ['Transaction ID'],
-      reference: ['Invoice Number'],
-      amount: ['Gross'],
-      currency: ['Currency'],
-      date: ['Date'],
-      time: ['Time'],
-      zone: ['TimeZone'],
-    },
-    payments: {
-      Type: /^(?!.*(refund|revers|hold|release|fee|mass|payout|cancel|chargeback)).*(payment|virtualterminal)/,
-      Status: /^(?!denied|failed|cancel|expired|voided|unpaid)/,
-      'Balance Impact': /^(?!debit|memo)/,
-    },
-  },
-  {
-    name: "Adyen's settlement details report",
-    marks: ['Psp Reference', 'Gross Credit (GC)', 'Type'],
-    columns: {
-      id: ['Psp Reference'],
-      reference: ['Merchant Reference'],
-      amount: ['Gross Credit (GC)'],
-      currency: ['Gross Currency'],
-      date: ['Creation Date'],
-      zone: ['TimeZone'],
-    },
-    payments: { Type: /^settled(externally(withinfo)?)?$/ },
-  },
-]
-
-const DATES = ['created', 'created at', 'created date', 'creation date', 'date', 'transaction date', 'timestamp']
-const ANY_FILE: Report = {
-  marks: [],
-  columns: {
-    id: ['id', 'transaction id', 'charge id', 'payment id', 'psp reference'],
-    key: ['provider key', 'idempotency key'],
-    reference: ['reference', 'merchant reference', 'order id', 'invoice number'],
-    amount: ['amount', 'gross', 'gross amount', 'amount cents', 'amount in cents', 'amount minor'],
-    currency: ['currency', 'currency code'],
-    date: [...DATES, 'date time', 'time'].flatMap((name) => [`${name} utc`, name]),
-    time: ['time', 'time utc'],
-    zone: ['time zone'],
-  },
-  payments: {
-    status: /^(?!(failed|declined|denied|refused|cancell?ed|incomplete|requires(paymentmethod|confirmation|action))$)/,
-  },
-}
-
+/** All numbers are positions in the header. */
 export interface Columns {
-  readonly report: string | undefined
-  /** Positions in the header. */
+  readonly layout: Layout
   readonly at: Readonly<Partial<Record<Role, number>>>
-  readonly filters: readonly { readonly at: number; readonly keeps: (value: string) => boolean }[]
+  /** The columns that can hold a payment's id, beginning with `at.id`. */
+  readonly ids: readonly number[]
+  /** The places of a row's money, best first. Empty if `at` is the only one. */
+  readonly money: readonly Money[]
+  readonly filters: readonly Filter[]
+  readonly bodyAt: number | undefined
+  readonly stepAt: number | undefined
+  readonly partAt: number | undefined
 }
 
-/** `Created (UTC)` and `created_utc` are one name. */
-export const plain = (name: string): string => name.toLowerCase().replace(/[^\p{L}\p{N}]/gu, '')
+export interface Money {
+  readonly amount?: number | undefined
+  readonly currency?: number | undefined
+  readonly isConverted?: true | undefined
+}
 
 const WITH_CURRENCY = /^(?:amount|gross)(?: in |[ _]|\s*[([])([a-z]{3}|\p{Sc})[)\]]?$/iu
 
@@ -113,46 +47,93 @@ function onlyAmountWithCurrency(header: readonly string[]): string | undefined {
 
 /** The names that can have a meaning, as `plain` makes them. */
 export function knownNames({ column = {}, where = [] }: StatementOptions): ReadonlySet<string> {
-  const builtIn = [...REPORTS, ANY_FILE].flatMap(({ marks, columns, payments }) => [
-    ...marks,
-    ...Object.values(columns).flat(),
-    ...Object.keys(payments),
-  ])
+  const builtIn = [...LAYOUTS, ANY_FILE]
+    .flatMap(({ marks, columns, rules }) => [...marks, ...Object.values(columns), ...rules.map((rule) => rule.column)])
+    .flatMap((names) => names.filter((name) => typeof name === 'string'))
   return new Set([...builtIn, ...Object.values(column), ...where.map(([name]) => name)].filter(Boolean).map(plain))
 }
 
-export function chooseColumns(header: readonly string[], { column = {}, where = [] }: StatementOptions): Columns {
+/** The id may still be open, because the stored ids can show its column. */
+export function chooseColumns(header: readonly string[], options: StatementOptions): Columns {
+  const { column = {}, where = [], sign } = options
   const names = header.map(plain)
-  const has = (name: string) => names.includes(plain(name))
-  const refusal = (problem: string, option: 'column' | 'where') =>
-    new StatementError(`${problem}. The columns are ${header.slice(0, 60).map(quoted).join(', ')}`, { option })
-  const position = (name: string, option: 'column' | 'where'): number => {
-    const alike = [...names.keys()].filter((at) => names[at] === plain(name))
-    const [at, second] = alike.length > 1 ? alike.filter((one) => header[one] === name) : alike
-    if (at !== undefined && second === undefined) return at
-    const several = `Several columns are called ${quoted(name)}. Rename one, or choose with --${option}`
-    throw refusal(alike.length > 1 ? several : `No column is called ${quoted(name)}, as --${option} says`, option)
-  }
-  const report = REPORTS.find(({ marks }) => marks.every(has)) ?? ANY_FILE
-  const taken = Object.values(column).map(plain)
+  const all = (wanted: Names = []) =>
+    wanted.map((name) => (typeof name === 'number' ? name : names.indexOf(plain(name)))).filter((at) => at in names)
+  const first = (wanted?: Names) => all(wanted)[0]
+  const known = LAYOUTS.find(({ marks }) => marks.every((mark) => first(mark) !== undefined)) ?? ANY_FILE
+  const { refunds } = sign === 'negative' ? known : {}
+  const layout = { ...known, ...refunds, columns: { ...known.columns, ...refunds?.columns } }
+
+  const taken = all(Object.values(column).filter(Boolean))
   const at: Partial<Record<Role, number>> = {}
   for (const role of ROLES) {
-    const usual = report.columns[role]?.find((one) => has(one) && !taken.includes(plain(one)))
-    const name = column[role] ?? usual ?? (role === 'amount' ? onlyAmountWithCurrency(header) : undefined)
-    if (name === undefined || name === '') continue
-    at[role] = position(name, 'column')
-    taken.push(plain(name))
+    const usual = all(layout.columns[role]).find((one) => !taken.includes(one))
+    const name = column[role] ?? header[usual ?? -1] ?? (role === 'amount' ? onlyAmountWithCurrency(header) : '')
+    if (!name) continue
+    // With all fields, PayPal has two columns for the number of the invoice.
+    const mayRepeat = role === 'reference' && known !== ANY_FILE && column.reference === undefined
+    at[role] = (mayRepeat ? usual : undefined) ?? position(header, name, 'column')
+    taken.push(at[role])
   }
-  if (at.id === undefined && at.key === undefined && !column.reference) {
-    throw refusal("Name the column of the provider's ids with --column id=NAME, or of its keys with key=NAME", 'column')
+
+  const money: Money[] = []
+  if (column.amount === undefined && column.currency === undefined) {
+    const last = { amount: at.amount, currency: at.currency, isConverted: layout.isConverted }
+    for (const [amount, currency] of (layout.money ?? []).map(all)) {
+      if (currency !== undefined) money.push({ amount, currency })
+    }
+    Object.assign(at, money[0])
+    if (last.amount !== undefined && (money.length > 0 || last.isConverted)) money.push(last)
   }
-  const wanted = where.map(([name, value]) => ({ at: position(name, 'where'), value: plain(value) }))
-  const given = wanted.map((filter) => ({
-    at: filter.at,
-    keeps: (value: string) => wanted.some((one) => one.at === filter.at && one.value === plain(value)),
-  }))
-  const builtIn = Object.entries(report.payments)
-    .map(([name, kept]) => ({ at: names.indexOf(plain(name)), keeps: (value: string) => kept.test(plain(value)) }))
-    .filter((filter) => filter.at >= 0 && !given.some((one) => one.at === filter.at))
-  return { report: report.name, at, filters: [...builtIn, ...given] }
+
+  const wanted = where.map(([name, value]) => ({ at: position(header, name, 'where'), value: plain(value) }))
+  const given = wanted.map((filter): Filter => {
+    const values = wanted.filter((one) => one.at === filter.at).map(({ value }) => value)
+    return { at: filter.at, meaningOf: (value) => (values.includes(plain(value)) ? 'compared' : 'skipped') }
+  })
+  const builtIn = layout.rules.flatMap((rule) => {
+    const ruled = first(rule.column)
+    return ruled === undefined || given.some((one) => one.at === ruled) ? [] : ruleFilter(ruled, rule, sign)
+  })
+
+  if (known !== ANY_FILE && column.amount === undefined) {
+    const kind = layout.rules[0]?.column
+    if (at.amount === undefined) throw lackOf(layout, layout.columns.amount)
+    if (first(kind) === undefined && where.length === 0) throw lackOf(layout, kind)
+  }
+  const others = column.id === undefined ? all(layout.columns.id).filter((one) => !taken.includes(one)) : []
+  return {
+    layout,
+    at,
+    ids: at.id === undefined ? [] : [at.id, ...others],
+    money,
+    filters: [...builtIn, ...given],
+    bodyAt: first(layout.body?.slice(0, 1)),
+    stepAt: first(layout.steps?.column),
+    partAt: first(layout.part),
+  }
 }
+
+export function requireIds(header: readonly string[], { layout, at }: Columns, { column }: StatementOptions): void {
+  if (at.id !== undefined || at.key !== undefined || column?.reference) return
+  if (layout.name !== undefined && column?.id === undefined) throw lackOf(layout, layout.columns.id)
+  const problem = "Name the column of the provider's ids with --column id=NAME, or of its keys with key=NAME"
+  throw refusal(header, problem, 'column')
+}
+
+export const exportAgain = ({ name, howToExport }: Layout, lacked: string): string =>
+  `This file looks like ${name}, but lacks ${lacked}. Export it again. ${howToExport}`
+
+const lackOf = (layout: Layout, [name]: Names = []) =>
+  new StatementError(exportAgain(layout, `the column "${name}"`), { option: 'column' })
+
+function position(header: readonly string[], name: string, option: 'column' | 'where'): number {
+  const alike = [...header.keys()].filter((at) => plain(header[at] ?? '') === plain(name))
+  const [at, second] = alike.length > 1 ? alike.filter((one) => header[one] === name) : alike
+  if (at !== undefined && second === undefined) return at
+  const several = `Several columns are called ${quoted(name)}. Rename one, or choose with --${option}`
+  throw refusal(header, alike.length > 1 ? several : `No column is called ${quoted(name)}, as --${option} says`, option)
+}
+
+const refusal = (header: readonly string[], problem: string, option: 'column' | 'where') =>
+  new StatementError(`${problem}. The columns are ${header.slice(0, 60).map(quoted).join(', ')}`, { option })

@@ -4,8 +4,7 @@
  * @module
  */
 
-import type { Cells, Table } from './cells.ts'
-import { plain } from './columns.ts'
+import { type Cells, plain, type Table } from './cells.ts'
 import { StatementError } from './options.ts'
 
 const DEPTH_MAX = 4

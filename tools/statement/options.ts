@@ -17,6 +17,8 @@ export interface StatementOptions {
   readonly column?: Readonly<Partial<Record<Role, string>>> | undefined
   /** Only rows with one of these values in each of these columns. It replaces the built-in rule for such a column. */
   readonly where?: readonly (readonly [column: string, value: string])[] | undefined
+  /** `negative` reads the refunds of a known export in place of its payments. */
+  readonly sign?: 'positive' | 'negative' | undefined
   readonly decimal?: (typeof DECIMALS)[number] | undefined
   readonly dateOrder?: (typeof DATE_ORDERS)[number] | undefined
   /** For times without a zone: a name such as `Europe/Berlin`, or an offset. Default UTC. */

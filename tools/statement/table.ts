@@ -6,8 +6,7 @@
 
 import { CsvError, Parser } from 'csv-parse'
 import { parse } from 'csv-parse/sync'
-import type { Cells, Table } from './cells.ts'
-import { plain } from './columns.ts'
+import { type Cells, plain, type Table } from './cells.ts'
 import { jsonTable } from './json-lines.ts'
 import { LINE_BYTES_MAX, lineTooLong } from './lines.ts'
 import { StatementError } from './options.ts'

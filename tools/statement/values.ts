@@ -2,17 +2,18 @@
  * From the cells of a payment to a `StatementRow`.
  *
  * A column has one decimal separator and one order of day and month. Each cell rules out those in which it cannot be read.
- * A cell to which the remaining ones give different values is an open question, until a later row settles it.
+ * A cell to which the remaining ones give different values is an open question, until another row or a call settles it.
  *
  * @module
  */
 
+import type { StoredIds } from '../../src/domain/admin/comparison/file-rows.ts'
 import type { StatementRow } from '../../src/domain/admin/comparison/row.ts'
 import { decimalsOf } from '../../src/domain/admin/money.ts'
 import { currencyOf, jsonNumber, numberOf, shifted, writtenAmount } from './amount.ts'
-import type { Cells } from './cells.ts'
-import { type Columns, currencyInName, plain } from './columns.ts'
-import { dayOf, writtenDate } from './date.ts'
+import { type Cells, idIn, plain, textAt } from './cells.ts'
+import { type Columns, currencyInName, type Money } from './columns.ts'
+import { DAY_MS, dayOf, writtenDate } from './date.ts'
 import { DATE_ORDERS, DECIMALS, quoted, type Role, StatementError, type StatementOptions } from './options.ts'
 import { type Zone, zoneOf } from './zone.ts'
 
@@ -20,6 +21,8 @@ import { type Zone, zoneOf } from './zone.ts'
 export type Question = () => StatementError
 
 const ZONES_KEPT_MAX = 100
+/** Two readings of one date are at least 27 days apart. */
+const NEAR_CALL_MS = 7 * DAY_MS
 const ASKED = {
   decimal: ['an amount', 'the decimal separator', '--decimal point or --decimal comma'],
   dateOrder: ['a date', 'the order of day, month and year', '--date-order dmy, mdy or ymd'],
@@ -34,6 +37,9 @@ export class Values {
   /** Assumptions that the reader should know of. */
   readonly notes: Set<string> = new Set()
   columns: Columns
+  stored: StoredIds | undefined
+  /** A row has its amount only in another currency than its call. */
+  hasConversions = false
   readonly #header: readonly string[]
   readonly #options: StatementOptions
   readonly #decimals: Set<(typeof DECIMALS)[number]>
@@ -41,6 +47,7 @@ export class Values {
   readonly #zones = new Map<string, Zone | undefined>()
   readonly #usualCurrency: string | undefined
   #hasFractions = false
+  #unit = { name: '', isMinor: false }
 
   constructor(header: readonly string[], columns: Columns, options: StatementOptions) {
     const { decimal, dateOrder, zone, currency } = options
@@ -65,31 +72,63 @@ export class Values {
     const [id, providerKey, reference] = [this.#id(row, 'id'), this.#id(row, 'key'), this.#id(row, 'reference')]
     if (typeof money === 'function') return money
     if (typeof time === 'function') return time
-    const [{ amount, currency }, { atMs, isDay }] = [money, time]
-    return { id, providerKey, reference, amount, currency, atMs, isDay, line: row.line }
+    const { amount, currency } = this.#isConverted(row, id, money.currency) ? {} : money
+    return { id, providerKey, reference, amount, currency, atMs: time.atMs, isDay: time.isDay, line: row.line }
   }
 
-  cell({ cells }: Cells, role: Role): string {
-    const at = this.columns.at[role]
-    const text = at === undefined ? '' : (cells[at]?.trim() ?? '')
-    // Exports write ="007" so that a spreadsheet keeps the text.
-    return text.startsWith('="') && text.endsWith('"') ? text.slice(2, -1) : text
+  /** A row that is not compared can still show the order of day and month. */
+  learnFrom(row: Cells): void {
+    const date = this.cell(row, 'date')
+    if (this.#orders.size === 1 || !/^\d\d?[-/]\d/.test(date)) return
+    const parts = writtenDate(date)?.parts ?? []
+    this.#narrowOrders((order) => dayOf(parts, order) !== undefined)
+  }
+
+  cell(row: Cells, role: Role): string {
+    return textAt(row, this.#at(row, role))
   }
 
   name(role: Role): string {
     return this.#header[this.columns.at[role] ?? -1] ?? ''
   }
 
+  #at(row: Cells, role: Role): number | undefined {
+    const { at, ids, layout } = this.columns
+    if (role === 'amount' || role === 'currency') return this.#moneyAt(row)[role]
+    if (role !== 'id' || ids.length < 2) return at[role]
+    // A shop can have stored one kind of id for some payments, and another for the rest.
+    const stored = ids.find((one) => this.stored?.callOf(idIn(textAt(row, one))) !== undefined)
+    // An earlier step lacks the id of a later one, and must not count as a payment of its own.
+    return stored ?? (layout.steps ? undefined : ids.find((one) => textAt(row, one) !== '')) ?? at.id
+  }
+
+  #moneyAt(row: Cells): Money {
+    const { at, money } = this.columns
+    const filled = money.length > 1 ? money.find(({ amount }) => /[1-9]/.test(textAt(row, amount))) : undefined
+    return filled ?? money.at(-1) ?? at
+  }
+
+  #isConverted(row: Cells, id = '', currency?: string): boolean {
+    if (currency === undefined || this.#moneyAt(row).isConverted !== true) return false
+    const isConverted = (this.stored?.callOf(id)?.currency || currency) !== currency
+    this.hasConversions ||= isConverted
+    return isConverted
+  }
+
+  #narrowOrders(fits: (order: (typeof DATE_ORDERS)[number]) => boolean): void {
+    const unfit = [...this.#orders].filter((order) => !fits(order))
+    if (unfit.length < this.#orders.size) for (const order of unfit) this.#orders.delete(order)
+  }
+
   #id(row: Cells, role: Role): string | undefined {
     const text = this.cell(row, role)
-    // Programs that took the id for a number have written '007 or 4711.0.
-    if (!/^\d(?:[.,]\d+E\+?|E\+)\d+$/i.test(text)) return text.replace(/^'(\d+)$|^(\d{3,15})\.0$/, '$1$2') || undefined
+    if (!/^\d(?:[.,]\d+E\+?|E\+)\d+$/i.test(text)) return idIn(text) || undefined
     throw this.#error(row, role, 'has lost digits in a spreadsheet. Use the file as it was downloaded')
   }
 
   #money(row: Cells): Pick<StatementRow, 'amount' | 'currency'> | Question {
     const [text, stated] = [this.cell(row, 'amount'), this.cell(row, 'currency')]
-    const isJson = row.numbers?.includes(this.columns.at.amount ?? -1) === true
+    const isJson = row.numbers?.includes(this.#at(row, 'amount') ?? -1) === true
     const written = isJson ? { isNegative: text.startsWith('-'), digits: text, sign: '' } : writtenAmount(text)
     const signed = currencyOf(written?.sign ?? '')
     const currency = currencyOf(stated) ?? signed ?? this.#usualCurrency
@@ -105,7 +144,8 @@ export class Values {
       : this.#settled(row, 'decimal', this.#decimals, (decimal) => numberOf(written.digits, decimal, currency))
     if (number === undefined) throw this.#error(row, 'amount', 'is not an amount')
     if (typeof number === 'function') return number
-    const isMinor = this.#options.minorUnits ?? /(?:cents|minor|minorunits)$/.test(plain(this.name('amount')))
+    const { isHundredths, isUnsigned } = this.columns.layout
+    const isMinor = isHundredths ?? this.#options.minorUnits ?? this.#isNamedMinor()
     if (isMinor && number.includes('.')) throw this.#error(row, 'amount', 'is not in minor units', 'minorUnits')
     if (isMinor && currency === undefined)
       throw this.#error(row, 'amount', 'in minor units needs --currency', 'currency')
@@ -113,8 +153,15 @@ export class Values {
     this.#hasFractions ||= isMinor || /[.,]/.test(text)
     if (this.#hasFractions) this.notes.delete(NOTES.whole)
     else if (exponent > 0) this.notes.add(NOTES.whole)
-    const sign = written.isNegative && number !== '0' ? '-' : ''
-    return { amount: sign + shifted(number, isMinor ? -exponent : 0, exponent), currency }
+    const isNegative = isUnsigned ? this.#options.sign === 'negative' : written.isNegative
+    const places = isHundredths ? -2 : isMinor ? -exponent : 0
+    return { amount: (isNegative && number !== '0' ? '-' : '') + shifted(number, places, exponent), currency }
+  }
+
+  #isNamedMinor(): boolean {
+    const name = this.name('amount')
+    if (name !== this.#unit.name) this.#unit = { name, isMinor: /(?:cents|minor|minorunits)$/.test(plain(name)) }
+    return this.#unit.isMinor
   }
 
   #time(row: Cells): Pick<StatementRow, 'atMs' | 'isDay'> | Question {
@@ -126,6 +173,8 @@ export class Values {
     const { parts, timeMs } = written
     // Where dates have points, the day comes first.
     const order = written.order ?? (/^\d+\./.test(date) ? (this.#options.dateOrder ?? 'dmy') : undefined)
+    const call = order === undefined && this.#orders.size > 1 && this.stored?.callOf(this.#id(row, 'id') ?? '')
+    if (call) this.#narrowOrders((one) => Math.abs((dayOf(parts, one) ?? Infinity) - call.atMs) < NEAR_CALL_MS)
     const dayMs =
       order === undefined
         ? this.#settled(row, 'dateOrder', this.#orders, (one) => dayOf(parts, one))
@@ -140,8 +189,10 @@ export class Values {
       written || this.cell(row, 'zone') || (/utc\W*$/i.test(this.name('date') + this.name('time')) ? 'UTC' : '')
     const { zone: given } = this.#options
     if (stated === '' && given === undefined) this.notes.add(NOTES.utc)
+    const usual = given === undefined ? this.columns.layout.zones?.get(stated) : undefined
+    if (usual !== undefined) this.notes.add(`${stated} is read as ${usual}. --zone names another zone.`)
     if (this.#zones.size > ZONES_KEPT_MAX) this.#zones.clear()
-    const zone = this.#zones.get(stated) ?? zoneOf(stated) ?? zoneOf(given ?? (stated || 'UTC'))
+    const zone = this.#zones.get(stated) ?? zoneOf(stated) ?? zoneOf(given ?? usual ?? (stated || 'UTC'))
     this.#zones.set(stated, zone)
     if (zone !== undefined) return zone
     throw this.#error(row, written === '' ? 'zone' : 'date', 'does not name one time zone. Give it with --zone', 'zone')
@@ -168,7 +219,7 @@ export class Values {
   }
 
   #error(row: Cells, role: Role, problem: string, option?: keyof StatementOptions): StatementError {
-    const place = { line: row.line, column: this.name(role), option }
+    const place = { line: row.line, column: this.#header[this.#at(row, role) ?? -1] ?? '', option }
     return new StatementError(`${quoted(this.cell(row, role))} ${problem}`, place)
   }
 }

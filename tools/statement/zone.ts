@@ -14,7 +14,28 @@ const ABBREVIATIONS = new Map(
   [
     'Z+0 UTC+0 GMT+0 WET+0 WEST+1 BST+1 CET+1 CEST+2 MEZ+1 MESZ+2 EET+2 EEST+3',
     'EST-5 EDT-4 CDT-5 MST-7 MDT-6 PST-8 PDT-7 BRT-3 HKT+8 SGT+8 JST+9 AEST+10 AEDT+11 NZST+12 NZDT+13',
+    'HST-10 AKST-9 AKDT-8 SAST+2 MSK+3 AWST+8 KST+9 ACST+9.5 ACDT+10.5',
   ].flatMap((line) => [...line.matchAll(/([A-Z]+)(\S+)/g)].map(([, name, hours]) => [name, Number(hours)] as const)),
+)
+/** Square and Braintree name a zone as Ruby on Rails does: by one of these, or by its city. */
+const REGIONS = new Map(
+  Object.entries({
+    'Eastern Time (US & Canada)': 'America/New_York',
+    'Central Time (US & Canada)': 'America/Chicago',
+    'Mountain Time (US & Canada)': 'America/Denver',
+    'Pacific Time (US & Canada)': 'America/Los_Angeles',
+    'Atlantic Time (Canada)': 'America/Halifax',
+    'Indiana (East)': 'America/Indiana/Indianapolis',
+    Alaska: 'America/Juneau',
+    Arizona: 'America/Phoenix',
+    Hawaii: 'Pacific/Honolulu',
+    Newfoundland: 'America/St_Johns',
+    Saskatchewan: 'America/Regina',
+    Edinburgh: 'Europe/London',
+    Canberra: 'Australia/Sydney',
+    Osaka: 'Asia/Tokyo',
+    Sapporo: 'Asia/Tokyo',
+  }),
 )
 const OFFSET = /^(?:GMT|UTC)?([+-])(0?\d|1[0-4])(?::?([0-5]\d))?(?: [A-Z]+)?$/
 const DAYS_KEPT_MAX = 1_000
@@ -22,14 +43,19 @@ const DAYS_KEPT_MAX = 1_000
 export function zoneOf(name: string): Zone | undefined {
   const offsetMs = fixedOffsetMs(name)
   if (offsetMs !== undefined) return (clockMs) => clockMs - offsetMs
+  // Intl takes some abbreviations too, and reads BST as Bangladesh.
+  const timeZone = name.includes('/') ? name : (REGIONS.get(name) ?? zoneOfCity(name))
+  if (timeZone === undefined) return undefined
   try {
-    // Intl takes some abbreviations too, and reads BST as Bangladesh.
-    return name.includes('/')
-      ? ruled(new Intl.DateTimeFormat('en', { timeZone: name, timeZoneName: 'longOffset' }))
-      : undefined
+    return ruled(new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }))
   } catch {
     return undefined
   }
+}
+
+function zoneOfCity(city: string): string | undefined {
+  if (city === '') return undefined
+  return Intl.supportedValuesOf('timeZone').find((zone) => zone.endsWith(`/${city.replaceAll(' ', '_')}`))
 }
 
 function fixedOffsetMs(name: string): number | undefined {

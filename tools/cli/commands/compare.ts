@@ -19,7 +19,7 @@ export function compare(program: Command, io: CliIo): void {
     .requiredOption('--effect <name>', 'the name in op.effect; may be repeated', withName)
   onceOptions(zonedPeriodOptions(command))
     .option('--result-field <path>', "the field of the stored result with the provider's id (default: id)")
-    .addOption(new Option('--sign <sign>', 'negative for refunds with a minus').choices(['positive', 'negative']))
+    .addOption(new Option('--sign <sign>', 'negative compares the refunds').choices(['positive', 'negative']))
     .option('--edge-ms <ms>', "how far the provider's time can be from ours (default: 600000)", wholeNumber)
     .option('--csv <file>', 'write all differences to this file')
     .optionsGroup('Reading the file:')

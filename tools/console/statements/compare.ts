@@ -36,7 +36,7 @@ export const compare: Upload<'compare'> = async ({ admin, signal }, given, bytes
     csvRows++
   }
   try {
-    const statement = await openStatement(bytes, options)
+    const statement = await openStatement(bytes, { ...options, sign: settings.sign })
     const report = await admin.compare(statement.rows, { ...settings, onDifference, signal })
     const differences = [...shown.values()].flat().map((one) => withAct(one, settings.resultField))
     const reading = forPage(statement.reading())
@@ -61,7 +61,7 @@ function withAct(difference: Difference, resultField = 'id'): Compared['differen
 }
 
 function commandOf({ fileName, effect, fromMs, toMs, resultField, sign, edgeMs, options }: Comparing): string {
-  const { column = {}, where = [], minorUnits, ...others } = options
+  const { column = {}, where = [], minorUnits, sign: _, ...others } = options
   const [from, to] = [new Date(fromMs).toJSON(), new Date(toMs).toJSON()]
   const flags = [
     ...Object.entries({ effect, from, to, resultField, sign, edgeMs, ...others }),

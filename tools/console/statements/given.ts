@@ -28,6 +28,7 @@ const OPTIONS = new OptionTable<StatementOptions, keyof StatementOptions>(() => 
     }
     throw new TypeError(`${name} takes at most ${CONDITIONS_MAX} pairs of a column and a value (CONDITIONS_MAX)`)
   }),
+  sign: choice(['positive', 'negative'], undefined),
   decimal: choice(DECIMALS, undefined),
   dateOrder: choice(DATE_ORDERS, undefined),
   zone: optional(text),

@@ -20,6 +20,7 @@ const LABELS: Readonly<Record<string, string>> = {
   '--decimal point or --decimal comma': 'Decimals',
   '--date-order dmy, mdy or ymd': 'Order of dates',
   '--date-order': 'Order of dates',
+  '--result-field': 'Field of the result',
   '--zone': 'Time zone',
   '--currency': 'Currency of rows without one',
   '--minor-units': 'Amounts are in cents',

@@ -22,6 +22,7 @@ import { checkId, isName } from '../reference.ts'
 import { explain } from '../repair/explain.ts'
 import { REFUSED } from '../repair/notices.ts'
 import { CallTable, NAMES, ROWS_MAX } from './call-table.ts'
+import { type FileRows, storedIdsOf } from './file-rows.ts'
 import { Matching } from './matching.ts'
 import { readCalls } from './read-calls.ts'
 import type { CompareOptions, CompareReport } from './report.ts'
@@ -84,6 +85,8 @@ export async function compare(
   const kept = await Promise.all(effects.map((effect) => store.keptSinceMs(effect, RETENTION_DEFAULT_MS)))
   const known = kept.filter((sinceMs) => sinceMs !== undefined)
   const matching = new Matching(calls, { ...settings, keptSinceMs: known.length === 0 ? Infinity : Math.max(...known) })
+  const file = rows as Partial<FileRows>
+  file.useStoredIds?.(storedIdsOf(calls))
   for await (const row of rows) {
     const line = row?.line ?? tally.rows + 1
     checkRow(row, line)
@@ -92,13 +95,15 @@ export async function compare(
     if (difference !== undefined) await onDifference?.(difference)
     if (tally.rows % PROGRESS_EVERY === 0) await pause()
   }
+  const { mayLackRows = false, unchecked = [] } = file.omissions?.() ?? {}
+  matching.mayLackRows = mayLackRows
   for (let call = 0; call < calls.size; call++) {
     const difference = tally.add(matching.ofCall(call))
     if (difference !== undefined) await onDifference?.(difference)
     if (call % PROGRESS_EVERY === 0) await pause()
   }
   await pause()
-  return tally.report(known.length > 0, matching.remarks())
+  return tally.report(known.length > 0, matching.remarks(), unchecked)
 }
 
 export async function effectNames({ store }: Engine<unknown>): Promise<readonly string[] | undefined> {

@@ -24,6 +24,8 @@ export type Verdict = Difference | ApartReason | 'matched' | { readonly doubt: D
 const EXPIRED_NAMES_MAX = 2_000_000
 
 export class Matching {
+  /** Set after the last row, if the reader of a file has left out rows that may be payments. */
+  mayLackRows = false
   readonly #calls: CallTable
   readonly #bounds: Bounds
   /** Each combination of names that a row without a call had. */
@@ -106,6 +108,7 @@ export class Matching {
     const calls = this.#calls
     const isDone = calls.state(call) === 'done'
     if (calls.zone(call) !== 'inside') return 'edge'
+    if (this.mayLackRows) return 'omitted'
     if (!this.#coverage.couldList(call)) return 'uncovered'
     // "Not applied" leads to a new call, so it needs a statement that is known to name our calls.
     const canName = (name: Name) => calls.hash(call, name) !== 0 && (isDone || this.#proven.has(name))

@@ -16,7 +16,7 @@ export type Finding =
   | { readonly is: 'twin'; readonly firstLine: number; readonly other: string }
   | { readonly is: 'unlistedTwin'; readonly other: ComparedCall }
 
-export type Doubt = 'edge' | 'uncovered' | 'unnamed' | 'otherCall'
+export type Doubt = 'omitted' | 'edge' | 'uncovered' | 'unnamed' | 'otherCall'
 
 const PROOF_FLAGS = { found: '--found JSON', notApplied: '--not-applied' }
 const AS_JSON = "JSON is the result that the handler expects, with the provider's id."
@@ -116,6 +116,8 @@ export const DOUBTS: Readonly<Record<Doubt, string>> = {
   edge: 'The call is near an end of the period, so the next or previous statement may list it. A statement across that end decides it.',
   uncovered:
     'The rows do not show that the statement covers the time, currency and effect of this call. Check the period and its zone, or export a longer statement.',
+  omitted:
+    'Its row may have a value of unknown meaning, or be of a kind that this export leaves out. See the notes on the file.',
   unnamed: 'A row without a call may be its own, because the two have no kind of key, id or reference in common.',
   otherCall:
     'Another call has the same reference or key, so repeating this one could pay twice. Look both up at the provider.',

@@ -20,7 +20,13 @@ export class Tally {
   readonly #differences: Difference[] = []
   readonly #counts = { missing: 0, unknown: 0, twice: 0, amount: 0, 'failed-but-charged': 0, 'in-doubt': 0 }
   readonly #apart = { edgeRows: 0, edgeCalls: 0, expiredRows: 0, otherSignRows: 0, unmatchableCalls: 0, accounted: 0 }
-  readonly #undecided: Record<Doubt, ComparedCall[]> = { otherCall: [], unnamed: [], uncovered: [], edge: [] }
+  readonly #undecided: Record<Doubt, ComparedCall[]> = {
+    otherCall: [],
+    unnamed: [],
+    omitted: [],
+    uncovered: [],
+    edge: [],
+  }
 
   /** Returns the verdict if it is a difference. */
   add(verdict: Verdict | undefined): Difference | undefined {
@@ -40,16 +46,16 @@ export class Tally {
   }
 
   /** @param hasCalls - The store has a call of the effect, in any period. */
-  report(hasCalls: boolean, remarks: readonly string[]): CompareReport {
+  report(hasCalls: boolean, remarks: readonly string[], unchecked: readonly string[] = []): CompareReport {
     const { calls, rows, total, unreadable } = this
     const apart = this.#apart
     const uncompared = apart.edgeRows + apart.expiredRows + apart.otherSignRows
     const isVoid = (rows > 0 || !hasCalls) && rows === uncompared
-    const isPartial = apart.edgeRows + apart.expiredRows + apart.unmatchableCalls + unreadable > 0
+    const isPartial = apart.edgeRows + apart.expiredRows + apart.unmatchableCalls + unreadable + unchecked.length > 0
     const notes = Object.entries({ ...apart, unreadable })
       .filter(([, count]) => count > 0)
       .map(([reason, count]) => `${NOTES[reason as keyof typeof NOTES]}: ${count}.`)
-    notes.push(...remarks)
+    notes.push(...unchecked, ...remarks)
     if (!hasCalls) notes.push(NO_CALLS)
     else if (apart.expiredRows > 0) notes.push(KEEP_LONGER)
     if (isVoid) notes.push(INCONCLUSIVE)

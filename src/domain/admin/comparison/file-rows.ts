@@ -1,0 +1,41 @@
+/**
+ * What a comparison and the reader of a file (tools/statement) need of each other, besides the rows.
+ *
+ * @module
+ */
+
+import type { CallTable } from './call-table.ts'
+import type { StatementRow } from './row.ts'
+
+export interface StoredIds {
+  /** One of the ids, which shows their form. */
+  readonly example: string | undefined
+  /** The call whose result has this id. Its currency is empty without facts. */
+  callOf(id: string): { readonly atMs: number; readonly currency: string } | undefined
+}
+
+export interface Omissions {
+  /** The file may have had a call's row without the comparison getting it. */
+  readonly mayLackRows: boolean
+  /** A sentence for each thing in the file that could not be compared. */
+  readonly unchecked: readonly string[]
+}
+
+export interface FileRows extends AsyncIterable<StatementRow> {
+  /** Called before the first row. */
+  useStoredIds(stored: StoredIds): void
+  /** Called after the last row. */
+  omissions(): Omissions
+}
+
+export function storedIdsOf(calls: CallTable): StoredIds {
+  let first = 0
+  while (first < calls.size && calls.hash(first, 'id') === 0) first++
+  return {
+    example: first < calls.size ? calls.shown(first).providerId : undefined,
+    callOf(id) {
+      const [call] = calls.find('id', calls.hashesOf({ id }).id)
+      return call === undefined ? undefined : { atMs: calls.fromMs(call), currency: calls.currency(call) }
+    },
+  }
+}

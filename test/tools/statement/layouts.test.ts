@@ -1,0 +1,137 @@
+/** Providers' exports, compared with the calls in a database as the console does it. */
+import { Readable } from 'node:stream'
+import pg from 'pg'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../src/index.ts'
+import type { Comparing } from '../../../tools/console/protocol.ts'
+import { uploads } from '../../../tools/console/statements/index.ts'
+import { LAYOUTS } from '../../../tools/statement/layouts/all.ts'
+import { migratedDatabase } from '../../support/database.ts'
+import { exportsAt } from './exports.ts'
+import { lines, read } from './files.ts'
+
+const PERIOD = { fromMs: Date.now() - 86_400_000, toMs: Date.now() + 86_400_000 }
+const EXPORTS = Object.entries(exportsAt(Date.now()))
+const PAYMENTS = 'id,Amount,Amount Refunded,Currency,Status,Created (UTC)'
+
+let database: Awaited<ReturnType<typeof migratedDatabase>>
+let pool: pg.Pool
+let effects = 0
+
+beforeAll(async () => {
+  database = await migratedDatabase()
+  pool = new pg.Pool({ connectionString: database.url })
+})
+afterAll(async () => {
+  await pool.end()
+  await database.drop()
+})
+
+/** Makes a call for each id first. The call of `lost` stays in doubt. */
+async function compared(ids: readonly string[], text: string, given: Partial<Comparing> = {}) {
+  const once = createOnce({ store: postgres(pool), quiet: true })
+  const effect = `effect-${++effects}`
+  for (const id of ids) {
+    const facts = { amount: given.sign === 'negative' ? 500 : 2_000, currency: 'EUR', reference: `order-${id}` }
+    const call = () => (id === 'lost' ? Promise.reject(new Error('lost')) : { id })
+    const options = { request: null, delivery: 'at-most-once', patienceMs: 0, facts, call } as const
+    await once.run({ scope: effect, key: id, payload: null }, (op) => op.effect(effect, options)).catch(() => {})
+  }
+  return await uploads.compare(
+    { admin: once.admin, person: { name: 'ann', role: 'operator' }, signal: new AbortController().signal },
+    { ...PERIOD, effect, fileName: 'a.csv', options: {}, ...given },
+    Readable.from([Buffer.from(text)]),
+  )
+}
+
+test.each(EXPORTS)('%s: the payment and the refund match without options', async (name, { ids, text }) => {
+  const reading = { report: expect.stringContaining(name.replace(/,.*/, '')) }
+  const clean = { rows: 1, matched: 1, total: 0, isInconclusive: false, reading }
+  expect(await compared([ids[0]], text)).toMatchObject(clean)
+  const refunds = await compared([ids[1]], text, { sign: 'negative' })
+  expect(refunds).toMatchObject({ ...clean, command: expect.stringContaining('--sign negative') })
+})
+
+test('each layout has a source, steps to export it and a file here, whose amounts and times are read', async () => {
+  const atMs = Date.UTC(2026, 6, 20, 23, 30)
+  const names = new Set<string | undefined>()
+  for (const { text } of Object.values(exportsAt(atMs))) {
+    const { rows, reading } = await read(text)
+    expect(rows).toMatchObject([{ amount: '20.00', currency: 'EUR', atMs }])
+    expect((await read(text, { sign: 'negative' })).rows).toMatchObject([{ amount: '-5.00', currency: 'EUR', atMs }])
+    names.add(reading.report)
+  }
+  expect(LAYOUTS.filter(({ name, source, howToExport }) => !(names.has(name) && source && howToExport))).toEqual([])
+})
+
+test('the stored ids choose their column, also for a row above them that has no call', async () => {
+  const file = lines('id,amount,gateway', '1,20.00,g_new', '2,20.00,g_1')
+  const tried = { matched: 1, differences: [{ row: { id: 'g_new' } }], reading: { columns: { id: 'gateway' } } }
+  expect(await compared(['g_1'], file)).toMatchObject(tried)
+  expect(await compared(['g_1'], file.replace('id', 'no'))).toMatchObject(tried)
+  expect(await compared(['g_1'], file, { options: { column: { id: 'id' } } })).toMatchObject({ matched: 0 })
+  expect(await compared(['2'], lines('id,quantity', '7,2'))).toMatchObject({ matched: 0 })
+})
+
+test('a shop that has stored two kinds of id matches both', async () => {
+  const file = lines(`${PAYMENTS},PaymentIntent ID`, 'ch_1,20.00,0,eur,Paid,,pi_1', 'ch_2,20.00,0,eur,Paid,,pi_2')
+  expect(await compared(['ch_1', 'pi_2'], file)).toMatchObject({ matched: 2, total: 0 })
+})
+
+test('a value of unknown meaning is named, and its row proves nothing until a person names it', async () => {
+  const file = lines('id,reference,status', 'a,order-a,paid', 'b,order-b,R7', 'c,order-lost,✗')
+  const report = await compared(['a', 'b', 'lost'], file)
+  expect(report).toMatchObject({ matched: 1, total: 0, isInconclusive: true, apart: { unmatchableCalls: 2 } })
+  expect(report.notes.join()).toContain('status "R7": 1, status "✗": 1')
+  expect(await compared(['a'], file)).toMatchObject({ total: 0, isInconclusive: true })
+  const where = ['paid', 'R7'].map((value) => ['status', value] as const)
+  expect(await compared(['a', 'b'], file, { options: { where } })).toMatchObject({ matched: 2, isInconclusive: false })
+})
+
+test('a refund that an export of payments cannot list is not missing', async () => {
+  const report = await compared(['ch_1', 'ch_old'], lines(PAYMENTS, 'ch_1,20.00,5.00,eur,Paid,'), { sign: 'negative' })
+  expect(report).toMatchObject({ matched: 1, total: 0, isInconclusive: true })
+})
+
+test('a refund that has failed after it was sent does not pass', async () => {
+  const file = lines('reporting_category,source_id,gross', 'refund,re_1,-5.00', 'refund_failure,re_1,5.00')
+  const { isInconclusive, notes } = await compared(['re_1'], file, { sign: 'negative' })
+  expect([isInconclusive, notes.join()]).toEqual([true, expect.stringContaining('they failed: "re_1"')])
+})
+
+test('an amount that the file has only after a conversion is neither a difference nor checked', async () => {
+  const report = await compared(['ch_1'], lines('reporting_category,source_id,gross,currency', 'charge,ch_1,18.70,chf'))
+  expect(report).toMatchObject({ total: 0, isInconclusive: true })
+  expect(report.notes.join()).toContain('Export it again')
+})
+
+test.each([
+  ['"source_id"', 'ch_1', 'balance_transaction_id,gross,reporting_category\ntxn_1,20.00,charge'],
+  ['"pi_"', 'pi_1', `${PAYMENTS}\nch_1,20.00,0.00,eur,Paid,`],
+  ['"Transaction ID"', '1A', 'Date,Time Zone,Type,Status,Amount,Receipt ID'],
+  ['"Total Collected"', 'pay1', 'Date,Item,Gross Sales,Payment ID'],
+  ['"Type"', 'P1', 'Psp Reference,Gross Credit (GC)'],
+])('an export that lacks %s gets the steps to export it again', async (lacked, id, text) => {
+  await expect(compared([id], text)).rejects.toThrow(`${lacked}. Export it again. In `)
+})
+
+test('a repeated row and a second payment of an order stay differences among the steps of a payment', async () => {
+  const header = 'Psp Reference,Merchant Reference,Record Type,Main Amount'
+  const rows = ['P1,order-P1,Settled', 'P1,order-P1,Authorised', 'P1,order-P1,Authorised', 'P2,order-P1,Settled']
+  const report = await compared(['P1'], lines(header, ...rows.map((row) => `${row},20.00`)))
+  expect(report.differences.map(({ kind, row }) => `${kind} ${row?.line}`)).toEqual(['twice 4', 'twice 5'])
+})
+
+test("PayPal's settlement has hundredths of a yen, and a pending and a completed row are one payment", async () => {
+  const header = 'CH,Transaction ID,b,c,d,e,f,g,h,i,j,Transactional Status'
+  const { rows } = await read(lines(header, ...['P', 'S'].map((status) => `SB,1A,,,,T0006,,,CR,15000,JPY,${status}`)))
+  expect(rows).toMatchObject([{ amount: '150' }])
+})
+
+test('a skipped row, or the call of a row, shows the order of day and month', async () => {
+  const { rows } = await read(lines('id,date,status', 'a,03/04/2026,paid', 'b,13/04/2026,failed'))
+  expect(rows).toMatchObject([{ atMs: Date.UTC(2026, 3, 3) }])
+  const [year = '', month, day] = new Date().toJSON().split(/[-T]/)
+  expect(await compared(['a'], lines('id,date', `a,${day}/${month}/${year.slice(2)}`))).toMatchObject({ matched: 1 })
+})

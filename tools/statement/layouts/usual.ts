@@ -1,0 +1,40 @@
+/**
+ * The names and values that count in a file of no known layout.
+ *
+ * @module
+ */
+
+import { type Layout, type Names, oneOf, type Rule } from './layout.ts'
+
+const DATES = ['created', 'created at', 'created date', 'creation date', 'date', 'transaction date', 'timestamp']
+
+export const STATUS: Rule = {
+  column: ['status'],
+  other: oneOf(
+    'failed failure declined denied refused rejected blocked cancell?ed void(ed)? expired unpaid incomplete',
+    'requires(paymentmethod|source|sourceaction|confirmation|action)',
+  ),
+  // The provider has taken the call, also if the money is still on its way or has gone back since.
+  both: oneOf(
+    '() ok done paid(out)? succeeded success(ful)? completed? approved accepted confirmed processed charged captured',
+    'settled settling available cleared posted booked pending processing authori[sz]ed uncaptured requirescapture',
+    '(partial(ly)?)?refund(ed|pending)? disputed? dispute(lost|won) chargedback',
+  ),
+}
+
+export const REFERENCES: Names = ['reference', 'merchant reference', 'order id', 'invoice number']
+
+export const ANY_FILE: Layout = {
+  marks: [],
+  columns: {
+    id: ['id', 'transaction id', 'charge id', 'payment id', 'psp reference'],
+    key: ['provider key', 'idempotency key'],
+    reference: REFERENCES,
+    amount: ['amount', 'gross', 'gross amount', 'amount cents', 'amount in cents', 'amount minor'],
+    currency: ['currency', 'currency code'],
+    date: [...DATES, 'date time', 'time'].flatMap((name) => [`${name} utc`, name]),
+    time: ['time', 'time utc'],
+    zone: ['time zone'],
+  },
+  rules: [STATUS],
+}
