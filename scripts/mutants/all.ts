@@ -9,6 +9,7 @@ import { drillResultMutants } from './drill-results.ts'
 import { drillServiceMutants } from './drill-services.ts'
 import { endingMutants } from './endings.ts'
 import { errorMutants } from './errors.ts'
+import { exportMutants } from './exports.ts'
 import { finishMutants } from './finish.ts'
 import { formMutants } from './forms.ts'
 import { httpMutants } from './http.ts'
@@ -60,6 +61,7 @@ export const mutants: readonly Mutant[] = [
   ...cancelMutants,
   ...endingMutants,
   ...refusedMutants,
+  ...exportMutants,
   ...comparisonMutants,
   ...errorMutants,
   ...actMutants,

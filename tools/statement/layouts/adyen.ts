@@ -40,7 +40,10 @@ export const ADYEN: readonly Layout[] = [
     name: "Adyen's payment accounting report",
     source: 'https://docs.adyen.com/reporting/invoice-reconciliation/payment-accounting-report',
     howToExport: howToExport('Payment accounting'),
-    marks: [['Record Type'], ['Psp Reference', 'Main Amount']],
+    marks: [
+      ['Record Type', 'Captured (PC)'],
+      ['Psp Reference', 'Main Amount'],
+    ],
     columns: {
       ...COLUMNS,
       id: ['Psp Reference'],
