@@ -107,3 +107,17 @@ test('a mistake in a filter is refused, and never widens it', async (context) =>
   const misspelt = { actor: 'ann', reason: 'x', dryrun: true }
   await expect(once.admin.bulk('cancel', { of: 'operations' }, misspelt)).rejects.toThrow('did you mean "dryRun"')
 })
+
+test('jobs lists delayed jobs page by page, and a cancel with a scope spares other tenants', async (context) => {
+  const { once, cli } = await onPostgres(context)
+  const remind = once.define('remind', { handler: () => null })
+  for (const [at, scope] of ['acme', 'acme-2'].entries())
+    await remind.start({ scope, key: `key-${at}`, payload: null }, { delayMs: (at + 1) * 86_400_000 })
+  const { out } = await cli('jobs', '--state', 'delayed', '--limit', '1')
+  expect(out).toMatch(/DUE\n\S+ +delayed +remind +\["acme"\] +key-0 .*redrive ID/s)
+  expect((await cli('jobs', '--after', out.trim().split(' ').at(-1) ?? '')).out).toMatch(/DUE\n.*key-1/)
+  for (const scope of ['', '[acme', '[]'])
+    expect((await cli('cancel', '--waiting', '--scope', scope, ...ACT)).code).not.toBe(0)
+  expect((await cli('cancel', '--waiting', '--scope', 'acme', ...ACT)).out).toContain('1 of 1 operation cancelled')
+  expect(JSON.parse((await cli('jobs', '--json')).out).jobs).toMatchObject([{ key: 'key-1' }])
+})
