@@ -33,9 +33,8 @@ const CHILDREN = [
   'tools/drill/process/child.ts',
   'tools/drill/runner/child.ts',
 ]
-/** Stands for the code of an application, so it must not be among the chunks. */
-const DEMO_BUGS = 'tools/cli/demo/shop/bugs.ts'
-
+/** Stands for the code of an application, so it must not lie among the library's chunks. */
+const DEMO_BUGS = /\/tools\/cli\/demo\/shop\/bugs\.ts$/
 /** Its chunk also holds the static imports of the main door. Modules loaded at first use get chunks of their own. */
 const CORE = /\/src\/index\.ts$/
 /** The doors for HTTP import all of these, and a further file costs more time than its code. */
@@ -76,13 +75,14 @@ async function bundle(entries: readonly Door[], programs: readonly string[], chu
   })
   await build.write({
     dir: 'dist',
-    chunkFileNames: `${chunks}/[name].js`,
+    chunkFileNames: ({ name }) => `${name === 'bugs' ? 'cli/demo' : chunks}/[name].js`,
     codeSplitting: {
       groups: [
         { name: 'core', test: CORE },
         { name: 'small', test: SMALL },
         { name: 'conformance', test: SUITES, includeDependenciesRecursively: false },
         { name: 'provider', test: PROVIDER },
+        { name: 'bugs', test: DEMO_BUGS },
       ],
     },
     minify: false,
@@ -102,7 +102,7 @@ const all = doors()
 writeDeclarations(all.map(({ source }) => source))
 const client = all.filter(({ source }) => source.startsWith(CLIENT))
 const server = all.filter(({ source }) => !source.startsWith(CLIENT))
-await bundle(server, [...Object.values(manifest().bin).map(sourceOf), ...CHILDREN, DEMO_BUGS], 'shared/chunks')
+await bundle(server, [...Object.values(manifest().bin).map(sourceOf), ...CHILDREN], 'shared/chunks')
 await bundle(client, [], 'client/shared')
 await writeCommonJs(server, 'shared/cjs')
 await writeCommonJs(client, 'client/cjs')
