@@ -14,6 +14,8 @@ export async function compareStatements(world: World, admin: LiveAdmin): Promise
     const last = listed.at(-1)
     if (last === undefined) continue
     const rows = [...listed, { ...last, id: PLANTED }].map((charge) => rowOf(world, charge))
+    // An earlier row lets the whole statement decide the calls of the first round.
+    if (listed === charges) rows.unshift({ id: 'payout', amount: '-1', atMs: options.fromMs })
     const { differences } = await admin.compare(rows, options)
     if (!differences.some(({ row }) => row?.id === PLANTED)) last.order.faults.add('compare misses a second charge')
     for (const difference of differences) if (difference.row?.id !== PLANTED) await follow(world, admin, difference)
