@@ -81,7 +81,7 @@ export function Differences({ compared, mended }: { readonly compared: Compared;
                   : 'Not everything could be checked'
             }
           >
-            {matched > 0 && `${counted(matched, 'row')} matched.`}
+            {matched > 0 && `${counted(matched, 'row')} matched. Calls outside of the period may still lack a row.`}
           </Empty>
         ) : (
           <Table
