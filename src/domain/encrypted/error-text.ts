@@ -8,13 +8,13 @@
  */
 
 import { detailsIn, failureText, summaryIn } from '../../contracts/store/failure-text.ts'
+import { DETAILS_PLACE, encryptedDetails } from '../../encryption/error-details.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, hasKeyOf, isEncrypted, keyNameOf, opens } from '../../encryption/text.ts'
 import { ERRORS } from '../../shared/errors.ts'
 import { bareRefusal } from '../../shared/refused-reason.ts'
 
 const PLACE = 'error'
-const DETAILS_PLACE = 'error details'
 /** The store keeps 500 characters of a job's reason. Encrypted, this many bytes fit. */
 const REASON_BYTES_MAX = 300
 /** The members in which stores return error texts. */
@@ -28,10 +28,6 @@ export function encryptedError(text: string, ring: KeyRing): string {
     Object.hasOwn(ERRORS, summary) ? summary : encryptText(summary, PLACE, ring),
     details && encryptedDetails(details, ring),
   )
-}
-
-export function encryptedDetails(details: string, ring: KeyRing | undefined): string {
-  return ring === undefined ? details : encryptText(details, DETAILS_PLACE, ring)
 }
 
 /** The details in a stored text. The caller must write the audit. */

@@ -6,13 +6,13 @@
 
 import { failureText, withPlace } from '../../../contracts/store/failure-text.ts'
 import type { Release } from '../../../contracts/store/job.ts'
+import { encryptedDetails } from '../../../encryption/error-details.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { originalOf } from '../../../shared/error-channel.ts'
 import { detailsOf } from '../../../shared/error-details.ts'
 import { sourceOf } from '../../../shared/error-source.ts'
 import { EffectRefused } from '../../effect/failure.ts'
 import { Suspended } from '../../effect/suspended.ts'
-import { encryptedDetails } from '../../encrypted/error-text.ts'
 import { LeftToCaller } from '../../operation/caller.ts'
 import { isGivenBack } from './given-back.ts'
 
