@@ -16,7 +16,7 @@ async function consume({ once }: Failing, options: object): Promise<void> {
   const broker = memoryBroker()
   broker.queue('billing', { topics: ['paid'] })
   await once.transaction(operation(), async ({ outbox }) => void (await outbox.add({ topic: 'paid', payload: 1 })))
-  await once.relay({ broker }).drain()
+  await once.relay({ broker }).start()
   const source = broker.source('billing')
   await once
     .consumer({ name: 'billing', source, attemptsMax: 1, handle: ({ message }) => void message.body, ...options })
