@@ -99,6 +99,10 @@ create index operation_refused on :schema.operation (refused_at, id) where refus
 -- optional: scope
 create index operation_scope on :schema.operation (scope collate "C", created_at);
 
+-- From indexes/operation_troubled.sql
+-- why:      finds failed jobs and abandoned requests among any number of healthy jobs, which have no entry in it.
+create index operation_troubled on :schema.operation (due_at, created_at) where state = 'processing':: :schema.operation_state and (due_at is null or failures > 0 or claims > 2);
+
 -- From 0005_job.sql
 -- What is unfinished, by state and oldest first, for people. Only unfinished rows never expire.
 create index operation_unfinished on :schema.operation (state, created_at, id) where expires_at = 'infinity'::timestamptz;
