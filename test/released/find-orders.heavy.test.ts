@@ -3,7 +3,6 @@ import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import type { Store } from '../../src/contracts/store/store.ts'
 import { createOnce, found } from '../../src/index.ts'
 import { ANN, unknownOrder } from '../domain/admin/orders.ts'
 import { idsOf, pay } from '../domain/admin/search/orders.ts'
@@ -39,8 +38,7 @@ test.for(['PostgreSQL', 'MongoDB'] as const)(
   'on %s, what 0.3.0 erased is not found, and what it stored is named',
   async (name) => {
     const { storeOf, hashed } = await PLACES[name]()
-    const open = (code: typeof today) =>
-      code.createOnce({ store: storeOf(code) as unknown as Store<unknown>, quiet: true, purge: false })
+    const open = (code: typeof today) => code.createOnce<unknown>({ store: storeOf(code), quiet: true, purge: false })
     const [once, old] = [open(today), open(released)]
     const named = { hits: [], unsearched: [expect.stringContaining('an earlier release stored')] }
 
