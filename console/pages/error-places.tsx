@@ -31,12 +31,14 @@ export function LastError({ entries, next }: Story) {
   const of = last.part === 'delivery' ? 'message' : 'operation'
   return (
     <Card title="Last error" actions={<RevealButton of={of} id={last.id} label="Read error…" />}>
-      <p class="card-body">
-        {visible(last.name ?? 'The handler')} failed at <code>{visible(last.place)}</code>.{' '}
-        <span class="muted">
+      <div class="card-body">
+        <p>
+          {visible(last.name ?? 'The handler')} failed at <code>{visible(last.place)}</code>
+        </p>
+        <p class="muted">
           An operator can read its message and stack if <code>createOnce</code> has <code>errorDetails: true</code>.
-        </span>
-      </p>
+        </p>
+      </div>
     </Card>
   )
 }

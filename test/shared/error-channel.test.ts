@@ -48,7 +48,7 @@ const PARTS: readonly [part: string, code: string, fail: (shop: Failing, bug: ()
   ],
 ]
 
-describe.each([new Error('a bug'), 'a text'])('onError, for %s', (error) => {
+describe.each<unknown>([new Error('a bug'), 'a text'])('onError, for %s', (error) => {
   test.each(PARTS)('gets the value that %s throws, once', async (_, code, fail) => {
     const shop = new Failing(memory())
     await fail(shop, () => {

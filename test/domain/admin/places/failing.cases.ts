@@ -107,7 +107,7 @@ export function failingCases(store: () => unknown, encryption?: typeof ENCRYPTIO
     const { admin } = shop.once
     const ids = await shop.jobs([taxBug, taxBug, mailBug])
     const group = (await causes(admin, { of: 'operations' })).causes.find(({ filter }) => filter.kind === shop.name)
-    const places = Object.entries(group?.places ?? {}).sort()
+    const places = Object.entries(group?.places ?? {}).sort(([, one], [, other]) => other - one)
     expect(places.map(([, count]) => count)).toEqual([2, 1])
     const line = places[0]?.[0].replace(/:\d+$/, '') ?? ''
     const matching = async (error: string) =>

@@ -19,7 +19,7 @@ function allCases(store: () => unknown, encryption?: typeof ENCRYPTION): void {
     const id = await shop.message(taxBug, 2)
     expect(await shop.listed(id, id)).not.toContain(MARKER)
     expect((await shop.once.admin.message({ id }, ACT))[0]?.errorDetails).toContain(MARKER)
-    const { entries } = await shop.once.admin.audit()
+    const entries = await shop.once.admin.audit()
     expect(entries).toContainEqual(expect.objectContaining({ act: 'message.read', subject: id }))
   })
 }

@@ -19,7 +19,7 @@ function afterCatch(change: (error: Error) => Error): () => Promise<never> {
   return () =>
     Promise.resolve()
       .then(taxBug)
-      .catch((error: Error) => Promise.reject(error.stack && change(error)))
+      .catch((error: Error) => Promise.reject(change(Object.assign(error, { stack: error.stack }))))
 }
 
 const ofLibrary = (cause?: Error) =>
