@@ -46,9 +46,14 @@ describe('PostgreSQL, encrypted, on a guarded pool', () => {
 })
 
 describe('PGlite', () => {
-  let pool: pg.Pool | undefined
-  afterAll(() => pool?.end())
-  allCases(() => postgres((pool ??= migratedPglite())))
+  let pool: pg.Pool
+  beforeAll(async () => {
+    pool = migratedPglite()
+    // Its start must not count towards the store's time limits.
+    await pool.query('select')
+  })
+  afterAll(() => pool.end())
+  allCases(() => postgres(pool))
 })
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
