@@ -22,7 +22,7 @@ describe.skipIf(!isInstalled)('a new user of the demo', { timeout: 300_000 }, ()
   beforeAll(async () => {
     database = await createDatabase()
     demo = await startDemo(database.url)
-  })
+  }, 300_000)
   afterAll(async () => {
     await demo?.stop()
     await database.drop()
