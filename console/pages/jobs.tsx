@@ -5,7 +5,7 @@
  */
 
 import { useState } from 'preact/hooks'
-import type { JobsFilter, ListedJob } from '../../src/domain/admin/inspection/jobs.ts'
+import type { JobsFilter, ListedJob } from '../../src/domain/admin/search/jobs.ts'
 import { ActButton } from '../acts/act.tsx'
 import { BulkButton } from '../acts/bulk.tsx'
 import { linkTo, linkToStory, type Parameters } from '../data/place.ts'

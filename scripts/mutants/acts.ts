@@ -11,7 +11,7 @@ export const actMutants: readonly Mutant[] = [
     'scope-takes-longer-names': [
       'slice(0, -1)',
       'slice(0, -2)',
-      'test/domain/admin/inspection/jobs.test.ts',
+      'test/domain/admin/search/jobs.test.ts',
       'whole first parts',
     ],
   }),

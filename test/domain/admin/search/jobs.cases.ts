@@ -35,9 +35,9 @@ async function openShop(harness: StoreHarness, isEncrypted = false) {
   })
   const broken = once.define('broken', {
     failuresMax: 1,
-    handler: (_op, _: null) => Promise.reject(new Error('a bug')),
+    handler: (_op, _payload: null) => Promise.reject(new Error('a bug')),
   })
-  const mail = once.define('mail', { handler: (_op, _: null) => null })
+  const mail = once.define('mail', { handler: (_op, _payload: null) => null })
   async function all(filter: JobsFilter): Promise<ListedJob[]> {
     const { jobs, after } = await once.admin.jobs(filter)
     return [...jobs, ...(after === undefined ? [] : await all({ ...filter, after }))]
@@ -45,7 +45,7 @@ async function openShop(harness: StoreHarness, isEncrypted = false) {
   const until = (state: ListedJob['state'], count = 1) =>
     eventually(`${count} are ${state}`, async () => (await all({ state })).length === count)
   const work = () => once.worker({ kinds: [pay, broken], pollMs: 10 }).start()
-  const keys = async (filter: JobsFilter) => (await all(filter)).map(({ key }) => key)
+  const keys = async (filter: JobsFilter) => (await all(filter)).map(({ key }) => key ?? '')
   return { opened, once, pay, broken, mail, all, keys, until, work }
 }
 

@@ -31,7 +31,7 @@ test('a mistake in a filter is refused, and never widens it', async () => {
 test('the console shows references only to operators', async () => {
   const once = createOnce({ store: memory(), quiet: true })
   const charge = { request: null, delivery: 'keyed', facts: { reference: 'order-7' }, call: () => 1 } as const
-  const pay = once.define('pay', { handler: (op, _: null) => op.effect('charge', charge) })
+  const pay = once.define('pay', { handler: (op, _payload: null) => op.effect('charge', charge) })
   await pay.run({ scope: 'acme', key: 'k', payload: null })
   const url = await listening(
     operatorConsole(once, {

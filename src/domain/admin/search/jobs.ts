@@ -14,9 +14,9 @@ import { storeLack } from '../../../shared/store-lack.ts'
 import type { Engine } from '../../operation/engine.ts'
 import type { ScopeInput } from '../../operation/identity.ts'
 import { UUID } from '../reference.ts'
-import { callSearch } from '../search/calls.ts'
-import { ifAllowed } from '../search/search.ts'
 import { withinScope } from '../within-scope.ts'
+import { callSearch } from './calls.ts'
+import { ifAllowed } from './search.ts'
 
 export const JOB_STATES = [
   'processing',
