@@ -34,13 +34,16 @@ export interface ConnectionLimits {
 }
 
 interface Caller<C> extends InLine, Candidate {
-  /** Fires after each half of `acquireTimeoutMs`. */
+  /** Fires after each half of the longest wait. */
   readonly timer: NodeJS.Timeout
   /** Set if the caller has become an heir. */
   inherited: Tenure | undefined
   /** Without a client, the caller gets a place and asks the pool itself. */
   admit(client?: C): void
 }
+
+/** Waiting requests hold memory, and a caller that has left never gets its 503. */
+const FLOOD_WAIT_SHARE = 0.2
 
 /** Bounded access to one pool. */
 export class Connections<C extends PgClient> {
@@ -268,8 +271,12 @@ export class Connections<C extends PgClient> {
     })
   }
 
-  #admission(scope: string, sinceMs: number, limitMs: number, line: Line): Promise<C | undefined> {
+  #admission(scope: string, sinceMs: number, ownLimitMs: number, line: Line): Promise<C | undefined> {
     const { waitersMax, acquireTimeoutMs } = this.#limits
+    const isBrief = line === 'request' && this.#waiting.isFlooded
+    const waitMs = isBrief ? Math.ceil(acquireTimeoutMs * FLOOD_WAIT_SHARE) : acquireTimeoutMs
+    // A brief wait leaves an heir too little time for the COMMIT before it.
+    const limitMs = isBrief ? 0 : ownLimitMs
     return new Promise((admit, reject) => {
       const refuse = () => {
         clearTimeout(timer)
@@ -281,7 +288,7 @@ export class Connections<C extends PgClient> {
           ),
         )
       }
-      const halfMs = Math.ceil(acquireTimeoutMs / 2)
+      const halfMs = Math.ceil(waitMs / 2)
       let isFirstHalf = true
       const timer = setTimeout(() => {
         if (isFirstHalf) {
@@ -291,7 +298,7 @@ export class Connections<C extends PgClient> {
           if (caller.inherited !== undefined) this.#moveHeir(caller.inherited).catch(() => {})
           return
         }
-        const time = `${acquireTimeoutMs} ms (acquireTimeoutMs)`
+        const time = `${waitMs} ms (acquireTimeoutMs${isBrief ? ', shortened under overload' : ''})`
         if (caller.inherited === undefined) {
           this.#waiting.timedOut(caller)
           reject(

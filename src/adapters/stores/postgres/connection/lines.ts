@@ -28,12 +28,16 @@ const PASSES_MAX = 64
 /** Some callers always leave. Each request that is served in order offsets two passes, so more than one in eight must leave. */
 const OFFSET = 2
 const PASSES_MIN = -32
+/** So many more requests must time out than are served. That takes more than twice the capacity. */
+const FLOOD = 128
 
 export class Lines<W extends InLine> {
   readonly #queues: Readonly<Record<Line, FairQueue<W>>>
   #turn: Line = 'statement'
   /** If positive, so many more times a new request is served before the older ones. */
   #passes = PASSES_MIN
+  /** Recent time-outs of requests, less the requests that were served. */
+  #excess = 0
 
   /** @param lengthMax - Of each line. */
   constructor(lengthMax: number) {
@@ -42,8 +46,16 @@ export class Lines<W extends InLine> {
   }
 
   add(waiter: W): void {
-    if (this.#queues.request.first === undefined) this.#passes = PASSES_MIN
+    if (this.#queues.request.first === undefined) {
+      this.#passes = PASSES_MIN
+      this.#excess = 0
+    }
     this.#queues[waiter.line].add(waiter)
+  }
+
+  /** Only new requests are served, so one that is not served soon waits in vain. */
+  get isFlooded(): boolean {
+    return this.#excess >= FLOOD && this.#queues.request.first !== undefined
   }
 
   /** The waiter whose turn is next. */
@@ -59,14 +71,18 @@ export class Lines<W extends InLine> {
   /** Removes the first waiter of its line. One that is served out of turn changes no turns. */
   take(waiter: W): void {
     if (this.first === waiter) this.#turn = AFTER[waiter.line]
-    if (waiter.line === 'request') this.#addPasses(this.#passes > 0 ? -1 : -OFFSET)
     this.#queues[waiter.line].take(waiter)
+    if (waiter.line !== 'request') return
+    this.#addPasses(this.#passes > 0 ? -1 : -OFFSET)
+    this.#excess = Math.max(this.#excess - 1, 0)
   }
 
   /** A time-out earns only one pass, because each pass can cause a further time-out. */
   timedOut(waiter: W): void {
     this.#queues[waiter.line].remove(waiter)
-    if (waiter.line === 'request') this.#addPasses(1 - Math.min(this.#passes, 0))
+    if (waiter.line !== 'request') return
+    this.#addPasses(1 - Math.min(this.#passes, 0))
+    this.#excess = Math.min(this.#excess + 1, 2 * FLOOD)
   }
 
   callerLeft(): void {

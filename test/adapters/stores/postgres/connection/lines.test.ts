@@ -55,6 +55,27 @@ describe.for(Object.entries({ users, flood }))('a crowd of %s', ([, crowdOf]) =>
     }
   })
 
+  test.each([
+    [1, false],
+    [2, true],
+  ])('with %i time-outs for each served request is a flood: %s; an empty line never is', (timeouts, isFlooded) => {
+    const [waiting, lines] = [new Set(crowdOf(1_000)), new Lines(1_000)]
+    const leaving = (one: InLine | undefined) => {
+      waiting.delete(one as InLine)
+      return one as InLine
+    }
+    for (const one of waiting) lines.add(one)
+    for (let served = 0; served < 200; served++) {
+      for (const one of [...waiting].slice(0, timeouts)) lines.timedOut(leaving(one))
+      lines.take(leaving(lines.first))
+    }
+    expect(lines.isFlooded).toBe(isFlooded)
+    for (const one of waiting) lines.timedOut(one)
+    expect(lines.isFlooded).toBe(false)
+    lines.add(waiter('later'))
+    expect(lines.isFlooded).toBe(false)
+  })
+
   test('keeps its order if it is small', () => {
     const crowd = crowdOf(16)
     expect(servedOf(crowd, leave)).toEqual(crowd)
