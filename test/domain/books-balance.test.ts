@@ -100,6 +100,10 @@ describe(`the books balance, or a person is told (SEED=${SEED})`, { timeout: 1_2
       await balances(await onPostgres({ isGuarded: true }), 2_001, sized(0, 1, 5))
     })
 
+    test('on a small guarded pool whose transactions are serializable', async () => {
+      await balances(await onPostgres({ isGuarded: true, isTight: true }), 2_501, sized(0, 1, 4))
+    })
+
     test('on PGlite', async () => {
       await balances(await onPglite(), 3_001, sized(0, 1, 2))
     })

@@ -36,9 +36,17 @@ export async function inMemory(): Promise<Place> {
   }
 }
 
-export async function onPostgres({ isGuarded = false }: { readonly isGuarded?: boolean } = {}): Promise<EmptyPlace> {
+interface PoolPlan {
+  readonly isGuarded?: boolean
+  /** Few connections, so that requests and workers wait in their lines, and SERIALIZABLE as the default. */
+  readonly isTight?: boolean
+}
+
+const TIGHT = { max: 5, options: '-c default_transaction_isolation=serializable' }
+
+export async function onPostgres({ isGuarded = false, isTight = false }: PoolPlan = {}): Promise<EmptyPlace> {
   const database = await migratedDatabase()
-  const pool = new pg.Pool({ connectionString: database.url, max: 12, pipeline: !isGuarded })
+  const pool = new pg.Pool({ connectionString: database.url, pipeline: !isGuarded, ...(isTight ? TIGHT : { max: 12 }) })
   onTestFinished(() => pool.end().then(() => database.drop()))
   return await onPool(isGuarded ? guardedPool(pool) : pool, isGuarded)
 }
