@@ -161,12 +161,12 @@ export interface OperationStore<Tx> extends Opens<Attempt, OpenOptions, Operatio
   /** Refuses a handle on which no transaction is open: NOT_A_TRANSACTION. */
   assertTransaction(tx: Tx): Promise<void>
   /**
-   * As `assertTransaction`, but first marks the present point of the transaction, ahead of the caller's next statement. `addIn` with
-   * that mark fails if a rollback to a savepoint has undone the point.
+   * Marks the present point of the transaction, ahead of the caller's next statement. A write with that mark fails if a rollback
+   * to a savepoint has undone the point. The mark is undefined if there is no savepoint; otherwise `assertTransaction` has passed.
    *
    * @internal
    */
-  markedIn?(tx: Tx, add: (mark: unknown) => Promise<void>): Promise<void>
+  markedIn?<T>(tx: Tx, write: (mark: unknown) => Promise<T>): Promise<T>
   /** Adds messages in the caller's transaction. A wrapper of a store passes `mark` on. */
   addIn(tx: Tx, rows: readonly OutboxRow[], mark?: unknown): Promise<void>
   claimIn(tx: Tx, attempt: Attempt): Promise<InnerClaim>

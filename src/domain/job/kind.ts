@@ -298,10 +298,14 @@ export function defineKind<Tx, Payload, Result>(
     },
     async startIn(given, job, startOptions = {}) {
       const tx = handleOf(engine, given)
-      const start = await prepared(job, startOptions)
-      const started = await (starts.value ?? (await starts.get())).startIn(start, tx)
+      // The caller may change its objects once this call has returned. `write` gets an error, unless the mark fails first.
+      const preparing = prepared(job, startOptions)
+      preparing.catch(() => {})
+      const write = async (mark?: unknown) => (starts.value ?? (await starts.get())).startIn(await preparing, tx, mark)
+      // Nothing is awaited before `markedIn`, or the caller's next statement would come first.
+      const started = await (engine.store.operations.markedIn?.(tx, write) ?? write())
       if (!isChange(started)) return started
-      const { delayMs } = start.how
+      const { delayMs } = (await preparing).how
       const work = workInTransaction()
       if (work?.open === true) joinedOf(work).afterCommit.push(() => wake.ring(name, delayMs))
       else if (delayMs === 0) wake.ringSoon(name)

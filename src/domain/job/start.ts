@@ -36,6 +36,7 @@ export interface Start<Tx> {
   readonly isOurKey: boolean
   /** The work to which the job is linked. */
   readonly starter?: WorkInTransaction | undefined
+  readonly mark?: unknown
 }
 
 export interface StartSettings {
@@ -55,11 +56,11 @@ export function startAlone<Tx>(start: Start<Tx>): Promise<Started> {
   return admitted(start, (how) => store(start, how))
 }
 
-export async function startIn<Tx>(start: Start<Tx>, tx: Tx): Promise<Started> {
-  await start.engine.store.operations.assertTransaction(tx)
+export async function startIn<Tx>(start: Start<Tx>, tx: Tx, mark: unknown): Promise<Started> {
+  if (mark === undefined) await start.engine.store.operations.assertTransaction(tx)
   const work = workInTransaction()
   if (work !== undefined) work.hasStartedJob = true
-  const linked = { ...start, starter: work?.open === true ? work : undefined }
+  const linked = { ...start, mark, starter: work?.open === true ? work : undefined }
   return await admitted(linked, async (how) => startedOf(await storeIn(linked, how, tx)), tx)
 }
 
@@ -207,7 +208,7 @@ async function storeIn<Tx>(
   tx: Tx,
 ): Promise<Started | LatestAnswer> {
   const { engine, wanted, settings } = start
-  const stored = { ...newJob(engine, wanted, settings.version), startedBy: nameOf(start.starter) }
+  const stored = { ...newJob(engine, wanted, settings.version), startedBy: nameOf(start.starter), mark: start.mark }
   if (latest) return await latestOf(engine.store.jobs, 'latestIn')(tx, stored, delayMs)
   const answer = await engine.store.jobs.enqueueIn(tx, stored, delayMs)
   if (answer !== 'exists') return answer === 'stored' ? 'started' : 'busy'

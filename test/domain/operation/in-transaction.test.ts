@@ -151,6 +151,29 @@ describe('once.in(tx)', () => {
     ),
   )
 
+  test.each([undefined, 'replace', 'latest'] as const)(
+    'B43: an unawaited job does not survive the rollback of its savepoint, with whenExists %s',
+    async (whenExists) => {
+      const encryption = { current: 'a', keys: { a: keyOf(1) } }
+      const once = createOnce({ store: postgres(guard.admin), encryption, quiet: true })
+      const kind = once.define('ship', { handler: async () => {} })
+      const job = { scope: 'savepoint', key: `order-${whenExists}`, payload: null }
+      const overtake = async (tx: pg.PoolClient) => {
+        await tx.query('savepoint part')
+        const starting = kind.startIn(tx, job, { whenExists }).catch((error: unknown) => error)
+        await tx.query('rollback to part')
+        expect(await starting).toMatchObject({ code: 'NOT_A_TRANSACTION' })
+      }
+      await withClient(async (client) => {
+        await client.query('begin')
+        await overtake(client)
+        await client.query('commit')
+      })
+      await once.transaction({ ...job, scope: 'work' }, ({ tx }) => overtake(tx))
+      expect(await kind.start(job)).toBe('started')
+    },
+  )
+
   test('SC25: pools, idle clients and failed transactions are NOT_A_TRANSACTION', () =>
     withClient(async (client) => {
       const refused = { code: 'NOT_A_TRANSACTION' }

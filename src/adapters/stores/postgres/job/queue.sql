@@ -1,5 +1,5 @@
 -- Starting, replacing, parking and ending jobs. These statements can run on the caller's connection, so they are not prepared.
--- With a transactionId they do nothing in any other transaction.
+-- With a transactionId they do nothing in any other transaction, and with a mark (../operation/callers-outbox.ts) nothing after its rollback.
 -- With `waits` they answer `ahead`, and lock nothing, while only a worker knows whether the job has begun.
 
 -- name: job.transaction_id
@@ -17,7 +17,8 @@ select nullif(:schema.job_enqueue(
   :transactionId::text, :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode,
   :keyId::text, :fingerprint::bytea, :scope::text, :kind::text, :version::integer, :payload::text, :dueInMs::bigint,
   :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint
-), 'ended') as answer;
+), 'ended') as answer
+where :mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ','));
 
 -- name: job.replace
 -- prepared: no
@@ -25,7 +26,8 @@ select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead
   :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode, :keyId::text,
   :fingerprint::bytea, :kind::text, :version::integer, :payload::text, :dueInMs::bigint
 ), :id::uuid, :token::uuid, :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint) end as answer
-where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
+where (:transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8)
+  and (:mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ',')));
 
 -- name: job.latest
 -- prepared: no
@@ -35,7 +37,8 @@ select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead
   :mode:: :schema.operation_fingerprint_mode, :keyId::text, :fingerprint::bytea, :scope::text, :kind::text,
   :version::integer, :payload::text, :dueInMs::bigint
 ), :id::uuid, :token::uuid, :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint) end as answer
-where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
+where (:transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8)
+  and (:mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ',')));
 
 -- name: job.end
 -- prepared: no

@@ -49,6 +49,7 @@ import { owned } from '../connection/own-types.ts'
 import { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import type { PostgresMoves } from '../move/store.ts'
+import type { Mark } from '../operation/callers-outbox.ts'
 import { LookupGroup } from '../operation/lookup.ts'
 import { PostgresTransaction } from '../transaction/transaction.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
@@ -84,7 +85,7 @@ import {
 type NowOrLater<A> = A | Promise<A>
 /** A statement of ./queue.sql. */
 type QueueStatement<V> = (
-  values: NoInfer<V> & { readonly transactionId: string | null; readonly waits: boolean },
+  values: NoInfer<V> & { readonly transactionId: string | null; readonly mark: string | null; readonly waits: boolean },
 ) => PgStatement
 type StepAnswer = FencedAnswer | 'exists'
 
@@ -158,7 +159,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   }
 
   enqueueIn(tx: C, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'> {
-    return this.#askIn(tx, this.#sql.enqueueIn, this.#unclaimed(job, delayMs, tx), 'starting a job')
+    return this.#askIn(tx, this.#sql.enqueueIn, this.#unclaimed(job, delayMs, tx), 'starting a job', job)
   }
 
   replace(job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
@@ -166,7 +167,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   }
 
   replaceIn(tx: C, job: NewJob, delayMs: number | null): Promise<ReplaceAnswer> {
-    return this.#askIn(tx, this.#sql.replace, this.#unclaimed(job, delayMs, tx), 'replacing a job')
+    return this.#askIn(tx, this.#sql.replace, this.#unclaimed(job, delayMs, tx), 'replacing a job', job)
   }
 
   latest(job: NewJob, delayMs: number): Promise<LatestAnswer> {
@@ -179,7 +180,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
 
   latestIn(tx: C, job: NewJob, delayMs: number): Promise<LatestAnswer> {
     const values = { ...this.#unclaimed(job, delayMs), spareId: newRunId(job.id) }
-    return this.#askIn(tx, this.#sql.latest, values, 'starting a job')
+    return this.#askIn(tx, this.#sql.latest, values, 'starting a job', job)
   }
 
   end(record: NewRecord, by: string): Promise<EndAnswer> {
@@ -320,29 +321,30 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
 
   #ask<V, Answer>(sql: QueueStatement<V>, values: V, doing: string): Promise<Answer> {
     return whenSettled(async (waits) => {
-      const { rows } = await this.#runner.ask(sql({ ...values, transactionId: null, waits }), doing)
+      const { rows } = await this.#runner.ask(sql({ ...values, transactionId: null, mark: null, waits }), doing)
       return rows[0]?.['answer'] as Answer
     })
   }
 
-  async #askIn<V, Answer>(tx: C, sql: QueueStatement<V>, values: V, doing: string): Promise<Answer> {
-    await requireTransaction(tx, this.#settings)
+  async #askIn<V, Answer>(tx: C, sql: QueueStatement<V>, values: V, doing: string, job?: NewJob): Promise<Answer> {
+    const mark = job?.mark as Mark | undefined
+    if (mark === undefined) await requireTransaction(tx, this.#settings)
     let answer: unknown
     try {
       if (jobsIn(tx)?.takeReplan() === true) await tx.query(owned(this.#sql.discardPlans()))
       // The driver may have queued a ROLLBACK before our statement, which would then commit by itself (B43).
       const known: { transactionId?: string | undefined } = jobsIn(tx) ?? {}
-      known.transactionId ??= transactionBehind(tx)?.id
+      known.transactionId ??= transactionBehind(tx)?.id ?? (await mark?.transactionId)
       known.transactionId ??= String((await tx.query(owned(this.#sql.transactionId()))).rows[0]?.['xid'])
-      const { transactionId } = known
+      const point = { transactionId: known.transactionId, mark: mark?.number.toString() ?? null }
       answer = await whenSettled(
-        async (waits) => (await tx.query(owned(sql({ ...values, transactionId, waits })))).rows[0]?.['answer'],
+        async (waits) => (await tx.query(owned(sql({ ...values, ...point, waits })))).rows[0]?.['answer'],
       )
     } catch (error) {
       throw inYourTransaction(error, doing, this.#settings)
     }
     if (typeof answer === 'string') return answer as Answer
-    throw new OnceError('NOT_A_TRANSACTION', `The transaction ended before ${doing}`)
+    throw new OnceError('NOT_A_TRANSACTION', `The transaction ended before ${doing}, or was rolled back to a savepoint`)
   }
 
   #effectChange(lease: Lease, name: string, change: EffectChange): PgStatement {

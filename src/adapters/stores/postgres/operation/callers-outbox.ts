@@ -2,7 +2,7 @@
  * Caller's outbox: adds messages to a transaction of the application, whose own statements may come between ours.
  *
  * A call first sets a mark, a local setting that every rollback undoes, also one to a savepoint. Its insert writes nothing without
- * that mark, so it neither commits by itself nor outlives the savepoint in which it was called. (B43)
+ * that mark, so it neither commits by itself nor outlives the savepoint in which it was called. `startIn` uses the same marks. (B43)
  *
  * @module
  */
@@ -36,13 +36,13 @@ export class CallersOutbox {
   }
 
   /** Gives the mark to the driver before it returns. */
-  async marked(tx: PgClient, add: (mark: Mark) => Promise<void>): Promise<void> {
+  async marked<T>(tx: PgClient, write: (mark: Mark) => Promise<T>): Promise<T> {
     requireClient(tx)
     const mark = this.#unanswered.get(tx) ?? this.#newMark(tx)
     mark.calls += 1
     try {
       await mark.transactionId
-      await add(mark)
+      return await write(mark)
     } finally {
       // A driver that throws at once gives no answer.
       if (this.#unanswered.get(tx) === mark) this.#unanswered.delete(tx)
@@ -94,6 +94,6 @@ export class CallersOutbox {
   }
 
   readonly #explain = (error: unknown): never => {
-    throw inYourTransaction(error, 'adding messages', this.#settings)
+    throw inYourTransaction(error, 'adding messages or a job', this.#settings)
   }
 }

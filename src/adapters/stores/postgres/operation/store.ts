@@ -211,8 +211,9 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   }
 
   /** @internal */
-  markedIn(tx: C, add: (mark: unknown) => Promise<void>): Promise<void> {
-    return this.#outbox.marked(tx, add)
+  markedIn<T>(tx: C, write: (mark: unknown) => Promise<T>): Promise<T> {
+    // The id of our own transaction is known, so a mark would cost a round trip.
+    return transactionBehind(tx)?.hasSavepoint === false ? write(undefined) : this.#outbox.marked(tx, write)
   }
 
   addIn(tx: C, rows: readonly OutboxRow[], mark?: unknown): Promise<void> {

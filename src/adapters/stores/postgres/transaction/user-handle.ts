@@ -38,6 +38,8 @@ export interface HandledTransaction {
   readonly isUsedDirectly: boolean
   /** Counts those statements. */
   readonly directStatements: number
+  /** One of them may have set a savepoint. */
+  readonly hasSavepoint: boolean
   /** Query objects that have not ended, also those of a guarded pool that wait for their turn. Later statements wait for them. */
   openCursors: number
   sessions: SessionUse | undefined
@@ -69,6 +71,7 @@ export interface HandledTransaction {
 }
 
 const OWN_STATEMENT = '/* effectively-once:'
+const SAVEPOINT = /savepoint/i
 const DISK_FULL = '53100'
 const ENDED = Promise.resolve()
 
@@ -102,6 +105,7 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
   readonly written: Written = new Written()
   statements = 0
   directStatements = 0
+  hasSavepoint = false
   openCursors = 0
   sessions: SessionUse | undefined
   underOwnRole: HandledTransaction['underOwnRole']
@@ -199,8 +203,11 @@ export class UserHandle<C extends PgClient> implements HandledTransaction, Proxy
   }
 
   readonly #query = (...args: unknown[]): unknown => {
-    if (!textOf(args).startsWith(OWN_STATEMENT)) this.directStatements += 1
-    else if (this.underOwnRole !== undefined) return this.underOwnRole(() => this.query(args))
+    const text = textOf(args)
+    if (!text.startsWith(OWN_STATEMENT)) {
+      this.directStatements += 1
+      this.hasSavepoint ||= SAVEPOINT.test(text)
+    } else if (this.underOwnRole !== undefined) return this.underOwnRole(() => this.query(args))
     return this.query(args)
   }
 

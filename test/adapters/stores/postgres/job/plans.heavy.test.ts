@@ -74,7 +74,7 @@ afterAll(() => database.close())
 
 const lease = { id: randomUUID(), token: randomUUID(), fence: 1n }
 const job = newJob({ kind: 'k1', payload: '{}' })
-const insert = { startedBy: null, ...jobValues(job, '1', 1_000, 0), transactionId: null, waits: true }
+const insert = { startedBy: null, ...jobValues(job, '1', 1_000, 0), transactionId: null, mark: null, waits: true }
 const outcome = outcomeValues(lease, recordOf(job))
 const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
 const act = { actor: 'a', reason: 'r' }

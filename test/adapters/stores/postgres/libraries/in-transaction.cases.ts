@@ -67,6 +67,18 @@ export function inTransactionCases(library: Library, name: Name): void {
     },
   )
 
+  test.each(['alone', 'in a work'])('an unawaited job ends with its savepoint %s', async (where) => {
+    const [undone, kept] = [newOperation(), newOperation()]
+    const place = () =>
+      library.transaction(async (tx) => {
+        await library.rows('savepoint part', tx)
+        await Promise.all([kind.startIn(tx, undone).catch(() => {}), library.rows('rollback to savepoint part', tx)])
+        await kind.startIn(tx, kept)
+      })
+    await (where === 'alone' ? place() : run(place))
+    expect([await kind.start(undone), await kind.start(kept)]).toEqual(['started', 'exists'])
+  })
+
   test('a key is busy while the transaction that stored its outcome is open', async () => {
     const operation = newOperation()
     await library.transaction(async (tx) => {
