@@ -425,6 +425,8 @@ export interface JobStore<Tx>
     Parks<Tx>,
     Unaccounted,
     Overdue {
+  /** @internal So many steps wait for a connection that a further request of this scope should not begin. */
+  isOverloaded?(scope: string): boolean
   /**
    * Claims a new operation: inserts it as `processing` under the unique constraint. Concurrent claims share a
    * statement; each has its own answer and its own error.

@@ -32,7 +32,7 @@ import { type Accepting, prepareJob } from '../handler/accept.ts'
 import { isPromise } from '../hooks.ts'
 import type { Policy } from '../policy.ts'
 import { Abandoned } from '../reports/abandoned.ts'
-import { callerLeft } from '../reports/crowd.ts'
+import { callerLeft, stepsWait } from '../reports/crowd.ts'
 import { endingOfResponse, notStorable } from '../response/outcome.ts'
 import { acceptedResponse, problemOf } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'
@@ -72,6 +72,7 @@ export class LeasedFlow<Tx, Req> {
     references: References,
     body: RequestBody,
   ): Promise<GuardAnswer> {
+    if (this.#engine.store.jobs.isOverloaded?.(attempt.scope) === true) throw stepsWait()
     const ref = references.of(attempt.id)
     let produced: Produced | undefined
     let refusal: EffectRefused | undefined

@@ -66,10 +66,18 @@ export class Crowd {
   }
 }
 
+const CURE = { hint: 'If this happens often, shorten the transactions or raise `max` of the pool.' }
+
 /** A 503, and not silence, because a host may report a caller as gone that still waits. */
 export function callerLeft(store: Store<unknown>): OnceError {
   store.callerLeft?.()
-  return new OnceError('TOO_BUSY', 'The caller left while all connections were taken, so the handler did not run', {
-    hint: 'If this happens often, shorten the transactions or raise `max` of the pool.',
-  })
+  return new OnceError('TOO_BUSY', 'The caller left while all connections were taken, so the handler did not run', CURE)
+}
+
+export function stepsWait(): OnceError {
+  return new OnceError(
+    'TOO_BUSY',
+    'The steps of earlier requests wait for connections, so the handler did not run',
+    CURE,
+  )
 }

@@ -15,10 +15,10 @@ const POLL = { timeout: 30_000, interval: 5 }
 const database = await migratedDatabase()
 afterAll(() => database.drop())
 
-function open() {
+function open(acquireTimeoutMs = 60_000) {
   const pool = new pg.Pool({ connectionString: database.url, max: 2 })
   const warnings: { code: string; message: string }[] = []
-  const store = postgres(pool, { acquireTimeoutMs: 60_000 })
+  const store = postgres(pool, { acquireTimeoutMs })
   const once = createOnce({ store, onEvent: (warning) => void warnings.push(warning) })
   onTestFinished(() => once.close().then(() => pool.end()))
   return { pool, store, once, warnings }
@@ -81,4 +81,43 @@ test('an overloaded route answers 503 with Retry-After, and one warning names it
       message: expect.stringMatching(/^POST \/orders .*is overloaded: .* about [\d.]+ requests a second.*Raise `max`/),
     },
   ])
+})
+
+test("while steps time out, a request with mode: 'run' gets 503 before its handler, and its retry runs", async () => {
+  const { once, pool } = open(200)
+  // Connecting may take longer than that limit.
+  await Promise.all([pool.query('select'), pool.query('select')])
+  const operation = () => ({ scope: randomUUID(), key: randomUUID(), payload: null })
+  const latch = new Latch()
+  const holding = once.transaction(operation(), () => latch.wait())
+  await latch.reached
+  let isOver = false
+  const steps = Array.from({ length: 10 }, async () => {
+    const step = () => once.run(operation(), (op) => op.transaction('book', async () => {}))
+    for (let isLast = false; !isLast; isLast = isOver) await step().catch(() => {})
+  })
+  const ran = new Set<string | null>()
+  const options = { scope: () => 'shop', operation: 'POST /orders', mode: 'run' } as const
+  const handle = idempotency(once, options, async (request) => {
+    ran.add(request.headers.get('idempotency-key'))
+    return new Response('made')
+  })
+  let key = ''
+  const post = () =>
+    handle(new Request('http://127.0.0.1/orders', { method: 'POST', headers: { 'idempotency-key': key } }))
+  const postAnother = async () => {
+    key = randomUUID()
+    const { status, headers } = await post()
+    return { status, isRetried: headers.has('retry-after'), hasRun: ran.has(key) }
+  }
+  try {
+    await expect
+      .poll(postAnother, { ...POLL, timeout: 20_000 })
+      .toEqual({ status: 503, isRetried: true, hasRun: false })
+  } finally {
+    isOver = true
+    latch.open()
+    await Promise.all([holding, ...steps])
+  }
+  expect((await post()).status).toBe(200)
 })

@@ -27,7 +27,7 @@ import { MongoSteps } from './steps.ts'
 import { inAct, unlessBusy } from './transactions.ts'
 import { MongoUnaccounted } from './unaccounted.ts'
 
-export type MongoJobs<Tx> = Required<Omit<JobPart<Tx>, 'ownOpen' | 'settleAhead'>>
+export type MongoJobs<Tx> = Required<Omit<JobPart<Tx>, 'isOverloaded' | 'ownOpen' | 'settleAhead'>>
 
 export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
   const { database } = host

@@ -81,6 +81,7 @@ import {
   stepValues,
   wholeMs,
 } from './values.ts'
+import { WaitingSteps } from './waiting-steps.ts'
 
 type NowOrLater<A> = A | Promise<A>
 /** A statement of ./queue.sql. */
@@ -100,6 +101,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   readonly #runner: StatementRunner<C>
   readonly #renewals: JobRenewals
   readonly #claims: JobClaims<C>
+  readonly #waitingSteps = new WaitingSteps()
   readonly #frozen: FrozenSteps
   readonly #locks: SchemaLocks
   readonly #moves: PostgresMoves | undefined
@@ -264,14 +266,21 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
       isolation: STEP_ISOLATION,
     }
     const guard = stepGuard(lease, this.#sql, this.#settings)
-    return this.#connections
-      .acquire(lease.scope, idleTimeoutMs, hasCaller ? 'request' : 'background')
-      .then((client) => {
-        this.#connections.tenureOf(client).holder = 'steps of op.transaction'
-        const step = new PostgresTransaction(client, this.#connections, this.#settings, question, guard)
-        this.#frozen.watch(lease, step)
-        return step
-      })
+    const { scope = '' } = lease
+    const waits = hasCaller && this.#connections.fullAt !== undefined
+    const acquiring = this.#connections.acquire(scope, idleTimeoutMs, hasCaller ? 'request' : 'background')
+    return (waits ? this.#waitingSteps.during(scope, acquiring) : acquiring).then((client) => {
+      this.#connections.tenureOf(client).holder = 'steps of op.transaction'
+      const step = new PostgresTransaction(client, this.#connections, this.#settings, question, guard)
+      this.#frozen.watch(lease, step)
+      return step
+    })
+  }
+
+  /** @internal */
+  isOverloaded(scope: string): boolean {
+    const { fullAt } = this.#connections
+    return fullAt !== undefined && this.#waitingSteps.refuses(scope, fullAt)
   }
 
   readonly ownOpen: unknown = Reflect.get(this, 'openStep')
