@@ -51,6 +51,7 @@ async function planOf(statement: PgStatement, generic: boolean): Promise<string>
 const LOOKING: readonly (readonly [string, PgStatement])[] = [
   ['lookup of one', sql.lookup({ ids: [id] })],
   ['lookup of 500', sql.lookup({ ids: Array.from({ length: 500 }, () => randomUUID()) })],
+  ['gateSearch', sql.gateSearch(gate)],
   ['gateLookup', sql.gateLookup(gate)],
   ['token', sql.token({ id })],
   ['finalize', sql.finalize({ id })],

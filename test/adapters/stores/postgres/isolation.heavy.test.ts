@@ -213,6 +213,21 @@ test('I1: under serializable a repeat gets the outcome, and runs no statement', 
   expect(await shop.number('select count(*) from effectively_once.operation')).toBe(2)
 })
 
+test.each<[Isolation, number]>([
+  ['read committed', 1],
+  ['serializable', 0],
+])('a connection whose default is %s prepares the cheaper search %i times', async (level, times) => {
+  const shop = await openShop(level, 'default')
+  const searches = "select from pg_prepared_statements where name like '%gate_search%'"
+  let prepared = 0
+  const call = transaction(shop, async ({ tx }) => {
+    prepared = Math.max(prepared, (await tx.query(searches)).rows.length)
+  })
+  // More calls than the pool has connections.
+  for (let calls = 0; calls < 12; calls++) await call(randomUUID())
+  expect(prepared).toBe(times)
+})
+
 test('I1: a record that is newer than the snapshot is not replaced', async () => {
   const shop = await openShop('serializable')
   const key = randomUUID()

@@ -71,6 +71,8 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
   readonly #retention: PostgresRetention<C>
   readonly #guard: OperationGuard
   readonly #lookups: LookupGroup<FoundRecord>
+  /** By their default isolation. If a session raises it later, its search is still correct, but can conflict. */
+  readonly #notSerializable = new WeakSet<C>()
 
   constructor(connections: Connections<C>, settings: PostgresSettings) {
     this.#connections = connections
@@ -91,17 +93,26 @@ export class PostgresOperations<C extends PgClient> implements OperationStore<C>
         : this.#connections.acquire(attempt.scope, options.idleTimeoutMs)
     return acquiring.then((client) => {
       this.#connections.tenureOf(client).holder = 'routes or once.transaction'
-      const question = this.#question(attempt, options)
+      const question = this.#question(client, attempt, options)
       return new PostgresTransaction(client, this.#connections, this.#settings, question, this.#guard)
     })
   }
 
-  #question(attempt: Attempt, { gated, isolation, idleTimeoutMs }: OpenOptions): Question {
+  #question(client: C, attempt: Attempt, { gated, isolation, idleTimeoutMs }: OpenOptions): Question {
     const limitMs = String(idleTimeoutMs)
     if (!gated) return { gate: this.#sql.open({ limitMs }), isolation }
     const { payloadLock, keyLock } = this.#locks.of(attempt)
     const values = { id: attempt.id, payloadLock, keyLock, limitMs }
-    return { gate: this.#sql.gate(values), check: this.#sql.gateLookup(values), isolation }
+    const gate = this.#sql.gate(values)
+    const maySearch = isolation === undefined ? this.#notSerializable.has(client) : isolation !== 'serializable'
+    if (maySearch) return { gate, check: this.#sql.gateSearch(values), isolation }
+    // Under SERIALIZABLE this check always returns a row.
+    return {
+      gate,
+      check: this.#sql.gateLookup(values),
+      isolation,
+      onEmptyCheck: () => this.#notSerializable.add(client),
+    }
   }
 
   readonly ownOpen: unknown = Reflect.get(this, 'open')

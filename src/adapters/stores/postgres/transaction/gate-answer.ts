@@ -10,7 +10,9 @@ import type { PgResult } from '../connection/handle.ts'
 export class GateAnswer {
   /** The gate's row, when the work may run. */
   passed: PgResult | undefined
-  /** Why it may not, or why the gate could not be asked. */
+  /** The result of the check after the gate. */
+  checked: PgResult | undefined
+  /** Why the work may not run, or why the gate could not be asked. */
   refusedBy: Error | undefined
   #waiting: Promise<PgResult> | undefined
   readonly #settlers: (() => void)[] = []
@@ -24,6 +26,7 @@ export class GateAnswer {
   decide(error: Error | null, results: readonly PgResult[]): void {
     if (!this.undecided) return
     const answer = results[1]
+    this.checked = results[2]
     if (error === null && answer !== undefined) this.passed = answer
     else this.refusedBy = error ?? new Error('the gate gave no answer')
     clearTimeout(this.#timer)

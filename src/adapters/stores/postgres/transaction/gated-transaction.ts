@@ -77,6 +77,10 @@ export class GatedTransaction<C extends PgClient> implements Sender, Heir {
     return this.#gate?.passed
   }
 
+  get checked(): PgResult | undefined {
+    return this.#gate?.checked
+  }
+
   get isClosed(): boolean {
     return this.#isEnded || this.isCutOff
   }

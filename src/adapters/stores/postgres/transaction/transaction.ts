@@ -52,6 +52,8 @@ export interface Question {
   readonly gate: PgStatement
   /** Follows the gate with a snapshot of its own, and refuses by raising an error. */
   readonly check?: PgStatement | undefined
+  /** Called before the commit if the check has returned no row. */
+  readonly onEmptyCheck?: (() => void) | undefined
   readonly isolation: Isolation | undefined
 }
 
@@ -64,6 +66,7 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
 {
   readonly tx: C
   readonly #gated: GatedTransaction<C>
+  readonly #onEmptyCheck: Question['onEmptyCheck']
   readonly #guard: PostgresGuard<Verdict, Record>
   readonly #settings: PostgresSettings
   /** A plain value where possible, so that the usual commit waits for no promise. */
@@ -73,13 +76,14 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
     client: C,
     connections: Connections<C>,
     settings: PostgresSettings,
-    { gate, check, isolation }: Question,
+    { gate, check, onEmptyCheck, isolation }: Question,
     guard: PostgresGuard<Verdict, Record>,
   ) {
     const opening = check === undefined ? [beginOf(isolation), gate] : [beginOf(isolation), gate, check]
     this.#gated = new GatedTransaction(client, connections, opening, settings)
     this.tx = this.#gated.handle.tx
     this.#guard = guard
+    this.#onEmptyCheck = onEmptyCheck
     this.#settings = settings
   }
 
@@ -174,6 +178,7 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   /** Without `transactionId` nothing has been sent, and BEGIN and the gate travel with COMMIT. */
   #commit(record: Record, outbox: readonly OutboxRow[], transactionId: string | undefined): Promise<CommitEnd> {
     const { schema } = this.#settings
+    if (this.#gated.checked?.rowCount === 0) this.#onEmptyCheck?.()
     const last = this.#guard.record(record, transactionId)
     if (transactionId === undefined) {
       if (outbox.length > 0) last.push(...outboxWrites(schema, outbox, null))
