@@ -49,7 +49,7 @@ describe.skipIf(!isInstalled)('the console', { timeout: 300_000 }, () => {
     await button(user.main, 'Redrive…').click()
     await shows(user.dialog, 'A caller could read')
     await user.page.goto(`${url}/#/timeline?id=${half.id}`)
-    await shows(user.main, 'half done, so it cannot run again', 'by hand and account for it')
+    await shows(user.main, 'half done, so it cannot run again', 'settle by hand what its compensation has not undone')
     expect(await button(user.main, 'Redrive…').count()).toBe(0)
     await user.go('Operations')
     await button(user.row(half.kind), 'Account for all…').click()
