@@ -20,7 +20,8 @@ const YESTERDAY = { first: 1_001, orders: 39, chargedTwice: 1_023 }
 const QUARANTINED = 1_000
 const LABELS = 60
 const REMINDERS = 5_100
-const ORDERED_TWICE = { customer: 'contoso', ...orderOf(1_000) }
+/** Not one of the customers whose new orders would push it off the first page. */
+const ORDERED_TWICE = { customer: 'tailspin', ...orderOf(1_000) }
 const FEATURED = { customer: 'acme', ...orderOf(1_042) }
 
 /** The names that a visitor needs for the troubles. */
