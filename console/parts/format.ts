@@ -37,11 +37,6 @@ export function visible(text: string): string {
   return text.replace(/(?![\t\n\r])[\p{Cc}\p{Bidi_Control}]/gu, (one) => `\\u{${one.codePointAt(0)?.toString(16)}}`)
 }
 
-/** The value of a `datetime-local` field, in the reader's zone. */
-export function localInput(atMs: number): string {
-  return new Date(atMs - new Date(atMs).getTimezoneOffset() * 60_000).toJSON().slice(0, 16)
-}
-
 /** The flags follow the verb, because a command may end with `--` and a name. A line of SQL or JavaScript gets none. */
 export function withFlags(command: string, flags: string | undefined): string {
   return flags ? command.replace(/^npx --no effectively-once \S+/, (start) => `${start} ${flags}`) : command

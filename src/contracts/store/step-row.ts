@@ -144,7 +144,8 @@ export function provenStepRow(
   }
 }
 
-export function stepRecordOf({ effect, verdict, idHash: _idHash, ...step }: StepRow, nowMs: number): StepRecord {
+export function stepRecordOf(row: StepRow, nowMs: number): StepRecord {
+  const { effect, verdict, idHash: _idHash, ...step } = row
   if (effect === undefined) return step
   const { formerKeys: _formerKeys, answeredAttempt: _answeredAttempt, referenceHash: _hash, ...known } = effect
   const { firstAttemptAtMs, lastAttemptAtMs, unknownSinceMs, unused, ...visible } = known
