@@ -202,6 +202,8 @@ describe.skipIf(!isInstalled)('a new user of the demo', { timeout: 300_000 }, ()
     await user.main.getByLabel('choose a file').setInputFiles(demo.statement)
     await button(user.main, 'Compare').click()
     await shows(user.row('Charged twice'), demo.chargedTwice)
+    // On a phone the navigation would be half scrolled away, and count as too small a target.
+    await user.page.evaluate('scrollTo(0, 0)')
     await user.isAccessible()
     await button(user.row('Charged twice'), 'Account for it…').click()
     await user.confirm('Account for it', 'refunded')

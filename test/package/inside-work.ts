@@ -242,6 +242,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.admin.resend': act(() => admin.resend({ topic: 'missing' }, by)),
     'once.admin.resendDeadLetters': act(() => admin.resendDeadLetters({ broker: withoutDead, queue: 'all' }, by)),
     'once.admin.refused': reads(() => admin.refused()),
+    'once.admin.jobs': reads(() => admin.jobs()),
     'once.admin.accountForAll': act(() => admin.accountForAll({ effect: 'charge' }, by)),
     'once.admin.accountForRows': act(() => admin.accountForRows({ id: randomUUID(), effect: 'charge', rows: 1 }, by)),
     'once.admin.retire': refused('once.admin.retire', () => admin.retire({ schedule: 'missing' })),
