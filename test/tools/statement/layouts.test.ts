@@ -80,7 +80,7 @@ test('a shop that has stored two kinds of id matches both', async () => {
 })
 
 test('a value of unknown meaning is named, and its row proves nothing until a person names it', async () => {
-  const file = lines('id,reference,status', 'a,order-a,paid', 'b,order-b,R7', 'c,order-lost,✗')
+  const file = lines('id,reference,amount,status', 'a,order-a,20.00,paid', 'b,order-b,20.00,R7', 'c,order-lost,20.00,✗')
   const report = await compared(['a', 'b', 'lost'], file)
   expect(report).toMatchObject({ matched: 1, total: 0, isInconclusive: true, apart: { unmatchableCalls: 2 } })
   expect(report.notes.join()).toContain('status "R7": 1, status "✗": 1')

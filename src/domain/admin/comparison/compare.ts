@@ -103,7 +103,7 @@ export async function compare(
     if (call % PROGRESS_EVERY === 0) await pause()
   }
   await pause()
-  return tally.report(known.length > 0, matching.remarks(), unchecked)
+  return tally.report(known.length > 0, matching.remarks(), [...unchecked, ...matching.unchecked()])
 }
 
 export async function effectNames({ store }: Engine<unknown>): Promise<readonly string[] | undefined> {

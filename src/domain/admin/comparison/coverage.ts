@@ -96,16 +96,15 @@ export class Coverage {
     return cut
   }
 
-  /** Several successful calls around it have no row either. The table has the calls of the period in the order of time. */
+  /** A successful call next to it has no row either. The table has the calls of the period in the order of time. */
   #isInGap(call: number): boolean {
-    let lacking = 0
     for (const step of [-1, 1]) {
       for (let other = call + step; Math.abs(other - call) <= NEIGHBOURS_MAX; other += step) {
         if (other < 0 || other >= this.#calls.size || this.#calls.rows.get(other) > 0) break
-        if (this.#lacksRow(other)) lacking += 1
+        if (this.#lacksRow(other)) return true
       }
     }
-    return lacking > 1
+    return false
   }
 
   #lacksRow(call: number): boolean {

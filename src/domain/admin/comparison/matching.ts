@@ -9,7 +9,7 @@ import { type CallTable, type Hashes, NAMES, type Name, ROWS_MAX } from './call-
 import { Coverage, DAY_MS } from './coverage.ts'
 import type { ApartReason, ComparedCall, Difference } from './report.ts'
 import type { StatementRow } from './row.ts'
-import { type Doubt, differenceOf, type Finding, remarksOf, repeatedRow, unknownRow } from './sentences.ts'
+import { type Doubt, differenceOf, type Finding, NO_AMOUNTS, remarksOf, repeatedRow, unknownRow } from './sentences.ts'
 
 export interface Bounds extends Period {
   readonly edgeMs: number
@@ -22,6 +22,8 @@ export type Verdict = Difference | ApartReason | 'matched' | { readonly doubt: D
 
 /** About 100 MiB. The comparison of a file with expired rows is inconclusive anyway. */
 const EXPIRED_NAMES_MAX = 2_000_000
+/** With more unmatched rows, any call in doubt may have one of them. */
+const STRAY_ROWS_MAX = 1_000
 
 export class Matching {
   /** Set after the last row, if the reader of a file has left out rows that may be payments. */
@@ -30,6 +32,7 @@ export class Matching {
   readonly #bounds: Bounds
   /** Each combination of names that a row without a call had. */
   readonly #strays = new Map<string, readonly Name[]>()
+  readonly #strayRows: { readonly row: StatementRow; readonly hashes: Hashes }[] = []
   /** The names in which a row has agreed with its call. A column of the statement can hold something else than its title says. */
   readonly #proven = new Set<Name>()
   readonly #coverage: Coverage
@@ -38,6 +41,7 @@ export class Matching {
   /** For each name, the first line with a hash among the expired rows. */
   readonly #expired = { providerKey: new Map<number, number>(), reference: new Map<number, number>() }
   #uncheckedAmounts = 0
+  #rowsWithoutAmount = 0
 
   constructor(calls: CallTable, bounds: Bounds) {
     this.#calls = calls
@@ -67,6 +71,7 @@ export class Matching {
       return !isOpen && rows <= calls.accountedRows(call) ? 'accounted' : differenceOf(finding, calls.shown(call), row)
     }
     if (amount !== '' && !calls.hasAmount(call)) this.#uncheckedAmounts += 1
+    if (amount === '' && calls.hasAmount(call)) this.#rowsWithoutAmount += 1
     if (this.#unlistedTwins(call).length === 0) return 'matched'
     this.#held.set(call, { ...row })
     return undefined
@@ -94,6 +99,11 @@ export class Matching {
     return remarksOf(this.#coverage.driftMs, this.#uncheckedAmounts)
   }
 
+  /** These make the comparison inconclusive. */
+  unchecked(): string[] {
+    return this.#rowsWithoutAmount === 0 ? [] : [`${NO_AMOUNTS}: ${this.#rowsWithoutAmount}.`]
+  }
+
   #ofHeld(call: number, row: StatementRow): Verdict {
     const calls = this.#calls
     // A twin that this statement must list is reported as missing instead.
@@ -114,6 +124,7 @@ export class Matching {
     const canName = (name: Name) => calls.hash(call, name) !== 0 && (isDone || this.#proven.has(name))
     if ([...this.#strays.values()].some((names) => !names.some(canName))) return 'unnamed'
     if (isDone) return undefined
+    if (this.#resemblesStray(call)) return 'similarRow'
     if (!this.#coverage.mustList(call)) return 'uncovered'
     const hasPaid = (other: number) =>
       calls.rows.get(other) > 0 || (calls.state(other) === 'done' && calls.accountedRows(other) !== 0)
@@ -122,12 +133,32 @@ export class Matching {
     return others.some((other) => hasPaid(other) || mayPay(other)) ? 'otherCall' : undefined
   }
 
+  /** A provider may shorten or decorate a reference, but not a key. A day allows for a wrong zone. */
+  #resemblesStray(call: number): boolean {
+    if (this.#strayRows.length > STRAY_ROWS_MAX) return true
+    const calls = this.#calls
+    const roomMs = DAY_MS + (this.#coverage.driftMs ?? this.#bounds.edgeMs)
+    return this.#strayRows.some(({ row, hashes }) => {
+      if (hashes.providerKey !== 0 && this.#proven.has('providerKey')) return false
+      const { atMs = calls.fromMs(call) } = row
+      const isNear = atMs >= calls.fromMs(call) - roomMs && atMs <= calls.toMs(call) + roomMs
+      return this.#agrees(call, 'reference', hashes) || (isNear && calls.hasSameMoney(call, row))
+    })
+  }
+
+  /** Such as the charge of an order, if the call is its refund. */
+  #isBefore({ atMs = Infinity, isDay }: StatementRow, call: number): boolean {
+    return atMs + (isDay === true ? DAY_MS : 0) + this.#bounds.edgeMs < this.#calls.fromMs(call)
+  }
+
   #callOf(row: StatementRow, hashes: Hashes): number | undefined {
     for (const name of NAMES) {
       let found = this.#calls.find(name, hashes[name])
       // An order can have several calls, so its reference proves nothing about a call of another time.
       if (name === 'reference')
-        found = found.filter((one) => this.#calls.state(one) === 'done' || this.#isNear(one, row))
+        found = found.filter(
+          (one) => this.#calls.state(one) === 'done' || (this.#isNear(one, row) && !this.#isBefore(row, one)),
+        )
       if (found.length === 0) continue
       const call = found.reduce((best, one) =>
         this.#fit(one, row, hashes) > this.#fit(best, row, hashes) ? one : best,
@@ -185,6 +216,7 @@ export class Matching {
   #stray(row: StatementRow, hashes: Hashes, line: number): Verdict {
     const names = NAMES.filter((name) => hashes[name] !== 0)
     this.#strays.set(names.join(), names)
+    if (this.#strayRows.length <= STRAY_ROWS_MAX) this.#strayRows.push({ row: { ...row }, hashes })
     const { fromMs, toMs, edgeMs, keptSinceMs } = this.#bounds
     const { atMs, isDay = false } = row
     const mayHaveExpired = (atMs ?? fromMs) - edgeMs < keptSinceMs

@@ -16,7 +16,7 @@ export type Finding =
   | { readonly is: 'twin'; readonly firstLine: number; readonly other: string }
   | { readonly is: 'unlistedTwin'; readonly other: ComparedCall }
 
-export type Doubt = 'omitted' | 'edge' | 'uncovered' | 'unnamed' | 'otherCall'
+export type Doubt = 'omitted' | 'edge' | 'uncovered' | 'unnamed' | 'similarRow' | 'otherCall'
 
 const PROOF_FLAGS = { found: '--found JSON', notApplied: '--not-applied' }
 const AS_JSON = "JSON is the result that the handler expects, with the provider's id."
@@ -67,7 +67,7 @@ function wordsOf(
     case 'twin':
       return [
         'twice',
-        `Operation ${finding.other} has the same reference or key, and a row in line ${finding.firstLine}. Refund or accept one of them.`,
+        `Operation ${finding.other} has the same reference or key, and a row in line ${finding.firstLine}. Refund or accept one of them. If both were intended, as with partial refunds, give each its own reference in future.`,
       ]
     case 'unlistedTwin': {
       const at = new Date(finding.other.atMs).toJSON().replace('.000', '')
@@ -119,6 +119,8 @@ export const DOUBTS: Readonly<Record<Doubt, string>> = {
   omitted:
     'Its row may have a value of unknown meaning, or be of a kind that this export leaves out. See the notes on the file.',
   unnamed: 'A row without a call may be its own, because the two have no kind of key, id or reference in common.',
+  similarRow:
+    'A row without a call may be its own, by its amount and day or by its reference. Look the call up at the provider.',
   otherCall:
     'Another call has the same reference or key, so repeating this one could pay twice. Look both up at the provider.',
 }
@@ -146,6 +148,7 @@ export const NOTES: Readonly<Record<ApartReason | 'unreadable', string>> = {
   unreadable: 'Results and facts that were not compared, because they cannot be decrypted',
 }
 
+export const NO_AMOUNTS = 'Amounts that were not compared, because their rows have none'
 export const NO_CALLS = 'No stored call has this name of an effect. Check the name; otherwise all records have expired.'
 export const NO_MATCH = 'No row names a call. Check that the rows and the stored results have the same kind of id.'
 export const INCONCLUSIVE = 'No row could be compared. Check the effect, the period and the sign.'

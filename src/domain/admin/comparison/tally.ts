@@ -22,6 +22,7 @@ export class Tally {
   readonly #apart = { edgeRows: 0, edgeCalls: 0, expiredRows: 0, otherSignRows: 0, unmatchableCalls: 0, accounted: 0 }
   readonly #undecided: Record<Doubt, ComparedCall[]> = {
     otherCall: [],
+    similarRow: [],
     unnamed: [],
     omitted: [],
     uncovered: [],

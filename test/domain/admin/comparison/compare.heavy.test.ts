@@ -133,7 +133,11 @@ describe.each([
       ['missing', missing],
       ['in-doubt', unapplied],
     ])
-    expect(report).toMatchObject({ calls: 13, rows: 12, matched: 3, total: 11, notes: [] })
+    expect(report).toMatchObject({ calls: 13, rows: 12, matched: 3, total: 11 })
+    expect(report.notes).toEqual([
+      expect.stringContaining('their rows have none: 2'),
+      expect.stringContaining('incomplete'),
+    ])
     for (const difference of report.differences.filter(({ call }) => call !== null)) {
       expect(await mend(difference, url), difference.command).toMatch(/^(accounted|resolved)$/)
     }

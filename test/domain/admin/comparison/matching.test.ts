@@ -31,6 +31,7 @@ const lost = (hour: number, more: Partial<Call> = {}) => paid(hour, { state: 'in
 const row = (hour: number, more: StatementRow = {}) => ({
   id: `ch_${hour}`,
   reference: `order-${hour}`,
+  amount: '1.00',
   currency: 'EUR',
   atMs: at(hour),
   ...more,
@@ -50,11 +51,11 @@ function compare(calls: readonly Call[], rows: readonly StatementRow[] = around(
   })
   for (const one of rows) tally.add(matching.ofRow(one, ++tally.rows))
   for (let call = 0; call < table.size; call++) tally.add(matching.ofCall(call))
-  return tally.report(true, matching.remarks())
+  return tally.report(true, matching.remarks(), matching.unchecked())
 }
 
 test.for([{}, { atMs: undefined }, { atMs: at(0), isDay: true }])('calls between rows are decided (%o)', (time) => {
-  expect(compare([paid(11), lost(12)], around(time))).toMatchObject({
+  expect(compare([paid(11), paid(11.5), lost(12)], [...around(time), row(11.5, time)])).toMatchObject({
     differences: [
       { kind: 'missing', call: { reference: 'order-11', providerId: 'ch_11', amount: '1.00', atMs: at(11) } },
       { proof: 'notApplied', call: { providerKey: 'key-12' } },
@@ -73,6 +74,13 @@ test.for<[string, Call[], StatementRow[]?]>([
   ['after the calls of a file with only days', [lost(19)], around({ atMs: at(0), isDay: true })],
   ['whose row may be settled later', [lost(16)], [row(6, { atMs: at(10) }), row(18)]],
   ['in a gap of the file', [paid(11), lost(12), paid(13)]],
+  ['next to one missing call', [lost(12), paid(13)]],
+  ['whose row may have a decorated reference', [lost(12)], [...around(), row(12, { reference: '#order-12' })]],
+  [
+    'whose order has a row from before it',
+    [lost(12)],
+    [...around(), row(7, { reference: 'order-12', amount: '9.00' })],
+  ],
   ['in a currency that the file lacks', [lost(12, { currency: 'USD' })]],
   ['of an effect that the file lacks', [lost(12, { effect: 'refund' })]],
   ['whose order was paid on the next day', [lost(12), paid(30, { reference: 'order-12' })]],
@@ -84,6 +92,14 @@ test.for<[string, Call[], StatementRow[]?]>([
     undecided: [{ call: { reference } }],
     isInconclusive: true,
   })
+})
+
+test('an unmatched row of another amount leaves the advice as it is', () => {
+  expect(compare([lost(12)], [...around(), row(13, { amount: '9.00' })]).counts).toMatchObject({ 'in-doubt': 1 })
+})
+
+test('rows without the amounts that their calls have are inconclusive', () => {
+  expect(compare([], around({ amount: undefined }))).toMatchObject({ matched: 2, isInconclusive: true })
 })
 
 test('no call beyond the rows is missing if the period is too wide, not even a near one', () => {
