@@ -30,13 +30,15 @@ select answer, fence, error from resolved;
 
 -- name: repair.redrive
 -- prepared: no
+-- The name of a refused call stays: a worker may claim the job at once, and needs it to send that call again.
 with held as materialized (
   select id, fence, reason from :schema.operation
   where id = :id::uuid and expires_at = 'infinity' and reason !~ '^([A-Z_]+|expired|claims)$'
     and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
   for no key update
 ), hidden as (
-  update :schema.operation set reason = null from held where operation.id = held.id returning held.fence, held.reason
+  update :schema.operation set reason = pg_catalog.substring(held.reason, '^((compensating: )?EffectRefused: [A-Za-z0-9_.:/-]+)')
+  from held where operation.id = held.id returning held.fence, held.reason
 )
 select :schema.repair_redrive(:id::uuid, :actor::text, :reason::text) as answer, fence::text, hidden.reason as error
 from (select) one left join hidden on true
@@ -46,12 +48,12 @@ where :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion:
 -- prepared: no
 with remembered as (
   update :schema.undo set former = pg_catalog.jsonb_set(former, '{job,reason}', pg_catalog.to_jsonb(:error::text))
-  where subject = :id::uuid::text and former -> 'job' ->> 'reason' is null and :hasActed::boolean
+  where subject = :id::uuid::text and pg_catalog.starts_with(:error::text, coalesce(former -> 'job' ->> 'reason', '')) and :hasActed::boolean
     and seq = (select pg_catalog.max(seq) from :schema.undo where subject = :id::uuid::text and act = :act::text)
     and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
 )
 update :schema.operation set reason = :error::text
-where id = :id::uuid and fence = :fence::bigint and expires_at = 'infinity' and reason is null
+where id = :id::uuid and fence = :fence::bigint and expires_at = 'infinity' and pg_catalog.starts_with(:error::text, coalesce(reason, ''))
   and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null;
 
 -- name: repair.undo
