@@ -258,7 +258,8 @@ test('the command previews, cancels with an entry in the audit, and list and sho
   expect(await cancel()).toMatch(/^1 .*notFound: There is no operation/)
   await shop.once.run(shop.job, shop.order(down)).catch(() => {})
   expect(await cancel('--dry-run')).toMatch(/^0 needsRetry\nNothing was changed/)
-  expect(await cli('show', id)).not.toContain('cancel')
+  // The place of the error is cancel/cancel.cases.ts.
+  expect(await cli('show', id)).not.toMatch(/cancel(?![/.]c)/)
   expect(await cancel()).toMatch(/^0 needsRetry\n.*That retry compensates.*finish .*cannot be undone/s)
   expect(await cli('show', id)).toMatch(/needs-caller, cancelled.*was cancelled. By ada.*takes no new step/s)
   expect(await cli('list')).toMatch(/, cancelled.*takes no new step/s)
