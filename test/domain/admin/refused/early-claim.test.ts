@@ -8,15 +8,27 @@ import { ACT } from '../../job/cancel/cancel.cases.ts'
 import { Desk } from './desk.ts'
 import { soldOut } from './reopen.cases.ts'
 
-test("the first statement alone lets a refused refund be sent, and keeps the provider's words out of the audit", async () => {
+async function parked() {
   const database = await migratedDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
   onTestFinished(() => pool.end().then(() => database.drop()))
   const desk = new Desk(postgres(pool))
   const kind = await desk.refused(soldOut(desk))
   const { text, values = [] } = statements('effectively_once').redrive({ id: desk.id, ...ACT, ifVersion: null })
-  expect((await pool.query(text, [...values])).rows).toMatchObject([{ error: expect.stringContaining('HTTP') }])
+  return { pool, desk, kind, firstStatement: () => pool.query(text, [...values]) }
+}
+
+test("the first statement alone lets a refused refund be sent, and keeps the provider's words out of the audit", async () => {
+  const { pool, desk, kind, firstStatement } = await parked()
+  expect((await firstStatement()).rows).toMatchObject([{ error: expect.stringContaining('HTTP') }])
   await desk.work(kind)
   expect(desk.done).toEqual(['charge', 'refund', 'free'])
   expect(JSON.stringify((await pool.query('table effectively_once.audit')).rows)).not.toContain('HTTP')
+})
+
+test.each(['shared-id', 'other-secret'])("it keeps the reason %s, on which a webhook's worker acts", async (reason) => {
+  const { pool, desk, firstStatement } = await parked()
+  await pool.query('update effectively_once.operation set reason = $1', [reason])
+  await firstStatement()
+  expect(await desk.store.jobs.find(desk.id)).toMatchObject({ state: 'processing', reason })
 })
