@@ -14,8 +14,8 @@ async function parked() {
   onTestFinished(() => pool.end().then(() => database.drop()))
   const desk = new Desk(postgres(pool))
   const kind = await desk.refused(soldOut(desk))
-  const { text, values = [] } = statements('effectively_once').redrive({ id: desk.id, ...ACT, ifVersion: null })
-  return { pool, desk, kind, firstStatement: () => pool.query(text, [...values]) }
+  const { text, values } = statements('effectively_once').redrive({ id: desk.id, ...ACT, ifVersion: null })
+  return { pool, desk, kind, firstStatement: () => pool.query(text, values) }
 }
 
 test("the first statement alone lets a refused refund be sent, and keeps the provider's words out of the audit", async () => {
