@@ -24,6 +24,7 @@ test("the first statement alone lets a refused refund be sent, and keeps the pro
   await desk.work(kind)
   expect(desk.done).toEqual(['charge', 'refund', 'free'])
   expect(JSON.stringify((await pool.query('table effectively_once.audit')).rows)).not.toContain('HTTP')
+  expect(await desk.once.admin.erase(desk.name, ACT)).toMatchObject({ complete: true })
 })
 
 test.each(['shared-id', 'other-secret'])("it keeps the reason %s, on which a webhook's worker acts", async (reason) => {

@@ -1,5 +1,5 @@
--- Releases before 0.3.0 copied error texts into the audit. The words of this package in `reason` are no such text
--- (../repair/repair.sql).
+-- Releases before 0.3.0 copied error texts into the audit. The words of this package and the name of a step in `reason`
+-- are no such text (../repair/repair.sql).
 
 -- name: audit.error_texts
 -- prepared: no
@@ -7,7 +7,8 @@
 with page as materialized (
   select seq, case when act like 'operation.%' then subject end as operation_id,
     case
-      when act in ('operation.resolve', 'operation.redrive') then detail::jsonb ->> 'reason' !~ '^([A-Z_]+|expired|claims)$'
+      when act in ('operation.resolve', 'operation.redrive') then detail::jsonb ->> 'reason'
+        !~ '^([A-Z_]+|expired|claims|shared-id|other-secret|(compensating: )?EffectRefused: [A-Za-z0-9_.:/-]+)$'
       when act in ('outbox.redrive', 'outbox.discard', 'inbox.discard') then detail::jsonb ? 'lastError'
     end as is_found
   from :schema.audit
@@ -31,7 +32,8 @@ alter table :schema.audit disable trigger audit_keep;
 with erased as (
   update :schema.audit set detail = (detail::jsonb - array['reason', 'lastError', 'history'])::text
   where case
-    when act in ('operation.resolve', 'operation.redrive') then detail::jsonb ->> 'reason' !~ '^([A-Z_]+|expired|claims)$'
+    when act in ('operation.resolve', 'operation.redrive') then detail::jsonb ->> 'reason'
+      !~ '^([A-Z_]+|expired|claims|shared-id|other-secret|(compensating: )?EffectRefused: [A-Za-z0-9_.:/-]+)$'
     when act in ('outbox.redrive', 'outbox.discard', 'inbox.discard') then detail::jsonb ? 'lastError'
   end
   returning seq
