@@ -53,7 +53,7 @@ export class Lines<W extends InLine> {
     this.#queues[waiter.line].add(waiter)
   }
 
-  /** Only new requests are served, so one that is not served soon waits in vain. */
+  /** In a flood the line serves only new requests, so a long wait would end in a time-out anyway. */
   get isFlooded(): boolean {
     return this.#excess >= FLOOD && this.#queues.request.first !== undefined
   }
