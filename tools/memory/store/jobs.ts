@@ -166,8 +166,8 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
   async complete(lease: Lease, record: NewRecord): Promise<FencedAnswer> {
     const job = this.#table.writable(lease)
     if (typeof job === 'string') return job
-    this.#table.finish(job, record)
-    if (record.refused !== undefined) this.refused.list(job, record.refused)
+    if (record.refused === undefined) this.#table.finish(job, record)
+    else this.refused.finish(job, record, record.refused)
     return 'stored'
   }
 

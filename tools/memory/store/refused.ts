@@ -7,6 +7,7 @@
 import type { Act, VersionedAct } from '../../../src/contracts/store/act.ts'
 import type { EffectIntent, FencedAnswer, Lease } from '../../../src/contracts/store/job.ts'
 import { isRunOf } from '../../../src/contracts/store/job-replace.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation.ts'
 import type { RefusedEntry, RefusedListing, RefusedWork, RerunAnswer } from '../../../src/contracts/store/refused.ts'
 import { reopenedStepRow } from '../../../src/contracts/store/step-row.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
@@ -29,10 +30,12 @@ export class MemoryRefused implements RefusedWork<Lease, EffectIntent> {
     this.#runs = runs
   }
 
-  /** Called with the ending of the job. */
-  list(job: JobRow, { state, reason }: RefusedListing): void {
+  /** Ends the job and lists it. A look-up between the two would remove a record that has expired already. */
+  finish(job: JobRow, record: NewRecord, { state, reason }: RefusedListing): void {
     const { records, now } = this.#table
-    if (this.#runs.newest(this.#runs.seriesOf(job.id)) !== job.id) return
+    const isNewest = this.#runs.newest(this.#runs.seriesOf(job.id)) === job.id
+    this.#table.finish(job, record)
+    if (!isNewest) return
     records.put({ ...job, reason })
     records.refused.set(job.id, { state, sinceMs: now, position: String(++this.#count) })
   }

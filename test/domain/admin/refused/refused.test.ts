@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { overlaid } from '../../../../src/shared/overlaid.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
@@ -34,6 +34,15 @@ test.each([
   await desk.refused((op) => desk.call(op, 'charge', { provider, call: () => Response.json(body, { status }) }))
   expect([(await desk.once.admin.show(desk.name))?.state, (await desk.listed()).length]).toEqual(['rejected', count])
   expect(desk.warnings.filter(({ code }) => code === 'effect-refused')).toHaveLength(count)
+})
+
+test('a job whose record expires while it is being listed stays rejected', async () => {
+  let nowMs = Date.now()
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => ++nowMs)
+  onTestFinished(() => clock.mockRestore())
+  const desk = open()
+  await desk.refused(undefined, { retentionMs: 1 })
+  expect([(await desk.once.admin.show(desk.name))?.state, await desk.listed()]).toEqual(['rejected', ['unread']])
 })
 
 test('refused work is not redriven in bulk without its kind', async () => {
