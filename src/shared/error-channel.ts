@@ -38,6 +38,14 @@ interface Receiver {
 
 /** Thrown texts and numbers that are remembered. A WeakMap cannot hold them. */
 const VALUES_MAX = 20
+const OF_BROKERS = [
+  'relay-broker',
+  'consumer-broker',
+  'publish-refused',
+  'no-queue',
+  'relay-quarantined',
+  'message-dropped',
+]
 
 const inOnError = /* @__PURE__ */ new AsyncLocalStorage<true>()
 const originals = /* @__PURE__ */ new WeakMap<object, unknown>()
@@ -91,6 +99,11 @@ export class ErrorChannel {
     if (code === 'callback-failed' && inOnError.getStore() !== undefined) return
     const error = originalOf(facts.error)
     if (!chainOf(error).some((one) => this.#passedLike(one).has(one))) this.#pass(code, error, facts)
+  }
+
+  /** A broker's client may quote its credentials, so adapters report only text. The warning then stands for the error. */
+  said(code: string, message: string): void {
+    if (this.isHeard && OF_BROKERS.includes(code)) this.#pass(code, new Error(message), {})
   }
 
   #passedLike(error: unknown): Pick<Map<unknown, unknown>, 'get' | 'has' | 'set'> {

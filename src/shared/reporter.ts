@@ -142,6 +142,7 @@ export class Reporter {
     this.events.emit(code === 'recovered' ? 'warning.recovered' : 'warning.raised', ended ?? code, {
       count: count ?? 1,
     })
+    this.events.errors.said(code, message)
     this.#write(code, message, count, facts)
   }
 

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { createOnce } from '../../src/index.ts'
 import { detailsOf } from '../../src/shared/error-details.ts'
 import { memory } from '../../tools/memory/store/index.ts'
 import { memoryBroker } from '../../tools/testing/index.ts'
@@ -132,4 +133,14 @@ test('with errorDetails, a logger gets message and causes, and no other member',
 test('details survive an error that cannot be read, and include the errors of an AggregateError', () => {
   expect(detailsOf(new Proxy({}, { get: taxBug }))).toBe('an error that cannot be read')
   expect(detailsOf(new AggregateError(['one', 'two']))).toMatch(/Caused by: one\nCaused by: two$/)
+})
+
+test('onError gets the failure of a broker, also if the relay has its own onEvent', async () => {
+  const heard: unknown[] = []
+  const once = createOnce({ store: memory(), onError: (error, { code }) => heard.push([code, String(error)]) })
+  onTestFinished(async () => void (await once.close()))
+  await once.transaction(operation(), async ({ outbox }) => void (await outbox.add({ topic: 'paid', payload: 1 })))
+  await once.relay({ broker: memoryBroker(), onEvent() {} }).start()
+  await eventually('onError is called', () => heard.length > 0)
+  expect(heard).toEqual([['no-queue', expect.stringContaining('No queue takes the topic "paid"')]])
 })
