@@ -4,8 +4,8 @@
  * @module
  */
 
-import { useState } from 'preact/hooks'
 import { ActButton } from '../acts/act.tsx'
+import { useFilter } from '../data/filter.ts'
 import { linkTo, linkToStory, type Parameters } from '../data/place.ts'
 import { useRead } from '../data/read.ts'
 import { Choice, Text } from '../parts/fields.tsx'
@@ -83,15 +83,7 @@ export function AuditPage({ actor, act, subject, after }: Parameters) {
 }
 
 function Filter(given: Parameters) {
-  const [typed, setTyped] = useState(given)
-  const field = (name: string) => ({
-    value: typed[name],
-    onChange: (value: string) => setTyped({ ...typed, [name]: value }),
-  })
-  const submit = (event: Event) => {
-    event.preventDefault()
-    location.hash = linkTo('audit', typed)
-  }
+  const { field, submit } = useFilter('audit', given)
   return (
     <form class="card-body fields" aria-label="Filter" onSubmit={submit}>
       <Text label="Person" {...field('actor')} />

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { useState } from 'preact/hooks'
 import type { JobsFilter, ListedJob } from '../../src/domain/admin/search/jobs.ts'
 import { ActButton } from '../acts/act.tsx'
 import { BulkButton } from '../acts/bulk.tsx'
+import { useFilter } from '../data/filter.ts'
 import { linkTo, linkToStory, type Parameters } from '../data/place.ts'
 import { useRead } from '../data/read.ts'
 import { Choice, Text } from '../parts/fields.tsx'
@@ -103,15 +103,7 @@ function Jobs({ jobs }: { readonly jobs: readonly ListedJob[] }) {
 }
 
 function Filter({ given, kinds }: { readonly given: Parameters; readonly kinds: readonly string[] }) {
-  const [typed, setTyped] = useState(given)
-  const field = (name: string) => ({
-    value: typed[name],
-    onChange: (value: string) => setTyped({ ...typed, [name]: value }),
-  })
-  const submit = (event: Event) => {
-    event.preventDefault()
-    location.hash = linkTo('jobs', typed)
-  }
+  const { field, submit } = useFilter('jobs', given)
   return (
     <form class="card-body fields" aria-label="Filter" onSubmit={submit}>
       <Choice label="State" options={Object.entries(STATES)} {...field('state')} />
