@@ -19,6 +19,8 @@ export interface Table {
   readonly columns: readonly string[]
   /** A column without any value is left out. */
   readonly rows: readonly (readonly (string | number | null | undefined)[])[]
+  /** A column with advice, whose commands would be wrong if they were shortened. */
+  readonly uncut?: string
   readonly next?: readonly NextStep[]
 }
 
@@ -27,11 +29,14 @@ const CELL_CHARS_MAX = 300
 const COLUMN_CHARS_MAX = 72
 
 /** Empty for a table without rows. */
-export function tableText({ title, columns, rows, next = [] }: Table): string {
+export function tableText({ title, columns, rows, uncut, next = [] }: Table): string {
   if (rows.length === 0) return ''
   const isUsed = columns.map((_, column) => rows.some((row) => (row[column] ?? null) !== null))
   const lines = [columns, ...rows].map((row) =>
-    row.filter((_, column) => isUsed[column]).map((cell) => shortened(flattened(String(cell ?? '-')))),
+    row
+      .map((cell) => flattened(String(cell ?? '-')))
+      .map((text, column) => (columns[column] === uncut ? text : shortened(text)))
+      .filter((_, column) => isUsed[column]),
   )
   const widths = columns.map((_, column) =>
     Math.min(COLUMN_CHARS_MAX, Math.max(...lines.map((cells) => cells[column]?.length ?? 0))),

@@ -103,7 +103,15 @@ function printReport(report: EraseReport, { id, messages }: EraseReference, { dr
   if (leftCount > 0) {
     const rows = left.map(({ of, id, reason, next = null }) => [of, id, reason, next])
     const title = `Left with their data: ${leftCount}${leftCount > left.length ? `, of which these are the first` : ''}`
-    io.out(tableText({ title, columns: ['OF', 'ID', 'REASON', 'NEXT'], rows, next: [['Then run erase again']] }))
+    io.out(
+      tableText({
+        title,
+        columns: ['OF', 'ID', 'REASON', 'NEXT'],
+        rows,
+        uncut: 'NEXT',
+        next: [['Then run erase again']],
+      }),
+    )
   } else if (!complete) {
     io.err('Stopped before everything was looked at. Run erase again')
   }

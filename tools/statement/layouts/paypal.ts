@@ -75,7 +75,8 @@ const STATUSES: Rule = {
   ),
 }
 const ACTIVITY = {
-  howToExport: 'In a business account, open Reports > Activity download, and create a CSV with the default fields',
+  howToExport:
+    'In a business account, open Activity > All reports > Activity report, and create a CSV with the default fields',
   columns: COLUMNS,
 }
 
