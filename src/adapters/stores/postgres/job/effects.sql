@@ -1,5 +1,6 @@
 -- An owner's changes to an effect. Each statement compares the lease and locks the operation's row against a takeover.
 -- It returns no row if the owner is fenced, `decided` if the effect already has its answer, and null if there is no such effect.
+-- The step is named by :id. With a join on `owned`, a plan that was made for a young table reads all steps.
 
 -- name: job.effect_attempt
 -- columns: answer
@@ -18,7 +19,7 @@ with owned as materialized (
     last_attempt_at = pg_catalog.clock_timestamp(),
     unknown_since = case when looks > 0 then null else unknown_since end
   from owned
-  where operation_id = owned.id and name = :name::text and delivery is not null and state in ('intended', 'unknown')
+  where operation_id = :id::uuid and name = :name::text and delivery is not null and state in ('intended', 'unknown')
     and (first_attempt_at <= pg_catalog.clock_timestamp() - :keyAgeMaxMs::bigint * interval '1 millisecond') is not true
   returning 1
 )
@@ -26,7 +27,7 @@ select case when exists (select from changed) then 'stored' else (
   select case when state in ('intended', 'unknown')
     and first_attempt_at <= pg_catalog.clock_timestamp() - :keyAgeMaxMs::bigint * interval '1 millisecond'
     then 'expired' else 'decided' end
-  from :schema.step where operation_id = owned.id and name = :name::text and delivery is not null
+  from :schema.step where operation_id = :id::uuid and name = :name::text and delivery is not null
 ) end as answer
 from owned;
 
@@ -44,11 +45,11 @@ with owned as materialized (
   set fence = :fence::bigint, state = 'intended', looks = 0, provider_key = :providerKey::text,
     key_generation = least(key_generation + 1, 32767), first_attempt_at = null, unknown_since = null
   from owned
-  where operation_id = owned.id and name = :name::text and delivery is not null and state in ('intended', 'unknown')
+  where operation_id = :id::uuid and name = :name::text and delivery is not null and state in ('intended', 'unknown')
   returning 1
 )
 select case when exists (select from changed) then 'stored' else (
-  select 'decided' from :schema.step where operation_id = owned.id and name = :name::text and delivery is not null
+  select 'decided' from :schema.step where operation_id = :id::uuid and name = :name::text and delivery is not null
 ) end as answer
 from owned;
 
@@ -65,11 +66,11 @@ with owned as materialized (
   update :schema.step
   set fence = :fence::bigint, looks = :looks::smallint, evidence = coalesce(:evidence::text, evidence)
   from owned
-  where operation_id = owned.id and name = :name::text and delivery is not null and state in ('intended', 'unknown')
+  where operation_id = :id::uuid and name = :name::text and delivery is not null and state in ('intended', 'unknown')
   returning 1
 )
 select case when exists (select from changed) then 'stored' else (
-  select 'decided' from :schema.step where operation_id = owned.id and name = :name::text and delivery is not null
+  select 'decided' from :schema.step where operation_id = :id::uuid and name = :name::text and delivery is not null
 ) end as answer
 from owned;
 
@@ -87,11 +88,11 @@ with owned as materialized (
   set fence = :fence::bigint, state = 'unknown', unknown_since = coalesce(unknown_since, pg_catalog.clock_timestamp()),
     evidence = coalesce(:evidence::text, evidence)
   from owned
-  where operation_id = owned.id and name = :name::text and delivery is not null and state in ('intended', 'unknown')
+  where operation_id = :id::uuid and name = :name::text and delivery is not null and state in ('intended', 'unknown')
   returning 1
 )
 select case when exists (select from changed) then 'stored' else (
-  select 'decided' from :schema.step where operation_id = owned.id and name = :name::text and delivery is not null
+  select 'decided' from :schema.step where operation_id = :id::uuid and name = :name::text and delivery is not null
 ) end as answer
 from owned;
 
@@ -110,11 +111,11 @@ with owned as materialized (
     result_version = :resultVersion::smallint, answered_attempt = :attempt::smallint, request = null, unknown_since = null,
     evidence = null, id_hash = :idHash::bigint
   from owned
-  where operation_id = owned.id and name = :name::text and delivery is not null
+  where operation_id = :id::uuid and name = :name::text and delivery is not null
     and (state in ('intended', 'unknown') or state = 'done' and answered_attempt is null and provider_key = :overProofOf::text)
   returning 1
 )
 select case when exists (select from changed) then 'stored' else (
-  select 'decided' from :schema.step where operation_id = owned.id and name = :name::text and delivery is not null
+  select 'decided' from :schema.step where operation_id = :id::uuid and name = :name::text and delivery is not null
 ) end as answer
 from owned;

@@ -78,6 +78,6 @@ with owned as materialized (
     key_generation = least(key_generation + (provider_key <> :providerKey::text)::integer, 32767),
     first_attempt_at = case when provider_key = :providerKey::text then first_attempt_at end
   from owned
-  where operation_id = owned.id and name = :name::text and delivery is not null and state = 'refused'
+  where operation_id = :id::uuid and name = :name::text and delivery is not null and state = 'refused'
 )
 select 'stored' as answer from owned;

@@ -74,6 +74,22 @@ test('every statement reaches its tables by the recorded indexes', async () => {
   await expect(lines.sort().join('')).toMatchFileSnapshot('./plans.txt')
 })
 
+test('the prepared statements of jobs find their steps by key, also if they were planned before the first ANALYZE', async () => {
+  const client = await emptyDatabase()
+  const wide = (node: PlanNode): boolean =>
+    (node['Relation Name'] === 'step' &&
+      /^(Seq|Index)/.test(node['Node Type']) &&
+      !/operation_id|provider_key/.test(node['Index Cond'] ?? '')) ||
+    (node.Plans ?? []).some(wide)
+  const labels: string[] = []
+  for (const statement of [...sqlFiles().values()].flat()) {
+    if (statement.label.startsWith('job.') && statement.prepared && wide(await planOf(client, statement)))
+      labels.push(statement.label)
+  }
+  // The server avoids the GIN index of former keys while the table is small.
+  expect(labels).toEqual(['job.effect'])
+})
+
 const QUEUES = ['outbox', 'outbox_parked', 'outbox_quarantine', 'inbox', 'inbox_waiting']
 /** The first column of an index, and one that selects few rows. */
 const NARROW = /^\(id = |^\(\((lane|consumer) = .*\((seq|ordering_key) = /
