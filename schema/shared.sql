@@ -1,5 +1,19 @@
 -- Written by `npm run schema` from sql/postgres. To change it, add a migration.
 
+-- From 0044_control.sql
+-- The controls that all processes obey. A listener is the consumer `listener:NAME`.
+create table :schema.control (
+  part text not null,
+  name text not null,
+  -- Paused while this is in the future. 'infinity' lasts until a resume, which sets these four columns to null.
+  paused_until timestamptz,
+  paused_at timestamptz,
+  actor text,
+  reason text,
+  constraint control_pkey primary key (part, name),
+  constraint control_part check (part = any (array['kind'::text, 'consumer'::text]))
+);
+
 -- From 0000_migration.sql
 create table :schema.migration (
   version integer not null,
@@ -146,6 +160,9 @@ $function$;
 -- From 0021_moves.sql
 -- Raises EO014 if row security may hide rows of the tables whose names are like p_tables. Policies that let this role read
 -- and change every row are accepted, and so are the application's own policies on the ledger.
+-- Replaced by 0044_control.sql
+-- Raises EO014 if row security may hide rows of the tables whose names are like p_tables. Policies that let this role read
+-- and change every row are accepted, and so are the application's own policies on the ledger.
 create or replace function :schema.refuse_hidden_rows(p_tables text)
   returns boolean
   language plpgsql
@@ -158,7 +175,7 @@ begin
     from pg_catalog.pg_class as c
     where c.relnamespace = ':schema'::regnamespace and c.relkind = 'r' and c.relrowsecurity and c.relname like p_tables
       -- The schema may also hold tables of the application.
-      and c.relname in ('audit', 'inbox', 'inbox_quarantine', 'inbox_version', 'inbox_waiting', 'job_event', 'job_latest',
+      and c.relname in ('audit', 'control', 'inbox', 'inbox_quarantine', 'inbox_version', 'inbox_waiting', 'job_event', 'job_latest',
         'ledger_entry', 'ledger_movement', 'migration', 'operation', 'outbox', 'outbox_history', 'outbox_lane', 'outbox_parked',
         'outbox_quarantine', 'progress', 'route', 'secret', 'step', 'unaccounted', 'undo')
       and pg_catalog.row_security_active(c.oid)

@@ -30,6 +30,7 @@ import type { ListedCall } from './domain/admin/inspection/listed-calls.ts'
 import type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
 import type { Overview } from './domain/admin/inspection/overview.ts'
 import type { ShownOperation, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'
+import type { PauseOptions, PauseReference } from './domain/admin/pause/pause.ts'
 import type { PurgeOptions } from './domain/admin/purge/options.ts'
 import type { PurgeReport } from './domain/admin/purge/purge.ts'
 import type { ReadOptions } from './domain/admin/reading/audited.ts'
@@ -101,6 +102,10 @@ export interface LiveAdmin extends OnceAdmin {
    * @throws {TypeError} An invalid filter, or a store that cannot browse jobs.
    */
   jobs(filter?: JobsFilter): Promise<JobsPage>
+  /** Pauses a kind, a listener or a consumer in all processes. Its work waits, and nothing fails. Written to the audit log. */
+  pause(reference: PauseReference, options: PauseOptions): Promise<'paused'>
+  /** Ends a pause. Written to the audit log. */
+  resume(reference: PauseReference, act: ActOptions): Promise<'resumed' | 'notPaused'>
 }
 
 /** The members that `LiveAdmin` had in 0.3.0. */

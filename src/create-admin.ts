@@ -23,6 +23,8 @@ const LATER = [
   'redrive',
   'finish',
   'cancel',
+  'pause',
+  'resume',
   'unaccounted',
   'accountFor',
   'accountForAll',

@@ -18,6 +18,7 @@ import { listHorizons } from './domain/admin/inspection/horizons.ts'
 import { history, unaccounted, unfinished } from './domain/admin/inspection/operations.ts'
 import { overview } from './domain/admin/inspection/overview.ts'
 import { show } from './domain/admin/inspection/show.ts'
+import { pause, resume } from './domain/admin/pause/pause.ts'
 import { withFirstPlaces } from './domain/admin/places.ts'
 import { purge } from './domain/admin/purge/purge.ts'
 import { message } from './domain/admin/reading/message.ts'
@@ -72,6 +73,8 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     redrive: onOperation('redrive', redrive) as LiveAdmin['redrive'],
     finish: onOperation('finish', finish) as LiveAdmin['finish'],
     cancel: onOperation('cancel', cancel) as LiveAdmin['cancel'],
+    pause: onOperation('pause', pause),
+    resume: onOperation('resume', resume),
     unaccounted: (filter) => reading(() => unaccounted(engine, filter)),
     accountFor: onOperation('accountFor', accountFor) as LiveAdmin['accountFor'],
     accountForAll: (...given) => acting('accountForAll', given, () => reading(() => accountForAll(engine, ...given))),

@@ -9,6 +9,7 @@ import type { CallFinder } from './call-finder.ts'
 import type { CallStore } from './calls.ts'
 import type { Check } from './checks.ts'
 import type { ContentStore } from './content.ts'
+import type { ControlStore } from './control.ts'
 import type { Eraser } from './eraser.ts'
 import type { EvidenceStore } from './evidence.ts'
 import type { Finder } from './finder.ts'
@@ -58,6 +59,8 @@ export interface Store<Tx> {
   checks?(): Promise<readonly Check[]>
   /** Loads the rows of processes. Without it, processes write none. */
   processes?(): Promise<ProcessStore>
+  /** @internal Loads the pauses. Without it, `once.admin.pause` is refused. */
+  controls?(): Promise<ControlStore>
   /** Loads the counts of repeats. Without it, none are recorded, and a timeline says so. */
   repeats?(): Promise<RepeatStore>
   /** The store's time, milliseconds since 1970, if it is known without a question to a server. Default: the process clock. */

@@ -22,6 +22,8 @@ const DONE: readonly string[] = [
   'accounted',
   'discarded',
   'undone',
+  'paused',
+  'resumed',
 ]
 
 /** @param given - The arguments of the act: its reference comes first, and its options last. */

@@ -8,6 +8,7 @@ import { randomBytes } from 'node:crypto'
 import type { MigrationReport } from '../../../src/contracts/store/migration.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { memoryCallFinder } from './call-finder.ts'
+import { controlTable, memoryControls } from './controls.ts'
 import { MemoryDatabase, type MemoryTx } from './database.ts'
 import { memoryEraser } from './eraser.ts'
 import { memoryEvidence } from './evidence.ts'
@@ -54,7 +55,7 @@ export function memory(): MemoryStore {
   const progress = new MemoryProgress(database, (tx) => operations.assertTransaction(tx))
   const processes = memoryProcesses(database)
   const wipe = async (keptStreams: readonly string[]) => {
-    const tables = [...Object.values({ ...outbox.tables, ...inbox.tables }), inbox.versions]
+    const tables = [...Object.values({ ...outbox.tables, ...inbox.tables }), inbox.versions, controlTable(database)]
     for (const table of [...tables, operations.records, jobs, undoLogOf(database)]) table.clear()
     for (const list of [outbox.history, outbox.audit]) list.length = 0
     progress.clear(keptStreams)
@@ -73,6 +74,7 @@ export function memory(): MemoryStore {
     routes: new MemoryRoutes(),
     inspector: async () => memoryInspector({ records: operations.records, jobs, outbox, inbox }),
     processes: async () => processes,
+    controls: async () => memoryControls(database, audit),
     eraser: async () => memoryEraser({ jobs, outbox, inbox, progress }, audit),
     evidence: async () => memoryEvidence(operations.records),
     callFinder: async () => memoryCallFinder(operations.records),

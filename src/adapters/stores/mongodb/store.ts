@@ -22,6 +22,7 @@ import { ADMIN_COLLECTIONS } from './admin/documents.ts'
 import { mongoReferences, mongoRoutes } from './admin/names.ts'
 import { mongoRepairs } from './admin/repair/store.ts'
 import { MongoDatabase } from './connection/database.ts'
+import { CONTROLS } from './control/documents.ts'
 import type { DriverDb, MongoTx } from './driver.ts'
 import { INBOX_COLLECTIONS } from './inbox/documents.ts'
 import { MongoInbox } from './inbox/store.ts'
@@ -61,6 +62,7 @@ export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ mer
   PROGRESS,
   MESSAGES,
   LANES,
+  CONTROLS,
 ])
 
 const TRAITS: StoreTraits = { asksFirst: true, conflictsAtOnce: true, detectsOtherPayload: false, showsRunning: false }
@@ -97,6 +99,7 @@ export function storeOn(
     jobPages: async () => (await import('./admin/inspection/job-pages.ts')).mongoJobPages(database),
     checks: async () => (await import('./admin/checks.ts')).mongoChecks(database, COLLECTIONS),
     processes: async () => (await import('./admin/processes.ts')).mongoProcesses(database),
+    controls: async () => (await import('./control/store.ts')).mongoControls(database),
     repeats: async () => (await import('./admin/repeats.ts')).mongoRepeats(database),
     evidence: async () => (await import('./admin/evidence.ts')).mongoEvidence(database),
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),

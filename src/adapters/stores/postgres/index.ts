@@ -87,6 +87,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     jobPages: async () => (await import('./inspection/job-pages.ts')).jobPages(connections, settings),
     checks: async () => (await import('./inspection/checks.ts')).postgresChecks(pool, settings, checked.environment),
     processes: async () => (await import('./process/store.ts')).processStore(pool, settings),
+    controls: async () => (await import('./control/store.ts')).controlStore(pool, settings),
     repeats: async () => (await import('./repeat/store.ts')).repeatStore(pool, connections, settings),
     eraser: async () => (await import('./erasure/eraser.ts')).eraser(connections, settings),
     evidence: async () => (await import('./evidence/store.ts')).evidenceStore(connections, settings),

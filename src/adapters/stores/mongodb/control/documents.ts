@@ -1,0 +1,32 @@
+/**
+ * The document of a kind or a consumer that all processes must treat alike.
+ *
+ * @module
+ */
+
+import type { ControlPart } from '../../../../contracts/store/control.ts'
+import { NOW } from '../connection/expressions.ts'
+import type { Document } from '../driver.ts'
+import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+
+export const CONTROL_FORMAT = 1
+
+export interface ControlDocument {
+  /** `controlId`. */
+  readonly _id: string
+  readonly format: number
+  readonly part: ControlPart
+  readonly name: string
+  /** Paused while this is in the future. A resume removes these four fields. */
+  readonly pausedUntil?: Date
+  readonly pausedAt?: Date
+  readonly actor?: string
+  readonly reason?: string
+}
+
+export const CONTROLS: CollectionDeclaration<ControlDocument> = { name: `${PREFIX}control`, indexes: [] }
+
+export const controlId = (part: ControlPart, name: string): string => `${part} ${name}`
+
+/** An expression. */
+export const IS_PAUSED: Document = { $gt: ['$pausedUntil', NOW] }

@@ -1,0 +1,37 @@
+/**
+ * Controls on PostgreSQL. Loaded at their first use.
+ *
+ * @module
+ */
+
+import type { ControlPart, ControlStore } from '../../../../contracts/store/control.ts'
+import { withDataIfAllowed } from '../connection/closed-data.ts'
+import { Connections } from '../connection/connections.ts'
+import type { PgClient, PgPool, PgStatement } from '../connection/handle.ts'
+import { StatementRunner } from '../connection/run.ts'
+import type { PostgresSettings } from '../connection/settings.ts'
+import { statements } from './control.sql.ts'
+
+/** A limit of its own, because a pause is needed most while hanging handlers hold all transaction slots. */
+const CONNECTIONS = { limit: 1, acquireTimeoutMs: 5_000, waitersMax: 100 }
+
+export function controlStore(pool: PgPool, settings: PostgresSettings): ControlStore {
+  const runner = new StatementRunner(new Connections<PgClient>(pool, CONNECTIONS), settings)
+  const sql = statements(settings.schema)
+  const read = (statement: PgStatement) => runner.ask(statement, 'reading the pauses')
+  return {
+    async pause(target, forMs, act) {
+      await runner.change(sql.pause({ ...target, ...act, forMs: forMs ?? null }), 'pausing')
+    },
+    resume: async (target, act) => (await runner.change(sql.resume({ ...target, ...act }), 'resuming')).rows.length > 0,
+    pauses: async () =>
+      (await withDataIfAllowed(sql.pauses(), read)).rows.map((row) => ({
+        part: row['part'] as ControlPart,
+        name: String(row['name']),
+        actor: String(row['actor']),
+        reason: row['reason'] as string | null,
+        ageMs: Math.max(0, Math.round(Number(row['age_ms']))),
+        endsInMs: row['ends_in_ms'] === null ? null : Math.ceil(Number(row['ends_in_ms'])),
+      })),
+  }
+}

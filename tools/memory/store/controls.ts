@@ -1,0 +1,65 @@
+/**
+ * Controls in memory.
+ *
+ * @module
+ */
+
+import type { Act } from '../../../src/contracts/store/act.ts'
+import type { ControlPart, ControlStore } from '../../../src/contracts/store/control.ts'
+import type { MemoryDatabase } from './database.ts'
+import type { Audit } from './unaccounted.ts'
+
+export interface ControlRow {
+  readonly part: ControlPart
+  readonly name: string
+  pause?: (Act & { readonly atMs: number; readonly untilMs: number }) | undefined
+}
+
+const tables = new WeakMap<MemoryDatabase, Map<string, ControlRow>>()
+
+export function controlTable(database: MemoryDatabase): Map<string, ControlRow> {
+  const table = tables.get(database) ?? new Map<string, ControlRow>()
+  tables.set(database, table)
+  return table
+}
+
+/** Adds the row if it is missing. */
+export function controlRow(database: MemoryDatabase, part: ControlPart, name: string): ControlRow {
+  const table = controlTable(database)
+  const row = table.get(`${part} ${name}`) ?? { part, name }
+  table.set(`${part} ${name}`, row)
+  return row
+}
+
+/** Undefined if there is none, or if it has ended. */
+export function pauseOf(database: MemoryDatabase, part: ControlPart, name: string): ControlRow['pause'] {
+  const pause = controlTable(database).get(`${part} ${name}`)?.pause
+  return pause !== undefined && pause.untilMs > database.now() ? pause : undefined
+}
+
+export function memoryControls(database: MemoryDatabase, audit: Audit): ControlStore {
+  return {
+    async pause({ part, name }, forMs, { act, ...by }) {
+      const untilMs = database.now() + (forMs ?? Number.POSITIVE_INFINITY)
+      const atMs = pauseOf(database, part, name)?.atMs ?? database.now()
+      controlRow(database, part, name).pause = { ...by, atMs, untilMs }
+      audit(act, name, by)
+    },
+    async resume({ part, name }, { act, ...by }) {
+      if (pauseOf(database, part, name) === undefined) return false
+      controlRow(database, part, name).pause = undefined
+      audit(act, name, by)
+      return true
+    },
+    async pauses() {
+      const nowMs = database.now()
+      const pauses = [...controlTable(database).values()].flatMap(({ part, name, pause }) => {
+        if (pause === undefined || pause.untilMs <= nowMs) return []
+        const { actor, reason, atMs, untilMs } = pause
+        const endsInMs = Number.isFinite(untilMs) ? untilMs - nowMs : null
+        return { part, name, actor, reason, ageMs: nowMs - atMs, endsInMs }
+      })
+      return pauses.sort((a, b) => b.ageMs - a.ageMs)
+    },
+  }
+}
