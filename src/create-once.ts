@@ -189,7 +189,8 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
       events.isHeard
         ? called(events, 'run', 'run', given, (call) => runLeased(engine, operation, handler, given, call))
         : runLeased(engine, operation, handler, given),
-    define: (name, kindOptions) => defineKind(engine, wakes, name, kindOptions),
+    // The types that a schema gives to payloads and bodies end here.
+    define: (name, kindOptions) => defineKind(engine, wakes, name, kindOptions as never),
     worker: (workerOptions) => unstarted.follow(createWorker(engine, wakes, workerOptions, registry), followUp.jobs),
     schedule: (name, scheduleOptions) =>
       unstarted.follow(createScheduler(engine, name, scheduleOptions), `schedule "${name}"`),
@@ -203,11 +204,16 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
       const relay = createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, routing, registry)
       return unstarted.follow(relay, followUp.outbox)
     },
-    listen: (...given) =>
-      inBackground(async () => await unstarted.after((await listening.get()).listen(engine, wakes, ...given))),
+    listen: (listeners, given) =>
+      inBackground(
+        async () => await unstarted.after((await listening.get()).listen(engine, wakes, listeners as never, given)),
+      ),
     consumer: (consumerOptions) =>
-      unstarted.follow(createConsumer(consumerOptions, consumerHost, registry), `consumer "${consumerOptions.name}"`),
-    inbox: (inboxOptions) => createInbox(inboxOptions, consumerHost),
+      unstarted.follow(
+        createConsumer(consumerOptions as never, consumerHost, registry),
+        `consumer "${consumerOptions.name}"`,
+      ),
+    inbox: (inboxOptions) => createInbox(inboxOptions as never, consumerHost),
     wake: () => store.outbox.bell.ring(),
     migrate: (migrateOptions) => {
       engine.tables.checked ||= migrateOptions?.dryRun !== true

@@ -214,6 +214,7 @@ export { ERRORS, type ErrorCode, type ErrorFacts, isOnceError, OnceError } from 
 export type { HorizonSource } from './shared/horizon-source.ts'
 export type { Logger } from './shared/logger.ts'
 export type { Warning } from './shared/reporter.ts'
+export { InvalidPayload, type StandardSchema } from './shared/standard-schema.ts'
 
 /** The members that `LiveKind` had in 0.3.0. */
 export type FullKind<Tx, Payload, Result> = DefinedKind<Tx, Payload, Awaited<Result>>

@@ -20,6 +20,7 @@ import type { Storable } from './domain/operation/storable.ts'
 import type { Chunk, ChunkOptions, LiveChunkContext } from './domain/progress/chunk.ts'
 import type { LiveWorkContext } from './domain/transaction/context.ts'
 import type { Once } from './once.ts'
+import type { InputOf, StandardSchema } from './shared/standard-schema.ts'
 
 /**
  * The object from `createOnce`. Later releases add members, so type a test double with `Pick`.
@@ -41,15 +42,20 @@ export interface LiveOnce<Tx> extends Once<Tx> {
     handler: (op: LiveOp<Tx>) => Storable<W>,
     options?: RunOptions,
   ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RefusedEffect | RejectionOf<W>>>
-  define<Payload, Result>(
+  define<Payload, Result, Schema = undefined>(
     name: string,
-    options: LiveKindOptions<Tx, Payload, Storable<Result>>,
-  ): LiveKind<Tx, Payload, Awaited<Result>>
+    options: LiveKindOptions<Tx, Payload, Storable<Result>, LiveOp<Tx>, Schema extends undefined ? Payload : never> & {
+      readonly schema?: (Schema & StandardSchema<unknown, Payload>) | undefined
+    },
+  ): LiveKind<Tx, InputOf<Schema, Payload>, Awaited<Result>>
   chunk<Position>(
     options: ChunkOptions,
     work: (context: LiveChunkContext<Tx, Position>) => Promise<Position | undefined> | Position | undefined,
   ): Promise<Chunk<Position>>
-  consumer(options: LiveConsumerOptions<Tx>): Required<Consumer>
-  inbox(options: LiveInboxOptions<Tx>): Inbox
-  listen(listeners: Readonly<Record<string, LiveListener<Tx>>>, options?: ListenOptions): Promise<Listeners>
+  consumer<Body = unknown>(options: LiveConsumerOptions<Tx, Body>): Required<Consumer>
+  inbox<Body = unknown>(options: LiveInboxOptions<Tx, Body>): Inbox
+  listen<Bodies extends Record<string, unknown>>(
+    listeners: { readonly [Name in keyof Bodies]: LiveListener<Tx, Bodies[Name]> },
+    options?: ListenOptions,
+  ): Promise<Listeners>
 }

@@ -73,7 +73,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'op.transaction', options: ['src/domain/job/settings.ts', 'StepTransactionOptions', STEP_OPTIONS] },
   { title: 'op.effect', options: ['src/domain/effect/options.ts', 'EffectOptions', EFFECT_OPTIONS] },
   { title: 'once.stop', options: ['src/domain/job/settings.ts', 'StopOptions', STOP_OPTIONS] },
-  { title: 'once.define', options: ['src/domain/job/kind.ts', 'KindOptions', KIND_OPTIONS] },
+  { title: 'once.define', options: ['src/domain/job/kind.ts', 'AllKindOptions', KIND_OPTIONS] },
   { title: 'start and startIn of a kind', options: ['src/domain/job/settings.ts', 'StartOptions', START_OPTIONS] },
   { title: 'startMany of a kind', options: ['src/domain/job/start-many.ts', 'StartManyOptions', START_MANY_OPTIONS] },
   {

@@ -11,6 +11,7 @@ import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import type { StoreTraits } from '../../contracts/store/traits.ts'
 import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
 import type { Reporter } from '../../shared/reporter.ts'
+import type { StandardSchema } from '../../shared/standard-schema.ts'
 import type { Backoff } from '../../shared/waiting.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { Outbox } from '../outbox/buffer.ts'
@@ -66,24 +67,31 @@ export type BatchHandler<Tx> = (context: BatchContext<Tx>) => Promise<unknown> |
 export type HandlerOf<Context> = (context: Required<Context>) => Promise<unknown> | unknown
 
 /** The argument of the handler of a consumer, an inbox or a listener. Later releases add members. */
-export interface LiveMessageContext<Tx> extends Required<HandlerContext<Tx>> {}
+export interface LiveMessageContext<Tx, Body = unknown> extends Required<HandlerContext<Tx>> {
+  readonly message: ReceivedMessage<Body>
+}
 
 /** The argument of `handleBatch`. Later releases add members. */
-export interface LiveBatchContext<Tx> extends Required<BatchContext<Tx>> {}
+export interface LiveBatchContext<Tx, Body = unknown> extends Required<BatchContext<Tx>> {
+  readonly messages: readonly ReceivedMessage<Body>[]
+}
 
-interface LiveHandlers<Tx> {
-  readonly handle: HandlerOf<LiveMessageContext<Tx>>
-  readonly handlers: Readonly<Record<string, HandlerOf<LiveMessageContext<Tx>>>>
-  readonly handleBatch: HandlerOf<LiveBatchContext<Tx>>
+interface LiveHandlers<Tx, Body> {
+  readonly schema: StandardSchema<unknown, Body>
+  readonly handle: HandlerOf<LiveMessageContext<Tx, Body>>
+  readonly handlers: Readonly<Record<string, HandlerOf<LiveMessageContext<Tx, Body>>>>
+  readonly handleBatch: HandlerOf<LiveBatchContext<Tx, Body>>
 }
 
 /** `Options` whose handlers get the contexts that grow. */
-export type WithLiveHandlers<Tx, Options> = {
-  [Name in keyof Options]: Name extends keyof LiveHandlers<Tx> ? LiveHandlers<Tx>[Name] | undefined : Options[Name]
+export type WithLiveHandlers<Tx, Options, Body> = {
+  [Name in keyof Options]: Name extends keyof LiveHandlers<Tx, Body>
+    ? LiveHandlers<Tx, Body>[Name] | undefined
+    : Options[Name]
 }
 
 /** The options of `once.consumer`. */
-export interface LiveConsumerOptions<Tx> extends WithLiveHandlers<Tx, ConsumerOptions<Tx>> {}
+export interface LiveConsumerOptions<Tx, Body = unknown> extends WithLiveHandlers<Tx, ConsumerOptions<Tx>, Body> {}
 
 export interface ConsumerOptions<Tx> {
   /**
@@ -147,6 +155,11 @@ export interface ConsumerOptions<Tx> {
    * quarantine. Default `json`.
    */
   readonly decode?: 'json' | 'text' | 'bytes' | Decode | undefined
+  /**
+   * A Standard Schema for the decoded body. Handlers get its output as `body`. A message that does not fit goes to quarantine at
+   * once. Default none.
+   */
+  readonly schema?: StandardSchema | undefined
   /**
    * True: `body` is the data in the envelope of MassTransit, Dapr or EventBridge. False: it is the envelope.
    * Default false.

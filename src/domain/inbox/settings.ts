@@ -10,6 +10,7 @@ import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { AS_GIVEN, backoff, CALLBACK, choice, integer, OptionTable } from '../../shared/option-table.ts'
 import { choiceOption, describe, functionOption, shown } from '../../shared/options.ts'
+import { schemaOption } from '../../shared/standard-schema.ts'
 import { BACKOFF_DEFAULT } from '../../shared/waiting.ts'
 import { ISOLATION } from '../operation/options.ts'
 import { refuseWrongPartition } from '../operation/store-parts.ts'
@@ -59,6 +60,7 @@ export type Unset =
   | 'contentOf'
   | 'timeOf'
   | 'ignoreMembers'
+  | 'schema'
   | 'orderBy'
   | 'isolation'
   | 'onEvent'
@@ -83,6 +85,7 @@ export const CONSUMER_OPTIONS: OptionTable<ConsumerOptions<unknown>, Unset> = /*
     check: (name, value) =>
       typeof value === 'function' ? value : choiceOption(name, value, ['json', 'text', 'bytes'], 'json'),
   },
+  schema: { default: undefined, check: schemaOption },
   unwrap: { default: false, check: checkFlag },
   inflatedBytesMax: integer(1, 268_435_456, 16_777_216),
   eager: { default: false, check: checkFlag },

@@ -49,7 +49,7 @@ type Settings = Pick<
 
 const QUARANTINE: Readonly<Record<InboxQuarantineReason, readonly [why: string, step: string]>> = {
   'no-identity': ['it has no id', 'Make the sender set a message id, or set the option identify'],
-  undecodable: ['it cannot be read', 'Fix the sender, or check the options decode and inflatedBytesMax'],
+  undecodable: ['it cannot be read', 'Fix the sender, or check the options schema, decode and inflatedBytesMax'],
   mismatch: ['its id was used before with other content', 'Give each message its own id'],
   expired: ['it is a repeat that came after retentionMs', 'Discard it, and raise retentionMs'],
   exhausted: ['every attempt failed or ended the process', 'Fix the handler, then redrive it'],

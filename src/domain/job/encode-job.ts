@@ -8,7 +8,8 @@ import { losesDigits } from '../../shared/exact-json.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../operation/outcome.ts'
 
 /** Workers of earlier releases would round a long integer. They refuse a job without `key`, so such a job has `exactKey`. */
-export function encodeJob(key: string, payload: unknown, bytesMax: number): string {
-  const text = encodeOutcome({ key, payload }, bytesMax, { ...JOB_PAYLOAD, takesLong: true }) as string
+export function encodeJob(key: string, payload: unknown, bytesMax: number, output?: unknown): string {
+  const job = output === undefined ? { key, payload } : { key, payload, output }
+  const text = encodeOutcome(job, bytesMax, { ...JOB_PAYLOAD, takesLong: true }) as string
   return losesDigits(text) ? text.replace('key', 'exactKey') : text
 }

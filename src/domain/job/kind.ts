@@ -13,6 +13,7 @@ import { FirstUse } from '../../shared/first-use.ts'
 import { AS_GIVEN, backoff, choice, integer, OptionTable } from '../../shared/option-table.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
+import { type StandardSchema, schemaOption } from '../../shared/standard-schema.ts'
 import { BACKOFF_DEFAULT, type Backoff } from '../../shared/waiting.ts'
 import type { RefusedEffect } from '../effect/failure.ts'
 import { type Call, called } from '../operation/call.ts'
@@ -91,22 +92,32 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   readonly whenRefused?: 'reject' | 'park' | undefined
 }
 
+/** `schema` is no member of `KindOptions`, because it changes the types of the other options. */
+export interface AllKindOptions extends KindOptions<unknown, unknown, unknown> {
+  /**
+   * A Standard Schema for the payload. `start` takes its input and throws `InvalidPayload` for a bad one. The handler gets its
+   * output. Default none.
+   */
+  readonly schema?: StandardSchema | undefined
+}
+
 /** `KindOptions` whose handlers get an op of the type `Given`. */
-export interface LiveKindOptions<Tx, Payload, Result, Given = LiveOp<Tx>>
+export interface LiveKindOptions<Tx, Payload, Result, Given = LiveOp<Tx>, Earlier = Payload>
   extends Omit<KindOptions<Tx, Payload, Result>, 'handler' | 'earlier'> {
   readonly handler: (op: Given, payload: Payload) => Result
-  readonly earlier?: Readonly<Record<number, (op: Given, payload: Payload) => unknown>> | undefined
+  readonly earlier?: Readonly<Record<number, (op: Given, payload: Earlier) => unknown>> | undefined
 }
 
 /** 30 days. */
 const BACKOFF_MS_MAX = 2_592_000_000
 
 export const KIND_OPTIONS: OptionTable<
-  KindOptions<unknown, unknown, unknown>,
-  'concurrency' | 'earlier' | 'encryption' | 'horizonMs' | 'ignoreMembers' | 'whenReplaced'
+  AllKindOptions,
+  'concurrency' | 'earlier' | 'encryption' | 'horizonMs' | 'ignoreMembers' | 'schema' | 'whenReplaced'
 > = /* @__PURE__ */ new OptionTable(() => ({
   handler: AS_GIVEN,
   earlier: AS_GIVEN,
+  schema: { default: undefined, check: schemaOption },
   backoff: backoff(BACKOFF_DEFAULT, { minMs: BACKOFF_MS_MAX, maxMs: BACKOFF_MS_MAX }),
   encryption: AS_GIVEN,
   ignoreMembers: IGNORE_MEMBERS,
@@ -217,6 +228,7 @@ export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
 
 const starts = /* @__PURE__ */ new FirstUse(() => import('./start.ts'))
 const manyStarts = /* @__PURE__ */ new FirstUse(() => import('./start-many.ts'))
+const payloadChecks = /* @__PURE__ */ new FirstUse(() => import('./checked-payload.ts'))
 const isChange = (started: Started): boolean => started !== 'exists'
 
 /** By the results of `once.define`. */
@@ -260,14 +272,17 @@ export function defineKind<Tx, Payload, Result>(
     const rest = { key, kind: name, payload: text, digests, retentionMs: settings.retentionMs }
     return making instanceof Promise ? making.then((attempt) => ({ attempt, ...rest })) : { attempt: making, ...rest }
   }
-  const encrypted = async (making: Wanted | Promise<Wanted>): Promise<Wanted> => {
-    const wanted = making instanceof Promise ? await making : making
+  const { schema } = settings
+  const toStore = async (making: Wanted | Promise<Wanted>): Promise<Wanted> => {
+    let wanted = making instanceof Promise ? await making : making
+    if (schema !== undefined)
+      wanted = await (await payloadChecks.get()).checkedStart(schema, wanted, engine.jobPayloadBytesMax)
     if (encryption === undefined) return wanted
     const { encryptedPayload } = await owner.get()
     return { ...wanted, payload: encryptedPayload(wanted.payload, name, wanted.attempt.scope, encryption) }
   }
   const prepared = async (job: Job<Payload>, startOptions: StartOptions): Promise<Start<Tx>> => {
-    const wanted = await encrypted(wantedOf(job))
+    const wanted = await toStore(wantedOf(job))
     refuseOwnJob(wanted.attempt.id, name)
     return { engine, name, wanted, settings, how: startSettings(startOptions), isOurKey }
   }
@@ -303,10 +318,12 @@ export function defineKind<Tx, Payload, Result>(
       preparing.catch(() => {})
       const write = async (mark?: unknown) => (starts.value ?? (await starts.get())).startIn(await preparing, tx, mark)
       // Nothing is awaited before `markedIn`, or the caller's next statement would come first.
-      const started = await (engine.store.operations.markedIn?.(tx, write) ?? write())
+      const writing = engine.store.operations.markedIn?.(tx, write) ?? write()
+      const work = workInTransaction()
+      // A schema may take longer than the rest of a work that does not await this call.
+      const started = await (schema !== undefined && work?.open === true ? joinedOf(work).hold(writing) : writing)
       if (!isChange(started)) return started
       const { delayMs } = (await preparing).how
-      const work = workInTransaction()
       if (work?.open === true) joinedOf(work).afterCommit.push(() => wake.ring(name, delayMs))
       else if (delayMs === 0) wake.ringSoon(name)
       return started
@@ -326,10 +343,16 @@ export function defineKind<Tx, Payload, Result>(
     cancel: (job) => cancelJob(engine, wake, name, settings.retentionMs, job),
     run(job, runOptions = {}) {
       const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions), versions: [...handlers.keys()] }
+      const handler = (op: LiveOp<Tx>, payload: unknown) =>
+        op.version === settings.version
+          ? options.handler(op, payload as Payload)
+          : handlers.get(op.version)?.(op, payload as Payload)
       const handle = (op: LiveOp<Tx>) =>
-        op.version === settings.version ? options.handler(op, job.payload) : handlers.get(op.version)?.(op, job.payload)
+        schema === undefined
+          ? handler(op, job.payload)
+          : payloadChecks.get().then(({ callWithStored }) => callWithStored(engine, handler, op, settings))
       const flow = (call?: Call) =>
-        encrypted(wantedOf(job)).then((wanted) =>
+        toStore(wantedOf(job)).then((wanted) =>
           runWanted<Tx, never, never>(engine, wanted, handle, run, isOurKey, call),
         )
       const { events } = engine.reporter

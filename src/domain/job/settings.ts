@@ -5,6 +5,7 @@
  */
 
 import { boolean, choice, integer, OptionTable, type Settings, SIGNAL } from '../../shared/option-table.ts'
+import type { StandardSchema } from '../../shared/standard-schema.ts'
 import type { Backoff } from '../../shared/waiting.ts'
 import { RETENTION } from '../operation/options.ts'
 import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-options.ts'
@@ -94,6 +95,7 @@ export interface LeaseSettings extends Settings<LeaseOptions, 'horizonMs'> {
   /** Only kinds have these options. */
   readonly backoff?: Backoff
   readonly eventName?: string
+  readonly schema?: StandardSchema | undefined
   readonly whenReplaced?: 'end' | 'cancel' | undefined
   readonly whenRefused?: 'reject' | 'park'
   /** If undefined, stored data is not encrypted. */

@@ -11,6 +11,7 @@ import { inOwnWords, isOwnError } from '../../shared/error-name.ts'
 import { type ErrorCode, isOnceError, OnceError } from '../../shared/errors.ts'
 import { OptionTable, SIGNAL } from '../../shared/option-table.ts'
 import { describe } from '../../shared/options.ts'
+import { InvalidPayload } from '../../shared/standard-schema.ts'
 import { nextTurn } from '../../shared/timer.ts'
 import { bounded } from '../../shared/waiting.ts'
 import type { WorkInTransaction } from '../transaction/running.ts'
@@ -202,6 +203,7 @@ class ManyStarts<Tx, Job> {
 /** A new error, because other callers of a shared statement may have the same one. */
 function withIndex(cause: unknown, name: string, index: number): unknown {
   const where = `${name}.startMany has started every job before index ${index}, and that job failed:`
+  if (cause instanceof InvalidPayload) return Object.assign(cause, { index, message: `${where} ${cause.message}` })
   if (cause instanceof TypeError) {
     // A getter or `toJSON` of the payload may have thrown it.
     const error = /* quotes data */ new TypeError(`${where} ${cause.message}`, { cause })

@@ -11,6 +11,7 @@ import { isOnceError } from '../../shared/errors.ts'
 import { failureOf, tell } from '../../shared/listener.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
 import { functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { InvalidPayload } from '../../shared/standard-schema.ts'
 import { ConsumerShell } from '../inbox/consumer.ts'
 import type { HandlerOf, LiveBatchContext, LiveMessageContext } from '../inbox/options.ts'
 import { checkedSettings } from '../inbox/settings.ts'
@@ -56,6 +57,7 @@ const KNOWN: readonly (keyof Listener<unknown>)[] = [
   'concurrency',
   'alreadyDone',
   'decode',
+  'schema',
   'inflatedBytesMax',
   'attemptsMax',
   'backoff',
@@ -115,6 +117,8 @@ function check<Tx>(listener: LiveListener<Tx>): void {
   if (job === undefined) return
   if (typeof job?.startIn !== 'function') throw new TypeError('job takes a kind from once.define()')
   if (alreadyDone !== undefined) throw new TypeError('alreadyDone needs handle')
+  if (listener.schema !== undefined)
+    throw new TypeError('with job, give schema to once.define, for { id, topic, body }')
   if (decode === 'bytes') throw new TypeError("the payload of a job is JSON, so decode cannot be 'bytes'")
 }
 
@@ -188,7 +192,7 @@ function consumerFor<Tx>(host: ListenerHost<Tx>, name: string, listener: LiveLis
   }
   const part = listenerPart(name, host.onError !== undefined && !reporter.isLogged)
   const reporters = reportersOf(reporter, options.onEvent)
-  const own = { types: settings.types ?? types, expectsBacklog: true, onOtherFailure }
+  const own = { types: settings.types ?? types, retired, expectsBacklog: true, onOtherFailure }
   return new ConsumerShell({ ...settings, ...own }, consumerHost, part, reporters)
 }
 
@@ -212,6 +216,7 @@ function startingJob<Tx>(
     } catch (cause) {
       // The job of this message has ended, and has outlived the mark.
       if (isOnceError(cause, 'ERASED') || isOnceError(cause, 'NOT_APPLIED')) return
+      if (cause instanceof InvalidPayload) throw inOwnWords(unprocessable(cause.message, { cause }))
       if (!isOnceError(cause, 'OUTCOME_TOO_LARGE')) throw cause
       // Further attempts would fail too, and hold up the later messages of the key.
       const reason = 'the message is too large for a job; raise jobPayloadBytesMax of createOnce and redrive it'

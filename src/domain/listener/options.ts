@@ -42,6 +42,7 @@ export interface Listener<Tx>
     | 'alreadyDone'
     | 'batchMax'
     | 'decode'
+    | 'schema'
     | 'inflatedBytesMax'
     | 'attemptsMax'
     | 'backoff'
@@ -70,7 +71,7 @@ export interface Listener<Tx>
 }
 
 /** One listener of `once.listen`. */
-export interface LiveListener<Tx> extends WithLiveHandlers<Tx, Listener<Tx>> {}
+export interface LiveListener<Tx, Body = unknown> extends WithLiveHandlers<Tx, Listener<Tx>, Body> {}
 
 export interface ListenOptions {
   /**

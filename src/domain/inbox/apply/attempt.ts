@@ -22,7 +22,7 @@ import type { Envelope } from '../message/envelope.ts'
 import type { ConsumerHost, LiveBatchContext } from '../options.ts'
 import { Unprocessable } from '../unprocessable.ts'
 import { keepEventIds, violates } from './already-done.ts'
-import { decodeBodies } from './decoding.ts'
+import { decodeBodies, type SchemaSettings, schemaFor } from './decoding.ts'
 import type { Replies, Results } from './replies.ts'
 
 type Verdicts = readonly InboxVerdict[]
@@ -45,7 +45,10 @@ export type AttemptResult =
 /** Ends that call for a new transaction. `doubtful`: a message that did not wait for its mark may be known. */
 type Repeat = { readonly kind: 'doubtful' } | { readonly kind: 'conflict'; readonly error: unknown }
 
-export interface AttemptSettings extends Omit<InboxOpenOptions, 'marksFirst'>, Pick<BodySettings, 'decode'> {
+export interface AttemptSettings
+  extends Omit<InboxOpenOptions, 'marksFirst'>,
+    Pick<BodySettings, 'decode'>,
+    SchemaSettings {
   readonly consumer: string
   readonly handlerTimeoutMs: number
   readonly stopKeyOnWaiting: boolean
@@ -113,9 +116,12 @@ export class Attempts<Tx> implements StopSource {
     let eager = this.#needsMarksFirst(envelopes)
     this.#running.push(envelopes)
     try {
-      if (typeof this.#settings.decode === 'function' && work.readsBodies === true) {
-        await decodeBodies(envelopes, timeoutMs, this)
+      const { decode, schema } = this.#settings
+      if ((typeof decode === 'function' || schema !== undefined) && work.readsBodies === true) {
+        await decodeBodies(envelopes, this.#settings, timeoutMs, this)
         if (this.#reason !== undefined) return { kind: 'stopped' }
+        // It may have been applied before the schema was added, and is then a duplicate.
+        eager ||= schema !== undefined && envelopes.some(({ message }) => message.undecodable !== undefined)
       }
       let contention: Contention | undefined
       for (let conflicts = 0; ; ) {
@@ -230,7 +236,12 @@ class MessageGuard<Tx> implements Guard<Tx, Verdicts, undefined, AttemptResult |
     if (verdicts !== undefined && overtakesBusy(this.#envelopes, verdicts)) throw OVERTAKES
     const fresh =
       verdicts === undefined ? this.#envelopes : this.#envelopes.filter((_, index) => verdicts[index] === 'new')
-    for (const { message } of fresh) if (message.notDecoded !== undefined) throw message.notDecoded.error
+    for (const { message } of fresh) {
+      if (message.notDecoded !== undefined) throw message.notDecoded.error
+      // A handler that does not read the body must not apply the message either.
+      if (message.undecodable && this.#work.readsBodies && schemaFor(this.#settings, message.type))
+        throw message.undecodable
+    }
     if (this.#host.traits?.partitioned === true && fresh[0]?.mark.partition === undefined) {
       throw new Unprocessable('partition returns no text for this message')
     }

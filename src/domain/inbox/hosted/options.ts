@@ -21,7 +21,7 @@ export interface InboxOptions<Tx>
     InboxOwnOptions {}
 
 /** The options of `once.inbox`. */
-export interface LiveInboxOptions<Tx> extends WithLiveHandlers<Tx, InboxOptions<Tx>> {}
+export interface LiveInboxOptions<Tx, Body = unknown> extends WithLiveHandlers<Tx, InboxOptions<Tx>, Body> {}
 
 type Optional<Members> = { readonly [Name in keyof Members]?: Members[Name] | null | undefined }
 

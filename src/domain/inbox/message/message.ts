@@ -7,6 +7,7 @@
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { standingFor } from '../../../shared/error-channel.ts'
 import { describeError, inOwnWords } from '../../../shared/error-name.ts'
+import { misfit, type StandardSchema, type Validated } from '../../../shared/standard-schema.ts'
 import { plausible } from '../../retention/age.ts'
 import { Unprocessable } from '../unprocessable.ts'
 import { readJson, readText, UndecodableBody } from './body.ts'
@@ -18,7 +19,7 @@ import { utf8Body } from './text.ts'
 import { timeInText } from './time.ts'
 
 /** A received message. */
-export interface ReceivedMessage {
+export interface ReceivedMessage<Body = unknown> {
   /** The message id, the same on every delivery. */
   readonly id: string
   /** Namespace of the id; empty if it needs none. */
@@ -30,9 +31,9 @@ export interface ReceivedMessage {
   /**
    * The body in the form that `decode` selects. Except with `bytes`, a compressed body is inflated. An invalid body
    * throws, and the message goes to quarantine even if the handler catches the error. With `json`, an empty body without a
-   * content type, such as a tombstone of Kafka, is null.
+   * content type, such as a tombstone of Kafka, is null. With `schema`, a handler gets the schema's output.
    */
-  readonly body: unknown
+  readonly body: Body
   /** The body as received, never inflated. */
   readonly bytes: Uint8Array
   readonly contentType: string | undefined
@@ -82,6 +83,7 @@ export class DeliveredMessage implements ReceivedMessage {
   readonly #framed: Framed | undefined
   #body: unknown
   #read = false
+  #isChecked = false
 
   /** @param headers - False if no header is a CloudEvents attribute. */
   constructor(
@@ -132,6 +134,23 @@ export class DeliveredMessage implements ReceivedMessage {
     return this.#decoding
   }
 
+  /** Decodes the body, and replaces it once with the schema's output. Returns a promise as `startDecoding` does. */
+  startChecking(schema: StandardSchema): Promise<void> | undefined {
+    const decoding = this.startDecoding()
+    if (decoding !== undefined) return decoding.then(() => this.startChecking(schema))
+    if (!this.#read || this.#isChecked) return undefined
+    this.#isChecked = true
+    this.#read = false
+    try {
+      const result = schema['~standard'].validate(this.#body)
+      if (isThenable(result)) this.#decoding = this.#await(result.then(outputOf))
+      else this.#keep(outputOf(result))
+    } catch (error) {
+      this.#fail(error)
+    }
+    return this.#decoding
+  }
+
   get sentAt(): Date | undefined {
     const sentAtMs = this.#delivery.sentAtMs ?? plausible(timeInText(this.#framed?.time))
     return sentAtMs === undefined ? undefined : new Date(sentAtMs)
@@ -163,16 +182,25 @@ export class DeliveredMessage implements ReceivedMessage {
     try {
       this.#keep(await body)
     } catch (error) {
-      if (error instanceof Unprocessable) this.undecodable = undecodable(error)
-      else this.notDecoded = { error: error ?? inOwnWords(new Error('decode was rejected')) }
+      this.#fail(error)
     }
     this.#decoding = undefined
+  }
+
+  #fail(error: unknown): void {
+    if (error instanceof Unprocessable || error instanceof UndecodableBody) this.undecodable = undecodable(error)
+    else this.notDecoded = { error: error ?? inOwnWords(new Error('decode was rejected')) }
   }
 
   #keep(body: unknown): void {
     this.#body = body
     this.#read = true
   }
+}
+
+function outputOf(result: Validated): unknown {
+  if (result.issues) throw new UndecodableBody(`the body ${misfit(result.issues)}`)
+  return result.value
 }
 
 function isThenable(value: unknown): value is PromiseLike<unknown> {

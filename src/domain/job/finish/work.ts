@@ -12,6 +12,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { LeftToCaller } from '../../operation/caller.ts'
 import type { Engine } from '../../operation/engine.ts'
+import { callHandler } from '../checked-payload.ts'
 import type { KindHandler } from '../kind.ts'
 import type { LeaseSettings } from '../settings.ts'
 import { type LiveOp, noteUncaught, resourceOf } from '../step/op.ts'
@@ -43,7 +44,10 @@ export async function finishingWork<Tx>(
   const ring = encryptedPart(job.id, caller, steps) === undefined ? shared : ofKind.encryption?.ring
   const { key, payload } = dataOf(job.id, caller, ring)
   const { response: rules, retentionMs = ofKind.retentionMs } = caller
-  const handle = (op: LiveOp<Tx>) => handler(key === undefined ? withoutKey(op) : op, payload)
+  const encryption = ring && { ring, outcome: false }
+  const settings = { ...ofKind, retentionMs, encryption, finishes: true }
+  const handle = (op: LiveOp<Tx>) =>
+    callHandler(handler, key === undefined ? withoutKey(op) : op, { payload }, settings)
   const run = async (op: LiveOp<Tx>) => {
     if (rules === undefined) return await handle(op)
     const response = await responseOfJob(
@@ -56,8 +60,7 @@ export async function finishingWork<Tx>(
     )
     return endingOfJob(response, job.id, rules, ring, resourceOf(op))
   }
-  const encryption = ring && { ring, outcome: false }
-  return { key: key ?? '', run, settings: { ...ofKind, retentionMs, encryption, finishes: true } }
+  return { key: key ?? '', run, settings }
 }
 
 /** An empty key could end up in an order or at a provider. */

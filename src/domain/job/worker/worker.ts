@@ -24,6 +24,7 @@ import type { Engine } from '../../operation/engine.ts'
 import { markServed } from '../../standstill/follow-up.ts'
 import { Outage } from '../../standstill/worker-or-schedule-outage.ts'
 import { wasCancelled } from '../cancel/cancel.ts'
+import { callHandler } from '../checked-payload.ts'
 import { decryptedPayload } from '../encrypted.ts'
 import { reportOtherSteps } from '../finish/trouble.ts'
 import { finishingWork, type Work } from '../finish/work.ts'
@@ -365,8 +366,8 @@ export class JobWorker<Tx> implements Worker {
 }
 
 function ownWork<Tx>(job: DueJob, handler: KindHandler<Tx, unknown, unknown>, settings: LeaseSettings): Work<Tx> {
-  const { key, payload } = jobOf(decryptedPayload(job, settings.encryption))
-  return { key, run: (op) => handler(op, payload), settings }
+  const stored = jobOf(decryptedPayload(job, settings.encryption))
+  return { key: stored.key, run: (op) => callHandler(handler, op, stored, settings), settings }
 }
 
 /** The outcome goes under the fingerprint that is stored with the job. */
