@@ -78,6 +78,12 @@ create table :schema.operation (
   waiting_since timestamptz,
   -- The retention of a job's kind at its start, for an operator who ends the job. Null if an earlier release started it.
   retention_ms bigint,
+  -- The memo that will end the wait in which the job was given back (src/contracts/store/signal.ts).
+  waits_for text,
+  -- The job waits while this equals due_at. So every claim, signal, cancel and outcome ends the wait, in every release.
+  waits_until timestamptz,
+  -- The number of signals that it has taken; null if none.
+  signals smallint,
   constraint operation_pkey primary key (id)
 );
 
@@ -110,6 +116,9 @@ create index operation_unfinished on :schema.operation (state, created_at, id) w
 -- From 0036_left_steps.sql
 -- Fires for a rejection and for its undo. Both set the payload, which a claim or a renewal does not.
 create trigger operation_ended after update of payload on :schema.operation for each row when (new.state = 'rejected':: :schema.operation_state and old.state <> 'rejected':: :schema.operation_state or old.not_applied and new.not_applied is null) execute function :schema.operation_ended();
+
+-- From 0045_signal.sql
+create trigger operation_left_signals after update of payload on :schema.operation for each row when (new.signals is not null) execute function :schema.operation_left_signals();
 
 -- From 0015_route.sql
 create table :schema.route (
@@ -315,5 +324,27 @@ begin
     end;
   end if;
   return query select * from :schema.operation where id = p_id;
+end
+$function$;
+
+-- From 0045_signal.sql
+-- Lists the signals that a success leaves, and takes them off the list at its undo. operation_ended does this for a rejection.
+create or replace function :schema.operation_left_signals()
+  returns trigger
+  language plpgsql
+as $function$
+begin
+  if new.state = 'succeeded' and old.state <> 'succeeded' then
+    insert into :schema.unaccounted (operation_id, name, provider_key, begun_at, scope, applied, cause)
+      select new.id, name, new.id || '/' || name, new.created_at, new.scope, true, verdict
+      from :schema.step where operation_id = new.id and verdict = 'signal'
+      on conflict do nothing;
+    if exists (select from :schema.unaccounted where operation_id = new.id and begun_at = new.created_at) then
+      update :schema.operation set payload = old.payload where id = new.id;
+    end if;
+  elsif new.expires_at = 'infinity' and old.expires_at < 'infinity' then
+    delete from :schema.unaccounted where operation_id = new.id and begun_at = new.created_at and cause = 'signal';
+  end if;
+  return null;
 end
 $function$;

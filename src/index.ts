@@ -149,7 +149,8 @@ export type {
   StopOptions,
 } from './domain/job/settings.ts'
 export type { StartedMany, StartManyOptions } from './domain/job/start-many.ts'
-export type { LiveOp, Op } from './domain/job/step/op.ts'
+export type { LiveOp, Op, SignalName, Waited } from './domain/job/step/op.ts'
+export type { SignalAnswer } from './domain/job/wait/signal.ts'
 export type { WorkerEvent } from './domain/job/worker/events.ts'
 export type { DrainOptions, WorkableKind, WorkerOptions } from './domain/job/worker/options.ts'
 export type { Worker, WorkerHealth } from './domain/job/worker/worker.ts'

@@ -92,6 +92,7 @@ export const WHY_LISTED = {
   replaced: 'The job was replaced',
   resolved: 'The operation was resolved as not applied',
   declined: 'Another payment was declined',
+  signal: 'Signal not acted on',
   refused: 'Another call was refused',
   sibling: 'It ended after the rejection',
   changed: 'Its request has changed, and it may be refunded already',

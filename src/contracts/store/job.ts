@@ -26,6 +26,7 @@ import type { NewRecord, OperationIdentity } from './operation.ts'
 import type { Overdue } from './overdue.ts'
 import type { Parks } from './park.ts'
 import type { RefusedWork } from './refused.ts'
+import { SIGNAL_VERSION, type Signal, type Signalled, type Wait } from './signal.ts'
 import type { GuardedTransaction, StepVerdict } from './transaction.ts'
 import type { Unaccounted } from './unaccounted.ts'
 
@@ -72,6 +73,8 @@ export interface JobRecord extends OperationIdentity {
   readonly trace?: string | undefined
   /** @internal As the last release with a `count` has stored it. Void while `failures` is 0, as after a redrive. */
   readonly excused?: Excused | undefined
+  /** @internal Set by `find`, also after the time-out is due. */
+  readonly wait?: Wait | undefined
 }
 
 /** @internal */
@@ -274,6 +277,8 @@ export interface Release {
   readonly dueInMs: number | null
   /** @internal The handler has called `op.onRejected`. A later release without this does not take it back. */
   readonly compensates?: boolean | undefined
+  /** @internal The `endName` of the job's wait. Resets `claims`. The job is due at once if a signal came during this lease. */
+  readonly waitsFor?: string | undefined
   /** Counts a failed attempt. */
   readonly failed: boolean
   /** @internal Replaces the stored counts. A store that ignores it counts every failed attempt. */
@@ -379,7 +384,7 @@ export const REJECTION_STEP = '#rejected'
 export const REJECTION_POSITION = 1_000
 
 export function isEncryptedResult(resultVersion: number): boolean {
-  return resultVersion >= ENCRYPTED && resultVersion !== FAILURE_VERSION && resultVersion !== REJECTION_VERSION
+  return resultVersion >= ENCRYPTED && (resultVersion < FAILURE_VERSION || resultVersion > SIGNAL_VERSION)
 }
 
 /**
@@ -547,6 +552,8 @@ export interface JobStore<Tx>
   history(id: string): Promise<readonly JobEvent[]>
   /** @internal By id, the summary in the newest of the `ATTEMPT_ENDS` of each history (./failure-text.ts). */
   lastEnds?(ids: readonly string[]): Promise<ReadonlyMap<string, string>>
+  /** @internal Stores a signal, and makes a job that waits for it due. Its history gets the event `resolved`. */
+  signal?(signal: Signal, tx?: Tx): Promise<Signalled>
   /** @internal */
   readonly left?: LeftSteps<Lease> | undefined
   /** @internal */

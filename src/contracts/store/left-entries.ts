@@ -11,13 +11,15 @@ import type { LeftCause, UnaccountedEffect } from './unaccounted.ts'
 export type LeftEntry = Pick<UnaccountedEffect, 'effect' | 'providerKey' | 'applied' | 'cause'>
 
 /**
- * The entries of an operation that becomes rejected. On PostgreSQL the trigger `operation_ended` does the same.
+ * The entries of an operation that ends. On PostgreSQL the triggers `operation_ended` and `operation_left_signals` do the same.
  *
  * @param unjudged - Set if the ending has no owner: the cause of every call that has no verdict.
+ *   `signal` for a success, which leaves nothing but signals.
  */
 export function leftEntries(id: string, steps: readonly StepRow[], unjudged?: LeftCause): LeftEntry[] {
   return steps.flatMap((step) => {
     const { name, state, effect, verdict } = step
+    if (unjudged === 'signal' && verdict !== 'signal') return []
     const cause = verdict ?? (state === 'done' && mustNotStay(step) ? unjudged : undefined)
     if (cause === undefined || cause === 'settled') return []
     return { effect: name, providerKey: effect?.providerKey ?? `${id}/${name}`, applied: state === 'done', cause }

@@ -18,8 +18,17 @@ import type { PartAct } from './act.ts'
  * - `declined`, `refused`: the same after the handler did not catch a provider's answer to another call.
  * - `sibling`: the call or transaction ended after the handler had given up on it, as in `Promise.all`.
  * - `changed`: the code had another request for the call when it compensated it or searched for it. Check the result.
+ * - `signal`: the job took a signal, and ended before its handler had acted on it or compensated it. Also after a success.
  */
-export type LeftCause = 'cancelled' | 'replaced' | 'resolved' | 'declined' | 'refused' | 'sibling' | 'changed'
+export type LeftCause =
+  | 'cancelled'
+  | 'replaced'
+  | 'resolved'
+  | 'declined'
+  | 'refused'
+  | 'sibling'
+  | 'changed'
+  | 'signal'
 
 export interface UnaccountedEffect {
   /** Id of the operation. Its record may have expired. */

@@ -174,7 +174,7 @@ export function encryptedAnswer(answer: Result, id: string, name: string, ring: 
   }
 }
 
-function encryptedResult({ result, resultVersion }: Result, id: string, name: string, ring: KeyRing): Result {
+export function encryptedResult({ result, resultVersion }: Result, id: string, name: string, ring: KeyRing): Result {
   if (resultVersion === NO_RESULT) return { result, resultVersion }
   const place = stepPlace('result', id, name)
   return { result: encryptText(result, place, ring), resultVersion: resultVersion + ENCRYPTED }

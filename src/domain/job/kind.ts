@@ -48,6 +48,7 @@ import {
 import type { Start, Started, StartSettings } from './start.ts'
 import type { StartedMany, StartManyOptions } from './start-many.ts'
 import type { LiveOp, Op } from './step/op.ts'
+import { type Signals, signalsOf } from './wait/of-kind.ts'
 import type { Wakes } from './wakes.ts'
 
 /** The handler of a kind of job. It gets the stored payload, in whichever process it runs. */
@@ -195,7 +196,7 @@ export interface Kind<Tx, Payload, Result> {
 }
 
 /** A kind of job, as `once.define` returns it. Later releases add members. */
-export interface LiveKind<Tx, Payload, Result> extends FullKind<Tx, Payload, Result> {}
+export interface LiveKind<Tx, Payload, Result> extends FullKind<Tx, Payload, Result>, Signals<Tx> {}
 
 /** The members that `LiveKind` had in 0.3.0. */
 export interface FullKind<Tx, Payload, Result> extends Required<Kind<Tx, Payload, Result>> {}
@@ -340,6 +341,7 @@ export function defineKind<Tx, Payload, Result>(
       const starting = manyStarts.get().then(({ startMany }) => startMany(starter, jobs, manyOptions, open))
       return open === undefined ? starting : joinedOf(open).hold(starting)
     },
+    ...signalsOf(engine, wake, name, ring),
     cancel: (job) => cancelJob(engine, wake, name, settings.retentionMs, job),
     run(job, runOptions = {}) {
       const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions), versions: [...handlers.keys()] }

@@ -41,6 +41,7 @@ export interface EventsOfPart {
     | 'failed'
     | 'unresolved'
     | 'released'
+    | 'waiting'
     | 'leaseLost'
     | 'parked'
     | 'takenOver'
@@ -98,6 +99,9 @@ export interface EventFacts {
   readonly redelivered?: boolean | undefined
   /** Of `effect.refused`: the customer's means of payment was declined, which needs no operator. */
   readonly declined?: true | undefined
+  /** Of `job.waiting`: the name of the wait, and its deadline by the clock of this process. */
+  readonly waitsFor?: string | undefined
+  readonly untilMs?: number | undefined
   readonly identity?: Identity | undefined
   /** @internal The names of a message's broker and source. Only with a tracer. */
   readonly broker?: string | undefined

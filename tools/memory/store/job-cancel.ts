@@ -24,8 +24,6 @@ export class MemoryJobCancelling {
   readonly #table: JobTable
   readonly #audit: Audit
   readonly #newest: (keyId: string) => string
-  /** The transaction that has locked a job by cancelling it. */
-  readonly #holders: Map<string, MemoryTx> = new Map()
 
   constructor(table: JobTable, audit: Audit, newest: (keyId: string) => string) {
     this.#table = table
@@ -38,7 +36,7 @@ export class MemoryJobCancelling {
     if (tx !== undefined) await operations.assertTransaction(tx)
     if (hasChanged(this.#table.records, cancel.id, cancel.act)) return 'busy'
     const ids = this.#namedBy(cancel)
-    if (ids.some((id) => locked.has(id) && (tx === undefined || this.#holders.get(id) !== tx))) return 'busy'
+    if (ids.some((id) => locked.has(id) && (tx === undefined || this.#table.holders.get(id) !== tx))) return 'busy'
     const answers = ids.map((id) => this.#answer(id, cancel))
     // A job that this same transaction has started exists only after the commit.
     const own = tx === undefined ? undefined : operations.jobsOf(tx).get(cancel.id)
@@ -56,12 +54,12 @@ export class MemoryJobCancelling {
     const hasOwn = operations.jobsOf(tx).has(cancel.id)
     for (const id of ids) {
       locked.add(id)
-      this.#holders.set(id, tx)
+      this.#table.holders.set(id, tx)
     }
     operations.atEnd(tx, (committed) => {
       for (const id of ids) {
         locked.delete(id)
-        this.#holders.delete(id)
+        this.#table.holders.delete(id)
       }
       if (committed) this.#apply(hasOwn ? this.#namedBy(cancel) : ids, cancel)
     })

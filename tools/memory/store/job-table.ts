@@ -18,6 +18,8 @@ export class JobTable {
   readonly unaccounted: MemoryUnaccounted
   /** Ids that an open transaction is about to replace or end. */
   readonly locked: Set<string> = new Set()
+  /** The transaction that has locked a job by a cancel or a signal. */
+  readonly holders: Map<string, object> = new Map()
 
   constructor(operations: MemoryOperations, audit: Audit) {
     this.unaccounted = new MemoryUnaccounted(() => this.now, audit, undoLogOf(operations.database))
@@ -48,9 +50,9 @@ export class JobTable {
     return stored
   }
 
-  /** Stores the outcome, and lists the steps that a rejection leaves. */
+  /** Stores the outcome, and lists the steps that it leaves. */
   finish(job: JobRow, record: NewRecord, unjudged?: LeftCause): void {
-    if (record.state === 'rejected') this.unaccounted.listLeft(job, unjudged)
+    this.unaccounted.listLeft(job, record.state === 'rejected' ? unjudged : 'signal')
     this.records.keep(record)
   }
 

@@ -29,6 +29,7 @@ import type { MemoryTx } from './database.ts'
 import { MemoryJobCancelling } from './job-cancel.ts'
 import { MemoryJobOperator } from './job-operator.ts'
 import { MemoryJobReplacing } from './job-replace.ts'
+import { MemorySignals } from './job-signal.ts'
 import { MemorySteps } from './job-steps.ts'
 import { JobTable } from './job-table.ts'
 import type { MemoryOperations } from './operations.ts'
@@ -43,6 +44,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
   readonly #table: JobTable
   readonly #steps: MemorySteps
   readonly #replacing: MemoryJobReplacing
+  readonly #signals: MemorySignals
   readonly #cancelling: MemoryJobCancelling
 
   constructor(operations: MemoryOperations, audit: Audit) {
@@ -52,6 +54,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
     this.#steps = new MemorySteps(table)
     this.#replacing = new MemoryJobReplacing(table)
     this.refused = new MemoryRefused(table, audit, this.#replacing)
+    this.#signals = new MemorySignals(table, audit, (keyId) => this.#replacing.newest(keyId))
     this.#cancelling = new MemoryJobCancelling(table, audit, (keyId) => this.#replacing.newest(keyId))
   }
 
@@ -171,12 +174,14 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
     return 'stored'
   }
 
-  async release(lease: Lease, { failed, reason, count, ...release }: Release): Promise<FencedAnswer> {
+  async release(lease: Lease, { failed, reason, count, waitsFor, ...release }: Release): Promise<FencedAnswer> {
     const job = this.#table.writable(lease)
     if (typeof job === 'string') return job
     const proven = job.events.some(({ event, fence }) => event === 'resolved' && fence === lease.fence)
     const { state, dueInMs } =
-      release.state === 'unknown' && proven ? { state: 'processing' as const, dueInMs: 0 } : release
+      (release.state === 'unknown' || waitsFor !== undefined) && proven
+        ? { state: 'processing' as const, dueInMs: 0 }
+        : release
     const event = state === 'processing' ? (failed ? 'failed' : 'released') : state
     this.#table.put(
       {
@@ -186,7 +191,9 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
         ...(release.compensates === true && { run: { ...job.run, compensates: true } }),
         leaseUntilMs: null,
         dueAtMs: dueInMs === null ? null : this.#table.now + dueInMs,
-        claims: Math.max(0, job.claims - 1),
+        claims: waitsFor === undefined ? Math.max(0, job.claims - 1) : 0,
+        waits:
+          waitsFor === undefined ? undefined : { end: waitsFor, untilMs: this.#table.now + (release.dueInMs ?? 0) },
         failures: count?.failures ?? job.failures + (failed ? 1 : 0),
         ...(count !== undefined && {
           excused: count.excused.attempts,
@@ -216,6 +223,8 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
   endIn: Jobs['endIn'] = (tx, record, by) => this.#replacing.endIn(tx, record, by)
   /** @internal */
   readonly canWithhold: boolean = true
+  /** @internal */
+  signal: Jobs['signal'] = (signal, tx) => this.#signals.signal(signal, tx)
   cancel: Jobs['cancel'] = (cancel, tx) => this.#cancelling.cancel(cancel, tx)
 
   /** @internal */

@@ -11,6 +11,7 @@ import type { RunFacts } from '../../../src/contracts/store/job-runs.ts'
 import type { NewRecord, OperationRecord, PurgedOperations } from '../../../src/contracts/store/operation.ts'
 import type { RefusedRow } from '../../../src/contracts/store/refused.ts'
 import type { PurgeBatch } from '../../../src/contracts/store/retention.ts'
+import { withWait } from '../../../src/contracts/store/signal.ts'
 import type { StepRow } from '../../../src/contracts/store/step-row.ts'
 import type { MemoryDatabase } from './database.ts'
 import { batchOf, overdueMs } from './retention.ts'
@@ -31,6 +32,8 @@ export interface JobRow
   readonly dueAtMs: number | null
   readonly excused?: number | undefined
   readonly waitingSinceMs?: number | null | undefined
+  readonly waits?: { readonly end: string; readonly untilMs: number } | undefined
+  readonly signals?: number | undefined
   readonly steps: ReadonlyMap<string, StepRow>
   /** When the newest step was added. */
   readonly steppedAtMs?: number | undefined
@@ -228,6 +231,11 @@ export function leftMs(untilMs: number | null, nowMs: number): number | null {
   return untilMs !== null && untilMs > nowMs ? untilMs - nowMs : null
 }
 
+/** Every change of the due time ends a wait. */
+export function awaitedBy({ waits, dueAtMs, leaseUntilMs }: JobRow): string | undefined {
+  return leaseUntilMs === null && waits?.untilMs === dueAtMs ? waits.end : undefined
+}
+
 /** An operation in the form that the store returns. */
 export function recordOf(job: JobRow, nowMs: number): JobRecord {
   const {
@@ -240,10 +248,13 @@ export function recordOf(job: JobRow, nowMs: number): JobRecord {
     events: _events,
     retentionMs: _retentionMs,
     run: _run,
+    waits: _waits,
+    signals: _signals,
     ...told
   } = job
   return {
     ...told,
+    ...withWait(awaitedBy(job)),
     leaseLeftMs: leftMs(leaseUntilMs, nowMs),
     dueInMs: dueAtMs === null ? null : Math.max(0, dueAtMs - nowMs),
     ageMs: nowMs - createdAtMs,

@@ -37,6 +37,8 @@ export const WHY_LISTED: Readonly<Record<LeftCause | 'extra', string>> = {
   sibling: 'It ended after a step beside it had made the handler reject, and no work of op.onRejected compensated it',
   changed:
     'Code with another request has compensated it or searched for it. It may be refunded already: compare the amounts at the provider',
+  signal:
+    'Its job ended before it had acted on this signal or compensated it. The sender relies on the job: if it reported a payment, check for a refund',
 }
 
 /** For example `order.pay, order-7, 42.00 EUR`. */
@@ -46,6 +48,7 @@ export function orderText({ kind, key, facts: { amount, currency = '', reference
 }
 
 export function listedText({ effect, applied, cause }: UnaccountedEffect): string {
+  if (cause === 'signal') return `The signal ${effect.split('#')[0]} was stored. ${WHY_LISTED.signal}`
   return `The step ${effect} ${applied ? 'took' : 'may have taken'} effect. ${WHY_LISTED[cause ?? 'extra']}`
 }
 

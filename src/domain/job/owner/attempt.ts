@@ -39,12 +39,14 @@ import { StepHistory } from '../step/history.ts'
 import type { LiveOp } from '../step/op.ts'
 import { OpRun } from '../step/op-run.ts'
 import { compensatingReason, REJECTION_POSITION, Rejection, storedRejection } from '../step/rejection-row.ts'
+import { Waiting } from '../step/waiting.ts'
 import { reportFailed, reportRefused, reportSlow, reportWaiting } from '../trouble.ts'
 import { replayCancelled } from './cancelled.ts'
 import { excusedOf, pausesInSlot } from './failure-count.ts'
 import { isHandlersError, withDetail } from './failure-detail.ts'
 import { endUnfinished } from './job-events.ts'
 import { saveLate } from './late-save.ts'
+import { WAIT_RETRY_MS } from './may-take.ts'
 import { listingOf, parksHandler, releaseAfterRefusal } from './refusal.ts'
 import { type Rejecting, reject, replayAndReject } from './reject.ts'
 import { releaseFor } from './release-for.ts'
@@ -207,6 +209,7 @@ class JobAttempt<Tx> {
         await this.#leftRunning(run)
         if (run.suspended !== undefined) return { cause: run.suspended }
         run.history.end()
+        if (run.waits !== undefined) await run.waits.settle(true)
         return ending
       }
     } catch (error) {
@@ -409,13 +412,17 @@ class JobAttempt<Tx> {
     const { workerReporter } = this.#claimed
     reportWaiting(workerReporter ?? this.#engine.reporter, this.#subject, release, cause)
     if (workerReporter !== undefined) reportFailed(workerReporter, this.#subject, release, cause)
-    const lease = cause instanceof Suspended || cause instanceof Stopping
+    const lease = cause instanceof Suspended || cause instanceof Stopping || cause instanceof Waiting
     return { kind: 'released', state, reason, error: lease ? this.#callerError(cause, state) : cause }
   }
 
   /** The error for the caller of an operation that was given back. */
   #callerError(cause: Error, state: JobRecord['state']): unknown {
     if (state === 'unknown') return new OnceError('OUTCOME_UNKNOWN', cause.message, { cause })
+    if (cause instanceof Waiting) {
+      const retryAfterMs = Math.min(cause.dueInMs, WAIT_RETRY_MS)
+      return new OnceError('OPERATION_IN_PROGRESS', `The job ${cause.message}`, { cause, retryAfterMs })
+    }
     if (cause instanceof Stopping) return new OnceError('LEASE_LOST', cause.message, { cause })
     return cause.cause ?? providerPending(cause.message, cause)
   }

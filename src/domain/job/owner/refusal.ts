@@ -17,7 +17,7 @@ import type { LeaseSettings } from '../settings.ts'
 import type { OpRun } from '../step/op-run.ts'
 import type { Judgement } from './ending.ts'
 
-type Run = Pick<OpRun<unknown>, 'trail' | 'history' | 'uncaught'>
+type Run = Pick<OpRun<unknown>, 'trail' | 'history' | 'uncaught' | 'waits'>
 
 /** A handler that has taken a step in its `catch` has built on the refusal, so that call cannot succeed any more. */
 export function parksHandler(error: EffectRefused, { history }: Run, { whenRefused }: LeaseSettings): boolean {
@@ -33,7 +33,7 @@ export function releaseAfterRefusal(error: EffectRefused, settings: LeaseSetting
 /** The entry for a job that a worker rejects; undefined if it needs no person. */
 export function listingOf(
   { cause, isUndone }: Judgement,
-  { trail, uncaught }: Run,
+  { trail, uncaught, waits }: Run,
   job: JobRecord,
   settings: LeaseSettings,
 ): RefusedListing | undefined {
@@ -41,7 +41,9 @@ export function listingOf(
   const reason = uncaught instanceof EffectRefused ? reasonOf(uncaught, settings) : 'EffectRefused'
   // For a key of the application, a new run would get the first charge again, although that is refunded.
   const hasSpentKey = trail.ended.some(({ end, hasOwnKey }) => hasOwnKey && end === 'done')
-  if (!isUndone || hasSpentKey || settings.finishes === true) return { state: 'half-done', reason }
+  // The signals of its key would still go to the first run.
+  const hasWaited = waits?.hasAwaitedSignal === true
+  if (!isUndone || hasSpentKey || hasWaited || settings.finishes === true) return { state: 'half-done', reason }
   return { state: isAcceptedJob((JSON.parse(job.scope) as string[]).at(-1)) ? 'read' : 'unread', reason }
 }
 

@@ -120,6 +120,7 @@ async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: G
   const isDecided = works.length === 0 || ending instanceof Rejection
   const rejection = isDecided ? ending : await decide(attempt, ending, works, grounds)
   if (works.length > 0) await runWorks(attempt, works, accounts)
+  await attempt.run.waits?.settle(grounds.cause === 'handler')
   const judgement = await accounts.close(attempt.isCancelled)
   await attempt.onJudged?.(judgement)
   return rejection
@@ -142,6 +143,7 @@ async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], ac
     })
     later.check()
     later.history.end()
+    await later.waits?.settle(true)
   } catch (error) {
     later.end()
     // An answer that arrives now saves the next owner from reconciling it.

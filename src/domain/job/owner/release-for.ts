@@ -16,6 +16,7 @@ import { afterOutage } from '../../lease/late-release.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { LeftToCaller } from '../../operation/caller.ts'
 import type { LeaseSettings } from '../settings.ts'
+import { Waiting } from '../step/waiting.ts'
 import { countAfterFailure, countAfterProgress, excusedOf, WAIT_MAX_MS } from './failure-count.ts'
 import { isGivenBack } from './given-back.ts'
 import { PutBack, Stopping } from './stopping.ts'
@@ -31,6 +32,7 @@ interface Releasing {
 }
 
 export function releaseFor(cause: unknown, releasing: Releasing): Release {
+  if (cause instanceof Waiting) return cause.release
   const release = withoutFailure(cause, releasing)
   if (release === undefined) return afterFailure(cause, releasing)
   // The time that a person takes is no wait for a provider.

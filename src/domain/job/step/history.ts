@@ -10,6 +10,7 @@
 
 import { isInDoubt } from '../../../contracts/store/effect-resolution.ts'
 import type { StepRecord, StepType } from '../../../contracts/store/job.ts'
+import { END_POSITION } from '../../../contracts/store/signal.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { nextTurn } from '../../../shared/timer.ts'
@@ -39,6 +40,7 @@ export class StepHistory {
   readonly #byName: ReadonlyMap<string, StepRecord> = NONE
   readonly #byPosition: ReadonlyMap<number, StepRecord> = NONE
   readonly #forgotten: ReadonlyMap<string, bigint> = NONE
+  readonly #rows: readonly StepRecord[]
   readonly #unreached: Set<StepRecord> | undefined
   readonly #started: Set<string> = new Set()
   /** Started, but not run, because the operation is rejected. */
@@ -55,11 +57,12 @@ export class StepHistory {
 
   constructor(rows: readonly StepRecord[], isOrdered: boolean, isShared = false, before?: StepHistory) {
     this.#before = before
+    this.#rows = rows
     this.isOrdered = isOrdered
     this.isShared = isShared
     this.hasBegun = rows.some(({ type }) => type !== 'memo')
     if (rows.length === 0) return
-    const { steps, forgotten, failureRows } = pathOf(rows)
+    const { steps, forgotten, failureRows } = pathOf(rows.filter(({ position }) => position !== END_POSITION))
     this.#byName = new Map(steps.map((step) => [step.name, step]))
     this.#byPosition = new Map(steps.map((step) => [step.position, step]))
     this.#unreached = new Set(steps)
@@ -82,6 +85,10 @@ export class StepHistory {
 
   get lastStarted(): string | undefined {
     return [...this.#started].at(-1)
+  }
+
+  endOfWait(name: string): StepRecord | undefined {
+    return (this.#before ?? this).#rows.find((row) => row.name === name)
   }
 
   /**

@@ -5,6 +5,7 @@
  */
 
 import type { NewStep, StepRecord } from '../../../contracts/store/job.ts'
+import type { Wait } from '../../../contracts/store/signal.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { handled } from '../../../shared/forgotten.ts'
@@ -32,9 +33,11 @@ import { Compensation } from './compensation.ts'
 import { isFailure } from './failure-rows.ts'
 import { StepFailures } from './failures.ts'
 import type { StartedStep, StepHistory } from './history.ts'
-import { type AttemptState, type LiveOp, type OpFacts, OpOf } from './op.ts'
+import { type AttemptState, type LiveOp, type OpFacts, OpOf, type Waited } from './op.ts'
 import { type OpenStep, Trail } from './trail.ts'
 import { refuseRejected, runStepTransaction } from './transaction.ts'
+import { Waiting } from './waiting.ts'
+import { besideWait, checkWaitMs, Waits } from './waits.ts'
 
 /** An attempt's op, and how it has gone. */
 export class OpRun<Tx> implements AttemptState {
@@ -44,6 +47,8 @@ export class OpRun<Tx> implements AttemptState {
   /** The stored name, after the handler has called `op.resource`. */
   resource: string | undefined
   uncaught: unknown
+  /** Set by the first wait. */
+  waits: Waits | undefined
   /** The refused call that had parked the operation, and is now sent again. */
   reopens: string | undefined
   /** For the handler of a cancelled operation, but not for its compensation. */
@@ -98,11 +103,17 @@ export class OpRun<Tx> implements AttemptState {
         this.#trailed(name, true, (open) => held.pending.add(this.#effect(open, options))),
       memo: (name, compute) => later.opOfCaller?.memo(name, compute) ?? this.#counted(this.#memo(name, compute)),
       resource: (name) => later.opOfCaller?.resource(name) ?? this.#counted(this.#resource(name)),
+      waitFor: (name, options) =>
+        later.opOfCaller?.waitFor(name, options) ??
+        this.#counted(this.#wait({ name, for: 'signal' }, options?.timeoutMs)),
+      sleep: (name, ms) =>
+        later.opOfCaller?.sleep(name, ms) ?? this.#counted(this.#wait({ name, for: 'time' }, ms).then(() => {})),
       onRejected: (name, work) => {
         // A stored step does not run again, so a later attempt would not register the work.
         refuseNestedStep(this)
         later.add(name, work)
         this.trail.registered(name)
+        this.waits?.registered()
       },
       downstreamKey: (name) => handlerKey(id, name),
     })
@@ -332,6 +343,31 @@ export class OpRun<Tx> implements AttemptState {
     }
   }
 
+  async #wait<T>(wait: Wait, ms: number): Promise<Waited<T>> {
+    checkWaitMs(wait, ms)
+    const started = this.#start(wait.name, 'memo')
+    if (!this.isIdle) throw (this.#suspended = besideWait())
+    const waits = (this.waits ??= new Waits(this, this.#engine.store.jobs))
+    let end: Waited<unknown> | Waiting | undefined
+    waits.isOpen = true
+    try {
+      if (this.#mustAdmit(started)) await this.#admit(started)
+      end = await waits.pass(wait, started, ms)
+      this.check()
+    } catch (error) {
+      // A signal can still come, so the handler must not continue as if the wait had failed.
+      throw (this.#suspended ??= error as Error)
+    } finally {
+      waits.isOpen = false
+    }
+    if (end === undefined) throw this.#halt ?? afterItsEnd()
+    if (!(end instanceof Waiting)) return end as Waited<T>
+    this.#suspended = end
+    this.#held.stop(end)
+    // An error would run the handler's `catch` and `finally` at every wait.
+    return await new Promise<never>(() => {})
+  }
+
   async #resource(name: string): Promise<void> {
     checkedResource(name)
     this.resource = await this.#memo<string>(RESOURCE_STEP, () => name)
@@ -340,6 +376,7 @@ export class OpRun<Tx> implements AttemptState {
   #start(name: string, type: StepRecord['type']): StartedStep {
     if (this.#ended) throw afterItsEnd()
     refuseNestedStep(this)
+    if (this.waits?.isOpen === true) this.#suspended ??= besideWait()
     this.check()
     let started: StartedStep
     try {

@@ -21,7 +21,21 @@ export interface OpMembers<Tx> extends Required<Op<Tx>> {
     work: (context: LiveWorkContext<Tx>) => StepResult<W>,
     options?: StepTransactionOptions,
   ): Promise<Awaited<W>>
+  /**
+   * A step that ends with the `kind.signal` of this name, or after `timeoutMs` (0 to 366 days). Meanwhile the job has no process.
+   * `op.signal` aborts, no `catch` or `finally` runs, and the handler later starts again from the top.
+   *
+   * @throws {TypeError} Beside another step; in `once.run` or a route; in a job of `whenExists: 'latest'`.
+   */
+  waitFor<T = unknown>(name: SignalName<T>, options: { readonly timeoutMs: number }): Promise<Waited<T>>
+  /** A step that ends after `ms` (0 to 366 days). The job waits as in `waitFor`. */
+  sleep(name: string, ms: number): Promise<void>
 }
+
+/** A name that types the value for the job and for its sender: `const PAID: SignalName<Payment> = 'paid'`. */
+export type SignalName<T> = string & { readonly '~value'?: T }
+
+export type Waited<T> = { readonly timedOut: true } | { readonly timedOut: false; readonly value: T }
 
 /** The members that `LiveOp` had in 0.3.0. Those that 0.2.0 lacked are optional. */
 export interface Op<Tx> {
@@ -93,7 +107,7 @@ export interface Op<Tx> {
   downstreamKey(name: string): string
 }
 
-type Acts<Tx> = Pick<LiveOp<Tx>, 'transaction' | 'effect' | 'memo' | 'resource' | 'onRejected' | 'downstreamKey'>
+type Acts<Tx> = Omit<LiveOp<Tx>, keyof OpFacts | 'id' | 'fence' | 'signal'>
 
 export type OpFacts = Pick<LiveOp<unknown>, 'scope' | 'attempt' | 'key' | 'version'>
 
@@ -121,6 +135,8 @@ export class OpOf<Tx> implements LiveOp<Tx> {
   readonly memo: Acts<Tx>['memo']
   readonly resource: Acts<Tx>['resource']
   readonly onRejected: Acts<Tx>['onRejected']
+  readonly waitFor: Acts<Tx>['waitFor']
+  readonly sleep: Acts<Tx>['sleep']
   readonly downstreamKey: Acts<Tx>['downstreamKey']
   readonly #held: HeldLease
   readonly #run: AttemptState
@@ -137,6 +153,8 @@ export class OpOf<Tx> implements LiveOp<Tx> {
     this.memo = acts.memo
     this.resource = acts.resource
     this.onRejected = acts.onRejected
+    this.waitFor = acts.waitFor
+    this.sleep = acts.sleep
     this.downstreamKey = acts.downstreamKey
     this.#held = held
     this.#run = run

@@ -11,9 +11,10 @@ import {
   type FullKind,
   found,
   type KindOptions,
+  type LiveKind,
   type LiveOnce,
+  type LiveOp,
   notApplied,
-  type Op,
   rejected,
   type Warning,
 } from '../../../../src/index.ts'
@@ -24,7 +25,7 @@ export const CANCELLED = { state: 'rejected', rejection: { code: 'CANCELLED' } }
 export const DOWN: Error = new Error('the warehouse is down')
 const NO_ANSWER = Object.assign(new Error('no answer'), { status: 500 })
 
-type Handler = (op: Required<Op<unknown>>) => unknown
+type Handler = (op: LiveOp<unknown>) => unknown
 type Charge = Partial<EffectOptions<null, string>>
 
 /** A place at which the first attempt waits until it is opened. Later attempts pass. */
@@ -87,7 +88,7 @@ export class Shop {
   define(
     handler: Handler,
     options: Omit<KindOptions<unknown, null, unknown>, 'handler'> = {},
-  ): FullKind<unknown, null, unknown> {
+  ): LiveKind<unknown, null, unknown> {
     return this.once.define(`order-${this.name.key}`, { handler, ...options })
   }
 

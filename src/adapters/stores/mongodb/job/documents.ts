@@ -51,7 +51,11 @@ export interface JobFields {
   readonly committing: readonly string[]
   /** An effect was resolved during this ownership. */
   readonly isResolved: boolean
-  /** A verdict leaves a step, so a rejection needs a transaction. */
+  /** The job waits while `waitsUntil` equals `dueAt`. So every claim, signal, cancel and outcome ends the wait. */
+  readonly waitsFor?: string | undefined
+  readonly waitsUntil?: Date | undefined
+  readonly signals?: number | undefined
+  /** A verdict may leave a step, so the outcome needs a transaction. */
   readonly hasLeft?: true | undefined
   /** Set while it is listed as refused (./refused.ts). */
   readonly refused?: { readonly state: RefusedState; readonly at: Date } | undefined

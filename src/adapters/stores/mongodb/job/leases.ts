@@ -1,6 +1,6 @@
 /**
  * Leases: taking them over and ending them. Each is one write to the operation's document, outside a transaction.
- * Only a rejection that lists steps needs one.
+ * Only an outcome that lists steps needs one.
  *
  * @module
  */
@@ -68,7 +68,6 @@ export class MongoLeases {
 
   async complete(lease: Lease, record: NewRecord): Promise<FencedAnswer> {
     const [records, doing, fields] = [this.#records, 'completing an operation', finishedWith(record)]
-    if (record.state !== 'rejected') return await this.#asOwner(doing, lease, fields)
     if (record.refused === undefined) {
       const written = await records.update(doing, lease.id, { ...ownedBy(lease), 'job.hasLeft': null }, fields)
       if (written !== 'refused') return FENCED[written]
@@ -80,7 +79,7 @@ export class MongoLeases {
       await records.updateIn(session, lease.id, {
         ...fields,
         ...refused,
-        ...(await listLeft(records.database, session, found)),
+        ...(await listLeft(records.database, session, found, record.state === 'rejected' ? undefined : 'signal')),
       })
       return 'stored'
     })
@@ -90,9 +89,9 @@ export class MongoLeases {
   /** If an effect was resolved during this lease, the owner may have read it before, so `unknown` becomes due at once. */
   release(
     lease: Lease,
-    { state, dueInMs, failed, reason, detail, compensates, count }: Release,
+    { state, dueInMs, failed, reason, detail, compensates, count, waitsFor }: Release,
   ): Promise<FencedAnswer> {
-    const isProven = state === 'unknown' && '$job.isResolved'
+    const isProven = (state === 'unknown' || waitsFor !== undefined) && '$job.isResolved'
     return this.#asOwner('giving an operation back', lease, {
       state: { $cond: [isProven, 'processing', state] },
       'job.dueAt': {
@@ -100,6 +99,7 @@ export class MongoLeases {
       },
       ...(compensates === true && jobFields({ compensates })),
       'job.claims': { $max: [0, { $subtract: ['$job.claims', 1] }] },
+      ...(waitsFor !== undefined && { ...jobFields({ waitsFor, claims: 0 }), 'job.waitsUntil': fromNow(dueInMs ?? 0) }),
       'job.failures': count?.failures ?? { $add: ['$job.failures', failed ? 1 : 0] },
       ...(count !== undefined && {
         'job.excused.attempts': count.excused.attempts,

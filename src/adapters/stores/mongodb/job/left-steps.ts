@@ -19,7 +19,7 @@ import { inAct } from './transactions.ts'
 const OPEN = { accountedAt: null, cause: { $exists: true } }
 const WITHOUT_TEXTS = { projection: { result: 0, 'effect.request': 0 }, sort: { position: 1 } }
 
-/** Lists the left steps of an operation that this transaction rejects. Returns the fields to set after those of its outcome. */
+/** Lists the left steps of an operation that this transaction ends. Returns the fields to set after those of its outcome. */
 export async function listLeft(
   database: MongoDatabase,
   session: MongoSession,

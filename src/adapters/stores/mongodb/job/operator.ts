@@ -73,7 +73,7 @@ export class MongoJobOperator {
       const state = record.notApplied === true ? 'notApplied' : record.state
       const fields = {
         ...finishedWith(record),
-        ...(record.state === 'rejected' && (await listLeft(this.#database, session, found, 'resolved'))),
+        ...(await listLeft(this.#database, session, found, record.state === 'rejected' ? 'resolved' : 'signal')),
         ...happened('resolved', state),
         ...(!options.final && { provisional: true }),
       }

@@ -6,6 +6,7 @@
 
 import type { VersionedAct } from '../../../../contracts/store/act.ts'
 import type { JobRecord } from '../../../../contracts/store/job.ts'
+import { withWait } from '../../../../contracts/store/signal.ts'
 import type { StepRow } from '../../../../contracts/store/step-row.ts'
 import { hash } from '../../../../shared/crypto.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
@@ -33,6 +34,14 @@ export function isHeld({ job, now }: ReadJob): boolean {
   return job.leaseUntil !== null && job.leaseUntil > now
 }
 
+export function awaitedBy({
+  waitsFor,
+  waitsUntil,
+  dueAt,
+}: Pick<JobFields, 'waitsFor' | 'waitsUntil' | 'dueAt'>): string | undefined {
+  return waitsUntil?.getTime() === dueAt?.getTime() ? waitsFor : undefined
+}
+
 export function versionOf({ token, state, job }: Pick<ReadOperation, 'token' | 'state' | 'job'>): string {
   return hash('sha256', `${token} ${state} ${job?.revision}`, 'hex').slice(0, 12)
 }
@@ -48,6 +57,7 @@ export function jobRecordOf(found: ReadJob): JobRecord {
   const stored = { id, scope, state, token, fingerprint, kind, version, payload, claims, failures, reason, behind }
   return {
     ...stored,
+    ...withWait(awaitedBy(job)),
     ...(job.trace !== undefined && { trace: job.trace }),
     ...(job.excused !== undefined && {
       excused: {

@@ -23,6 +23,7 @@ import { renew } from './renewals.ts'
 import { MongoResolution } from './resolution.ts'
 import { isUnfinished } from './rows.ts'
 import { runRecordOf, runsOfKey, unclaim, WITH_LATEST } from './runs.ts'
+import { signalIn } from './signal.ts'
 import { MongoSteps } from './steps.ts'
 import { inAct, unlessBusy } from './transactions.ts'
 import { MongoUnaccounted } from './unaccounted.ts'
@@ -85,6 +86,10 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
     park(id, reason, tx) {
       const [doing, park] = ['parking an operation', (session: MongoSession) => queue.park(session, id, reason)]
       return tx === undefined ? database.transaction(doing, park) : inTx(tx, doing, park)
+    },
+    signal(signal, tx) {
+      const [doing, act] = ['sending a signal', (session: MongoSession) => signalIn(records, session, signal)]
+      return tx === undefined ? inAct(database, doing, act) : inTx(tx, doing, act)
     },
     canWithhold: true,
     cancel(cancel, tx) {

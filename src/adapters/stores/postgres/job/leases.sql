@@ -19,7 +19,7 @@ select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode,
   extract(epoch from pg_catalog.clock_timestamp() - job.waiting_since) * 1000 as waited_ms,
   extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000 as age_ms,
   job.compensates, job.replaced_by, (select true from :schema.job_latest where series = job.id) as has_runs,
-  server.standby
+  case when job.waits_until = job.due_at then job.waits_for end as waits_for, server.standby
 from (select pg_catalog.pg_is_in_recovery() as standby) server
 left join :schema.operation job on job.id = any(:ids::uuid[]) and job.state in ('processing', 'unknown', 'parked')
   and job.not_applied is null;
@@ -100,7 +100,7 @@ returning 1 as done;
 -- name: job.release
 -- columns: answer
 -- Returns no row if the owner is fenced. If an effect was resolved during this lease, the operation is due at once instead
--- of unknown: the owner may have read the effect before the proof came.
+-- of unknown: the owner may have read the effect before the proof came. The same holds for a wait and a signal.
 with released as (
   update :schema.operation job
   set state = case when :state:: :schema.operation_state = 'unknown' and job.resolved then 'processing'
@@ -108,10 +108,15 @@ with released as (
     due_at = case
       when job.kind is null then null
       when :state:: :schema.operation_state = 'unknown' and job.resolved then pg_catalog.clock_timestamp()
+      when :waitsFor::text is not null and job.resolved then pg_catalog.clock_timestamp()
+      when :waitsFor::text is not null then pg_catalog.statement_timestamp() + :dueInMs::bigint * interval '1 millisecond'
       else pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond'
     end,
+    waits_for = :waitsFor::text,
+    waits_until = case when :waitsFor::text is not null
+      then pg_catalog.statement_timestamp() + :dueInMs::bigint * interval '1 millisecond' end,
     compensates = coalesce(:compensates::boolean, job.compensates),
-    claims = greatest(job.claims - 1, 0),
+    claims = case when :waitsFor::text is null then greatest(job.claims - 1, 0) else 0 end,
     failures = least(coalesce(:counted::integer, job.failures + :failures::integer), 32767),
     excused = coalesce(:excused::integer, job.excused),
     waiting_since = case when :counted::integer is null then job.waiting_since

@@ -87,3 +87,12 @@ select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead
   where (select :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text))
 ) end as answer
 where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
+
+-- name: job.signal
+-- prepared: no
+select case when :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text) then :schema.job_signal(
+  :id::uuid, :kind::text, :name::text, :result::text, :resultVersion::integer, :signalsMax::integer, :dryRun::boolean,
+  :actor::text, :reason::text
+)::text end as answer
+where (:transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8)
+  and (:mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ',')));

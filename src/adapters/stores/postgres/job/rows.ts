@@ -15,6 +15,7 @@ import {
 } from '../../../../contracts/store/job.ts'
 import { keyInPayload } from '../../../../contracts/store/job-key.ts'
 import { withRunFacts } from '../../../../contracts/store/job-runs.ts'
+import { withWait } from '../../../../contracts/store/signal.ts'
 import type { LeftCause, UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
 import { readOnly } from '../connection/errors.ts'
 import type { PgResult } from '../connection/handle.ts'
@@ -57,6 +58,7 @@ export function toJob(row: Row): JobRecord {
     reason: textOrNull(row['reason']),
     ageMs: Number(row['age_ms']),
     behind: textOrNull(row['behind']),
+    ...withWait(row['waits_for']),
     ...withRunFacts({
       hasRuns: row['has_runs'] === true,
       compensates: row['compensates'] === true,

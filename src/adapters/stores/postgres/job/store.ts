@@ -42,6 +42,7 @@ import {
 import type { JobRuns } from '../../../../contracts/store/job-runs.ts'
 import { asLegacyStep } from '../../../../contracts/store/legacy.ts'
 import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import { SIGNALS_MAX, type Signal, type Signalled } from '../../../../contracts/store/signal.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient, PgPool, PgResult, PgStatement } from '../connection/handle.ts'
@@ -224,6 +225,17 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     return answerOfRuns(answers.split(','))
   }
 
+  /** @internal */
+  async signal({ act, dryRun = false, ...signal }: Signal, tx?: C): Promise<Signalled> {
+    const { actor = null, reason = null, ifVersion = null } = act ?? {}
+    const values = { ...signal, dryRun, actor, reason, ifVersion, signalsMax: SIGNALS_MAX }
+    const [sql, doing] = [this.#sql.signal, 'sending a signal']
+    const answer = await (tx === undefined
+      ? this.#runner.act(sql({ ...values, transactionId: null, mark: null }), doing)
+      : this.#askIn<typeof values, string>(tx, sql, values, doing, signal))
+    return answer === 'busy' ? answer : (JSON.parse(answer) as Signalled)
+  }
+
   find(id: string): Promise<JobRecord | undefined> {
     return this.#finds.find(id)
   }
@@ -308,7 +320,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
 
   async release(
     lease: Lease,
-    { state, dueInMs, failed, reason, detail, compensates, count }: Release,
+    { state, dueInMs, failed, reason, detail, compensates, count, waitsFor }: Release,
   ): Promise<FencedAnswer> {
     const event = state === 'processing' ? (failed ? 'failed' : 'released') : state
     const values = {
@@ -322,6 +334,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
       reason,
       detail: detail ?? null,
       event,
+      waitsFor: waitsFor ?? null,
       compensates: compensates ?? null,
     }
     return fencedAnswer(await this.#runner.write(this.#sql.release(values), 'giving an operation back'))
@@ -340,7 +353,13 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
     })
   }
 
-  async #askIn<V, Answer>(tx: C, sql: QueueStatement<V>, values: V, doing: string, job?: NewJob): Promise<Answer> {
+  async #askIn<V, Answer>(
+    tx: C,
+    sql: QueueStatement<V>,
+    values: V,
+    doing: string,
+    job?: Pick<NewJob, 'mark'>,
+  ): Promise<Answer> {
     const mark = job?.mark as Mark | undefined
     if (mark === undefined) await requireTransaction(tx, this.#settings)
     let answer: unknown

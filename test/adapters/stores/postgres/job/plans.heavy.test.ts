@@ -116,6 +116,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
       reason: 'r',
       event: 'failed',
       compensates: null,
+      waitsFor: null,
       detail: null,
     }),
   ],

@@ -1,0 +1,33 @@
+/**
+ * Waiting: the end of an attempt whose job waits. The handler sees it only as the reason of `op.signal`.
+ *
+ * @module
+ */
+
+import type { Release } from '../../../contracts/store/job.ts'
+import { endName, type Wait } from '../../../contracts/store/signal.ts'
+
+/** Otherwise one failure before the wait would list the job as failing for days. */
+const FRESH = { failures: 0, excused: { attempts: 0, waitedMs: null } }
+
+export class Waiting extends Error {
+  readonly wait: Wait
+  readonly dueInMs: number
+
+  constructor(wait: Wait, dueInMs: number) {
+    super(waitWords(wait))
+    this.name = 'Waiting'
+    this.wait = wait
+    this.dueInMs = dueInMs
+  }
+
+  get release(): Release {
+    const { message: reason, dueInMs, wait } = this
+    const detail = `${reason} (${dueInMs} ms)`
+    return { state: 'processing', dueInMs, failed: false, reason, detail, count: FRESH, waitsFor: endName(wait) }
+  }
+}
+
+export function waitWords(wait: Wait): string {
+  return wait.for === 'signal' ? `waits for the signal "${wait.name}"` : `sleeps in "${wait.name}"`
+}

@@ -1,0 +1,118 @@
+/**
+ * Waits: `op.waitFor` and `op.sleep` in one attempt. A deadline is an age of the job, so it follows the store's clock.
+ *
+ * @module
+ */
+
+import type { JobRecord, JobStore, NewStep } from '../../../contracts/store/job.ts'
+import { END_POSITION, endName, SIGNAL_VERSION, WAIT_VERSION, type Wait } from '../../../contracts/store/signal.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import { type EffectPort, readAgain, readStep, untilAnswered, writeStep, writeVerdicts } from '../../effect/record.ts'
+import { finisherOf } from '../../operation/caller.ts'
+import { identify } from '../../operation/identity.ts'
+import type { StartedStep, StepHistory } from './history.ts'
+import type { OpFacts, Waited } from './op.ts'
+import type { Trail } from './trail.ts'
+import { Waiting } from './waiting.ts'
+
+/** 366 days. */
+const WAIT_MS_MAX = 31_622_400_000
+const MEMO = { type: 'memo', state: 'done', resultVersion: WAIT_VERSION } as const
+
+type Jobs = Pick<JobStore<unknown>, 'find' | 'history'>
+
+interface Run {
+  readonly op: OpFacts
+  readonly port: EffectPort
+  readonly history: StepHistory
+  readonly trail: Trail
+  readonly isHalted: boolean
+}
+
+interface ReadSignal {
+  readonly name: string
+  /** The number of calls and transactions that had ended before it. */
+  readonly after: number
+  isCompensated: boolean
+}
+
+export class Waits {
+  isOpen = false
+  hasAwaitedSignal = false
+  readonly #run: Run
+  readonly #jobs: Jobs
+  readonly #read: ReadSignal[] = []
+
+  constructor(run: Run, jobs: Jobs) {
+    this.#run = run
+    this.#jobs = jobs
+  }
+
+  /** Stores the wait if it is new, and its time-out if that is due. Undefined if a rejection has ended it. */
+  async pass(wait: Wait, started: StartedStep, ms: number): Promise<Waited<unknown> | Waiting | undefined> {
+    const { history, trail, isHalted } = this.#run
+    const { stored } = started
+    if (stored !== undefined && stored.resultVersion !== WAIT_VERSION) {
+      throw new OnceError('STEP_CHANGED', `step "${wait.name}" is stored as memo, but the code runs it as a wait`)
+    }
+    this.hasAwaitedSignal ||= wait.for === 'signal'
+    const known = stored && history.endOfWait(endName(wait))
+    const end = known ?? (isHalted ? undefined : await this.#end(wait, started, ms))
+    if (end === undefined || end instanceof Waiting) return end
+    if (end.resultVersion !== SIGNAL_VERSION) return { timedOut: true }
+    // A webhook reports on the call before the wait, so the refund of that call also covers the signal.
+    const call = trail.ended.findLast(({ isCall, hasAmount, mayStay }) => isCall && (hasAmount || !mayStay))
+    this.#read.push({ name: end.name, after: trail.ended.length, isCompensated: (call?.works.length ?? 0) > 0 })
+    return { timedOut: false, value: (JSON.parse(end.result ?? '') as { value?: unknown }).value }
+  }
+
+  /** The handler has called `op.onRejected`. */
+  registered(): void {
+    const last = this.#read.at(-1)
+    if (last?.after === this.#run.trail.ended.length) last.isCompensated = true
+  }
+
+  /** Keeps the signals that the handler has read off the list: all if it has chosen the outcome, or else the compensated ones. */
+  async settle(isOwnOutcome: boolean): Promise<void> {
+    const verdictOf = ({ isCompensated }: ReadSignal) => (isOwnOutcome || isCompensated ? 'settled' : 'signal')
+    const verdicts = new Map(this.#read.map((signal) => [signal.name, verdictOf(signal)] as const))
+    if (verdicts.size > 0) await writeVerdicts(this.#run.port, verdicts)
+  }
+
+  async #end(wait: Wait, { name, position, stored }: StartedStep, ms: number): Promise<NewStep | Waiting> {
+    const { port } = this.#run
+    const first = async (row: NewStep) => ((await writeStep(port, row)) === 'stored' ? row : readAgain(port, row.name))
+    const job = await untilAnswered(port, async () => (await this.#jobs.find(port.operationId)) ?? 'fenced')
+    if (stored === undefined) await this.#refuseUnreachable(wait, job)
+    const ageMs = Math.floor(job.ageMs)
+    const deadline = stored ?? (await first({ ...MEMO, name, position, result: String(ageMs + ms) }))
+    const leftMs = Number(deadline.result) - ageMs
+    if (leftMs <= 0) return await first({ ...MEMO, name: endName(wait), position: END_POSITION, result: 'null' })
+    // A signal after this read makes the store ignore the delay of the release.
+    return (wait.for === 'signal' ? await readStep(port, endName(wait)) : undefined) ?? new Waiting(wait, leftMs)
+  }
+
+  async #refuseUnreachable(wait: Wait, { id, kind, run }: JobRecord): Promise<void> {
+    if (kind === null || finisherOf(kind) !== undefined) {
+      throw inOwnWords(new TypeError('only a job of once.define can wait or sleep; in a route, start one with accept'))
+    }
+    const { scope, key } = this.#run.op
+    if (wait.for === 'time' || (run?.hasRuns !== true && identify(scope, key).id === id)) return
+    // The redrive of a refused job also starts a run, but with the same payload.
+    if ((await this.#jobs.history(id))[0]?.event === 'redriven') return
+    throw inOwnWords(new TypeError("a signal cannot name one run of whenExists: 'latest'; give each job its own key"))
+  }
+}
+
+/** @throws {TypeError} */
+export function checkWaitMs(wait: Wait, ms: number): void {
+  if (Number.isInteger(ms) && ms >= 0 && ms <= WAIT_MS_MAX) return
+  const what = wait.for === 'signal' ? 'op.waitFor needs timeoutMs' : 'op.sleep needs milliseconds'
+  throw inOwnWords(new TypeError(`${what}, a whole number from 0 to ${WAIT_MS_MAX} (366 days)`))
+}
+
+/** A replay could not repeat which of them ended first. */
+export function besideWait(): TypeError {
+  return inOwnWords(new TypeError('op.waitFor and op.sleep cannot run beside another step; await each in turn'))
+}

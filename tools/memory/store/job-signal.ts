@@ -1,0 +1,77 @@
+/**
+ * Signals in memory. A caller's transaction locks the job against its owner until the transaction ends.
+ *
+ * @module
+ */
+
+import type { Signal, Signalled } from '../../../src/contracts/store/signal.ts'
+import { answerToSignal, type Receiver, signalRow } from '../../../src/contracts/store/signal-answer.ts'
+import type { StepRow } from '../../../src/contracts/store/step-row.ts'
+import type { MemoryTx } from './database.ts'
+import { hasChanged } from './evidence.ts'
+import { withStep } from './job-steps.ts'
+import type { JobTable } from './job-table.ts'
+import { awaitedBy } from './records.ts'
+import type { Audit } from './unaccounted.ts'
+
+export class MemorySignals {
+  readonly #table: JobTable
+  readonly #audit: Audit
+  readonly #newest: (keyId: string) => string
+  /** By job, the signals of the transaction that has locked it. */
+  readonly #uncommitted: Map<string, readonly StepRow[]> = new Map()
+
+  constructor(table: JobTable, audit: Audit, newest: (keyId: string) => string) {
+    this.#table = table
+    this.#audit = audit
+    this.#newest = newest
+  }
+
+  async signal(signal: Signal, tx?: MemoryTx): Promise<Signalled> {
+    const { operations, records, locked, holders } = this.#table
+    const { id } = signal
+    if (locked.has(id) && (tx === undefined || holders.get(id) !== tx)) return 'busy'
+    if (hasChanged(records, id, signal.act)) return 'busy'
+    const answer = answerToSignal(signal, this.#receiver(signal, tx), this.#newest(id))
+    if (signal.dryRun === true) return answer
+    if (answer === 'ended' || answer === 'succeeded') records.provisional.delete(id)
+    if (answer !== 'delivered' && answer !== 'early') return answer
+    if (tx === undefined) {
+      this.#apply(signal)
+      return answer
+    }
+    locked.add(id)
+    holders.set(id, tx)
+    this.#uncommitted.set(id, [...(this.#uncommitted.get(id) ?? []), signalRow(signal, 0n)])
+    operations.atEnd(tx, (committed) => {
+      for (const held of [locked, holders, this.#uncommitted]) held.delete(id)
+      if (committed) this.#apply(signal)
+    })
+    return answer
+  }
+
+  #receiver({ id, kind }: Signal, tx: MemoryTx | undefined): Receiver | undefined {
+    const { operations, records, holders } = this.#table
+    const stored = records.has(id) ? records.job(id) : undefined
+    // A job that this same transaction has started exists only after the commit.
+    const job = (tx && operations.jobsOf(tx).get(id)) ?? stored
+    if (job?.kind !== kind) return undefined
+    const own = this.#uncommitted.get(id) ?? []
+    const isCancelledHere = holders.has(id) && own.length === 0
+    return {
+      state: records.finished(id)?.state ?? 'processing',
+      version: isCancelledHere ? -1 : job.version,
+      signals: (stored?.signals ?? 0) + own.length,
+      steps: new Map([...(stored?.steps ?? []), ...own.map((row) => [row.name, row] as const)]),
+    }
+  }
+
+  #apply(signal: Signal): void {
+    const job = this.#table.records.unfinished(signal.id)
+    if (job === undefined) return
+    const row = signalRow(signal, job.fence)
+    const dueAtMs = awaitedBy(job) === row.name ? this.#table.now : job.dueAtMs
+    this.#table.put({ ...withStep(job, row), dueAtMs, signals: (job.signals ?? 0) + 1 }, 'resolved', row.name)
+    if (signal.act !== undefined) this.#audit('operation.signal', `${job.id}/${signal.name}`, signal.act)
+  }
+}
