@@ -38,6 +38,40 @@ create trigger job_latest_moved before update of job on :schema.job_latest for e
 -- From 0037_refused_jobs.sql
 create trigger job_unlist_outdated after insert or update on :schema.job_latest for each row execute function :schema.job_unlist_outdated();
 
+-- From 0046_job_limits.sql
+-- `allowance` of src/contracts/store/job-limits.ts, with its CATCH_UP_MS and TURN_MIN_MS. If there is room, the control is locked.
+-- r_opens_at is null while all places are taken.
+create or replace function :schema.job_allowance(p_name text, p_every_ms double precision,
+    p_concurrency integer, p_now timestamptz, out r_room integer, out r_opens_at timestamptz)
+  returns record
+  language plpgsql
+as $function$
+declare
+  v_next_at timestamptz;
+  v_running uuid[];
+begin
+  select next_at into v_next_at from :schema.control where part = 'kind' and name = p_name;
+  if not found then
+    insert into :schema.control (part, name) values ('kind', p_name) on conflict do nothing;
+  end if;
+  r_room := 0;
+  r_opens_at := greatest(v_next_at, p_now + interval '10 milliseconds');
+  select greatest(next_at, p_now - interval '40 milliseconds'), running into v_next_at, v_running
+  from :schema.control where part = 'kind' and name = p_name and (next_at > p_now) is not true
+  for no key update skip locked;
+  if not found then
+    return;
+  end if;
+  -- A statement of its own, so that it sees the leases of the claim that held the lock before.
+  v_running := array(
+    select held from pg_catalog.unnest(v_running) held
+    where (select job.lease_until > p_now from :schema.operation job where job.id = held));
+  r_room := greatest(0, least(p_concurrency - pg_catalog.cardinality(v_running),
+    pg_catalog.floor(extract(epoch from p_now - v_next_at) * 1000 / nullif(p_every_ms, 0)) + 1));
+  r_opens_at := case when r_room > 0 then p_now end;
+end
+$function$;
+
 -- From 0027_cancel.sql
 -- Answers as src/contracts/store/cancel.ts describes. p_kind null: any kind. p_actor null: not audited.
 -- Replaced by 0037_refused_jobs.sql
@@ -119,6 +153,14 @@ $function$;
 -- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
 -- Replaced by 0041_claim_floor.sql
 -- The form without p_floor and p_ceiling is for 0.3.0.
+-- Replaced by 0046_job_limits.sql
+-- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
+-- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
+-- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
+-- p_limited, p_every_ms and p_concurrency describe the limits, and p_limit_of has the place in them for each of p_kind.
+--
+-- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
+-- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
 create or replace function :schema.job_claim(p_kind text[], p_version integer[], p_lease_ms bigint[],
     p_claims_max integer[], p_may_ahead boolean[], p_limit integer, p_ahead integer, p_ahead_bytes_max integer,
     p_spares_last boolean)
@@ -147,11 +189,21 @@ $function$;
 -- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
 -- Replaced by 0041_claim_floor.sql
 -- The form without p_floor and p_ceiling is for 0.3.0.
+-- Replaced by 0046_job_limits.sql
+-- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
+-- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
+-- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
+-- p_limited, p_every_ms and p_concurrency describe the limits, and p_limit_of has the place in them for each of p_kind.
+--
+-- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
+-- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
 create or replace function :schema.job_claim(p_kind text[], p_version integer[], p_lease_ms bigint[],
     p_claims_max integer[], p_may_ahead boolean[], p_limit integer, p_ahead integer, p_ahead_bytes_max integer,
-    p_spares_last boolean, p_floor timestamptz, p_ceiling timestamptz)
+    p_spares_last boolean, p_floor timestamptz, p_ceiling timestamptz, p_head_start_ms bigint[] default null::bigint[],
+    p_limit_of integer[] default null::integer[], p_limited text[] default null::text[], p_every_ms double precision[] default null::double precision[],
+    p_concurrency integer[] default null::integer[])
   returns table(r_job :schema.operation, r_lease_ms bigint, r_was_due_at timestamptz,
-    r_next_due_at timestamptz, r_has_spared boolean, r_entries bigint)
+    r_next_due_at timestamptz, r_has_spared boolean, r_entries bigint, r_turn_at timestamptz, r_limited_since timestamptz)
   language plpgsql
   set plan_cache_mode to 'force_generic_plan'
   set enable_seqscan to 'off'
@@ -168,6 +220,15 @@ declare
   v_found record;
   v_is_ahead boolean;
   v_until timestamptz;
+  v_name text;
+  v_due_at timestamptz;
+  v_allowed record;
+  -- By the place of the limit.
+  v_room integer[];
+  v_opens_at timestamptz[];
+  -- The claimed jobs that have a limit, and its place.
+  v_ids uuid[];
+  v_ids_of integer[];
   v_index regclass := pg_catalog.to_regclass(pg_catalog.pg_typeof(r_job)::text || '_due');
 begin
   if pg_catalog.current_setting('transaction_read_only') = 'on' then
@@ -175,17 +236,42 @@ begin
   end if;
   perform :schema.sees_operations(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass);
   r_has_spared := false;
+  for v_name in select name from :schema.control where part = 'kind' and paused_until > v_now loop
+    p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, v_name, null), 'finish:' || v_name, null);
+  end loop;
+  for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
+    select pg_catalog.min((
+      select job.due_at from :schema.operation job
+      where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_ceiling
+      order by job.due_at limit 1)) into v_due_at
+    from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place;
+    r_limited_since := least(r_limited_since, v_due_at);
+    v_room[v_of] := 0;
+    -- An idle worker locks nothing.
+    if v_due_at <= v_now then
+      v_allowed := :schema.job_allowance(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now);
+      v_room[v_of] := v_allowed.r_room;
+      v_due_at := v_allowed.r_opens_at;
+      r_turn_at := least(r_turn_at, nullif(v_due_at, v_now));
+    end if;
+    v_opens_at[v_of] := v_due_at;
+  end loop;
   for v_candidate in
-    select oldest.id, sent.*
-    from unnest(p_kind, p_version, p_lease_ms, p_claims_max, p_may_ahead) as sent (kind, version, lease_ms, claims_max, may_ahead)
+    select oldest.id, sent.*, p_limit_of[place] as limit_of
+    from unnest(p_kind, p_version, p_lease_ms, p_claims_max, p_may_ahead) with ordinality
+      as sent (kind, version, lease_ms, claims_max, may_ahead, place)
     cross join lateral (
       select job.id, job.due_at from :schema.operation job
       where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between p_floor and v_now
       order by job.due_at limit v_among
     ) oldest
-    order by oldest.due_at limit v_among
+    where v_room[p_limit_of[place]] is distinct from 0
+    order by coalesce(oldest.due_at - p_head_start_ms[place] * interval '1 millisecond', oldest.due_at)
+    -- The backlog of a limited kind must not hide the other kinds.
+    limit case when p_limited is null then v_among end
   loop
     exit when v_taken = p_limit + p_ahead;
+    continue when v_room[v_candidate.limit_of] = 0;
     v_is_ahead := v_taken >= p_limit;
     select job.claims, job.due_at,
       v_is_ahead and v_candidate.may_ahead and job.fence = 0 and pg_catalog.octet_length(job.payload) <= p_ahead_bytes_max
@@ -217,6 +303,11 @@ begin
       update :schema.operation job set state = 'processing', token = pg_catalog.gen_random_uuid(), fence = job.fence + 1,
           claims = job.claims + (not v_is_ahead)::integer, lease_until = v_until, due_at = v_until, resolved = null
         where job.id = v_candidate.id returning job.* into r_job;
+      if v_candidate.limit_of is not null then
+        v_room[v_candidate.limit_of] := v_room[v_candidate.limit_of] - 1;
+        v_ids := v_ids || v_candidate.id;
+        v_ids_of := v_ids_of || v_candidate.limit_of;
+      end if;
       -- The first claim is not a takeover.
       if r_job.fence > 1 then
         insert into :schema.job_event (operation_id, fence, event) values (r_job.id, r_job.fence, 'takenOver');
@@ -227,8 +318,17 @@ begin
     return next;
   end loop;
   r_job := null;
+  for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
+    if v_of = any(v_ids_of) then
+      v_opens_at[v_of] := :schema.job_use_limit(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now,
+        array(select v_ids[place] from pg_catalog.unnest(pg_catalog.array_positions(v_ids_of, v_of)) place),
+        array(select distinct p_version[place] from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place));
+    end if;
+    r_next_due_at := least(r_next_due_at, v_opens_at[v_of]);
+    p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, p_limited[v_of], null), 'finish:' || p_limited[v_of], null);
+  end loop;
   r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
-  select pg_catalog.min(waiting.due_at) into r_next_due_at
+  select least(r_next_due_at, pg_catalog.min(waiting.due_at)) into r_next_due_at
   from unnest(p_kind, p_version) as sent (kind, version)
   cross join lateral (
     select job.due_at from :schema.operation job
@@ -436,6 +536,18 @@ create or replace function :schema.job_is_ahead(p_id uuid)
 as $function$
 begin
   return (select claims = 0 and lease_until > pg_catalog.clock_timestamp() from :schema.operation where id = p_id) is true;
+end
+$function$;
+
+-- From 0046_job_limits.sql
+-- Null without a kind. A subquery in its place would open the table for those operations too.
+create or replace function :schema.job_is_paused(p_kind text)
+  returns boolean
+  language plpgsql
+  stable strict
+as $function$
+begin
+  return exists (select from :schema.control where part = 'kind' and name = p_kind and paused_until > pg_catalog.now());
 end
 $function$;
 
@@ -870,6 +982,25 @@ as $function$
 begin
   perform :schema.job_unlist(coalesce(old.job, new.series), null, null);
   return null;
+end
+$function$;
+
+-- From 0046_job_limits.sql
+-- Counts the claims of p_ids, and returns when the next claim is worth it.
+create or replace function :schema.job_use_limit(p_name text, p_every_ms double precision,
+    p_concurrency integer, p_now timestamptz, p_ids uuid[], p_versions integer[], out r_opens_at timestamptz)
+  returns timestamptz
+  language plpgsql
+as $function$
+begin
+  update :schema.control
+  set next_at = greatest(next_at, p_now - interval '40 milliseconds') + pg_catalog.cardinality(p_ids) * p_every_ms * interval '1 millisecond',
+    running = case when p_concurrency is not null then array(
+      select distinct held from pg_catalog.unnest(running || p_ids) held
+      where (select job.lease_until > p_now from :schema.operation job where job.id = held)) end,
+    versions = p_versions
+  where part = 'kind' and name = p_name
+  returning greatest(next_at, p_now + interval '10 milliseconds') into r_opens_at;
 end
 $function$;
 

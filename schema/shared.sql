@@ -10,6 +10,12 @@ create table :schema.control (
   paused_at timestamptz,
   actor text,
   reason text,
+  -- The next turn. Each claim moves it, and so does a provider's Retry-After.
+  next_at timestamptz,
+  -- The claimed jobs. Those with a live lease take a place.
+  running uuid[],
+  -- The versions that the last claim has asked for.
+  versions integer[],
   constraint control_pkey primary key (part, name),
   constraint control_part check (part = any (array['kind'::text, 'consumer'::text]))
 );

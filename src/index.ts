@@ -140,6 +140,7 @@ export type {
 } from './domain/inbox/options.ts'
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
 export type { Job, JobOfMany, KindHandler, KindOptions, LiveKind, LiveKindOptions, Started } from './domain/job/kind.ts'
+export type { KindLimit } from './domain/job/limit.ts'
 export type { OutcomeOfRun } from './domain/job/run.ts'
 export type {
   LeaseOptions,

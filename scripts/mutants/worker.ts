@@ -5,7 +5,7 @@ const SUITE = 'test/tools/conformance/job.test.ts'
 const on = (name: string): string => `postgres, pipelined pool ${name}`
 
 export const workerMutants: readonly Mutant[] = [
-  ...inFile('sql/postgres/0041_claim_floor.sql', {
+  ...inFile('sql/postgres/0046_job_limits.sql', {
     'worker-keeps-the-fence': [
       'job.fence + 1',
       'job.fence',

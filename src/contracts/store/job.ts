@@ -16,6 +16,7 @@ import type { StoredFingerprint } from '../../fingerprint/stored.ts'
 import type { Act, ProofAct } from './act.ts'
 import type { Cancels } from './cancel.ts'
 import type { HandsOver } from './hand-over.ts'
+import type { ClaimLimit, KindControls } from './job-limits.ts'
 import type { JobReplacing } from './job-replace.ts'
 import type { JobRuns, RunFacts } from './job-runs.ts'
 import type { LeftSteps } from './left-steps.ts'
@@ -100,6 +101,8 @@ export interface DueJobs {
   readonly ahead?: readonly AheadJob[] | undefined
   /** `sparesLast` has left a due job unclaimed. */
   readonly hasSpared?: boolean | undefined
+  /** @internal A due job waits this long for its turn in a limited kind. */
+  readonly turnInMs?: number | undefined
 }
 
 /** A store may ignore each of these. */
@@ -142,6 +145,10 @@ export interface ClaimableKind {
   /** With this many unreported claims, a job is parked instead of claimed. */
   readonly claimsMax: number
   readonly mayAhead?: boolean | undefined
+  /** @internal Never together with `mayAhead`. */
+  readonly limit?: ClaimLimit | undefined
+  /** @internal Its due jobs count as so much older. */
+  readonly headStartMs?: number | undefined
 }
 
 /**
@@ -216,6 +223,8 @@ export interface NewStep {
   readonly effect?: EffectIntent | undefined
   /** Of a transaction, as in `NewRecord`. */
   readonly links?: string | undefined
+  /** @internal While this kind is paused, `writeStep` stores nothing and answers `exists`, so that the owner reads the step. */
+  readonly unlessPaused?: string | undefined
 }
 
 export interface StepRecord extends NewStep {
@@ -464,6 +473,8 @@ export interface JobStore<Tx>
   enqueueIn(tx: Tx, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'>
   /** @internal */
   readonly runs?: JobRuns<Tx, Lease> | undefined
+  /** @internal */
+  readonly controls?: KindControls | undefined
   /** The unfinished operation; undefined when there is none, or it is finished. */
   find(id: string): Promise<JobRecord | undefined>
   /**

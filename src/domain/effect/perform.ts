@@ -20,6 +20,7 @@ import { judgeNotApplied, nextAct } from './decide.ts'
 import { declinedBy } from './decline.ts'
 import { emitUnknown } from './events.ts'
 import { evidenceOf, judgeProof, Notes } from './evidence.ts'
+import { pauseOf, shareRetryAfter } from './gate.ts'
 import { after, beginning, type Known, resumed } from './known.ts'
 import { keyAfterFailure } from './own-key.ts'
 import { askAgainInMs, Patience } from './patience.ts'
@@ -208,9 +209,13 @@ class Effect<Request, Result> {
       ...this.#settings.stored,
     }
     const intent = { name: this.#name, position: this.#position, type: 'effect', state: 'intended', effect } as const
-    const answer = await writeStep(this.#port, { ...intent, result: null, resultVersion: OUTCOME_VERSION })
+    const { gate } = this.#port.held
+    const step = { ...intent, result: null, resultVersion: OUTCOME_VERSION, unlessPaused: gate?.kind }
+    if ((await writeStep(this.#port, step)) === 'stored') return undefined
     // An existing step is our own write, repeated after a lost answer. No call was made in between.
-    return answer === 'stored' ? undefined : await readStep(this.#port, this.#name)
+    const stored = await readStep(this.#port, this.#name)
+    if (stored === undefined && gate !== undefined) throw gate.paused()
+    return stored
   }
 
   #resumed({ effect, state }: StepRecord): Known {
@@ -239,6 +244,12 @@ class Effect<Request, Result> {
   }
 
   async #countAndAttempt(known: Known): Promise<Turn> {
+    const paused = await pauseOf(this.#port)
+    if (paused !== undefined) {
+      // A new key has made the store forget that nothing was applied.
+      if (!known.doubt) await this.#settleProof(known)
+      throw paused
+    }
     this.#port.held.signal.throwIfAborted()
     if (this.#settings.delivery !== 'keyed' || !this.#facts(known).keyAlive) await this.#listDismissed()
     // Without doubt an own key may be sent at any age.
@@ -284,6 +295,7 @@ class Effect<Request, Result> {
     if (answer.failure.kind === 'storedFailure') this.#failingKey = known.providerKey
     if (answer.failure.kind === 'applied')
       await changeEffect(this.#port, this.#name, { to: 'looked', looks: next.looks })
+    await shareRetryAfter(this.#port, answer.failure)
     return next.doubt ? next : { ...next, looks: LOOKS_PROVEN }
   }
 

@@ -9,6 +9,7 @@ import type { NewStep } from '../../contracts/store/job.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { attemptCall } from './call.ts'
 import { EffectRefused } from './failure.ts'
+import { pauseOf, shareRetryAfter } from './gate.ts'
 import { Patience } from './patience.ts'
 import type { AnswerKind } from './provider/index.ts'
 import { type EffectPort, readAgain, writeStep } from './record.ts'
@@ -31,6 +32,9 @@ export async function repeatEffect<Request, Result>(
   /** The provider reported the present key as applied. */
   let applied = false
   for (let attempt = 1; ; attempt++) {
+    // No intent is written here, and the first call must not cost a round trip.
+    const paused = held.gate && (await pauseOf(port, attempt === 1 ? held.startedMs : undefined))
+    if (paused !== undefined) throw paused
     held.check()
     held.signal.throwIfAborted()
     const providerKey = keyOf(generation)
@@ -67,6 +71,7 @@ export async function repeatEffect<Request, Result>(
       // Every owner begins with the first key, and a pause may end this one. So each passes one more spoiled key without a pause.
       if (generation < held.lease.fence) continue
     }
+    await shareRetryAfter(port, failure)
     await patience.rest(name, answer)
   }
 }

@@ -35,6 +35,7 @@ import {
 import { cancelJob } from './cancel/of-kind.ts'
 import { encodeJob } from './encode-job.ts'
 import { rememberRing } from './known-rings.ts'
+import { type KindLimit, LIMIT } from './limit.ts'
 import { owner, runWanted } from './run.ts'
 import {
   LEASE_OPTIONS,
@@ -82,6 +83,13 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   /** Jobs of this kind that run at the same time in one worker. Default: as many as the worker allows; 1 to 1_000. */
   readonly concurrency?: number | undefined
   /**
+   * Limits for the workers of all processes together, as `{ perSecond, concurrency }`. A provider's `Retry-After` then holds back
+   * the whole kind. `kind.run` is neither limited nor counted. Default none.
+   */
+  readonly limit?: KindLimit | undefined
+  /** Workers take the due jobs of this kind as if they had waited so much longer, milliseconds. Default 0; 0 to 30 days. */
+  readonly headStartMs?: number | undefined
+  /**
    * If `latest` or a schedule replaces a job that has begun: `end` rejects it at once with `REPLACED` and skips its work of
    * `op.onRejected`; `cancel` always cancels it, also after a call. Default: it compensates if it has such work.
    */
@@ -114,7 +122,7 @@ const BACKOFF_MS_MAX = 2_592_000_000
 
 export const KIND_OPTIONS: OptionTable<
   AllKindOptions,
-  'concurrency' | 'earlier' | 'encryption' | 'horizonMs' | 'ignoreMembers' | 'schema' | 'whenReplaced'
+  'concurrency' | 'earlier' | 'encryption' | 'horizonMs' | 'ignoreMembers' | 'limit' | 'schema' | 'whenReplaced'
 > = /* @__PURE__ */ new OptionTable(() => ({
   handler: AS_GIVEN,
   earlier: AS_GIVEN,
@@ -123,6 +131,8 @@ export const KIND_OPTIONS: OptionTable<
   encryption: AS_GIVEN,
   ignoreMembers: IGNORE_MEMBERS,
   concurrency: integer(1, 1_000, undefined),
+  limit: LIMIT,
+  headStartMs: integer(0, 30 * 86_400_000, 0),
   whenReplaced: choice(['end', 'cancel'], undefined),
   whenRefused: choice(['reject', 'park'], 'reject'),
   ...LEASE_OPTIONS.rows(),
@@ -255,12 +265,20 @@ export function defineKind<Tx, Payload, Result>(
   if (typeof options.handler !== 'function') throw new TypeError('once.define needs handler, a function')
   if (checked.whenRefused === 'park' && engine.store.jobs.refused === undefined)
     throw new TypeError("this store does not support whenRefused: 'park'")
+  if ((checked.limit !== undefined || checked.headStartMs > 0) && engine.store.jobs.controls === undefined)
+    throw new TypeError('this store supports neither limit nor headStartMs')
   const ring = ringWithin(engine.ring, options.encryption)
   if (ring !== undefined) rememberRing(engine, ring)
   const encryption = ring && { ring, outcome: true }
   const isOurKey = OUR_KEYS in options
   const eventName = isOurKey ? withoutScope(name) : name
-  const settings: LeaseSettings = { ...checked, encryption, eventName, countsWaits: options.failuresMax !== undefined }
+  const settings: LeaseSettings = {
+    ...checked,
+    encryption,
+    kind: name,
+    eventName,
+    countsWaits: options.failuresMax !== undefined,
+  }
   const handlers = handlersOf(options, settings.version)
   engine.horizons.state(`Job "${name}"`, settings, ALL_SENDERS)
   const wantedOf = (job: Job<Payload>): Wanted | Promise<Wanted> => {

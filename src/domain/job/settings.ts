@@ -11,6 +11,7 @@ import { RETENTION } from '../operation/options.ts'
 import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-options.ts'
 import { WARN_AFTER_MS } from '../transaction/watch.ts'
 import type { Encryption } from './encrypted.ts'
+import type { KindLimit } from './limit.ts'
 
 /** Options of `once.run` and `once.define`. */
 export interface LeaseOptions extends LateRepeatOptions {
@@ -94,8 +95,11 @@ export interface LeaseSettings extends Settings<LeaseOptions, 'horizonMs'> {
   readonly countsWaits?: boolean
   /** Only kinds have these options. */
   readonly backoff?: Backoff
+  readonly kind?: string
   readonly eventName?: string
   readonly schema?: StandardSchema | undefined
+  readonly limit?: KindLimit | undefined
+  readonly headStartMs?: number
   readonly whenReplaced?: 'end' | 'cancel' | undefined
   readonly whenRefused?: 'reject' | 'park'
   /** If undefined, stored data is not encrypted. */

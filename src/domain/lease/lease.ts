@@ -15,6 +15,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { Engine } from '../operation/engine.ts'
+import type { CallGate } from './call-gate.ts'
 import { reportNotStored } from './trouble.ts'
 
 /** Renewed when a third of it has passed. */
@@ -42,6 +43,8 @@ export class HeldLease {
   hasAdvanced = false
   /** Set if this owner takes a worker's slot: how many short pauses a call may spend in it while its provider is unavailable. */
   pausesMax: number | undefined
+  /** Set for the job of a kind. */
+  gate: CallGate | undefined
   /** Outlives the lease. */
   readonly pending: Pending
   readonly #onLost: (error: OnceError) => void

@@ -11,7 +11,7 @@ import type { StoreTraits } from '../../../src/contracts/store/traits.ts'
 export type StoreFeature =
   | ('outbox' | 'inbox' | 'jobs' | 'progress' | 'eraser' | 'repairs' | 'statement' | 'in')
   | ('jobs.cancel' | 'jobs.latest' | 'jobs.latestIn' | 'jobs.end')
-  | ('jobs.park' | 'jobs.handOver' | 'jobs.effect')
+  | ('jobs.park' | 'jobs.handOver' | 'jobs.effect' | 'jobs.controls')
   | ('inbox.readResult' | 'inbox.firstContent' | 'outbox.writers' | 'progress.schedules')
   | ('exclusive' | 'detectsOtherPayload' | 'showsRunning' | 'batches' | 'provesNoCommit')
   | ('purges' | 'asksLate' | 'waitsForLocks')
@@ -34,6 +34,7 @@ const FEATURES: Readonly<Record<StoreFeature, Offer>> = {
   'jobs.park': (store) => store.jobs?.park !== undefined,
   'jobs.handOver': (store) => store.jobs?.handOver !== undefined,
   'jobs.effect': (store) => store.jobs?.effect !== undefined,
+  'jobs.controls': (store) => store.jobs?.controls !== undefined && store.controls !== undefined,
   'inbox.readResult': (store) => store.inbox?.readResult !== undefined,
   'inbox.firstContent': (store) => store.inbox?.firstContent !== undefined,
   'outbox.writers': (store) => store.outbox?.writers !== undefined,

@@ -12,6 +12,7 @@ import { jobDueCases } from './job-due.cases.ts'
 import { jobEffectCases } from './job-effect.cases.ts'
 import { jobFormerKeyCases } from './job-former-key.cases.ts'
 import { jobHandOverCases } from './job-hand-over.cases.ts'
+import { jobLimitCases } from './job-limit.cases.ts'
 import { jobOperatorCases } from './job-operator.cases.ts'
 import { jobParkCases } from './job-park.cases.ts'
 import { jobRepairCases } from './job-repair.cases.ts'
@@ -26,6 +27,7 @@ const cases: readonly StoreCase[] = [
   ...jobEffectCases,
   ...jobDueCases,
   ...jobAheadCases,
+  ...jobLimitCases,
   ...jobCancelCases,
   ...jobHandOverCases,
   ...jobParkCases,

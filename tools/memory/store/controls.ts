@@ -13,6 +13,10 @@ export interface ControlRow {
   readonly part: ControlPart
   readonly name: string
   pause?: (Act & { readonly atMs: number; readonly untilMs: number }) | undefined
+  /** The use of a kind's limit. */
+  nextAtMs?: number
+  running?: readonly string[]
+  versions?: readonly number[]
 }
 
 const tables = new WeakMap<MemoryDatabase, Map<string, ControlRow>>()

@@ -20,6 +20,7 @@ import type {
   TakeOver,
   TakeOverAnswer,
 } from '../../../src/contracts/store/job.ts'
+import { controlName, nextLook } from '../../../src/contracts/store/job-limits.ts'
 import { withRunFacts } from '../../../src/contracts/store/job-runs.ts'
 import { asLegacyStep } from '../../../src/contracts/store/legacy.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation.ts'
@@ -27,6 +28,7 @@ import { PARK_DELAY_MS } from '../../../src/contracts/store/park.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import type { MemoryTx } from './database.ts'
 import { MemoryJobCancelling } from './job-cancel.ts'
+import { MemoryLimits } from './job-limits.ts'
 import { MemoryJobOperator } from './job-operator.ts'
 import { MemoryJobReplacing } from './job-replace.ts'
 import { MemorySignals } from './job-signal.ts'
@@ -41,6 +43,7 @@ type Jobs = Required<JobStore<MemoryTx>>
 
 export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> {
   readonly refused: MemoryRefused
+  readonly controls: MemoryLimits
   readonly #table: JobTable
   readonly #steps: MemorySteps
   readonly #replacing: MemoryJobReplacing
@@ -51,6 +54,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
     const table = new JobTable(operations, audit)
     super(table, audit)
     this.#table = table
+    this.controls = new MemoryLimits(table)
     this.#steps = new MemorySteps(table)
     this.#replacing = new MemoryJobReplacing(table)
     this.refused = new MemoryRefused(table, audit, this.#replacing)
@@ -65,7 +69,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
 
   async claim(job: NewJob, leaseMs: number): Promise<ClaimAnswer> {
     if (this.#table.records.has(job.id)) return { kind: 'exists' }
-    if (this.#table.operations.isRunning(job.id)) return { kind: 'busy' }
+    if (this.#table.operations.isRunning(job.id) || this.controls.hasPause(job.kind)) return { kind: 'busy' }
     this.#own(this.#table.add(job, 0), job.token, leaseMs)
     return { kind: 'claimed', fence: 1n }
   }
@@ -95,6 +99,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
     if (found === undefined || found.token !== job.former || this.#table.isHeld(found)) return { kind: 'busy' }
     if (this.#table.locked.has(job.id)) return { kind: 'busy' }
     if (found.state === 'parked') return { kind: 'parked' }
+    if (this.controls.hasPause(found.kind)) return { kind: 'busy' }
     if (found.claims >= job.claimsMax) {
       this.#park(found)
       return { kind: 'parked' }
@@ -103,15 +108,18 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
     return { kind: 'claimed', fence, claims }
   }
 
-  async claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs> {
+  async claimDue(all: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs> {
+    const { now } = this.#table
+    const kinds = all.filter(({ kind }) => !this.controls.hasPause(controlName(kind)))
     const kindOf = (job: JobRow) => kinds.find(({ kind, version }) => job.kind === kind && job.version === version)
     // A run and the one that waits for it are often due in the same millisecond.
     const rankOf = ({ behind }: JobRow) => (this.#table.records.unfinished(behind ?? '') === undefined ? 0 : 1)
+    const placeOf = (job: JobRow) => Number(job.dueAtMs) - (kindOf(job)?.headStartMs ?? 0)
     const waiting = () =>
       this.#table.records
         .jobs()
         .filter((job) => job.dueAtMs !== null && kindOf(job) !== undefined)
-        .sort((one, other) => Number(one.dueAtMs) - Number(other.dueAtMs) || rankOf(one) - rankOf(other))
+        .sort((one, other) => placeOf(one) - placeOf(other) || rankOf(one) - rankOf(other))
     const claimed: DueJob[] = []
     const parked: JobRecord[] = []
     let hasSpared = false
@@ -120,7 +128,8 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
         !this.#table.locked.has(id) && !this.#table.isHeld(this.#table.records.unfinished(behind ?? '')),
     )) {
       const kind = kindOf(job)
-      if (kind === undefined || Number(job.dueAtMs) > this.#table.now || claimed.length + parked.length >= limit) break
+      if (kind === undefined || claimed.length + parked.length >= limit) break
+      if (Number(job.dueAtMs) > now || this.controls.allowance(kind.limit, now).room === 0) continue
       if (options?.sparesLast === true && job.claims > 0 && job.claims === kind.claimsMax - 1) {
         hasSpared = true
         continue
@@ -131,11 +140,14 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
       }
       const owned = this.#own(job, randomUUID(), kind.leaseMs)
       const { id, token, fence } = owned
+      if (kind.limit !== undefined) this.controls.use(kind.limit, id, now)
       claimed.push({ ...this.#recordOf(owned), lease: { id, token, fence }, leaseMs: kind.leaseMs })
     }
-    const next = waiting()[0]?.dueAtMs ?? null
-    const nextDueInMs = next === null ? null : Math.max(0, next - this.#table.now)
-    return { claimed, parked, nextDueInMs, ...(hasSpared && { hasSpared }) }
+    const left = waiting().map((job) => ({
+      dueInMs: Number(job.dueAtMs) - now,
+      opensInMs: this.controls.allowance(kindOf(job)?.limit, now).opensInMs,
+    }))
+    return { claimed, parked, ...nextLook(left), ...(hasSpared && { hasSpared }) }
   }
 
   async renew(leases: readonly { readonly lease: Lease; readonly leaseMs: number }[]): Promise<readonly RenewAnswer[]> {
@@ -152,7 +164,8 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
   openGuarded: MemorySteps['openGuarded'] = (lease) => this.#steps.openGuarded(lease)
   openStep: Jobs['openStep'] = (lease) => this.openGuarded(lease).then(asLegacyStep)
   readonly ownOpen: unknown = this.openStep
-  writeStep: Jobs['writeStep'] = (lease, step) => this.#steps.writeStep(lease, step)
+  writeStep: Jobs['writeStep'] = (lease, { unlessPaused, ...step }) =>
+    this.controls.hasPause(unlessPaused) ? Promise.resolve('exists') : this.#steps.writeStep(lease, step)
   changeEffect: Jobs['changeEffect'] = (lease, name, change) => this.#steps.changeEffect(lease, name, change)
 
   readonly left: Jobs['left'] = {

@@ -45,6 +45,7 @@ import { replayCancelled } from './cancelled.ts'
 import { excusedOf, pausesInSlot } from './failure-count.ts'
 import { isHandlersError, withDetail } from './failure-detail.ts'
 import { endUnfinished } from './job-events.ts'
+import { KindGate } from './kind-gate.ts'
 import { saveLate } from './late-save.ts'
 import { WAIT_RETRY_MS } from './may-take.ts'
 import { listingOf, parksHandler, releaseAfterRefusal } from './refusal.ts'
@@ -100,6 +101,8 @@ export async function runClaimed<Tx>(
 ): Promise<Attempted> {
   const held = keeper.hold(claimed.lease, settings.leaseMs, claimed.startedMs)
   if (claimed.workerReporter !== undefined) held.pausesMax = pausesInSlot(claimed.job, settings)
+  const { controls } = engine.store.jobs
+  if (controls && settings.kind) held.gate = new KindGate(controls, settings.kind, settings.limit !== undefined)
   const drop = () => keeper.drop(held)
   try {
     const attempt = new JobAttempt(ownerEngine(engine, settings.encryption), held, claimed, settings)

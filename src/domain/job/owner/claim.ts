@@ -19,6 +19,7 @@ import { newJob, type Wanted } from '../../operation/wanted.ts'
 import type { RunSettings } from '../settings.ts'
 import { keyIdOfRun, takeTurn } from '../turn.ts'
 import type { Claimed } from './attempt.ts'
+import { PAUSED_RETRY_MS, pausedError } from './kind-gate.ts'
 import { mayTake } from './may-take.ts'
 
 export type ClaimedOrFound =
@@ -49,8 +50,10 @@ export async function claim<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: Ru
     }
     const left = untilMs - performance.now()
     const isGivenUp = settings.signal?.aborted === true || isEnding(engine, wanted)
-    const waits = settings.whenInProgress === 'wait' || (!changed && (await isAhead(engine, wanted, polls)))
+    const waits =
+      settings.whenInProgress === 'wait' || (!changed && result !== PAUSED && (await isAhead(engine, wanted, polls)))
     if (!waits || left <= 0 || isGivenUp) {
+      if (result === PAUSED) throw pausedError(wanted.kind)
       throw unfinished({ state: 'processing', leaseLeftMs: changed ? null : result.retryAfterMs })
     }
     polls += 1
@@ -74,7 +77,12 @@ function isEnding<Tx>({ runs, inFlight }: Engine<Tx>, { attempt }: Wanted): bool
 /** 0 = look again at once. */
 type Busy = { readonly kind: 'busy'; readonly retryAfterMs: number }
 const AGAIN: Busy = { kind: 'busy', retryAfterMs: 0 }
+const PAUSED: Busy = { kind: 'busy', retryAfterMs: PAUSED_RETRY_MS }
 const BUSY_MS = 1_000
+
+async function isPaused<Tx>({ store }: Engine<Tx>, { kind }: RunSettings): Promise<boolean> {
+  return kind !== undefined && (await store.jobs.controls?.isPaused(kind)) === true
+}
 
 /** Ends early if the attempt runs in this process and finishes. */
 async function waited<Tx>(
@@ -124,7 +132,10 @@ async function insert<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSetti
       return claimed(wanted, lease, startedMs, undefined)
     }
     case 'busy':
-      return { kind: 'busy', retryAfterMs: BUSY_MS }
+      if (!(await isPaused(engine, settings))) return { kind: 'busy', retryAfterMs: BUSY_MS }
+      // The job is stored, like one that the pause meets a moment later. A finished one is replayed.
+      await engine.store.jobs.enqueue(job, 0)
+      return await look(engine, wanted, settings)
     case 'exists':
       return await look(engine, wanted, settings)
     case 'unresolved':
@@ -197,7 +208,7 @@ async function takeOver<Tx>(
         engine.reporter.events.emit('job.parked', eventName, { id: job.id, reason: 'claims' })
       throw unfinished({ state: 'parked', leaseLeftMs: null })
     case 'busy':
-      return AGAIN
+      return (await isPaused(engine, settings)) ? PAUSED : AGAIN
     case 'unresolved': {
       const found = await engine.store.jobs.find(job.id)
       if (found?.token !== token) return AGAIN

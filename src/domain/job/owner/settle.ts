@@ -13,6 +13,7 @@ import type { RunSettings } from '../settings.ts'
 import type { LiveOp } from '../step/op.ts'
 import { type Attempted, runClaimed } from './attempt.ts'
 import { claim } from './claim.ts'
+import { KindPaused, pausedError } from './kind-gate.ts'
 import { Stopping } from './stopping.ts'
 import { followsEndedLease } from './taken-over.ts'
 
@@ -47,6 +48,7 @@ export async function settle<Tx>(
     }
   }
   if (ended.kind === 'completed') return { record: ended.record, replayed: false }
+  if (ended.error instanceof KindPaused) throw pausedError(wanted.kind)
   raise(fromWork(ended.error))
 }
 

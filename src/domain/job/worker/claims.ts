@@ -13,6 +13,9 @@ import type { LastClaim } from './last-claim.ts'
 import type { Running } from './running.ts'
 import type { Slots, Wanted } from './slots.ts'
 
+/** A drain waits this long for the turn of a limited kind. A job that waits longer is treated like a delayed one. */
+const NEAR_TURN_MS = 2_000
+
 export interface ClaimRequest extends Wanted {
   readonly ahead: number
   /** It may take a job on its last claim. */
@@ -23,7 +26,7 @@ export interface Taken extends Pick<DueJobs, 'parked' | 'nextDueInMs'> {
   readonly taken: number
   /** More jobs may be due that the worker can take now. */
   readonly looksAgain: boolean
-  /** No job of any kind was due. */
+  /** No job of any kind was due, unless its kind is paused or held back. */
   readonly isQuiet: boolean
 }
 
@@ -80,7 +83,9 @@ export class Claims {
     const { slots, ahead, running, lastClaim } = this.#parts
     const { kinds, limit, isLastTurn } = request
     const startedMs = performance.now()
-    const { claimed, parked, nextDueInMs, ahead: early = [], hasSpared = false } = await this.#ask(request, mayOverlook)
+    const due = await this.#ask(request, mayOverlook)
+    const { claimed, parked, nextDueInMs, ahead: early = [], hasSpared = false } = due
+    const awaitsTurn = due.turnInMs !== undefined && due.turnInMs <= NEAR_TURN_MS
     for (const job of claimed) {
       const isLast = this.#isLast(job)
       const ended = running.start(job, startedMs, isLast)
@@ -102,7 +107,7 @@ export class Claims {
       nextDueInMs,
       looksAgain:
         isFull || (hasSpared && lastClaim.turnOf(this) !== 'usual') || kinds.length < slots.wanted(0).kinds.length,
-      isQuiet: isWhole && limit > 0 && taken + parked.length === 0 && !hasSpared,
+      isQuiet: isWhole && limit > 0 && taken + parked.length === 0 && !hasSpared && !awaitsTurn,
     }
   }
 

@@ -7,6 +7,7 @@
 import type { ClaimableKind } from '../../../contracts/store/job.ts'
 import { finisherOf, finishingKind } from '../../operation/caller.ts'
 import type { DefinedKind } from '../kind.ts'
+import { claimLimit } from '../limit.ts'
 
 /** The arguments of one claim. */
 export interface Wanted {
@@ -27,14 +28,24 @@ export class Slots {
   constructor(kinds: readonly DefinedKind<never>[], max: number) {
     this.#max = max
     this.#mayRest = kinds.filter(({ isResting }) => isResting !== undefined)
-    this.claimable = kinds.flatMap(({ name, handlers, concurrency = max, settings: { leaseMs, claimsMax } }) => {
+    this.claimable = kinds.flatMap(({ name, handlers, concurrency = max, settings }) => {
+      const { leaseMs, claimsMax, headStartMs } = settings
       if (concurrency < max) this.#rooms.set(name, concurrency)
       // With `claimsMax: 1` a crash must park the job, so its claim has to count from the start.
-      const mayAhead = concurrency >= max && claimsMax > 1
+      const mayAhead = concurrency >= max && claimsMax > 1 && settings.limit === undefined
       // A cancelled job has its version negated.
       const versions = [...handlers.keys()].flatMap((version) => [version, -version])
+      const limit = settings.limit && claimLimit(name, versions, settings.limit)
       return versions.flatMap((version) =>
-        [name, finishingKind(name)].map((kind) => ({ kind, version, leaseMs, claimsMax, mayAhead })),
+        [name, finishingKind(name)].map((kind) => ({
+          kind,
+          version,
+          leaseMs,
+          claimsMax,
+          mayAhead,
+          limit,
+          headStartMs,
+        })),
       )
     })
   }

@@ -30,6 +30,7 @@ import { reportOtherSteps } from '../finish/trouble.ts'
 import { finishingWork, type Work } from '../finish/work.ts'
 import { type DefinedKind, type KindHandler, withoutScope } from '../kind.ts'
 import { type Attempted, type Claimed, runClaimed } from '../owner/attempt.ts'
+import { KindPaused } from '../owner/kind-gate.ts'
 import { Stopping } from '../owner/stopping.ts'
 import type { LeaseSettings } from '../settings.ts'
 import { jobOf } from '../stored-job.ts'
@@ -57,6 +58,7 @@ export interface Worker {
   start(): Promise<void>
   /**
    * Waits until no job of these kinds is due or running. It does not start the worker. Takes options, or only an AbortSignal.
+   * It does not wait for a paused kind.
    *
    * @throws After `timeoutMs` (default 60_000; 0 to 86_400_000), or the reason of the signal if that aborts first.
    * @throws {TypeError} An unknown option, or a value out of range.
@@ -299,6 +301,7 @@ export class JobWorker<Tx> implements Worker {
       ended = { kind: 'released', state: 'processing', reason: 'unreported', error }
     }
     if (ended === undefined) return
+    if (ended.kind === 'released' && ended.error instanceof KindPaused) void this.#ahead.giveBack()
     if (ended.kind === 'lost' && !(await wasCancelled(this.#engine.store.jobs, job.lease))) {
       reportLost(this.#unheard, job, job.leaseMs)
     }

@@ -22,6 +22,21 @@ export interface ControlDocument {
   readonly pausedAt?: Date
   readonly actor?: string
   readonly reason?: string
+  /** The next turn of a limited kind, and the part of a millisecond that a date cannot hold. */
+  readonly nextAt?: Date
+  readonly nextFraction?: number
+  readonly running?: readonly Place[]
+  /** The versions that the last claim has asked for. */
+  readonly versions?: readonly number[]
+  /** Changes with the four fields above. */
+  readonly revision?: string
+}
+
+/** Taken while its job has a live lease. Before that it is reserved: until `until`, while the job still has `token`. */
+export interface Place {
+  readonly id: string
+  readonly token: string
+  readonly until: Date
 }
 
 export const CONTROLS: CollectionDeclaration<ControlDocument> = { name: `${PREFIX}control`, indexes: [] }

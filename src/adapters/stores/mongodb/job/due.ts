@@ -5,12 +5,14 @@
  */
 
 import type { ClaimableKind, DueJob, DueJobs, DueOptions, JobRecord } from '../../../../contracts/store/job.ts'
+import { controlName, nextLook } from '../../../../contracts/store/job-limits.ts'
 import type { OverdueKind } from '../../../../contracts/store/overdue.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { msUntil } from '../connection/expressions.ts'
 import type { Document } from '../driver.ts'
 import { HAS_DUE_TIME, JOBS } from './documents.ts'
 import type { MongoLeases } from './leases.ts'
+import type { LimitUse, MongoLimits } from './limits.ts'
 import { lockedAmong } from './locks.ts'
 import type { JobRecords } from './records.ts'
 import { isHeld, isUnfinished, type ReadJob } from './rows.ts'
@@ -28,15 +30,20 @@ interface Candidate {
   readonly kind: string
   readonly version: number
   readonly dueInMs: number
+  readonly headStartMs?: number | undefined
+  /** Set if its kind has a limit and a due job. */
+  readonly use?: LimitUse | undefined
 }
 
 export class MongoDueJobs {
   readonly #records: JobRecords
   readonly #leases: MongoLeases
+  readonly #limits: MongoLimits
   /** Jobs that an open transaction held, in the order in which they are looked at again. */
   readonly #locked: Set<string> = new Set()
 
-  constructor(records: JobRecords, leases: MongoLeases) {
+  constructor(records: JobRecords, leases: MongoLeases, limits: MongoLimits) {
+    this.#limits = limits
     this.#records = records
     this.#leases = leases
   }
@@ -44,22 +51,21 @@ export class MongoDueJobs {
   async claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs> {
     if (kinds.length === 0) return { claimed: [], parked: [], nextDueInMs: null }
     await this.#forgetUnlocked()
-    const $or = kinds.map(({ kind, version }) => ({ 'job.kind': kind, 'job.version': version, ...HAS_DUE_TIME }))
-    const filter = { $or, ...(this.#locked.size > 0 && { _id: { $nin: [...this.#locked] } }) }
-    const candidates = await this.#first(filter, { 'job.dueAt': 1 }, limit * CANDIDATES_EACH + 1)
-    const due = candidates.filter(({ dueInMs }) => dueInMs <= 0).map(({ _id }) => _id)
+    const candidates = await this.#candidates(kinds, limit * CANDIDATES_EACH + 1)
+    const due = candidates.filter(({ dueInMs }) => dueInMs <= 0)
+    const untried = new Set(due.toSorted((one, other) => placeOf(one) - placeOf(other)))
     const taken: (DueJob | JobRecord)[] = []
     const spared: string[] | undefined = options?.sparesLast === true ? [] : undefined
     let hasProbed = false
     try {
-      for (let at = 0; at < due.length && taken.length < limit; ) {
-        const ids = due.slice(at, at + limit - taken.length)
-        at += ids.length
-        await this.#takeAll(ids, kinds, taken, spared)
+      while (taken.length < limit) {
+        const round = nextRound(untried, limit - taken.length)
+        if (round.length === 0) break
+        await this.#takeAll(round, kinds, taken, spared)
         // One transaction may hold many jobs, and a probe is faster than a wait for each.
-        if (!hasProbed && ids.every((id) => this.#locked.has(id))) {
+        if (!hasProbed && round.every(({ _id }) => this.#locked.has(_id))) {
           hasProbed = true
-          await this.#noteLocked(due.slice(at))
+          await this.#noteLocked(Array.from(untried, ({ _id }) => _id))
         }
       }
     } catch (error) {
@@ -68,14 +74,16 @@ export class MongoDueJobs {
     }
     const left = candidates.filter(({ _id }) => !this.#locked.has(_id) && !taken.some(({ id }) => id === _id))
     const waits = [
-      ...left.map(({ dueInMs }) => Math.max(0, dueInMs)),
       ...taken.flatMap(({ dueInMs }) => dueInMs ?? []),
       ...(this.#locked.size > 0 ? [due.length > limit * CANDIDATES_EACH ? 0 : LOCKED_AGAIN_MS] : []),
     ]
     return {
       claimed: taken.filter((job) => 'lease' in job),
       parked: taken.filter(({ state }) => state === 'parked'),
-      nextDueInMs: waits.length === 0 ? null : Math.min(...waits),
+      ...nextLook([
+        ...left.map(({ dueInMs, use }) => ({ dueInMs, opensInMs: use === undefined ? 0 : use.allowance.opensInMs })),
+        ...waits.map((dueInMs) => ({ dueInMs, opensInMs: 0 })),
+      ]),
       ...(spared !== undefined && spared.length > 0 && { hasSpared: true }),
     }
   }
@@ -95,6 +103,28 @@ export class MongoDueJobs {
     return overdue
   }
 
+  /** A kind with a limit or a head start is read by itself, because a backlog would hide the jobs that come first. */
+  async #candidates(kinds: readonly ClaimableKind[], count: number): Promise<Candidate[]> {
+    const groupOf = ({ kind, limit, headStartMs }: ClaimableKind) => (limit || headStartMs ? controlName(kind) : '')
+    const groups = Array.from(new Set(kinds.map(groupOf)), (name) => kinds.filter((kind) => groupOf(kind) === name))
+    return (await Promise.all(groups.map((group) => this.#ofGroup(group, count)))).flat()
+  }
+
+  async #ofGroup(kinds: readonly ClaimableKind[], count: number): Promise<Candidate[]> {
+    if (kinds[0] === undefined) return []
+    const $or = kinds.map(({ kind, version }) => ({ 'job.kind': kind, 'job.version': version, ...HAS_DUE_TIME }))
+    const filter = { $or, ...(this.#locked.size > 0 && { _id: { $nin: [...this.#locked] } }) }
+    const found = await this.#first(filter, { 'job.dueAt': 1 }, count)
+    // An idle worker reads no control.
+    if (found.every(({ dueInMs }) => dueInMs > 0)) return found
+    const paused = await this.#limits.paused()
+    const open = kinds.filter(({ kind }) => !paused.includes(controlName(kind)))
+    if (open.length < kinds.length) return await this.#ofGroup(open, count)
+    const { limit, leaseMs, headStartMs } = kinds[0]
+    const use = limit && (await this.#limits.use(limit, leaseMs))
+    return found.map((candidate) => Object.assign(candidate, { headStartMs, use }))
+  }
+
   #first(filter: Document, sort: Document, limit: number): Promise<Candidate[]> {
     const { database } = this.#records
     const projection = { kind: '$job.kind', version: '$job.version', dueInMs: msUntil('$job.dueAt') }
@@ -103,21 +133,31 @@ export class MongoDueJobs {
     )
   }
 
-  /** Adds to `taken` in the order of `ids`, also if one of the claims throws. */
+  /** Adds to `taken` in the order of `round`, also if one of the claims throws. */
   async #takeAll(
-    ids: readonly string[],
+    round: readonly Candidate[],
     kinds: readonly ClaimableKind[],
     taken: JobRecord[],
     spared?: string[],
   ): Promise<void> {
+    const ids = round.map(({ _id }) => _id)
     const found = await this.#unfinished(ids.filter((id) => !this.#locked.has(id)))
     const earlier = await this.#unfinished(found.flatMap(({ job }) => job.behind ?? []))
     const free = found
+      .filter((job) => !isHeld(job))
       .filter(({ job }) => !earlier.some((one) => one._id === job.behind && isHeld(one)))
       .sort((one, other) => ids.indexOf(one._id) - ids.indexOf(other._id))
-    const ends = await Promise.allSettled(free.map((job) => this.#take(job, kinds, spared)))
+    const uses = new Set(round.flatMap(({ use }) => use ?? []))
+    const useOf = ({ _id }: ReadJob) => round[ids.indexOf(_id)]?.use
+    let allowed = free
+    for (const use of uses) {
+      if (!(await use.reserve(free.filter((job) => useOf(job) === use))))
+        allowed = allowed.filter((job) => useOf(job) !== use)
+    }
+    const ends = await Promise.allSettled(allowed.map((job) => this.#take(job, kinds, spared)))
     for (const end of ends) if (end.status === 'fulfilled' && end.value !== undefined) taken.push(end.value)
     for (const end of ends) if (end.status === 'rejected') throw end.reason
+    for (const use of uses) await use.keepOnly(taken.filter((job) => 'lease' in job).map(({ id }) => id))
   }
 
   async #take(
@@ -169,4 +209,26 @@ export class MongoDueJobs {
     if ((await Promise.all(looks)).filter(Boolean).length < ids.length) this.#locked.clear()
     for (const id of ids) if (this.#locked.delete(id)) this.#locked.add(id)
   }
+}
+
+function placeOf({ dueInMs, headStartMs = 0 }: Candidate): number {
+  return dueInMs - headStartMs
+}
+
+/** Removes and returns the first candidates for which their limits have room. */
+function nextRound(untried: Set<Candidate>, count: number): Candidate[] {
+  const round: Candidate[] = []
+  const rooms = new Map<LimitUse, number>()
+  for (const candidate of untried) {
+    if (round.length === count) break
+    const { _id, use } = candidate
+    if (use !== undefined) {
+      const room = rooms.get(use) ?? use.allowance.room
+      if (room === 0 || use.isReserved(_id)) continue
+      rooms.set(use, room - 1)
+    }
+    round.push(candidate)
+    untried.delete(candidate)
+  }
+  return round
 }

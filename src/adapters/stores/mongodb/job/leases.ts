@@ -11,6 +11,7 @@ import { fromNow, literal } from '../connection/expressions.ts'
 import type { Document } from '../driver.ts'
 import { dueIn, finishedWith, happened, jobFields, leasedFor, ownedBy, parked, shortened, unchanged } from './fields.ts'
 import { listLeft } from './left-steps.ts'
+import type { MongoLimits } from './limits.ts'
 import { type JobRecords, type Written } from './records.ts'
 import { listRefused } from './refused.ts'
 import { isHeld, isUnfinished, type ReadJob } from './rows.ts'
@@ -25,8 +26,10 @@ const FENCED: Readonly<Record<Written, FencedAnswer>> = {
 
 export class MongoLeases {
   readonly #records: JobRecords
+  readonly #limits: MongoLimits
 
-  constructor(records: JobRecords) {
+  constructor(records: JobRecords, limits: MongoLimits) {
+    this.#limits = limits
     this.#records = records
   }
 
@@ -35,6 +38,7 @@ export class MongoLeases {
     const found = await records.database.run('taking over an operation', () => records.read(id))
     if (!isUnfinished(found) || found.token !== former || isHeld(found)) return { kind: 'busy' }
     if (found.state === 'parked') return { kind: 'parked' }
+    if (await this.#limits.isPaused(found.job.kind)) return { kind: 'busy' }
     const answer = await this.take(found, token, leaseMs, claimsMax)
     if (answer === 'claimed') return { kind: answer, fence: BigInt(found.job.fence + 1), claims: found.job.claims + 1 }
     return { kind: answer === 'parked' || answer === 'unresolved' ? answer : 'busy' }

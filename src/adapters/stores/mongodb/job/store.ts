@@ -15,6 +15,7 @@ import { MongoInserts } from './inserts.ts'
 import { leasedParts } from './leased-parts.ts'
 import { MongoLeases } from './leases.ts'
 import { acceptChanged, leftOperations } from './left-steps.ts'
+import { MongoLimits } from './limits.ts'
 import { MongoJobOperator } from './operator.ts'
 import { MongoQueue } from './queue.ts'
 import { JobRecords } from './records.ts'
@@ -34,9 +35,10 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
   const { database } = host
   const records = new JobRecords(database)
   const leased = leasedParts(database)
-  const leases = new MongoLeases(records)
+  const limits = new MongoLimits(database)
+  const leases = new MongoLeases(records, limits)
   const inserts = new MongoInserts(database, leased)
-  const due = new MongoDueJobs(records, leases)
+  const due = new MongoDueJobs(records, leases, limits)
   const steps = new MongoSteps(host, records)
   const queue = new MongoQueue(records, leased)
   const unaccounted = new MongoUnaccounted(database)
@@ -45,7 +47,9 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
   const inTx = <T>(tx: MongoTx, doing: string, act: (session: MongoSession) => Promise<T>) =>
     inCallersTransaction(database, tx, doing, act)
   return {
+    controls: limits,
     async claim(job, leaseMs) {
+      if (await limits.isPaused(job.kind)) return { kind: 'busy' }
       const answer = await inserts.insert(job, leaseMs, leaseMs)
       return answer === 'stored' ? { kind: 'claimed', fence: 1n } : { kind: answer }
     },
@@ -64,7 +68,8 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
 
     steps: (id, options) => steps.steps(id, options?.mayBeStale),
     openGuarded: (lease) => steps.openGuarded(lease),
-    writeStep: (lease, step) => steps.writeStep(lease, step),
+    writeStep: async (lease, { unlessPaused, ...step }) =>
+      (await limits.isPaused(unlessPaused)) ? 'exists' : await steps.writeStep(lease, step),
     changeEffect: (lease, name, change) => steps.changeEffect(lease, name, change),
 
     enqueueIn: (tx, job, delayMs) => inTx(tx, 'starting a job', (session) => queue.enqueue(session, job, delayMs)),

@@ -12,12 +12,14 @@ select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode,
   job.compensates, job.replaced_by, (select true from :schema.job_latest where series = job.id) as has_runs,
   r_lease_ms as lease_ms, extract(epoch from r_was_due_at) * 1000 as was_due_at_ms,
   extract(epoch from r_next_due_at - pg_catalog.clock_timestamp()) * 1000 as next_due_in_ms, r_has_spared as has_spared,
-  r_entries::float8 as entries, extract(epoch from least(r_next_due_at, pg_catalog.now())) * 1000 as oldest_at_ms
+  r_entries::float8 as entries, extract(epoch from least(r_next_due_at, r_limited_since, pg_catalog.now())) * 1000 as oldest_at_ms,
+  extract(epoch from r_turn_at - pg_catalog.now()) * 1000 as turn_in_ms
 from :schema.job_claim(
   :kind::text[], :version::integer[], :leaseMs::bigint[], :claimsMax::integer[], :mayAhead::boolean[],
   :limit::integer, :ahead::integer, :aheadBytesMax::integer, :sparesLast::boolean,
   coalesce(pg_catalog.to_timestamp(:floorAtMs::float8 / 1000), '-infinity'),
-  coalesce(pg_catalog.now() + :sightMs::integer * interval '1 millisecond', 'infinity')
+  coalesce(pg_catalog.now() + :sightMs::integer * interval '1 millisecond', 'infinity'),
+  :headStartMs::bigint[], :limitOf::integer[], :limited::text[], :everyMs::float8[], :concurrency::integer[]
 ) taken
 cross join lateral (select (taken.r_job).*) job;
 

@@ -9,6 +9,7 @@ import { AHEAD_BYTES_MAX } from '../../../../contracts/store/job-ahead.ts'
 import type { PgClient } from '../connection/handle.ts'
 import type { StatementRunner } from '../connection/run.ts'
 import { type Statements, statements } from './claims.sql.ts'
+import { limitValues } from './controls.ts'
 import { Floors, SIGHT_MS } from './floors.ts'
 import type { JobRenewals } from './renewals.ts'
 import { positionsOf, toDueJob, toJob } from './rows.ts'
@@ -41,6 +42,7 @@ export class JobClaims<C extends PgClient> {
       sparesLast: options.sparesLast === true,
       floorAtMs,
       sightMs,
+      ...limitValues(kinds),
     })
     const { rows } = await this.#runner.ask(statement, 'claiming jobs that are due')
     const last = rows.find((row) => row['id'] === null)
@@ -61,6 +63,7 @@ export class JobClaims<C extends PgClient> {
       nextDueInMs: typeof next === 'number' ? Math.max(0, next) : sightMs,
       ...(ahead.length > 0 && { ahead }),
       ...(last?.['has_spared'] === true && { hasSpared: true }),
+      ...(typeof last?.['turn_in_ms'] === 'number' && { turnInMs: last['turn_in_ms'] }),
     }
   }
 

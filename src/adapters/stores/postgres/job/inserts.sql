@@ -1,4 +1,5 @@
 -- New operations. With a leaseMs above 0 the insert is also the first claim; with 0 the job waits for a worker.
+-- A claim in a paused kind is busy.
 --
 -- A group sends one array for each column (./values.ts). Each array is wrapped in a subquery to hide its length. Otherwise
 -- the server plans every small group again, which costs more than running it. `unnest` with several arguments is syntax
@@ -15,7 +16,8 @@ with given as materialized (
     coalesce(lease_ms, (:leaseMs::bigint[])[1]) as lease_ms,
     coalesce(due_in_ms, (:dueInMs::bigint[])[1]) as due_in_ms,
     case when kind is not null then coalesce(retention_ms, (:retentionMs::bigint[])[1]) end as retention_ms,
-    pg_catalog.pg_try_advisory_xact_lock_shared(key_lock) as free
+    pg_catalog.pg_try_advisory_xact_lock_shared(key_lock)
+      and (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or :schema.job_is_paused(kind) is not true) as free
   from unnest(
     (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
@@ -52,7 +54,8 @@ with given as materialized (
     coalesce(lease_ms, (:leaseMs::bigint[])[1]) as lease_ms,
     coalesce(due_in_ms, (:dueInMs::bigint[])[1]) as due_in_ms,
     case when kind is not null then coalesce(retention_ms, (:retentionMs::bigint[])[1]) end as retention_ms,
-    pg_catalog.pg_try_advisory_xact_lock_shared(key_lock) as free
+    pg_catalog.pg_try_advisory_xact_lock_shared(key_lock)
+      and (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or :schema.job_is_paused(kind) is not true) as free
   from unnest(
     (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
@@ -100,6 +103,7 @@ select :id::uuid, :token::uuid, 'processing', :mode:: :schema.operation_fingerpr
   case when :kind::text is not null then pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond' end,
   :memberDigests::bytea, :trace::text, :retentionMs::bigint
 where :schema.sees_operations() and pg_catalog.pg_try_advisory_xact_lock_shared(:keyLock::bigint)
+  and (:leaseMs::bigint = 0 or :schema.job_is_paused(:kind::text) is not true)
 on conflict (id) do nothing
 returning 's' as flags;
 

@@ -19,17 +19,19 @@ order by position, name;
 -- name: job.write_steps
 -- columns: flags
 -- Returns a letter for each step: s = stored, e = exists, f = fenced or locked. job.complete explains the setting.
+-- If one of the kinds is paused, it stores nothing and returns no row.
 select :schema.job_write_steps(
   :id::uuid[], :token::uuid[], :fence::bigint[], :name::text[], :position::integer[], :type:: :schema.step_type[],
   :state:: :schema.step_state[], :resultVersion::smallint[], :result::text[], :delivery::text[], :request::text[],
   :requestHash::text[], :providerKey::text[], :evidence::text[], :facts::text[], :verdict::text[],
   :referenceHash::bigint[], :idHash::bigint[]
 ) as flags
-where pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true) is not null;
+where pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true) is not null
+  and not exists (select from pg_catalog.unnest((select :unlessPaused::text[])) kind where :schema.job_is_paused(kind));
 
 -- name: job.write_step
 -- columns: flags
--- Waits for the operation's row. Returns s = stored or e = exists, and no row if the owner is fenced.
+-- Waits for the operation's row. Returns s = stored or e = exists or paused, and no row if the owner is fenced.
 with owned as materialized (
   select job.id
   from :schema.operation job
@@ -52,6 +54,7 @@ with owned as materialized (
     case when :state:: :schema.step_state = 'unknown' then pg_catalog.clock_timestamp() end,
     :facts::text, :verdict::text, :referenceHash::bigint, :idHash::bigint
   from owned
+  where :schema.job_is_paused(:unlessPaused::text) is not true
   on conflict (operation_id, name) do nothing
   returning 1
 )

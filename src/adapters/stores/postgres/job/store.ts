@@ -33,6 +33,7 @@ import type {
   TakeOverAnswer,
 } from '../../../../contracts/store/job.ts'
 import { whenSettled } from '../../../../contracts/store/job-ahead.ts'
+import type { KindControls } from '../../../../contracts/store/job-limits.ts'
 import {
   type EndAnswer,
   type LatestAnswer,
@@ -57,6 +58,7 @@ import { PostgresTransaction } from '../transaction/transaction.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
 import { transactionBehind } from '../transaction/user-handle.ts'
 import { JobClaims } from './claims.ts'
+import { kindControls } from './controls.ts'
 import * as effects from './effects.sql.ts'
 import { FrozenSteps } from './frozen-steps.ts'
 import { Group } from './group.ts'
@@ -97,6 +99,8 @@ const WRITTEN: Readonly<Record<string, StepAnswer>> = { s: 'stored', e: 'exists'
 
 export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implements JobStore<C> {
   readonly refused: PostgresRefused
+  /** @internal */
+  readonly controls: KindControls
   readonly #connections: Connections<C>
   readonly #settings: PostgresSettings
   readonly #sql: effects.Statements & leases.Statements & queue.Statements & runs.Statements & steps.Statements
@@ -134,6 +138,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
       ...steps.statements(schema),
     }
     this.refused = new PostgresRefused(runner, schema)
+    this.controls = kindControls(runner, schema)
     this.#runner = runner
     this.#renewals = new JobRenewals(pool, poolMax, settings, this.#sql)
     this.#claims = new JobClaims(runner, this.#renewals, schema)
@@ -413,7 +418,7 @@ export class PostgresJobs<C extends PgClient> extends PostgresJobOperator implem
   async #writeSteps(items: readonly StepValues[]): Promise<readonly NowOrLater<StepAnswer>[]> {
     const [only] = items
     if (only !== undefined && items.length === 1) return [await this.#writeStep(only)]
-    const columns = columnsOf(items, ['fence', 'name', 'position', 'type', 'state', 'resultVersion'])
+    const columns = columnsOf(items, ['fence', 'name', 'position', 'type', 'state', 'resultVersion', 'unlessPaused'])
     const result = await this.#runner.write(this.#sql.writeSteps(columns), 'storing steps')
     if (result === 'unresolved') return items.map(() => 'unresolved')
     const flags = flagsOf(result)

@@ -74,6 +74,7 @@ export function stepValues({ id, token, fence }: Lease, step: NewStep): StepValu
     referenceHash: effect === undefined ? null : referenceHashOf(effect),
     idHash: effect === undefined ? null : idHashOf(step),
     verdict: effect?.mayStay === true ? 'settled' : null,
+    unlessPaused: step.unlessPaused ?? null,
   }
 }
 

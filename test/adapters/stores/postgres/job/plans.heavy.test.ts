@@ -1,9 +1,11 @@
 /** Plans of leased operations: no statement reads a table of ours from end to end, and a claim computes its rows once. */
+
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { PgStatement } from '../../../../../src/adapters/stores/postgres/connection/handle.ts'
 import * as claims from '../../../../../src/adapters/stores/postgres/job/claims.sql.ts'
+import { limitValues } from '../../../../../src/adapters/stores/postgres/job/controls.ts'
 import * as effects from '../../../../../src/adapters/stores/postgres/job/effects.sql.ts'
 import * as inserts from '../../../../../src/adapters/stores/postgres/job/inserts.sql.ts'
 import * as leases from '../../../../../src/adapters/stores/postgres/job/leases.sql.ts'
@@ -89,6 +91,7 @@ const claim = {
   sparesLast: false,
   floorAtMs: null,
   sightMs: null,
+  ...limitValues([]),
 }
 const claimOf7 = sql.claimDue(claim)
 const hundred = <T extends object>(one: T) => columnsOf(Array.from({ length: 100 }, () => one))

@@ -2,6 +2,7 @@
  * Polls: the statements that a process repeats while it waits read few rows of a backlog, whatever the statistics say. The
  * server counts the rows, so the functions that a statement calls are included.
  */
+
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
@@ -11,6 +12,7 @@ import * as waitingSql from '../../../../../src/adapters/stores/postgres/inbox/w
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import * as backlogsSql from '../../../../../src/adapters/stores/postgres/inspection/backlogs.sql.ts'
 import * as claimsSql from '../../../../../src/adapters/stores/postgres/job/claims.sql.ts'
+import { limitValues } from '../../../../../src/adapters/stores/postgres/job/controls.ts'
 import * as operatorSql from '../../../../../src/adapters/stores/postgres/job/operator.sql.ts'
 import * as progressSql from '../../../../../src/adapters/stores/postgres/job/progress.sql.ts'
 import * as moveSql from '../../../../../src/adapters/stores/postgres/move/move.sql.ts'
@@ -183,7 +185,16 @@ test('a claim of jobs ends the plans that its session made for a nearly empty ta
   const kinds = { kind: ['none'], version: [1], leaseMs: [1_000], claimsMax: [3], mayAhead: [false] }
   const poll = claimsSql
     .statements(SCHEMA)
-    .claimDue({ ...kinds, limit: 1, ahead: 0, aheadBytesMax: 0, sparesLast: false, floorAtMs: null, sightMs: null })
+    .claimDue({
+      ...kinds,
+      limit: 1,
+      ahead: 0,
+      aheadBytesMax: 0,
+      sparesLast: false,
+      floorAtMs: null,
+      sightMs: null,
+      ...limitValues([]),
+    })
   const rowsForOneJob = async () => {
     await client.query('begin')
     const before = Number((await client.query(READ)).rows[0].rows)

@@ -1,0 +1,53 @@
+/**
+ * The controls of kinds. Claims and intents check a pause in their own statements.
+ *
+ * @module
+ */
+
+import type { ClaimableKind } from '../../../../contracts/store/job.ts'
+import type { KindControls } from '../../../../contracts/store/job-limits.ts'
+import type { PgClient } from '../connection/handle.ts'
+import type { StatementRunner } from '../connection/run.ts'
+import { statements } from './controls.sql.ts'
+
+const FRESH_MS = 1_000
+
+export function kindControls<C extends PgClient>(runner: StatementRunner<C>, schema: string): KindControls {
+  const sql = statements(schema)
+  const looks = new Map<string, { readonly atMs: number; readonly isPaused: boolean }>()
+  return {
+    async isPaused(name, claimedMs) {
+      const atMs = performance.now()
+      if (claimedMs !== undefined) {
+        const look = looks.get(name)
+        const known = look !== undefined && look.atMs > claimedMs ? look : { atMs: claimedMs, isPaused: false }
+        if (!known.isPaused && atMs - known.atMs < FRESH_MS) return false
+      }
+      const { rows } = await runner.ask(sql.isPaused({ name }), 'reading the pause of a kind')
+      const isPaused = rows[0]?.['is_paused'] === true
+      looks.set(name, { atMs, isPaused })
+      return isPaused
+    },
+    async holdBack(name, forMs) {
+      await runner.ask(sql.holdBack({ name, forMs }), 'holding a kind back')
+    },
+  }
+}
+
+type LimitValues = Record<'headStartMs' | 'limitOf' | 'limited' | 'everyMs' | 'concurrency', object | null>
+
+const NONE: LimitValues = { headStartMs: null, limitOf: null, limited: null, everyMs: null, concurrency: null }
+
+/** The last arguments of `job_claim`. */
+export function limitValues(kinds: readonly ClaimableKind[]): LimitValues {
+  if (kinds.every(({ limit, headStartMs }) => limit === undefined && !headStartMs)) return NONE
+  // In one order, because the first claims of two workers insert the same controls.
+  const limits = [...new Set(kinds.flatMap(({ limit }) => limit ?? []))].sort((a, b) => (a.name < b.name ? -1 : 1))
+  return {
+    headStartMs: kinds.map(({ headStartMs = 0 }) => headStartMs),
+    limitOf: kinds.map(({ limit }) => (limit === undefined ? null : limits.indexOf(limit) + 1)),
+    limited: limits.length === 0 ? null : limits.map(({ name }) => name),
+    everyMs: limits.map(({ everyMs }) => everyMs),
+    concurrency: limits.map(({ concurrency }) => concurrency ?? null),
+  }
+}

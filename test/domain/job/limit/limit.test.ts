@@ -1,0 +1,41 @@
+import { describe, expect, test } from 'vitest'
+import { allowance, nextTurnInMs } from '../../../../src/contracts/store/job-limits.ts'
+import { claimLimit } from '../../../../src/domain/job/limit.ts'
+import { createOnce } from '../../../../src/index.ts'
+import { overlaid } from '../../../../src/shared/overlaid.ts'
+import { memory } from '../../../../tools/memory/store/index.ts'
+import { memoryHarness } from '../../../support/harnesses/memory.ts'
+import { limitCases } from './limit.cases.ts'
+
+describe('memory', () => limitCases(() => memoryHarness.open()))
+
+test.each([1, 25, 1_000])('irregular claims reach 0.9 of %i a second, and no second has more', (perSecond) => {
+  const limit = claimLimit('invoice', [1], { perSecond })
+  const claims: number[] = []
+  for (let look = 0, nowMs = 0, nextAtMs = -5_000; nowMs < 20_000; look += 1, nowMs += (look * 17) % 40) {
+    const { room } = allowance(limit, nextAtMs - nowMs, 0)
+    nextAtMs = nowMs + nextTurnInMs(limit, nextAtMs - nowMs, room)
+    claims.push(...Array.from({ length: room }, () => nowMs))
+  }
+  expect(claims.length).toBeGreaterThan(0.9 * 20 * perSecond)
+  expect(claims.filter((atMs, n) => Number(claims[n + perSecond]) - atMs <= 1_000)).toEqual([])
+})
+
+test.each([
+  [25, 'limit takes { perSecond, concurrency }'],
+  [{}, 'limit needs perSecond or concurrency'],
+  [{ perMinute: 5 }, 'perMinute'],
+  [{ perSecond: 0 }, 'limit.perSecond takes'],
+  [{ perSecond: '25' }, 'limit.perSecond takes'],
+  [{ concurrency: 1_001 }, 'limit.concurrency'],
+])('the limit %j is refused', (limit, message) => {
+  expect(() => createOnce({ store: memory() }).define('invoice', { handler() {}, limit: limit as never })).toThrow(
+    message,
+  )
+})
+
+test('a store that would ignore a limit refuses it', () => {
+  const store = memory()
+  const once = createOnce({ store: overlaid(store, { jobs: overlaid(store.jobs, { controls: undefined }) }) })
+  expect(() => once.define('invoice', { handler() {}, limit: { perSecond: 1 } })).toThrow('supports neither')
+})
