@@ -102,8 +102,14 @@ export interface LiveAdmin extends OnceAdmin {
    * @throws {TypeError} An invalid filter, or a store that cannot browse jobs.
    */
   jobs(filter?: JobsFilter): Promise<JobsPage>
-  /** Pauses a kind, a listener or a consumer in all processes. Its work waits, and nothing fails. Written to the audit log. */
-  pause(reference: PauseReference, options: PauseOptions): Promise<'paused'>
+  /**
+   * Pauses a kind, a listener or a consumer in all processes. Its work waits, and nothing fails. Written to the audit log.
+   *
+   * @returns `unknownName` if nothing with this name has left a trace. The pause is stored all the same.
+   * @example
+   * await once.admin.pause({ kind: 'charge' }, { actor: 'ann', reason: 'provider is down', forMs: 1_800_000 })
+   */
+  pause(reference: PauseReference, options: PauseOptions): Promise<'paused' | 'unknownName'>
   /** Ends a pause. Written to the audit log. */
   resume(reference: PauseReference, act: ActOptions): Promise<'resumed' | 'notPaused'>
 }

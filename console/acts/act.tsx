@@ -160,6 +160,16 @@ function isComplete(act: Act): boolean {
 }
 
 function Details({ act, onChange }: { readonly act: Act; readonly onChange: (act: Act) => void }) {
+  if (act.act === 'pause') {
+    return (
+      <Text
+        label="Minutes"
+        hint="The pause then ends by itself. Empty: it lasts until a resume."
+        value={act.minutes}
+        onChange={(minutes) => onChange({ ...act, minutes: minutes || undefined })}
+      />
+    )
+  }
   if (act.act === 'finish') {
     return (
       <>

@@ -17,6 +17,8 @@ const VERBS: Readonly<Record<Act['act'], readonly [verb: string, object: string]
   account: ['Account for', 'the call'],
   accountForJob: ['Account for', 'the operation'],
   accountForRows: ['Account for', 'the difference'],
+  pause: ['Pause', 'the work'],
+  resume: ['Resume', 'the work'],
   undo: ['Undo', 'the act'],
 }
 
@@ -27,6 +29,7 @@ export function verbOf(act: Act): string {
 
 export function titleOf(act: Act): string {
   if (act.act === 'redrive' && act.isDelayed === true) return 'Run the job now'
+  if ('part' in act) return `${verbOf(act)} the ${act.part} ${act.name}`
   if (act.act === 'undo') return `Undo the ${Object.keys(act.of)[0]}`
   if (act.act === 'resolve' && act.effect !== undefined) return `Resolve the call ${act.effect}`
   return VERBS[act.act].join(' ')

@@ -18,6 +18,7 @@ import { Answered, Badge, Commands, Empty, Gaps, Loading, Name, Page, Sentences 
 import { troubleOf, WHY_LISTED } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
+import { Pauses } from './pauses.tsx'
 
 type Group = Attention['standstills'][number]
 
@@ -41,7 +42,9 @@ const NOUNS = { operations: 'operation', effects: 'call', outbox: 'event', inbox
 export function troublesOf({ standstills, findings }: Attention): Trouble[] {
   const troubles = new Map<string, Trouble>()
   for (const one of [...standstills, ...findings]) {
-    const { of, state, oldestMs = 0 } = one
+    const { state, oldestMs = 0 } = one
+    // All pauses share one card.
+    const { of } = state === 'paused' ? (findings.find(({ pause }) => pause) ?? one) : one
     const trouble = troubles.get(`${of} ${state}`) ?? { of, state, groups: [], findings: [], oldestMs }
     if ('first' in one) trouble.groups.push(one)
     else trouble.findings.push(one)
@@ -125,7 +128,7 @@ function Troubles({ attention }: { readonly attention: Attention }) {
                   {step && <Sentences lines={[step.text]} />}
                   <Commands
                     texts={step?.commands ?? []}
-                    isOpen={findings.length > 0 || NEEDS_COMMAND.includes(state)}
+                    isOpen={(findings.length > 0 && state !== 'paused') || NEEDS_COMMAND.includes(state)}
                   />
                 </div>
               </div>
@@ -191,6 +194,7 @@ function Links({ group }: { readonly group: Group }) {
   return (
     <>
       {NEEDS_PROCESS.includes(state) && <a href={linkTo('system')}>Processes</a>}
+      {state === 'job-fails' && name && <ActButton act={{ act: 'pause', part: 'kind', name }} />}
       {filter && (count > 1 || isMessage) && <a href={linkToItems(filter)}>List</a>}
       {of !== 'transactions' && (
         <a class="button" href={linkToStory(isMessage ? { messageId: first.id } : { id: first.id })}>
@@ -202,6 +206,7 @@ function Links({ group }: { readonly group: Group }) {
 }
 
 function Findings({ findings, since }: { readonly findings: readonly Finding[]; readonly since: Since }) {
+  if (findings[0]?.pause) return <Pauses rows={findings.flatMap(({ pause }) => pause ?? [])} />
   return (
     <Table
       label={troubleOf(findings[0]?.state ?? '')}

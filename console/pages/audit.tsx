@@ -20,6 +20,8 @@ const ACTS = [
   'redrive',
   'discard',
   'cancel',
+  'pause',
+  'resume',
   'finish',
   'acceptChanged',
   'rerun',

@@ -14,6 +14,7 @@ import { number, span, visible } from '../parts/format.ts'
 import { Answered, Badge, Card, Gaps, Name, Page } from '../parts/layout.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
+import { Pauses, pausablesOf } from './pauses.tsx'
 
 const BACKLOGS: Readonly<Record<BacklogName, readonly [label: string, needsPerson?: true]>> = {
   'operations.due': ['Jobs due'],
@@ -47,6 +48,13 @@ export function SystemPage() {
               {(rows) => <Processes rows={rows} />}
             </Listed>
             <Places {...system} />
+            <Listed
+              title="Pause and resume"
+              rows={pausablesOf(system)}
+              none="No kind, listener or consumer is reported."
+            >
+              {(rows) => <Pauses rows={rows} />}
+            </Listed>
           </>
         )}
       </Answered>

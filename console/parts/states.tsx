@@ -37,6 +37,7 @@ const TROUBLES: Readonly<Record<StandstillState | FindingState, string>> = {
   'left-open': 'Transactions that were left open',
   'transaction-hangs': 'Transactions that hang',
   'read-only': 'The database is read-only',
+  paused: 'Paused work',
   'purge-overdue': 'The purge is overdue',
   'schedule-late': 'Late schedules',
   'work-hangs': 'Handlers that hang',

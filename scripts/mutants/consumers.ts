@@ -3,9 +3,24 @@ import { inFile, type Mutant } from './mutant.ts'
 
 const ALREADY_DONE = 'test/domain/inbox/already-done.heavy.test.ts'
 const HOSTED = 'test/domain/inbox/hosted.test.ts'
+const PAUSE = 'test/domain/admin/pause/pause.test.ts'
 const SOURCE_MEMBERS = 'test/domain/inbox/source-members.test.ts'
 
 export const consumerMutants: readonly Mutant[] = [
+  ...inFile('src/domain/inbox/consumer.ts', {
+    'paused-consumer-starts-its-deliveries': [
+      '!this.#loop.signal.aborted && !this.#isPaused',
+      '!this.#loop.signal.aborted',
+      PAUSE,
+      'memory a paused consumer keeps',
+    ],
+    'restart-in-a-pause-takes-deliveries': [
+      'startsPaused: this.#isPaused',
+      'startsPaused: false',
+      PAUSE,
+      'memory restarts during a pause',
+    ],
+  }),
   ...inFile('src/domain/inbox/takeovers.ts', {
     'stop-hides-the-crash-of-a-later-owner': [
       '(isOwn ? STOPPED : undefined)',

@@ -245,6 +245,8 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.admin.jobs': reads(() => admin.jobs()),
     'once.admin.accountForAll': act(() => admin.accountForAll({ effect: 'charge' }, by)),
     'once.admin.accountForRows': act(() => admin.accountForRows({ id: randomUUID(), effect: 'charge', rows: 1 }, by)),
+    'once.admin.pause': act(() => admin.pause({ kind: 'missing' }, { ...by, forMs: 1, onNotice() {} })),
+    'once.admin.resume': act(() => admin.resume({ kind: 'missing' }, by)),
     'once.admin.retire': refused('once.admin.retire', () => admin.retire({ schedule: 'missing' })),
     'once.admin.horizons': reads(() => admin.horizons()),
     'once.admin.processes': reads(() => admin.processes()),

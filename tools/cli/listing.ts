@@ -11,7 +11,7 @@ import type { RefusedJob } from '../../src/domain/admin/refused/list.ts'
 import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
 import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
-import { findingTable } from './list/findings.ts'
+import { findingTable, pauseTable } from './list/findings.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
 import { stepsForEntries } from './list/many.ts'
 import { processesText } from './list/processes.ts'
@@ -46,6 +46,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
   }
   const { standstills = [], findings = [], unread = [] } = listed
   const text = paragraphs([
+    tableText(pauseTable(findings, view.limit)),
     ...ENTRY_LISTS.map((of) => entriesText(listed, of, view)),
     refusedText(listed.refused ?? [], standstills, view.limit),
     ...groupTables(standstills, view.isOnMongo).map(tableText),

@@ -1,5 +1,5 @@
 /**
- * The flags `--from` and `--to`.
+ * The flags `--from`, `--to` and `--for`.
  *
  * @module
  */
@@ -19,6 +19,7 @@ const DAYS_BACK = new Map([
   ['today', 0],
   ['yesterday', 1],
 ])
+const SPAN = /^(\d{1,9})([smhd])$/
 const ISO = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?)(Z|[+-]\d\d:\d\d)?)?$/
 const FORMS = '2026-03-01, 2026-03-01T09:30+01:00, yesterday, today, or an age such as 90m, 6h or 7d'
 
@@ -40,11 +41,16 @@ function withEnds(command: Command, zone: string, parse: (text: string) => unkno
     .option('--to <time>', 'the first instant after the period', parse)
 }
 
+export function spanMs(text: string): number {
+  const [, count, unit] = SPAN.exec(text) ?? []
+  if (unit === undefined) throw new InvalidArgumentError('Write it as 90s, 30m, 6h or 2d.')
+  return Number(count) * UNIT_MS[unit as keyof typeof UNIT_MS]
+}
+
 export function instant(text: string, nowMs: number = Date.now(), zone: Zone = (clockMs) => clockMs): number {
   const daysBack = DAYS_BACK.get(text)
   if (daysBack !== undefined) return zone((Math.floor(clockOf(zone, nowMs) / UNIT_MS.d) - daysBack) * UNIT_MS.d)
-  const [, count, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? []
-  if (unit !== undefined) return Math.max(0, nowMs - Number(count) * UNIT_MS[unit as keyof typeof UNIT_MS])
+  if (SPAN.test(text)) return Math.max(0, nowMs - spanMs(text))
   const [, day, time = '00:00', offset] = ISO.exec(text) ?? []
   const atMs = Date.parse(`${day}T${time}${offset ?? 'Z'}`)
   // Date.parse takes 30 February as a day in March.

@@ -25,6 +25,7 @@ import type { Hit, Hits } from '../../src/domain/admin/search/query.ts'
 import type { TimelineEntry } from '../../src/domain/admin/timeline/entry.ts'
 import type { TimelineReference } from '../../src/domain/admin/timeline/timeline.ts'
 import type { Finding } from '../../src/domain/standstill/finding.ts'
+import type { Pausable, Pause } from '../../src/domain/standstill/pauses.ts'
 import type { StateAdvice } from '../../src/domain/standstill/standstills.ts'
 import type { StatementOptions } from '../statement/options.ts'
 import type { Reading } from '../statement/read.ts'
@@ -170,6 +171,7 @@ export interface System {
   readonly lanes: readonly Lane[] | null
   readonly queues: readonly Queue[] | null
   readonly schedules: readonly Schedule[] | null
+  readonly pauses?: readonly Pause[] | undefined
   /** Per minute, in the last hour, from the rows of processes. */
   readonly rates: Series | null
   /** Of each backlog that was not always empty, while a page was open: its count, and its oldest age in milliseconds. */
@@ -247,6 +249,13 @@ export type Act =
   | { readonly act: 'accountForJob'; readonly id: string }
   | { readonly act: 'accountForRows'; readonly id: string; readonly effect: string; readonly rows: number }
   | { readonly act: 'undo'; readonly of: UndoReference }
+  | PauseAct
+
+export interface PauseAct extends Pausable {
+  readonly act: 'pause' | 'resume'
+  /** As it was typed. Absent for a pause without an end. */
+  readonly minutes?: string | undefined
+}
 
 export interface Preview {
   /** The dry run: sentences on what the act would do. */

@@ -210,6 +210,14 @@ groups:
           summary: The schedule {{ $labels.name }} is {{ $value | humanizeDuration }} late.
           runbook: docs/operate/prometheus.md#onceschedulelate
 
+      # Paused work raises no other alert.
+      - alert: OncePauseForgotten
+        expr: max without (instance, pod) (effectively_once_paused_seconds) > 3600
+        labels: { severity: warning }
+        annotations:
+          summary: The {{ $labels.part }} {{ $labels.name }} has been paused for {{ $value | humanizeDuration }}.
+          runbook: docs/operate/prometheus.md#oncepauseforgotten
+
       # A reconnect of a consumer repeats messages with `redelivered`, and one of a relay repeats them in a short burst.
       - alert: OnceDuplicatesPersist
         expr: |

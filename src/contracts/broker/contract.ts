@@ -151,6 +151,8 @@ export interface Delivery {
 export interface SubscriptionOptions {
   /** Largest number of unacknowledged deliveries. */
   readonly prefetch: number
+  /** @internal `pause` follows at once. If a source ignores this, each restart during a pause costs some messages a delivery. */
+  readonly startsPaused?: boolean | undefined
   /** Called for each delivery. It must not throw. */
   readonly onDelivery: (delivery: Delivery) => void
   /** Called on every change of state. After `closed`, the subscription connects again automatically. */

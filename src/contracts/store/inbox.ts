@@ -117,6 +117,8 @@ export interface NewWaiting {
 export interface ClaimedDue {
   readonly claimed: readonly ClaimedWaiting[]
   readonly suspects: boolean
+  /** @internal An operator has paused the consumer, so nothing was claimed. A store that sets it accepts the limit 0. */
+  readonly paused?: boolean | undefined
 }
 
 /** A claimed waiting row. */
@@ -263,7 +265,7 @@ export interface InboxStore<Tx> extends Opens<readonly InboxRun[], InboxOpenOpti
   /** Claims due rows; each claim is committed and counted before its message runs. (I15, B77) */
   claimDue(options: ClaimDueOptions): Promise<ClaimedDue>
   /**
-   * Those of the consumers for which `claimDue` may find a row, or fail. Without it, each idle consumer polls by itself.
+   * Those of the consumers for which `claimDue` may find a row or a pause, or fail. Without it, each idle consumer polls by itself.
    *
    * @internal
    */

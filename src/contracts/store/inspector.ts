@@ -149,7 +149,7 @@ export interface LaneState {
 }
 
 export interface Inspector extends Lineages {
-  /** For gauges. Unlike `standstills`, it reads at most `countMax` rows of each backlog, so counts end there. */
+  /** For gauges. Unlike `standstills`, it reads at most `countMax` rows of each backlog, so counts end there. Paused work is left out. */
   backlogs?(countMax: number): Promise<Readonly<Record<BacklogName, Backlog>>>
   /** The most operations that share one `rowsMax`, up to `countMax`. Due jobs may be left to `backlogs`. */
   processing?(countMax: number): Promise<number>

@@ -23,6 +23,7 @@ const DONE: readonly string[] = [
   'discarded',
   'undone',
   'paused',
+  'unknownName',
   'resumed',
 ]
 

@@ -15,6 +15,7 @@ export type GaugeName =
   | 'hanging_oldest_seconds'
   | 'purge_lag_seconds'
   | 'schedule_late_seconds'
+  | 'paused_seconds'
   | 'queue_ready'
   | 'queue_consumers'
   | 'queue_dead_letters'
@@ -28,6 +29,7 @@ export const GAUGES: Readonly<Record<GaugeName, string>> = {
   hanging_oldest_seconds: 'Time without progress of the oldest handler in this process that is beyond its warnAfterMs.',
   purge_lag_seconds: 'Time for which the oldest expired row has waited for the purge.',
   schedule_late_seconds: 'Time for which the due tick of a schedule has not been started.',
+  paused_seconds: 'Time for which a kind, a listener or a consumer has been paused.',
   queue_ready: 'Messages that wait in a queue, or the lag of a log.',
   queue_consumers: 'Consumers of a queue.',
   queue_dead_letters: 'Messages of a queue that the broker has given up.',

@@ -11,6 +11,7 @@ import { refusedBacklog } from '../admin/refused/list.ts'
 import type { Engine } from '../operation/engine.ts'
 import { ALL_RUNNING, processes } from '../process/read.ts'
 import { scheduleLateness } from '../schedule/lateness.ts'
+import { pausesIn } from '../standstill/pauses.ts'
 import { COUNT_MAX, type Reading, seconds } from './gauges.ts'
 
 export type Read = (engine: Engine<unknown>) => Promise<readonly Reading[]>
@@ -24,6 +25,7 @@ export const READS: readonly Read[] = [
   purge,
   schedules,
   queues,
+  pauses,
   judged('operations', ['needs-caller', 'job-fails', 'call-fails']),
   judged('transactions', ['blocking', 'left-open', 'read-only']),
 ]
@@ -71,6 +73,10 @@ async function purge({ store }: Engine<unknown>): Promise<Reading[]> {
 
 async function schedules({ store }: Engine<unknown>): Promise<Reading[]> {
   return (await scheduleLateness(store)).map(({ name, lateMs }) => seconds('schedule_late_seconds', { name }, lateMs))
+}
+
+async function pauses({ store }: Engine<unknown>): Promise<Reading[]> {
+  return (await pausesIn(store)).map(({ part, name, ageMs }) => seconds('paused_seconds', { part, name }, ageMs))
 }
 
 async function queues({ store }: Engine<unknown>): Promise<Reading[]> {

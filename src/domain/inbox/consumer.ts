@@ -1,5 +1,5 @@
 /**
- * Consumer: starts and stops a dispatcher and a poller, pauses them while the store is unavailable, and reports its health.
+ * Consumer: starts and stops a dispatcher and a poller, pauses them for an outage or an operator, and reports its health.
  * No message passes through this file; see ./dispatch/dispatcher.ts.
  *
  * @module
@@ -22,6 +22,7 @@ import { Reporter } from '../../shared/reporter.ts'
 import { refuseBound, waitOptions } from '../../shared/wait-options.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../standstill/connection-trouble.ts'
+import { isAmong, pausesIn } from '../standstill/pauses.ts'
 import { keepLooking, watched, watchOldest } from '../transaction/watching.ts'
 import { Acks } from './dispatch/acks.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
@@ -46,6 +47,7 @@ const REVIEW_ROWS_MAX = 200
 export class ConsumerShell<Tx> implements Consumer {
   readonly #settings: ConsumerSettings<Tx>
   readonly #store: ConsumerHost<Tx>['store']
+  readonly #engine: ConsumerHost<Tx>['engine']
   readonly #loop = new Loop('consumer')
   readonly #dispatcher: Dispatcher<Tx>
   readonly #poller: Poller
@@ -63,6 +65,8 @@ export class ConsumerShell<Tx> implements Consumer {
   #subscription: Subscription | undefined
   #isConnected = false
   #polling: Promise<void> | undefined
+  /** By an operator. The state `paused` means an outage of the store. */
+  #isPaused = false
 
   constructor(
     settings: ConsumerSettings<Tx>,
@@ -76,6 +80,7 @@ export class ConsumerShell<Tx> implements Consumer {
     this.#connections = new ConnectionTrouble(reporters, part.connections, settings.source)
     this.#settings = { ...settings, secrets: host.secrets }
     this.#store = host.store
+    this.#engine = host.engine
     const storeFailed = (error: unknown) => this.#onStoreFailed(error)
     const readable = readableRows(host.store, this.#trouble)
     const { consumer, prefetch, whenMismatch } = settings
@@ -93,7 +98,10 @@ export class ConsumerShell<Tx> implements Consumer {
       notReleased: (error) => this.#connections.notReleased(error),
       readable,
       // Only the subscription shows whether the source has dead letters.
-      mayStart: () => !this.#loop.signal.aborted && (whenMismatch === 'quarantine' || this.#subscription !== undefined),
+      mayStart: () =>
+        !this.#loop.signal.aborted &&
+        !this.#isPaused &&
+        (whenMismatch === 'quarantine' || this.#subscription !== undefined),
     })
     this.#poller = new Poller(settings, {
       store: host.store,
@@ -103,6 +111,11 @@ export class ConsumerShell<Tx> implements Consumer {
       purged: (count) => {
         this.#events.emit('purge.removed', 'marks', { count })
         this.#emit({ event: 'purged', consumer, count })
+      },
+      pause: {
+        isOn: () => this.#isPaused,
+        set: (isOn) => this.#setPaused(isOn),
+        emptyClaim: () => this.#dispatcher.holder.emptyClaim(),
       },
       storeAnswered: () => this.#connections.databaseAnswered(),
       storeFailed,
@@ -129,6 +142,7 @@ export class ConsumerShell<Tx> implements Consumer {
     this.#dispatcher.schedule()
     // A `stop` in the meantime has not seen this subscription, which would keep its messages.
     if (this.#loop.signal.aborted) return await closeSubscription(this.#subscription)
+    if (this.#isPaused) void this.#setFlow(false)
     this.#onBrokerState(this.#subscription.state)
     this.#polling = this.#poller.run()
     this.#watch(this.#loop.signal)
@@ -138,6 +152,7 @@ export class ConsumerShell<Tx> implements Consumer {
     const { source, prefetch, whenMismatch } = this.#settings
     const options: SubscriptionOptions = {
       prefetch,
+      startsPaused: this.#isPaused,
       onDelivery: (delivery) => this.#dispatcher.add(examine(delivery, this.#settings)),
       onLost: (deliveries) => this.#onLost(deliveries),
       onPart: this.#takeovers?.isSuspected.bind(this.#takeovers),
@@ -175,8 +190,7 @@ export class ConsumerShell<Tx> implements Consumer {
       const claimed = await this.#poller.claimNow()
       await pause(claimed === undefined ? Math.max(quietMs, DRAIN_PAUSE_MS) : quietMs, signal)
       signal?.throwIfAborted()
-      const { isIdle, settled } = this.#dispatcher.load()
-      if (claimed === 0 && isIdle && before === settled) return
+      if (claimed === 0 && this.#isIdle() && before === this.#dispatcher.load().settled) return
     }
   }
 
@@ -200,7 +214,9 @@ export class ConsumerShell<Tx> implements Consumer {
 
   async depth(signal?: AbortSignal): Promise<Depth> {
     signalOption('the signal of consumer.depth', signal)
-    return (await this.#settings.source.depth?.(signal ?? AbortSignal.timeout(DEPTH_BOUND_MS))) ?? {}
+    const depth = (await this.#settings.source.depth?.(signal ?? AbortSignal.timeout(DEPTH_BOUND_MS))) ?? {}
+    // The broker may not count a paused consumer, and its queue would be reported as unread.
+    return this.#isPaused && depth.consumers === 0 ? { ...depth, consumers: undefined } : depth
   }
 
   /** Looks for waiting messages now instead of at the next poll. */
@@ -221,11 +237,33 @@ export class ConsumerShell<Tx> implements Consumer {
     }
   }
 
+  #isIdle(): boolean {
+    const { isIdle, running } = this.#dispatcher.load()
+    return this.#isPaused ? running === 0 : isIdle
+  }
+
   async #becomesIdle(signal?: AbortSignal): Promise<void> {
-    while (!this.#dispatcher.load().isIdle && this.#state !== 'stopped') {
+    while (!this.#isIdle() && this.#state !== 'stopped') {
       signal?.throwIfAborted()
       await this.#dispatcher.nextIdle(signal)
     }
+  }
+
+  // ---- an operator's pause
+
+  /** Deliveries stay here as in an outage, because a broker counts each one that is returned. */
+  #setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused
+    if (this.#loop.signal.aborted) return
+    void this.#setFlow(true)
+    if (this.#subscription !== undefined) this.#onBrokerState(this.#subscription.state)
+  }
+
+  async #setFlow(mayFlow: boolean): Promise<void> {
+    const change = mayFlow && !this.#isPaused ? this.#subscription?.resume() : this.#subscription?.pause()
+    await change?.catch((error: unknown) =>
+      this.#connections.brokerFailed(this.#cannotRead(), causeOf(error), 'always'),
+    )
   }
 
   // ---- outages of the broker or the store
@@ -266,7 +304,7 @@ export class ConsumerShell<Tx> implements Consumer {
     if (state.kind === 'open') {
       this.#warning = state.warning
       this.#connections.brokerWarns(state.warning)
-      if (!this.#dispatcher.isSuspended) this.#become('running')
+      if (!this.#dispatcher.isSuspended) this.#become('running', this.#isPaused ? 'paused by an operator' : undefined)
     } else if (!this.#dispatcher.isSuspended) {
       this.#become('disconnected', state.reason)
     }
@@ -287,9 +325,7 @@ export class ConsumerShell<Tx> implements Consumer {
   /** No message starts during the pause, so an outage uses up no attempts. (B67) */
   async #pauseUntilStoreIsBack(): Promise<void> {
     const { signal } = this.#loop
-    const brokerFailed = (error: unknown) =>
-      this.#connections.brokerFailed(this.#cannotRead(), causeOf(error), 'always')
-    await this.#subscription?.pause().catch(brokerFailed)
+    await this.#setFlow(false)
     for (let round = 1; !signal.aborted; round += 1) {
       await pause(lookAgainMs(round, this.#settings.pollMs), signal)
       if (signal.aborted) return
@@ -301,7 +337,7 @@ export class ConsumerShell<Tx> implements Consumer {
       }
     }
     if (signal.aborted) return
-    await this.#subscription?.resume().catch(brokerFailed)
+    await this.#setFlow(true)
     this.#resume()
   }
 
@@ -311,12 +347,18 @@ export class ConsumerShell<Tx> implements Consumer {
     if (this.#subscription !== undefined) this.#onBrokerState(this.#subscription.state)
   }
 
+  async #probeAtStart(): Promise<void> {
+    await probeStore(this.#store, this.#settings)
+    const pauses = this.#engine === undefined ? [] : await pausesIn(this.#engine.store)
+    this.#isPaused = isAmong(pauses, { part: 'consumer', name: this.#settings.consumer })
+  }
+
   /** Errors that waiting cannot solve, such as missing tables, make `start` fail instead of pausing the consumer. */
   async #waitForStore(signal: AbortSignal): Promise<void> {
     for (let round = 1; ; round += 1) {
       try {
         await watched(
-          checkAtStart(() => probeStore(this.#store, this.#settings)),
+          checkAtStart(() => this.#probeAtStart()),
           () => {
             if (!signal.aborted) this.#connections.databaseIsSilent()
           },

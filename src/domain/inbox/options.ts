@@ -267,7 +267,7 @@ export interface ConsumerHost<Tx> {
 /** The state of a consumer. */
 export interface ConsumerHealth {
   /**
-   * - `running`: messages are processed.
+   * - `running`: messages are processed, unless `reason` names an operator's pause.
    * - `paused`: the database is not available; no message is acknowledged until it is.
    * - `disconnected`: the broker is not available; the consumer connects again automatically.
    */

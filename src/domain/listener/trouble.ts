@@ -10,6 +10,7 @@ import type { ConsumerPart } from '../inbox/trouble.ts'
 import type { Engine } from '../operation/engine.ts'
 import { RELAY, type RelayPart } from '../relay/trouble.ts'
 import { quoted } from '../standstill/connection-trouble.ts'
+import { isAmong, pausesIn } from '../standstill/pauses.ts'
 import { consumerOf, readSubscriptions } from './subscriptions.ts'
 
 /** A listener counts as absent if its oldest message has been due for this long, milliseconds. */
@@ -104,6 +105,7 @@ export async function reportAbsent<Tx>(engine: Engine<Tx>, own: readonly string[
     if (own.includes(name)) continue
     const [oldest] = await engine.store.inbox.listWaiting({ consumer: consumerOf(name), limit: 1 })
     if (oldest === undefined || nowMs - oldest.dueAt.getTime() < ABSENT_MS) continue
+    if (isAmong(await pausesIn(engine.store), { part: 'listener', name })) continue
     const cause = `Messages have waited over a minute for listener "${name}", which this process does not have`
     const cure = `If you removed it, give once.listen "${name}": { retired: ${JSON.stringify(topics)} }`
     engine.reporter.report('listener-absent', `${cause}. ${cure}`)

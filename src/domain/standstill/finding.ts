@@ -5,11 +5,12 @@
  */
 
 import type { StandstillPlace } from '../../contracts/store/inspector.ts'
+import type { Pause } from './pauses.ts'
 
 /** docs/reference/cli.md explains each state. Later releases may add states. */
-export type FindingState = 'purge-overdue' | 'schedule-late' | 'work-hangs' | 'queue-unread' | 'dead-letters'
+export type FindingState = 'purge-overdue' | 'schedule-late' | 'work-hangs' | 'queue-unread' | 'dead-letters' | 'paused'
 
-export type FindingSource = 'purge' | 'schedules' | 'processes'
+export type FindingSource = 'purge' | 'schedules' | 'processes' | 'pauses'
 
 export interface Finding {
   readonly of: StandstillPlace
@@ -26,4 +27,6 @@ export interface Finding {
   readonly process?: string | undefined
   /** Milliseconds since that report. */
   readonly reportedMs?: number | undefined
+  /** With `paused`. */
+  readonly pause?: Pause | undefined
 }

@@ -21,6 +21,7 @@ import { isOnceError } from '../../shared/errors.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { pause } from '../../shared/waiting.ts'
 import type { Finding, FindingSource } from './finding.ts'
+import { pausedGroups } from './pauses.ts'
 
 export interface StandstillFilter {
   /** Only this place. Default: all. */
@@ -46,7 +47,7 @@ export interface StateAdvice {
 export interface Standstills {
   /** By place, oldest first. */
   readonly standstills: readonly Standstill[]
-  /** An overdue purge, late schedules, hanging handlers, unread queues and dead letters. Absent if there are none. */
+  /** Pauses, an overdue purge, late schedules, hanging handlers, unread queues and dead letters. Absent if there are none. */
   readonly findings?: readonly Finding[] | undefined
   /** For each place and state in the two lists above. Absent if they are empty. */
   readonly advice?: readonly StateAdvice[] | undefined
@@ -62,6 +63,7 @@ export interface Standstills {
 
 export const PLACES: readonly StandstillPlace[] = ['transactions', 'operations', 'effects', 'outbox', 'inbox']
 export const GROUPS_DEFAULT = 20
+const GROUPS_MAX = 1_000
 export const NO_INSPECTOR = 'this store has no inspector'
 
 /** The pause before the second look. A process that holds work gets more time than one that is between two claims. */
@@ -81,15 +83,23 @@ export async function standstills(store: Store<unknown>, filter: StandstillFilte
   if (places.length === 0) {
     throw new TypeError(`once.admin.standstills of takes ${PLACES.join(' | ')}, got ${describe(filter.of)}`)
   }
-  const limit = integerOption('limit', filter.limit, { min: 1, max: 1_000, default: GROUPS_DEFAULT })
+  const limit = integerOption('limit', filter.limit, { min: 1, max: GROUPS_MAX, default: GROUPS_DEFAULT })
   const stillMs = integerOption('stillMs', filter.stillMs, { min: 0, max: 86_400_000, default: 3_000 })
   const rowsMax = integerOption('rowsMax', filter.rowsMax, { min: 1, max: 1_000_000, default: 0 }) || undefined
   const inspector = await store.inspector?.()
   if (inspector === undefined) return { standstills: [], unread: places.map((of) => ({ of, cause: NO_INSPECTOR })) }
 
   const errors = new Map<StandstillPlace, unknown>()
+  const unpaused = async (of: StandstillPlace, most = limit): Promise<readonly Standstill[]> => {
+    const all = await inspector.standstills(of, { limit: most, stillMs, rowsMax })
+    const paused = await pausedGroups(store, all, stillMs)
+    if (paused.length === 0) return all
+    // Paused groups must not push others off the list.
+    if (most < GROUPS_MAX && paused.some(({ groups }) => groups > most)) return await unpaused(of, GROUPS_MAX)
+    return withinLimit(without(all, paused), limit)
+  }
   const look = (of: StandstillPlace) =>
-    inspector.standstills(of, { limit, stillMs, rowsMax }).catch((error: unknown) => {
+    unpaused(of).catch((error: unknown) => {
       // The question about transactions waits for no lock, so the database is away, and each further look would time out too.
       if (of === 'transactions' && isOnceError(error, 'STORE_UNAVAILABLE')) throw error
       errors.set(of, error)
@@ -148,8 +158,23 @@ function unmoved(before: readonly Standstill[], now: readonly Standstill[]): rea
     return stayed(group) && stayed(front ?? group)
   })
   const moving = now.filter((group) => !kept.includes(group))
+  return without(now, moving)
+}
+
+function without(all: readonly Standstill[], left: readonly Standstill[]): Standstill[] {
+  const kept = all.filter((group) => !left.includes(group))
   return kept.map((group) => ({
     ...group,
-    groups: group.groups - moving.filter(({ state }) => state === group.state).length,
+    groups: group.groups - left.filter(({ state }) => state === group.state).length,
   }))
+}
+
+/** The first of each state. */
+export function withinLimit<One extends Standstill | Finding>(all: readonly One[], limit: number): One[] {
+  const counts = new Map<string, number>()
+  return all.filter(({ state }) => {
+    const before = counts.get(state) ?? 0
+    counts.set(state, before + 1)
+    return before < limit
+  })
 }

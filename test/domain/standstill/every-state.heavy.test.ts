@@ -67,6 +67,7 @@ const STATES: Readonly<Record<StandstillState | FindingState, Watched>> = {
   'left-open': age('transactions', 'left-open', 'OnceDatabaseBlocked'),
   'transaction-hangs': { ...HANGING, of: 'transactions' },
   'read-only': level('transactions', 'standstills{place="transactions",state="read-only"}', 1, 'OnceDatabaseBlocked'),
+  paused: level('operations', 'paused_seconds', 3_601, 'OncePauseForgotten'),
   'purge-overdue': level('operations', 'purge_lag_seconds', 3_601, 'OncePurgeOverdue'),
   'schedule-late': { of: 'operations', gauge: 'schedule_late_seconds', alert: 'OnceScheduleLate' },
   'work-hangs': HANGING,

@@ -8,7 +8,8 @@ import { FINDING_STEPS } from '../../../src/domain/admin/inspection/advice.ts'
 import type { Finding } from '../../../src/domain/standstill/finding.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
 
-export function findingTable(findings: readonly Finding[], limit: number | undefined): Table {
+export function findingTable(all: readonly Finding[], limit: number | undefined): Table {
+  const findings = all.filter(({ pause }) => pause === undefined)
   const ageOf = (ms: number | undefined) => (ms === undefined ? undefined : age(ms))
   const countOf = (state: string) => findings.filter((finding) => finding.state === state).length
   const steps = Object.entries(FINDING_STEPS).filter(([state]) => countOf(state) > 0)
@@ -28,5 +29,18 @@ export function findingTable(findings: readonly Finding[], limit: number | undef
       reportedMs === undefined ? undefined : `${age(reportedMs)} ago`,
     ]),
     next: [...more, ...steps.map(([state, [task, ...commands]]): NextStep => [`${state}: ${task}`, ...commands])],
+  }
+}
+
+export function pauseTable(findings: readonly Finding[], limit: number | undefined): Table {
+  const pauses = findings.flatMap(({ pause }) => pause ?? [])
+  return {
+    title: `Pauses: ${pauses.length === limit ? 'the first ' : ''}${pauses.length}`,
+    columns: ['STATE', 'PART', 'NAME', 'AGE', 'ENDS', 'ACTOR', 'REASON'],
+    rows: pauses.map(({ part, name, ageMs, endsInMs, actor, reason }) => {
+      const end = endsInMs === null ? 'at resume' : `in ${age(endsInMs)}`
+      return ['paused', part, name, age(ageMs), end, actor, reason ?? undefined]
+    }),
+    next: [FINDING_STEPS.paused],
   }
 }

@@ -47,6 +47,9 @@ export function commandOf(act: Act, person: Person, version: string | null): str
       return on('account', act.id)
     case 'accountForRows':
       return on('account', act.id, { effect: act.effect, rows: act.rows })
+    case 'pause':
+    case 'resume':
+      return lineOf(act.act, undefined, { [act.part]: act.name, for: act.minutes && `${act.minutes}m` }, person)
     case 'undo': {
       const { verb, id, subject, effect, box } = targetOf(act.of)
       return on(`undo ${verb}`, id ?? subject, { effect, ...(box && { [box]: true }) })

@@ -25,6 +25,7 @@ const oneOf =
     values.includes(value)
 
 const MESSAGE = { box: oneOf('outbox', 'inbox'), id: text }
+const PAUSABLE = { part: oneOf('kind', 'listener', 'consumer'), name: text }
 const PROOF = { proof: optional(oneOf('found', 'notApplied')), result: optional(text), againstEvidence: optional(flag) }
 const ACTS: Readonly<Record<Act['act'], Shape>> = {
   resolve: { id: text, effect: optional(text), ...PROOF },
@@ -37,6 +38,8 @@ const ACTS: Readonly<Record<Act['act'], Shape>> = {
   account: { providerKey: text },
   accountForJob: { id: text },
   accountForRows: { id: text, effect: text, rows: (rows) => Number.isSafeInteger(rows) && Number(rows) >= 0 },
+  pause: { ...PAUSABLE, minutes: optional((minutes) => text(minutes) && /^[1-9]\d{0,4}$/.test(String(minutes))) },
+  resume: PAUSABLE,
   undo: { of: isUndoReference },
 }
 const UNDO_FORM = /^(resolve (effect,)?id|(redrive|finish) id|(redrive|discard) (out|in)box|account providerKey)$/

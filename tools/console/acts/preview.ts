@@ -18,6 +18,7 @@ import type { Perform } from '../answering.ts'
 import type { Act, Preview } from '../protocol.ts'
 import { commandOf } from './command.ts'
 import { checkAct, checkShape, object } from './given.ts'
+import { foreseePause } from './pausing.ts'
 import { resolving } from './resolving.ts'
 import { delayOf, type Seen, seenOf, UNACCOUNTED_MAX, whyHeld } from './seen.ts'
 import { dryRun, type Triable } from './send.ts'
@@ -113,6 +114,9 @@ async function foresee(admin: OnceAdmin, act: Act, seen: Seen): Promise<Foreseen
       const effect = `A comparison accepts this number of rows for the call ${act.effect}: ${act.rows}.`
       return isCall === true ? { effect: [effect, NO_REFUND] } : refused(NO_SUCH_CALL)
     }
+    case 'pause':
+    case 'resume':
+      return foreseePause(act, seen.pause)
     case 'undo': {
       const whose =
         seen.earlier === undefined ? 'The console cannot tell who made it.' : `${seen.earlier.actor} made it.`
@@ -147,6 +151,7 @@ function evidenceOf({ operation, held, earlier }: Seen): string[] {
 
 async function undoingOf(admin: OnceAdmin, act: Act, { earlier, calls: [call] = [] }: Seen): Promise<string> {
   if (act.act === 'undo') return said.REDO
+  if ('part' in act) return `It can be ${act.act === 'pause' ? 'resumed' : 'paused again'} at any time.`
   if (act.act === 'accountForRows')
     return earlier?.rows === undefined ? ROWS_UNDOING : `An undo sets the former number, ${earlier.rows}.`
   const of = undoOf(call === undefined ? act : { act: 'account', providerKey: call.providerKey })

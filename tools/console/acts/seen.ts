@@ -10,8 +10,9 @@ import type { QuarantinedView } from '../../../src/contracts/store/outbox.ts'
 import { isAboutToPark } from '../../../src/contracts/store/park.ts'
 import type { ListedCall } from '../../../src/domain/admin/inspection/listed-calls.ts'
 import type { ShownOperation } from '../../../src/domain/admin/inspection/show.ts'
+import { isAmong, type Pause } from '../../../src/domain/standstill/pauses.ts'
 import { hash } from '../../../src/shared/crypto.ts'
-import type { Act } from '../protocol.ts'
+import type { Act, PauseAct } from '../protocol.ts'
 import { earlierAct, type Logged, targetOf } from './undoing.ts'
 
 export const UNACCOUNTED_MAX = 1_000
@@ -25,10 +26,16 @@ export interface Seen {
   readonly calls?: readonly ListedCall[]
   /** The act that this one takes back or replaces. */
   readonly earlier?: Logged | undefined
+  readonly pause?: Pause | undefined
   readonly version: string | null
 }
 
 export async function seenOf(admin: OnceAdmin, act: Act): Promise<Seen> {
+  if ('part' in act) {
+    const pause = (await admin.overview()).pauses?.find((one) => isAmong([one], act))
+    // An open dialog must not end or shorten a pause that another person has made since.
+    return { pause, version: pause ? hash('sha256', JSON.stringify([pause.actor, pause.reason]), 'hex') : null }
+  }
   if ('box' in act) {
     const [held] = (await admin.quarantined({ of: act.box, ids: [act.id] }))[act.box]
     // An event keeps its id if it returns to the quarantine. An entry of the inbox gets a new one.
@@ -46,7 +53,7 @@ export async function seenOf(admin: OnceAdmin, act: Act): Promise<Seen> {
   return { operation, earlier, version: operation?.version ?? earlier?.id ?? null }
 }
 
-async function operationOf(admin: OnceAdmin, act: Act): Promise<string | undefined> {
+async function operationOf(admin: OnceAdmin, act: Exclude<Act, PauseAct>): Promise<string | undefined> {
   if (act.act === 'undo') return targetOf(act.of).id
   if (act.act !== 'account') return act.id
   const calls = await admin.unaccounted({ limit: UNACCOUNTED_MAX })

@@ -11,6 +11,7 @@ import { found, notApplied, type Reconciled } from '../../../src/domain/effect/o
 import { Refusal } from '../answering.ts'
 import type { Act, Acted } from '../protocol.ts'
 import { jsonOf } from './given.ts'
+import { sendPause } from './pausing.ts'
 import { inPageWords, REFUSALS } from './words.ts'
 
 type Sent = Omit<Acted, 'undo'>
@@ -21,7 +22,10 @@ export type Triable = Act & {
 }
 
 /** After `unaccounted` the call is listed, which is a change too. */
-const DONE = 'resolved unaccounted redriven queued cancelled cancelling discarded accounted undone'.split(' ')
+const DONE =
+  'resolved unaccounted redriven queued cancelled cancelling discarded accounted undone paused unknownName resumed'.split(
+    ' ',
+  )
 
 export const dryRun = (admin: OnceAdmin, act: Triable): Promise<Sent> =>
   send(admin, act, { actor: 'console', reason: 'dry run', dryRun: true })
@@ -77,6 +81,9 @@ async function call(admin: OnceAdmin, act: Act, by: By): Promise<string> {
       return await (admin as LiveAdmin).accountFor({ id: act.id }, by)
     case 'accountForRows':
       return await admin.accountForRows({ id: act.id, effect: act.effect, rows: act.rows }, by)
+    case 'pause':
+    case 'resume':
+      return await sendPause(admin, act, by)
     case 'undo':
       return await admin.undo(act.of, by)
   }

@@ -29,6 +29,7 @@ const NAMES: Readonly<Record<RowSet | StandstillPlace | FindingSource, string>> 
   inbox: 'Messages at consumers',
   purge: 'The purge',
   schedules: 'Schedules',
+  pauses: 'Pauses',
   processes: 'The reports of processes',
 }
 
@@ -44,7 +45,9 @@ export async function attention(admin: OnceAdmin): Promise<Attention> {
   // The page has buttons in place of these commands.
   const worded = advice.map((one) => ({
     ...one,
-    text: withPageVerbs(one.text).replace(' To retry one at once.', '').replace('--not-applied', '"Not applied"'),
+    text: withPageVerbs(one.text)
+      .replace(/ To (retry one at once|end it now)\./, '')
+      .replace('--not-applied', '"Not applied"'),
   }))
   return { checkedAtMs: Date.now(), standstills, findings, advice: worded, unchecked }
 }

@@ -65,6 +65,7 @@ class MemorySubscription implements Subscription, QueueConsumer {
     this.#queue = queue
     this.#options = options
     this.#unwatch = link.watch((state) => this.#onState(state))
+    if (options.startsPaused === true) this.#flow = 'paused'
     queue.addConsumer(this)
   }
 

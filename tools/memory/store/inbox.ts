@@ -33,6 +33,7 @@ import type { PurgeBatch, Purged } from '../../../src/contracts/store/retention.
 import { storedAttempts } from '../../../src/contracts/store/stored-attempts.ts'
 import type { InboxTransaction } from '../../../src/contracts/store/transaction.ts'
 import { sameBytes } from '../../../src/shared/bytes.ts'
+import { pauseOf } from './controls.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'
 import { inboxTransaction } from './inbox-open.ts'
 import { batchOf, overdueMs } from './retention.ts'
@@ -164,6 +165,7 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
   }
 
   async claimDue(options: ClaimDueOptions): Promise<ClaimedDue> {
+    if (pauseOf(this.database, 'consumer', options.consumer)) return { claimed: [], suspects: false, paused: true }
     const due = this.#due(options)
     const suspects = due.some(({ owner }) => owner !== undefined)
     const { ahead, leaseMs } = options

@@ -21,6 +21,7 @@ export class Held<Handle> {
   constructor(options: SubscriptionOptions, limit: () => number = () => Number.POSITIVE_INFINITY) {
     this.#options = options
     this.#limit = limit
+    if (options.startsPaused === true) this.pause()
   }
 
   get flow(): 'running' | 'paused' | 'stopped' {

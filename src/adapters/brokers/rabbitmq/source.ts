@@ -273,7 +273,7 @@ class RabbitSubscription implements Subscription {
     if (message === null) {
       // The queue was deleted or moved, or (RabbitMQ 4.3 and up) a delivery was held too long.
       epoch.consumerTag = undefined
-      this.#wasCancelledBusy = this.#held.handles.size > 0
+      this.#wasCancelledBusy = this.#held.handles.size > 0 && this.#held.flow !== 'paused'
       this.#channels.replace(`the broker cancelled the consumer of queue "${queue}"`)
       return
     }
@@ -291,7 +291,8 @@ class RabbitSubscription implements Subscription {
     if (epoch === undefined || epoch.channel !== channel) return
     epoch.lost = true
     const timeoutMs = consumerTimeoutMs(reason)
-    if (timeoutMs !== undefined) {
+    // During a pause no handler is to blame.
+    if (timeoutMs !== undefined && this.#held.flow !== 'paused') {
       this.#channels.warn(
         'timeout',
         `the broker closed the channel because a message was not acknowledged within ${timeoutMs} ms (consumer_timeout); ${TIMEOUT_REMEDY}`,

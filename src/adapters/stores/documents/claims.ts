@@ -35,7 +35,8 @@ export class DueClaims {
   }
 
   async claimDue(options: ClaimDueOptions): Promise<ClaimedDue> {
-    const nowMs = await this.#documents.nowMs()
+    const nowMs = await (this.#documents.nowMsUnlessPaused?.(options.consumer) ?? this.#documents.nowMs())
+    if (nowMs === 'paused') return { claimed: [], suspects: false, paused: true }
     const shelves: Shelf[] = options.headsOnly ? ['ready', 'no-handler'] : ['ready', 'no-handler', 'blocked']
     const suspects = (await this.#page(options, ['claimed'], nowMs, PAGE_EXTRA)).free.length > 0
     const { limit, bytesMax = Number.POSITIVE_INFINITY, perKey = 1 } = { ...options, ...options.ahead }

@@ -43,6 +43,8 @@ export interface HoldingDocuments {
   readonly bodyBytesMax: number
   /** The store's clock. */
   nowMs(): Promise<number>
+  /** The same in one request with the consumer's pause, if the store has pauses. */
+  nowMsUnlessPaused?(consumer: string): Promise<number | 'paused'>
 
   /** Creates the documents in their order, and stops at the first whose id exists. Returns how many it created. */
   create<K extends Kind>(kind: K, documents: readonly (DocumentKinds[K] & Content)[]): Promise<number>

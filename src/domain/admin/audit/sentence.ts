@@ -5,6 +5,7 @@
  */
 
 import type { AuditEntry } from '../../../contracts/store/inspector.ts'
+import { age } from '../age.ts'
 
 const DEEDS: ReadonlyMap<string, string> = new Map(
   Object.entries({
@@ -39,6 +40,12 @@ const DEEDS: ReadonlyMap<string, string> = new Map(
     'result.erase': 'erased the results of messages',
     'stream.erase': 'erased the stream',
     'audit.erase': 'erased error texts in the audit log',
+    'kind.pause': 'paused the kind',
+    'kind.resume': 'resumed the kind',
+    'listener.pause': 'paused the listener',
+    'listener.resume': 'resumed the listener',
+    'consumer.pause': 'paused the consumer',
+    'consumer.resume': 'resumed the consumer',
     'database.adopt': 'adopted the database',
     'database.reset': 'reset the copy of the database',
     'sequences.lift': 'lifted sequences',
@@ -54,12 +61,13 @@ export function actSentence(entry: AuditEntry & { readonly detail?: string | nul
   const { act, actor, reason, detail } = entry
   const undone = /^\w+\.(\w+)\.undo$/.exec(act)?.[1]
   const deed = undone === undefined ? (DEEDS.get(act) ?? `did ${act}`) : `took back the ${undone}`
-  const { messageId, quarantine, proof, run } = Object(JSON.parse(detail ?? '{}')) as Record<string, unknown>
+  const { messageId, quarantine, proof, run, forMs } = Object(JSON.parse(detail ?? '{}')) as Record<string, unknown>
   const words = [
     `${actor} ${deed}`,
     act === 'effect.resolve' && PROOFS.get(proof),
     typeof messageId === 'string' && messageId,
     typeof run === 'string' && run,
+    typeof forMs === 'number' && `for ${age(forMs)}`,
     // `undo` takes this number.
     (typeof quarantine === 'string' || typeof quarantine === 'number') && `(ID ${quarantine})`,
   ]

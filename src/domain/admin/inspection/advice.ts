@@ -94,6 +94,12 @@ export const GROUP_STEPS_ON_MONGO: typeof GROUP_STEPS = {
 }
 
 export const FINDING_STEPS: Record<FindingState, NextStep> = {
+  paused: [
+    'This work waits until its pause ends, and nothing fails. To end it now',
+    actCommand('resume --kind NAME'),
+    actCommand('resume --listener NAME'),
+    actCommand('resume --consumer NAME'),
+  ],
   'purge-overdue': [
     'Expired rows pile up. A process with a worker, relay, consumer or listener removes them, unless it has purge: false or its log says why it cannot. Without one, run this every few minutes',
     command('purge'),

@@ -11,6 +11,7 @@ import { causeOf } from '../../../shared/cause.ts'
 import { ALL_RUNNING, formerRows, processes } from '../../process/read.ts'
 import { scheduleLateness } from '../../schedule/lateness.ts'
 import type { Finding, FindingSource } from '../../standstill/finding.ts'
+import { pausesIn } from '../../standstill/pauses.ts'
 import {
   GROUPS_DEFAULT,
   NO_INSPECTOR,
@@ -18,6 +19,7 @@ import {
   type StandstillFilter,
   type Standstills,
   standstills,
+  withinLimit,
 } from '../../standstill/standstills.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../purge/lag.ts'
 import { refusedGroups } from '../refused/list.ts'
@@ -33,6 +35,7 @@ const SOURCES: readonly (readonly [FindingSource, readonly StandstillPlace[], Re
   ['purge', ['operations', 'inbox'], overduePurge],
   ['schedules', ['operations'], lateSchedules],
   ['processes', ['operations', 'inbox'], ofProcesses],
+  ['pauses', ['operations', 'inbox'], paused],
 ]
 
 /** Implements `once.admin.standstills`. */
@@ -100,11 +103,12 @@ async function ofProcesses(store: Store<unknown>, { stillMs = HANGING_MS }: Stan
   return findingsIn(await processes(store, ALL_RUNNING), await formerRows(store), stillMs)
 }
 
-function withinLimit(findings: readonly Finding[], limit: number): Finding[] {
-  const counts = new Map<string, number>()
-  return findings.filter(({ state }) => {
-    const before = counts.get(state) ?? 0
-    counts.set(state, before + 1)
-    return before < limit
-  })
+async function paused(store: Store<unknown>): Promise<Finding[]> {
+  return (await pausesIn(store)).map((pause) => ({
+    of: pause.part === 'kind' ? 'operations' : 'inbox',
+    state: 'paused',
+    name: `${pause.part} ${pause.name}`,
+    oldestMs: pause.ageMs,
+    pause,
+  }))
 }

@@ -12,6 +12,7 @@ import { isOnceError } from '../../../shared/errors.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { processes } from '../../process/read.ts'
 import { scheduleLateness } from '../../schedule/lateness.ts'
+import { isAmong, type Pause, pausesIn, unpausedKinds } from '../../standstill/pauses.ts'
 
 /** A member is null if the store lacks it, or if `unread` names it. */
 export interface Overview {
@@ -25,6 +26,8 @@ export interface Overview {
   /** The 500 with the newest rows. */
   readonly processes: readonly ProcessRow[] | null
   readonly queues: readonly (Pick<Depth, 'ready' | 'consumers' | 'deadLetters'> & { readonly name: string })[] | null
+  /** Absent if there are none. `backlogs` leaves their work out. */
+  readonly pauses?: readonly Pause[] | undefined
   readonly unread: readonly { readonly of: string; readonly cause: string }[]
 }
 
@@ -50,7 +53,17 @@ export async function overview(engine: Engine<unknown>): Promise<Overview> {
   const lanes = await attempt('lanes', async () => await (await store.inspector?.())?.lanes?.())
   const schedules = await attempt('schedules', () => schedulesOf(engine))
   const rows = await attempt('processes', async () => store.processes && processes(store, { limit: PROCESSES_MAX }))
-  return { backlogs, countMax: COUNT_MAX, lanes, schedules, processes: rows, queues: rows && queuesIn(rows), unread }
+  const pauses = (await attempt('pauses', () => pausesIn(store))) ?? []
+  return {
+    backlogs,
+    countMax: COUNT_MAX,
+    lanes,
+    schedules,
+    processes: rows,
+    queues: rows && queuesIn(rows),
+    ...(pauses.length > 0 && { pauses }),
+    unread,
+  }
 }
 
 export async function backlogsOf(engine: Engine<unknown>, countMax: number): Promise<Ages> {
@@ -85,7 +98,8 @@ async function ages({ store, parts }: Engine<unknown>): Promise<Ages> {
     found[name] = { oldestMs: ms ?? 0 }
   }
   if (!parts.missing.includes('jobs')) {
-    note('operations.due', Math.max(0, ...(await jobs.overdue()).map(({ overdueMs }) => overdueMs)))
+    const due = await unpausedKinds(store, await jobs.overdue())
+    note('operations.due', Math.max(0, ...due.map(({ overdueMs }) => overdueMs)))
     for (const state of ['unknown', 'parked'] as const) {
       note(`operations.${state}`, (await jobs.list({ states: [state], limit: 1 }))[0]?.ageMs)
     }
@@ -99,7 +113,10 @@ async function ages({ store, parts }: Engine<unknown>): Promise<Ages> {
   }
   if (!parts.missing.includes('inbox')) {
     const since = (at: Date | undefined) => at && (store.nowMs?.() ?? Date.now()) - at.getTime()
-    note('inbox.waiting', since((await inbox.listWaiting({ limit: 1 }))[0]?.createdAt))
+    const pauses = await pausesIn(store)
+    const waiting = await inbox.listWaiting({ limit: pauses.length === 0 ? 1 : COUNT_MAX })
+    const oldest = waiting.find(({ consumer }) => !isAmong(pauses, { part: 'consumer', name: consumer }))
+    note('inbox.waiting', since(oldest?.createdAt))
     note('inbox.quarantined', since((await inbox.listQuarantine({ limit: 1 }))[0]?.quarantinedAt))
   }
   return found

@@ -27,6 +27,7 @@ const MISTAKES: ReadonlySet<string> = new Set([
   'behind',
   'mismatch',
   'needsOverride',
+  'unknownName',
 ])
 
 /** Passes the notice to `onNotice`, or a mistake to the reporter. Never throws, because the act is already decided. */

@@ -57,6 +57,10 @@ export class Holder<Tx> implements ClaimHolder {
     return { ...this.#filter(), limit, ...(this.ahead && { checks: true, ahead }) }
   }
 
+  emptyClaim(): ClaimDueOptions {
+    return { ...this.#filter(), limit: 0 }
+  }
+
   addClaimed({ claimed, suspects }: ClaimedDue, askedAtMs: number): void {
     const heldUntilMs = askedAtMs + this.#settings.leaseMs / 2
     for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings, heldUntilMs))

@@ -55,6 +55,13 @@ export interface PollerHost {
   /** Returns the rows that a handler can get, and deals with the others (../fallback/unreadable.ts). */
   readonly readable?: (rows: readonly ClaimedWaiting[]) => Promise<readonly ClaimedWaiting[]>
   readonly purged: (count: number) => void
+  /** An operator's pause, which arrives with the answer to a claim. */
+  readonly pause?: {
+    readonly isOn: () => boolean
+    readonly set: (isOn: boolean) => void
+    /** Takes no row, so it only asks whether the pause has ended. */
+    readonly emptyClaim: () => ClaimDueOptions
+  }
   readonly storeAnswered?: () => void
   readonly storeFailed: (error: unknown) => void
 }
@@ -102,7 +109,9 @@ export class Poller {
     while (!loop.signal.aborted) {
       const claimed = await this.claimNow()
       if (performance.now() >= this.#nextPurgeMs && !loop.signal.aborted) await this.purgeNow()
-      if (shared !== undefined && claimed === 0 && holder.claims().length === 0) await this.#rest(shared)
+      // The shared look shows the start of a pause, but not its end.
+      if (this.#host.pause?.isOn() === true) await loop.wake.sleep(withJitter(this.#settings.pollMs))
+      else if (shared !== undefined && claimed === 0 && holder.claims().length === 0) await this.#rest(shared)
       else if (!claimed || holder.nextClaim() === undefined) await loop.wake.sleep(withJitter(this.#settings.pollMs))
     }
   }
@@ -123,7 +132,8 @@ export class Poller {
 
   async #claim(): Promise<number | undefined> {
     const { holder, storeFailed } = this.#host
-    const options = holder.nextClaim()
+    const wasPaused = this.#host.pause?.isOn() === true
+    const options = wasPaused ? this.#host.pause?.emptyClaim() : holder.nextClaim()
     if (options === undefined) return undefined
     const askedAtMs = performance.now()
     const due = await this.#claimRows(options)
@@ -131,8 +141,10 @@ export class Poller {
       .catch(storeFailed)
     if (due === undefined) return undefined
     this.#host.storeAnswered?.()
+    const isPaused = due.paused === true
+    if (isPaused !== wasPaused) this.#host.pause?.set(isPaused)
     holder.addClaimed(due, askedAtMs)
-    return due.claimed.length
+    return wasPaused && !isPaused ? await this.#claim() : due.claimed.length
   }
 
   /**
@@ -144,7 +156,7 @@ export class Poller {
     const isWorking = holder.claims().length > 0
     if (this.#settings.expectsBacklog === true && this.#isBusy) {
       const front = await store.claimDue({ ...options, among: options.limit + FRONT_EXTRA })
-      if (front.claimed.length > 0 || front.suspects) return front
+      if (front.claimed.length > 0 || front.suspects || front.paused === true) return front
       if (isWorking && performance.now() < this.#foundNothingMs + this.#settings.pollMs) return front
     }
     const all = await store.claimDue(options)

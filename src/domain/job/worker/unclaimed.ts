@@ -7,7 +7,9 @@
  */
 
 import type { ClaimableKind, JobStore } from '../../../contracts/store/job.ts'
+import type { Store as WholeStore } from '../../../contracts/store/store.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
+import { unpausedKinds } from '../../standstill/pauses.ts'
 import { reportUnclaimed } from '../trouble.ts'
 import type { WorkerReport } from './events.ts'
 
@@ -27,6 +29,7 @@ const LATEST_LOOKS = new WeakMap<Store, { readonly atMs: number; readonly answer
 
 export class Unclaimed {
   readonly #store: Store
+  readonly #whole: WholeStore<unknown>
   readonly #claimable: readonly ClaimableKind[]
   readonly #reporter: Reporter
   readonly #emit: (event: WorkerReport) => void
@@ -36,12 +39,13 @@ export class Unclaimed {
   #judgeAtMs: ReadonlyMap<string, number> = new Map()
 
   constructor(
-    store: Store,
+    store: WholeStore<unknown>,
     claimable: readonly ClaimableKind[],
     reporter: Reporter,
     emit: (event: WorkerReport) => void,
   ) {
-    this.#store = store
+    this.#store = store.jobs
+    this.#whole = store
     this.#claimable = claimable
     this.#reporter = reporter
     this.#emit = emit
@@ -56,9 +60,10 @@ export class Unclaimed {
   /** @throws The errors of the store. */
   async look(): Promise<void> {
     const nowMs = performance.now()
-    const waiting = (await (this.#sharedLook(nowMs) ?? this.#ownLook(nowMs)))
+    const foreign = (await (this.#sharedLook(nowMs) ?? this.#ownLook(nowMs)))
       .filter((job) => job.overdueMs > 0 && !this.#isOurs(job))
       .map((job) => ({ ...job, version: Math.abs(job.version) }))
+    const waiting = await unpausedKinds(this.#whole, foreign, UNTAKEN_MS)
     this.#lookedMs = nowMs
     if (nowMs - this.#emittedMs >= REPEAT_MS) {
       this.#emittedMs = nowMs

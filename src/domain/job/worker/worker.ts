@@ -139,7 +139,7 @@ export class JobWorker<Tx> implements Worker {
     })
     this.#claims = new Claims({ ...parts, running: this.#running, store: engine.store.jobs })
     this.#outage = new Outage('Jobs', engine.reporter, this.#unheard)
-    this.#unclaimed = new Unclaimed(engine.store.jobs, slots.claimable, this.#unheard, (event) => this.#emit(event))
+    this.#unclaimed = new Unclaimed(engine.store, slots.claimable, this.#unheard, (event) => this.#emit(event))
     this.#onEventFailed = failureOf('onEvent of once.worker', engine.reporter)
   }
 

@@ -38,7 +38,7 @@ export function mongoControls(database: MongoDatabase): ControlStore {
       }),
     pauses() {
       const ageMs = { $max: [0, { $subtract: [NOW, '$pausedAt'] }] }
-      const endsInMs = { $cond: [{ $eq: ['$pausedUntil', NEVER] }, null, msUntil('$pausedUntil')] }
+      const endsInMs = { $cond: [{ $gt: [{ $year: '$pausedUntil' }, 9_000] }, null, msUntil('$pausedUntil')] }
       const projection = { _id: 0, part: 1, name: 1, actor: 1, reason: 1, ageMs, endsInMs }
       const options = { projection, sort: { pausedAt: 1, name: 1 } }
       return database.run('reading the pauses', () =>

@@ -17,6 +17,8 @@ import type { DueQuery, HoldingDocuments, QuarantineQuery, Read } from '../../do
 import { classify } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseTooLarge, unavailable } from '../connection/errors.ts'
+import { NOW } from '../connection/expressions.ts'
+import { CONTROLS, controlId, IS_PAUSED } from '../control/documents.ts'
 import type { Collection, Document } from '../driver.ts'
 import { AUDIT, audit } from '../schema/audit.ts'
 import type { CollectionDeclaration } from '../schema/declaration.ts'
@@ -47,6 +49,20 @@ export class MongoHolding implements HoldingDocuments {
 
   async nowMs(): Promise<number> {
     return (await this.#database.now()).getTime()
+  }
+
+  async nowMsUnlessPaused(consumer: string): Promise<number | 'paused'> {
+    const pipeline = [
+      { $match: { _id: controlId('consumer', consumer) } },
+      // This stage returns a document even if none has matched.
+      { $facet: { pauses: [{ $match: { $expr: IS_PAUSED } }] } },
+      { $set: { now: NOW } },
+    ]
+    const [found] = await this.#database.run('reading the time', () =>
+      this.#database.collection(CONTROLS).aggregate<{ pauses: unknown[]; now: Date }>(pipeline, LATEST).toArray(),
+    )
+    if (found === undefined) return await this.nowMs()
+    return found.pauses.length > 0 ? 'paused' : found.now.getTime()
   }
 
   async create<K extends Kind>(kind: K, documents: readonly (DocumentKinds[K] & Content)[]): Promise<number> {

@@ -18,6 +18,7 @@ import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.t
 import type { InboxTransaction } from '../../../../contracts/store/transaction.ts'
 import { Holding } from '../../documents/holding.ts'
 import { failureOf } from '../connection/classify.ts'
+import { CONTROLS, controlId, IS_PAUSED } from '../control/documents.ts'
 import type { MongoTx } from '../driver.ts'
 import { MongoTransaction, type TransactionHost } from '../transaction/transaction.ts'
 import { NamedIndexes } from './constraints.ts'
@@ -91,12 +92,21 @@ export class MongoInbox extends Holding implements InboxStore<MongoTx> {
   /** Any waiting row counts, which needs no clock. Each command reads one entry of the index, however many rows wait. */
   async dueConsumers(consumers: readonly string[]): Promise<readonly string[]> {
     const { database } = this.#host
-    const options = { ...LATEST, projection: { _id: 0, consumer: 1 }, hint: 'due' }
-    const row = await database.run('looking for messages that are due', () =>
-      database.collection(WAITING).findOne({ consumer: { $in: consumers } }, options),
+    const paused = { _id: { $in: consumers.map((name) => controlId('consumer', name)) }, $expr: IS_PAUSED }
+    const pipeline = [
+      { $match: { consumer: { $in: consumers } } },
+      { $limit: 1 },
+      { $project: { _id: 0, name: '$consumer' } },
+      { $unionWith: { coll: CONTROLS.name, pipeline: [{ $match: paused }] } },
+    ]
+    const [row] = await database.run('looking for messages that are due', () =>
+      database
+        .collection(WAITING)
+        .aggregate<{ name: string }>(pipeline, { ...LATEST, hint: 'due' })
+        .toArray(),
     )
-    if (row === null) return []
-    return [row.consumer, ...(await this.dueConsumers(consumers.filter((name) => name !== row.consumer)))]
+    if (row === undefined) return []
+    return [row.name, ...(await this.dueConsumers(consumers.filter((name) => name !== row.name)))]
   }
 
   purgeMarks(batch: PurgeBatch): Promise<Purged> {

@@ -23,6 +23,7 @@ export async function claimNext(
   const bounds = { limit, among: 2 * limit + AMONG_EXTRA, bytesMax, perKey, counted: ahead === undefined ? 1 : 0 }
   const mayPass = options.limit > 0
   const { rows } = await ask(sql.claimNext({ consumer, owner, leaseMs, except, types, mayPass, ...bounds }))
+  if (rows[0]?.['paused'] === true) return { claimed: [], suspects: false, paused: true }
   const suspects = rows[0]?.['suspects'] === true
   if (rows[0]?.['passed'] === true && mayPass && !suspects) return undefined
   const claimed = rows

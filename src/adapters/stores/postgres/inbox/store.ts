@@ -194,6 +194,7 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
       if (next !== undefined) return next
     }
     const rows = await this.#claimRows(options)
+    if (rows[0]?.['paused'] === true) return { claimed: [], suspects: false, paused: true }
     return {
       suspects: rows[0]?.['suspects'] === true,
       claimed: rows

@@ -76,13 +76,17 @@ select :schema.inbox_claim(
 
 -- name: inbox.claim_due
 -- 0024_inbox_sleep.sql explains the answer. If it claims nothing, it returns one row with a null id.
-select r_suspects as suspects, r_more as more, id, consumer, source, message_id, fingerprint, reason, attempts, override,
+select paused, r_suspects as suspects, r_more as more, id, consumer, source, message_id, fingerprint, reason, attempts, override,
   queue, topic, type, content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq
 from (
-  select r_suspects, r_more, (r_claimed).*
-  from :schema.inbox_claim_due(
-    :consumer::text, :owner::uuid, :leaseMs::bigint, :limit::int, :except::uuid[], :types::text[], :headsOnly::boolean,
-    :sleepMax::int
+  select paused, r_suspects, r_more, (r_claimed).*
+  from (
+    select exists (
+      select from :schema.control where part = 'consumer' and name = :consumer::text and paused_until > pg_catalog.now()
+    ) as paused offset 0
+  ) control, :schema.inbox_claim_due(
+    :consumer::text, :owner::uuid, :leaseMs::bigint, case when paused then 0 else :limit::int end,
+    :except::uuid[], :types::text[], :headsOnly::boolean, :sleepMax::int
   )
 ) claimed;
 
@@ -98,7 +102,9 @@ where pg_catalog.current_setting('transaction_read_only') = 'on' or :environment
   select waiting.due_at from :schema.inbox_waiting waiting
   where waiting.consumer = given.consumer
   order by waiting.due_at limit 1
-) <= pg_catalog.clock_timestamp();
+) <= pg_catalog.clock_timestamp() or given.consumer = any(array(
+  select name from :schema.control where part = 'consumer' and paused_until > pg_catalog.now()
+));
 
 -- name: inbox.claim_suspect
 -- prepared: no

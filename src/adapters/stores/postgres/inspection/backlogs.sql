@@ -38,9 +38,15 @@ with recursive kinds as (
   select following.* from quarantined, lateral (
     select consumer, quarantined_at from :schema.inbox_quarantine where consumer > quarantined.consumer order by consumer, id limit 1
   ) following
+), paused as (
+  select part, name from :schema.control where paused_until > pg_catalog.now()
+), served_kinds as (
+  select * from kinds where pg_catalog.replace(kind, 'finish:', '') <> all(array(select name from paused where part = 'kind'))
+), served_consumers as (
+  select * from waiting where consumer <> all(array(select name from paused where part = 'consumer'))
 ), backlogs (name, since, count) as (
-  select 'operations.due', (select pg_catalog.min(due_at) from kinds), pg_catalog.count(*) from (
-    select from kinds, lateral (
+  select 'operations.due', (select pg_catalog.min(due_at) from served_kinds), pg_catalog.count(*) from (
+    select from served_kinds kinds, lateral (
       select from :schema.operation job
       where job.kind = kinds.kind and job.kind_version = kinds.kind_version and job.due_at <= pg_catalog.now()
       order by job.due_at limit (select :countMax::int)
@@ -79,9 +85,11 @@ with recursive kinds as (
     order by quarantined_at limit :countMax::int
   ) counted
   union all
-  select 'inbox.waiting', (select pg_catalog.min(created_at) from waiting), pg_catalog.count(*) from (
-    select * from (select consumer, seq from :schema.inbox_waiting where seq > 0 order by consumer, seq limit (select :countMax::int)) walked
-    order by consumer, seq limit :countMax::int
+  select 'inbox.waiting', (select pg_catalog.min(created_at) from served_consumers), pg_catalog.count(*) from (
+    select from served_consumers served, lateral (
+      select from :schema.inbox_waiting where consumer = served.consumer and seq > 0 order by seq limit (select :countMax::int)
+    ) walked
+    limit :countMax::int
   ) counted
   union all
   select 'inbox.quarantined', (select pg_catalog.min(quarantined_at) from quarantined), pg_catalog.count(*) from (

@@ -6,7 +6,7 @@ import type pg from 'pg'
 
 const ROWS = 10_000
 /** Tables that stay small whatever the load. */
-export const SMALL_TABLES: readonly string[] = ['migration', 'outbox_lane', 'route', 'secret']
+export const SMALL_TABLES: readonly string[] = ['control', 'migration', 'outbox_lane', 'route', 'secret']
 
 /** The value of a required column in row `n`. */
 const BY_TYPE: Readonly<Record<string, string>> = {

@@ -6,6 +6,7 @@
 
 import type { Backlog, BacklogName, LaneState } from '../../../../../contracts/store/inspector.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
+import { mongoControls } from '../../control/store.ts'
 import type { Document } from '../../driver.ts'
 import { QUARANTINE, WAITING } from '../../inbox/documents.ts'
 import { HAS_DUE_TIME, JOBS, UNACCOUNTED } from '../../job/documents.ts'
@@ -47,15 +48,19 @@ export async function backlogs(database: MongoDatabase, countMax: number): Promi
   const due = (kind: Document) => ({ filter: { ...kind, ...isDue }, hint: 'due', order: 'job.dueAt' })
   const unfinished = (state: string) => ({ filter: { state }, hint: 'unfinished', order: 'job.createdAt' })
   const quarantined = { filter: { state: 'quarantined' }, hint: BY.quarantined, order: 'quarantinedAt' }
+  const pauses = await mongoControls(database).pauses()
+  const paused = (part: string) => pauses.filter((pause) => pause.part === part).map(({ name }) => name)
+  const isServed = (kind: Document) => !paused('kind').includes(String(kind['job.kind']).replace(/^finish:/, ''))
+  const served = paused('consumer').length === 0 ? {} : { consumer: { $nin: paused('consumer') } }
   return {
-    'operations.due': await read(JOBS, ...(await kindsWithDueTime(database)).map(due)),
+    'operations.due': await read(JOBS, ...(await kindsWithDueTime(database)).filter(isServed).map(due)),
     'operations.unknown': await read(JOBS, unfinished('unknown')),
     'operations.parked': await read(JOBS, unfinished('parked')),
     'effects.unaccounted': await read(UNACCOUNTED, { filter: { accountedAt: null }, hint: 'open', order: 'foundAt' }),
     'outbox.pending': await read(MESSAGES, ...inLanes('pending')),
     'outbox.parked': await read(MESSAGES, ...inLanes('parked')),
     'outbox.quarantined': await read(MESSAGES, quarantined),
-    'inbox.waiting': await read(WAITING, { filter: {}, hint: 'oldest', order: 'seq', since: 'receivedAt' }),
+    'inbox.waiting': await read(WAITING, { filter: served, hint: 'oldest', order: 'seq', since: 'receivedAt' }),
     'inbox.quarantined': await read(QUARANTINE, { filter: {}, hint: '_id_', order: '_id', since: 'quarantinedAt' }),
   }
 }

@@ -1,0 +1,78 @@
+/**
+ * Pauses, as lists and warnings see them. Work that waits for a resume lacks no process, so only its pause is reported.
+ *
+ * @module
+ */
+
+import type { ControlTarget } from '../../contracts/store/control.ts'
+import type { Standstill, StandstillState } from '../../contracts/store/inspector.ts'
+import type { OverdueKind } from '../../contracts/store/overdue.ts'
+import type { Store } from '../../contracts/store/store.ts'
+
+/** A pause that has not ended. */
+export interface Pause {
+  readonly part: 'kind' | 'listener' | 'consumer'
+  readonly name: string
+  readonly actor: string
+  /** Null if the role may not read it. */
+  readonly reason: string | null
+  readonly ageMs: number
+  /** Null if only a resume ends it. */
+  readonly endsInMs: number | null
+}
+
+export type Pausable = Pick<Pause, 'part' | 'name'>
+
+const LISTENER = 'listener:'
+/** A paused consumer keeps its claims, which looks like a handler that hangs. */
+const WAITING: readonly StandstillState[] = ['no-worker', 'no-consumer', 'handler-hangs']
+
+export function controlOf({ part, name }: Pausable): ControlTarget {
+  return part === 'listener' ? { part: 'consumer', name: LISTENER + name } : { part, name }
+}
+
+/** Takes stored names: the consumer of a listener, and the kind under which a job finishes requests. */
+export function pausableOf({ part, name }: Pausable): Pausable {
+  if (part === 'kind') return { part, name: name.replace(/^finish:/, '') }
+  return name.startsWith(LISTENER) ? { part: 'listener', name: name.slice(LISTENER.length) } : { part, name }
+}
+
+/** Oldest first. */
+export async function pausesIn(store: Store<unknown>): Promise<Pause[]> {
+  const stored = (await (await store.controls?.())?.pauses()) ?? []
+  return stored.map((pause) => ({ ...pause, ...pausableOf(pause) }))
+}
+
+export function isAmong(all: readonly Pausable[], one: Pausable): boolean {
+  const { part, name } = pausableOf(one)
+  return all.some((other) => other.part === part && other.name === name)
+}
+
+/** Asks the store only if a job has been due for `minMs`. */
+export async function unpausedKinds(
+  store: Store<unknown>,
+  due: readonly OverdueKind[],
+  minMs = 0,
+): Promise<OverdueKind[]> {
+  const pauses = due.some(({ overdueMs }) => overdueMs >= minMs) ? await pausesIn(store) : []
+  return due.filter(({ kind }) => !isAmong(pauses, { part: 'kind', name: kind }))
+}
+
+/** Those of the groups that only a pause has caused. */
+export async function pausedGroups(
+  store: Store<unknown>,
+  groups: readonly Standstill[],
+  stillMs: number,
+): Promise<Standstill[]> {
+  const waiting = groups.filter(({ state }) => WAITING.includes(state))
+  const slow = groups.filter(({ state }) => state === 'job-hangs')
+  // The findings report pauses that cannot be read.
+  const pauses = waiting.length + slow.length === 0 ? [] : await pausesIn(store).catch(() => [])
+  const paused = waiting.filter(({ name = '', consumer }) =>
+    isAmong(pauses, consumer === undefined ? { part: 'kind', name } : { part: 'consumer', name: consumer }),
+  )
+  if (pauses.length === 0 || slow.length === 0) return paused
+  // A slow job counts as hanging only while others wait for a worker.
+  const due = await unpausedKinds(store, await store.jobs.overdue())
+  return due.some(({ overdueMs }) => overdueMs >= stillMs) ? paused : [...paused, ...slow]
+}

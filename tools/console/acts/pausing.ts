@@ -1,0 +1,28 @@
+/**
+ * Pausing: a pause or a resume as an act of the console.
+ *
+ * @module
+ */
+
+import type { LiveAdmin, OnceAdmin } from '../../../src/admin.ts'
+import type { ActOptions } from '../../../src/domain/admin/act.ts'
+import { age } from '../../../src/domain/admin/age.ts'
+import { pauseLines, RESUMED } from '../../../src/domain/admin/pause/notices.ts'
+import type { PauseReference } from '../../../src/domain/admin/pause/pause.ts'
+import type { Pause } from '../../../src/domain/standstill/pauses.ts'
+import type { PauseAct, Preview } from '../protocol.ts'
+
+const forMsOf = ({ minutes }: PauseAct) => (minutes === undefined ? undefined : Number(minutes) * 60_000)
+
+export function foreseePause(act: PauseAct, pause: Pause | undefined): Pick<Preview, 'effect'> & Partial<Preview> {
+  const evidence = pause ? [`Paused for ${age(pause.ageMs)}, by ${pause.actor}. Reason: ${pause.reason}`] : []
+  if (act.act === 'pause') return { effect: pauseLines(act, forMsOf(act)), evidence }
+  return pause ? { effect: [RESUMED], evidence } : { effect: [], objections: ['It is not paused.'] }
+}
+
+export function sendPause(admin: OnceAdmin, act: PauseAct, { actor, reason, onNotice }: ActOptions): Promise<string> {
+  const reference = { [act.part]: act.name } as PauseReference
+  const by = { actor, reason, onNotice }
+  const live = admin as LiveAdmin
+  return act.act === 'pause' ? live.pause(reference, { ...by, forMs: forMsOf(act) }) : live.resume(reference, by)
+}
