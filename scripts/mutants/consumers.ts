@@ -8,12 +8,7 @@ const SOURCE_MEMBERS = 'test/domain/inbox/source-members.test.ts'
 
 export const consumerMutants: readonly Mutant[] = [
   ...inFile('src/domain/inbox/consumer.ts', {
-    'paused-consumer-starts-its-deliveries': [
-      '!this.#loop.signal.aborted && !this.#isPaused',
-      '!this.#loop.signal.aborted',
-      PAUSE,
-      'memory a paused consumer keeps',
-    ],
+    'paused-consumer-starts-its-deliveries': ['!this.#isPaused &&', '', PAUSE, 'memory a paused consumer keeps'],
     'restart-in-a-pause-takes-deliveries': [
       'startsPaused: this.#isPaused',
       'startsPaused: false',
