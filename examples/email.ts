@@ -18,7 +18,7 @@ async function sendMail(mail: { subject: string }, { idempotencyKey, signal }: A
     body: JSON.stringify({ ...mail, reference: mail.subject, amount: 1 }), // the fake counts these
     signal,
   })
-  return response.ok ? await response.json() : response
+  return response.ok ? null : response // a success may have no JSON
 }
 
 // #region mail

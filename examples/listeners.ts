@@ -19,7 +19,7 @@ async function sendMail(order: Order, key: string, signal: AbortSignal) {
     body: JSON.stringify({ to: order.email, reference: order.id, amount: 1 }),
     signal,
   })
-  return response.ok ? await response.json() : response
+  return response.ok ? null : response // a success may have no JSON
 }
 
 // #region listen

@@ -29,7 +29,7 @@ function pay(invoice: string, cents: number) {
     const charge = await op.effect('charge', {
       request: { reference: invoice, amount: cents },
       facts: { amount: cents, currency: 'EUR' }, // marks the call as a payment
-      call: createCharge,
+      call: createCharge, // paid at once; a PaymentIntent needs op.waitFor
       delivery: 'keyed',
       provider: 'stripeV1',
     })

@@ -33,7 +33,7 @@ const payment = once.define('order.pay', {
     const charge = await op.effect('charge', {
       request: { reference: `order-${orderId}`, amount: cents },
       facts: { amount: cents, currency: 'EUR' },
-      call: createCharge,
+      call: createCharge, // paid at once; a PaymentIntent needs op.waitFor
       delivery: 'keyed', // the provider recognises the key, so the call may be sent again
       provider: 'stripeV1',
     })

@@ -27,6 +27,7 @@ import { probeMutants } from './probe.ts'
 import { providerMutants } from './provider.ts'
 import { refusedMutants } from './refused.ts'
 import { repairMutants } from './repairs.ts'
+import { schemaMutants } from './schemas.ts'
 import { serviceBusMutants } from './service-bus.ts'
 import { sqsMutants } from './sqs.ts'
 import { standstillMutants } from './standstills.ts'
@@ -43,6 +44,7 @@ export const mutants: readonly Mutant[] = [
   ...workerMutants,
   ...joinedMutants,
   ...startMutants,
+  ...schemaMutants,
   ...postgresJsMutants,
   ...messageMutants,
   ...brokerKitMutants,

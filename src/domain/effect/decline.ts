@@ -1,7 +1,7 @@
 /**
  * Decline: a refusal that is about the customer's means of payment. It is ordinary business, and needs no operator.
  *
- * A stored refusal has only a status and codes. The handler names the profile in every attempt, so a replayed refusal is
+ * A stored refusal does not name its provider. The handler names the profile in every attempt, so a replayed refusal is
  * judged like a new one.
  *
  * @module

@@ -32,6 +32,8 @@ export class EffectRefused extends Error {
 export interface Refusal {
   readonly status: number | null
   readonly codes: readonly string[]
+  /** The provider's id of the refused object, such as a declined PaymentIntent, if the profile has `refusedIdAt`. */
+  readonly id?: string
 }
 
 /** The rejection of an operation whose handler did not catch a provider's refusal. */

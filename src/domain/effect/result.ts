@@ -62,10 +62,10 @@ export async function resultOf<Request, R>(
 
 /** A provider's final refusal, and its stored form. */
 export function refusalOf(
-  { status, codes }: Pick<Classified, 'status' | 'codes'>,
+  { status, codes, refusedId: id }: Pick<Classified, 'status' | 'codes' | 'refusedId'>,
   bytesMax: number,
 ): { readonly refusal: Refusal; readonly result: string | null } {
-  const refusal: Refusal = { status: status ?? null, codes: codes.slice(0, 8) }
+  const refusal: Refusal = { status: status ?? null, codes: codes.slice(0, 8), ...(id !== undefined && { id }) }
   return { refusal, result: encodeOutcome(refusal, bytesMax) }
 }
 

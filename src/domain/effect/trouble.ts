@@ -59,16 +59,20 @@ export function reportFailure(
   failing.set(reporter, causes.set(effect.name, first))
   const about = code === first ? effect.name : `${effect.name} ${code}`
   const cause = `The call of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
-  const cure = isOnceError(error) ? '' : `. ${cureOf(failure)}`
+  const cure = isOnceError(error) ? '' : `. ${cureOf(failure, error)}`
   const doubt = failure.kind === 'transient' ? '' : '. It may have taken effect, so do not repeat it by hand'
   reporter.trouble('provider-failed', cause + cure + doubt, about, factsOf(caller, effect, error))
 }
 
-function cureOf({ kind, status, codes }: Classified): string {
+function cureOf({ kind, status, codes }: Classified, error: unknown): string {
   if (DENIED.has(status)) return 'Check the API key that call sends, and its permissions'
   if (status === TOO_MANY_REQUESTS) return 'Lower the concurrency, or ask the provider for a higher limit'
   if (kind === 'mismatch') return 'The provider knows its key with other data: send only the stored request in call'
   if (status !== undefined) return 'Check the status of the provider'
+  // By its name, because an error of `fetch` comes from another realm under Jest.
+  if ((error as Partial<Error> | null | undefined)?.name === 'SyntaxError') {
+    return 'The response may not be JSON, like a plain "OK". If you need no result, end call with `return response.ok ? null : response`'
+  }
   return codes.length > 0 ? 'Check the address of the provider, and that it is up' : 'Check the code of call'
 }
 

@@ -14,7 +14,7 @@ import { decryptedPayload } from './encrypted.ts'
 import { decodeOutput, encodeOutput, withFirstDefaults } from './first-output.ts'
 import { GivenBack } from './owner/given-back.ts'
 import type { LeaseSettings } from './settings.ts'
-import { isBegun, type LiveOp } from './step/op.ts'
+import { type LiveOp, OpOf } from './step/op.ts'
 import { jobOf, type StoredPayload } from './stored-job.ts'
 
 type Handler<Tx> = (op: LiveOp<Tx>, payload: unknown) => unknown
@@ -89,7 +89,7 @@ async function outputFor<Tx>(
   const result = await schema['~standard'].validate(structuredClone(payload))
   if (!result.issues) return withFirstDefaults(payload, first?.value, result.value)
   // Time or the job's own steps can falsify a check, such as "the seat is free". A charged order must still finish or be refunded.
-  if (first?.isWhole === true && isBegun(op)) return first.value
+  if (first?.isWhole === true && OpOf.hasStepsToReplay(op)) return first.value
   // Parking would lock out the caller of a request, whose own handler may work.
   if (finishes === true) throw new InvalidPayload(eventName, result.issues)
   const why = `its payload ${misfit(result.issues)}`

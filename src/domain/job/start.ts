@@ -7,7 +7,7 @@
 import type { NewJob } from '../../contracts/store/job.ts'
 import type { JobReplacing, LatestAnswer } from '../../contracts/store/job-replace.ts'
 import { OTHER_KIND } from '../../fingerprint/difference.ts'
-import { OnceError } from '../../shared/errors.ts'
+import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { storedTrace } from '../../shared/events/stored-trace.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import { ownCodeOf } from '../operation/call.ts'
@@ -17,6 +17,7 @@ import { refuseOther, reused } from '../operation/operation.ts'
 import { newJob, type Wanted } from '../operation/wanted.ts'
 import { screenKey } from '../operation/weak-key.ts'
 import { joinedOf, type WorkInTransaction, workInTransaction } from '../transaction/running.ts'
+import { reportRestart } from './cancel/restart.ts'
 import type { LeaseSettings } from './settings.ts'
 
 /**
@@ -95,6 +96,7 @@ export async function startJoined<Tx>(given: Start<Tx>, work: WorkInTransaction)
   // A rollback to a savepoint may have undone a job that this work has written.
   if (answer === 'exists' && earlier?.isPostponed !== false) {
     engine.repeats.add(wanted.attempt.id, 'job', 'repeated')
+    foundKeyInUse(start)
     return answer
   }
   remember(true)
@@ -124,7 +126,7 @@ async function foreseen<Tx>({ engine, wanted, how }: Start<Tx>, earlier: NewJob 
     if (job?.state === 'processing' && job.fence === 0n && job.kind === wanted.kind) return 'replaced'
     if (how.latest) return 'started'
   }
-  refuseOther(record, fingerprint, engine.secrets)
+  refuseOther(record, fingerprint, engine.secrets, wanted.kind)
   return 'exists'
 }
 
@@ -160,12 +162,19 @@ async function admitted<Tx>(
   const started = await storing.catch((error: unknown) => refuse(start, error))
   engine.repeats.add(wanted.attempt.id, 'job', REPEATS[started])
   engine.followUp.jobs.added()
+  if (started === 'exists') foundKeyInUse(start)
   const { starter } = start
   if (starter?.id !== undefined && started !== 'exists') (starter.jobs ??= []).push([wanted.attempt.id, name])
   return started
 }
 
-function refuse<Tx>({ engine, wanted }: Start<Tx>, error: unknown): never {
+function foundKeyInUse<Tx>({ engine, name, wanted, how }: Start<Tx>): void {
+  if (how.delayMs > 0 || how.replaceInMs !== undefined) reportRestart(engine.reporter, name, wanted.attempt.id)
+}
+
+function refuse<Tx>(start: Start<Tx>, error: unknown): never {
+  const { engine, wanted } = start
+  if (isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) foundKeyInUse(start)
   engine.repeats.add(wanted.attempt.id, 'job', ownCodeOf(error))
   throw error
 }
@@ -191,7 +200,7 @@ async function store<Tx>(
       const record = await engine.store.operations.lookup(job.id)
       if (record !== undefined) {
         if (record.token === job.token) return 'started'
-        refuseOther(record, wanted.attempt.fingerprint, engine.secrets)
+        refuseOther(record, wanted.attempt.fingerprint, engine.secrets, wanted.kind)
         const found = await engine.store.jobs.find(job.id)
         if (found !== undefined && found.kind !== wanted.kind) throw reused(OTHER_KIND)
         return 'exists'
@@ -225,9 +234,9 @@ function nameOf(starter: WorkInTransaction | undefined): string | undefined {
 }
 
 /** @throws {OnceError} IDEMPOTENCY_KEY_REUSED */
-async function existsIn<Tx>({ engine, wanted: { attempt } }: Start<Tx>, tx: Tx): Promise<boolean> {
+async function existsIn<Tx>({ engine, wanted: { attempt, kind } }: Start<Tx>, tx: Tx): Promise<boolean> {
   const record = await engine.store.operations.lookupIn(tx, attempt.id)
-  if (record !== undefined) refuseOther(record, attempt.fingerprint, engine.secrets)
+  if (record !== undefined) refuseOther(record, attempt.fingerprint, engine.secrets, kind)
   return record !== undefined
 }
 

@@ -18,7 +18,13 @@ const NOT_APPLIED =
   '--not-applied instead of --found allows a second call: use it only if the first did not happen and can no longer arrive'
 
 /** Reports an operation that was given back and now waits for a person or a provider. Its caller does not learn what to do. */
-export function reportWaiting(reporter: Reporter, subject: Subject, release: Release, cause: unknown): void {
+export function reportWaiting(
+  reporter: Reporter,
+  subject: Subject,
+  release: Release,
+  cause: unknown,
+  advice: string,
+): void {
   const { state, failed, dueInMs } = release
   if (state === 'unknown' && cause instanceof Suspended) reportUnknown(reporter, subject, cause)
   const hasGivenUp = failed && dueInMs === null && !(cause instanceof LeftToCaller)
@@ -33,7 +39,7 @@ export function reportWaiting(reporter: Reporter, subject: Subject, release: Rel
     cause instanceof EffectRefused
       ? refusalWords({ effect: cause.effect, ...cause.refusal })
       : `it failed too often (failuresMax)${limit}, last with: ${cause instanceof Suspended ? cause.message : thrownWords(cause)}`
-  if (state === 'parked') reportParked(reporter, subject, why, cause)
+  if (state === 'parked') reportParked(reporter, subject, why + advice, cause)
   else reportGivenUp(reporter, subject, why, cause)
 }
 
@@ -47,14 +53,20 @@ function reportGivenUp(reporter: Reporter, job: Subject, why: string, error: unk
   )
 }
 
-export function reportFailed(reporter: Reporter, subject: Subject, { dueInMs, failed }: Release, cause: unknown): void {
+export function reportFailed(
+  reporter: Reporter,
+  subject: Subject,
+  { dueInMs, failed }: Release,
+  cause: unknown,
+  advice: string,
+): void {
   // The effect has reported its provider.
   if (dueInMs === null || !failed || cause instanceof Suspended) return
   const why = thrownWords(cause)
   const next = 'Fix the cause; the job is tried again'
   reporter.trouble(
     'job-failed',
-    `${named(subject)} failed: ${why}. ${next}`,
+    `${named(subject)} failed: ${why}${advice}. ${next}`,
     `${subject.kind} ${why}`,
     factsOf(subject, cause),
   )

@@ -198,6 +198,7 @@ export function refuseOther(
   record: Pick<OperationRecord, 'fingerprint' | 'notApplied'> & { readonly outcomeVersion?: number },
   asked: AskedFingerprint,
   secrets: FingerprintSecrets | undefined,
+  kind?: string | null,
 ): void {
   // An erased record has no fingerprint, because its payload could be guessed from it.
   if (record.outcomeVersion === ERASED) throw erased()
@@ -205,7 +206,7 @@ export function refuseOther(
   switch (matchesStored(asked, record.fingerprint, secrets)) {
     case 'other':
       if (asked.members?.repeats(record.fingerprint, secrets)) return
-      throw reused(asked.members?.differenceFrom(record.fingerprint, secrets) ?? NO_SECRETS)
+      throw reused(asked.members?.differenceFrom(record.fingerprint, secrets) ?? NO_SECRETS, typeof kind === 'string')
     case 'unreadable':
       // Another process may have the secret: in a rolling deploy, or after one was removed too early.
       if (record.fingerprint.keyId !== null) {
@@ -254,8 +255,13 @@ function decodedOutcome<T, R>(record: OperationRecord, replayed: boolean): Outco
   ) as Outcome<T, R>
 }
 
+const KEY_OF_EACH_KIND =
+  'For a retry, send the original payload. Another kind of job counts as another payload, so give each kind its own key, such as `pay:ID` and `ship:ID`.'
+
 /** Same scope and key, other payload. */
-export function reused({ paths, text }: Difference): OnceError {
+export function reused({ paths, text }: Difference, isJob = false): OnceError {
   const message = `The key was already used with another payload in this scope. ${text}`
-  return new OnceError('IDEMPOTENCY_KEY_REUSED', message, { differences: paths })
+  // A fingerprint covers the kind too, and a finished job keeps nothing else of it.
+  const hint = (paths?.includes('(kind)') ?? isJob) ? KEY_OF_EACH_KIND : undefined
+  return new OnceError('IDEMPOTENCY_KEY_REUSED', message, { differences: paths, hint })
 }

@@ -142,7 +142,7 @@ export function schemaCases(open: () => unknown, options: Partial<OnceOptions<un
     const { once, name, job, seen, work, handled } = application()
     let isFree = true
     const handler = async (op: LiveOp<unknown>, order: unknown) => {
-      isFree = await op.transaction('reserve', () => false)
+      isFree = await op.memo('reserve', () => false)
       if (seen.push(order) === 1) throw new Error('down')
     }
     const kind = once.define(name, { schema: ORDER.refine(() => isFree), backoff, handler })

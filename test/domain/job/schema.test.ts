@@ -2,8 +2,12 @@ import { type } from 'arktype'
 import * as v from 'valibot'
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
-import { createOnce, type Kind } from '../../../src/index.ts'
+import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
+import { createOnce, InvalidPayload, type Kind, type LiveOp } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
+import { memoryBroker } from '../../../tools/testing/index.ts'
+import { eventually } from '../../support/eventually.ts'
+import { application } from '../../support/scenes/warnings.ts'
 import { schemaCases } from './schema.cases.ts'
 
 schemaCases(memory)
@@ -57,4 +61,75 @@ test('a value that is no schema, and a schema beside job, are refused', async ()
   expect(() => once.define('a', { schema: zod.shape, handler() {} })).toThrow('schema takes a Standard Schema')
   const job = once.define('a', { handler() {} })
   await expect(once.listen({ a: { topics: ['a'], schema: zod, job } })).rejects.toThrow('give schema to once.define')
+})
+
+const post = (cents: unknown) =>
+  new Request('http://127.0.0.1/', {
+    method: 'POST',
+    headers: { 'idempotency-key': crypto.randomUUID() },
+    body: JSON.stringify({ cents }),
+  })
+
+test('a route can answer a payload that accept refuses with 400', async () => {
+  const once = createOnce({ store: memory(), quiet: true })
+  const kind = once.define('pay', { schema: zod, handler() {} })
+  const route = idempotency(
+    once,
+    { scope: () => 'shop', operation: 'POST /', statusPath: '/jobs' },
+    async (request, { accept }) => {
+      try {
+        return Response.json(await accept(kind, (await request.json()) as { cents: string }), { status: 202 })
+      } catch (error) {
+        return new Response(null, { status: error instanceof InvalidPayload ? 400 : 500 })
+      }
+    },
+  )
+  expect([(await route(post('42'))).status, (await route(post(42))).status]).toEqual([202, 400])
+  await once.close()
+})
+
+test.concurrent('a finishing job gets the output, and fails for a bad payload', async (context) => {
+  const { once, run, warned } = application(context)
+  const seen: unknown[] = []
+  const begin = (op: LiveOp<unknown>) => op.transaction('begin', () => {})
+  const job = once.define('pay', { schema: zod, handler: (op, order) => begin(op).then(() => seen.push(order)) })
+  const route = idempotency(
+    once,
+    {
+      scope: () => 'shop',
+      operation: 'POST /',
+      mode: 'run',
+      finish: { job, payload: (_request, body) => body.json() },
+    },
+    (_request, { op }) => begin(op).then(() => new Response(null, { status: 503 })),
+  )
+  await Promise.all([route(post('42')), route(post(['secret']))])
+  run(once.worker({ kinds: [job], pollMs: 10 }))
+  await warned('job-failed', /does not fit the schema at cents/)
+  await eventually('the good request is finished', () => seen.length > 0)
+  context.expect(seen).toEqual([{ cents: 42 }])
+})
+
+test.concurrent('a schedule reports a payload that does not fit', async (context) => {
+  const { once, run, warned } = application(context)
+  const kind = once.define('pay', { schema: ark, handler() {} })
+  run(once.schedule('often', { everyMs: 1_000, kind, payload: { cents: 'secret' } }))
+  await warned('tick-failed', /does not fit the schema at cents/)
+})
+
+test('a consumer quarantines a body that does not fit', async (context) => {
+  const { once, run, add, warned } = application(context)
+  const broker = memoryBroker()
+  broker.queue('billing', { topics: ['placed'] })
+  run(
+    once.consumer({
+      name: 'billing',
+      source: broker.source('billing'),
+      schema: valibot,
+      handle: ({ message }) => expectTypeOf(message.body.cents).toBeNumber(),
+    }),
+  )
+  await add('placed')
+  run(once.relay({ broker }))
+  await warned('consumer-quarantined', /does not fit the schema/)
 })

@@ -2,12 +2,12 @@
 import { randomUUID } from 'node:crypto'
 import type { TestContext } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type Once, type Warning } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type Warning } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../eventually.ts'
 
 interface Application {
-  readonly once: Once<unknown>
+  readonly once: LiveOnce<unknown>
   readonly warnings: Warning[]
   /** Starts a part without waiting for it, and stops it after the test. */
   readonly run: <Part extends { start(): Promise<void>; stop(): Promise<void> }>(part: Part) => Part

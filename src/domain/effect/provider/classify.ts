@@ -43,6 +43,8 @@ export interface Classified {
   readonly isResult: boolean
   /** Id of the object that already exists, if the response names it without containing it. */
   readonly existingId: string | undefined
+  /** Id of the object that the provider has refused. */
+  readonly refusedId?: string
 }
 
 /** The rules that apply if the profile has none for an answer. */
@@ -79,6 +81,7 @@ export function classifyAnswer(profile: ProviderProfile, answer: ProviderAnswer)
     UNDECIDED
   const existing = profile.existingIdAt === undefined ? [] : valuesAt(body, profile.existingIdAt)
   const id = existing.find((value) => typeof value === 'string')
+  const [refusedId] = typeof body === 'object' ? codesIn(body, profile.refusedIdAt ?? []) : []
   return {
     kind: rule.kind,
     // A replay is the result of the first attempt, so it speaks for all of them.
@@ -89,6 +92,7 @@ export function classifyAnswer(profile: ProviderProfile, answer: ProviderAnswer)
     retryAfterMs: retryAfterOf(header),
     isResult: rule.kind === 'applied' && answer.status < 300,
     existingId: rule.kind === 'applied' ? id : undefined,
+    ...(refusedId !== undefined && { refusedId }),
   }
 }
 

@@ -29,6 +29,7 @@ export const stripeV1: ProviderProfile = {
   replayMarker: { name: 'idempotent-replayed', value: 'true' },
   codesAt: ['error.code', 'error.type', 'error.decline_code'],
   declines: STRIPE_DECLINES,
+  refusedIdAt: ['error.payment_intent.id', 'error.setup_intent.id', 'error.charge'],
   rules: [
     { kind: 'inProgress', codes: ['idempotency_key_in_use'] },
     { kind: 'mismatch', codes: ['idempotency_error'] },

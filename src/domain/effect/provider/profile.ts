@@ -141,6 +141,8 @@ export interface ProviderProfile {
   readonly declines?: { readonly codes: readonly string[]; readonly except?: readonly string[] | undefined } | undefined
   /** Path of an existing object's id, in responses that are `applied` but not successful. */
   readonly existingIdAt?: string | undefined
+  /** Paths of the id of the object that a refusal leaves at the provider. The first that exists is stored with the refusal. */
+  readonly refusedIdAt?: readonly string[] | undefined
   readonly lookUp: LookUp
   /** Common mistakes with this provider. */
   readonly notes: readonly string[]

@@ -16,6 +16,7 @@ import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput } from '../../operation/identity.ts'
 import { joinedOf, refuseOwnClaim, type WorkInTransaction } from '../../transaction/running.ts'
 import { cancelledEnding, storedOutcome } from './outcome.ts'
+import { noteCancel } from './restart.ts'
 
 export interface JobName {
   readonly scope: ScopeInput
@@ -72,9 +73,11 @@ export async function wasCancelled(jobs: Pick<JobStore<unknown>, 'history'>, { i
   return history.some((entry) => entry.event === 'cancelled' && entry.fence === fence)
 }
 
-async function send<Tx>({ store: { jobs } }: Engine<Tx>, cancel: Cancel, tx?: Tx): Promise<CancelAnswer> {
+async function send<Tx>({ store: { jobs }, reporter }: Engine<Tx>, cancel: Cancel, tx?: Tx): Promise<CancelAnswer> {
   if (jobs.cancel === undefined) throw storeLack(new TypeError('this store does not support cancel'))
   if (cancel.withholds === true && jobs.canWithhold !== true)
     throw storeLack(new TypeError('this store does not support cancel with resend: false'))
-  return await jobs.cancel(cancel, tx)
+  const answer = await jobs.cancel(cancel, tx)
+  if (cancel.kind !== undefined && isAccepted(answer)) noteCancel(reporter, cancel.id)
+  return answer
 }

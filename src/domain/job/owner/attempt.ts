@@ -39,6 +39,7 @@ import { StepHistory } from '../step/history.ts'
 import type { LiveOp } from '../step/op.ts'
 import { OpRun } from '../step/op-run.ts'
 import { compensatingReason, REJECTION_POSITION, Rejection, storedRejection } from '../step/rejection-row.ts'
+import { pollingAdvice, reportOpenPayment } from '../step/stale-result.ts'
 import { Waiting } from '../step/waiting.ts'
 import { reportFailed, reportRefused, reportSlow, reportWaiting } from '../trouble.ts'
 import { replayCancelled } from './cancelled.ts'
@@ -157,6 +158,7 @@ class JobAttempt<Tx> {
   readonly #claimed: Claimed
   readonly #settings: LeaseSettings
   #isCompensating = false
+  #advice = ''
   #refused: RefusedListing | undefined
   #compensation: OpRun<Tx>['compensation'] | undefined
 
@@ -213,6 +215,7 @@ class JobAttempt<Tx> {
         if (run.suspended !== undefined) return { cause: run.suspended }
         run.history.end()
         if (run.waits !== undefined) await run.waits.settle(true)
+        if (run.waits === undefined) reportOpenPayment(run.port, run.trail.ended)
         return ending
       }
     } catch (error) {
@@ -232,6 +235,8 @@ class JobAttempt<Tx> {
     await this.#leftRunning(run).catch(() => {})
     if (run.suspended !== undefined) return { cause: run.suspended }
     await run.threw(error)
+    if (this.#settings.eventName !== undefined)
+      this.#advice = pollingAdvice(error, run.trail.ended.at(-1), run.history.lastStarted)
     return { cause: error }
   }
 
@@ -413,8 +418,8 @@ class JobAttempt<Tx> {
   #released(release: Release, cause: unknown): Attempted {
     const { state, reason } = release
     const { workerReporter } = this.#claimed
-    reportWaiting(workerReporter ?? this.#engine.reporter, this.#subject, release, cause)
-    if (workerReporter !== undefined) reportFailed(workerReporter, this.#subject, release, cause)
+    reportWaiting(workerReporter ?? this.#engine.reporter, this.#subject, release, cause, this.#advice)
+    if (workerReporter !== undefined) reportFailed(workerReporter, this.#subject, release, cause, this.#advice)
     const lease = cause instanceof Suspended || cause instanceof Stopping || cause instanceof Waiting
     return { kind: 'released', state, reason, error: lease ? this.#callerError(cause, state) : cause }
   }

@@ -161,7 +161,7 @@ async function look<Tx>(engine: Engine<Tx>, wanted: Wanted, settings: RunSetting
   const { store, secrets } = engine
   const record = await store.operations.lookup(wanted.attempt.id)
   if (record === undefined) return AGAIN
-  refuseOther(record, wanted.attempt.fingerprint, secrets)
+  refuseOther(record, wanted.attempt.fingerprint, secrets, wanted.kind)
   if (isFinished(record)) return { kind: 'found', record }
   // Most repeats meet a live owner. They are answered without the second read.
   if (record.leaseLeftMs !== null) return { kind: 'busy', retryAfterMs: record.leaseLeftMs }

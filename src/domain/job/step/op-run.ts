@@ -34,6 +34,7 @@ import { isFailure } from './failure-rows.ts'
 import { StepFailures } from './failures.ts'
 import type { StartedStep, StepHistory } from './history.ts'
 import { type AttemptState, type LiveOp, type OpFacts, OpOf, type Waited } from './op.ts'
+import { watchOpenPayment } from './stale-result.ts'
 import { type OpenStep, Trail } from './trail.ts'
 import { refuseRejected, runStepTransaction } from './transaction.ts'
 import { Waiting } from './waiting.ts'
@@ -216,6 +217,7 @@ export class OpRun<Tx> implements AttemptState {
     const answer: Promise<T> = this.trail.inTurn(step).then(
       (value) => {
         this.#closed(open, true)
+        if (open?.isCall === true) watchOpenPayment(open, value)
         return value
       },
       (error: unknown) => {

@@ -116,6 +116,7 @@ export interface AttemptState {
   readonly isInEffect: boolean
   readonly isBegun: boolean
   readonly isHalted: boolean
+  readonly history: { readonly unreached: string | undefined }
   /** Set if it is not the signal of the lease. */
   readonly signal: AbortSignal | undefined
   readonly resource: string | undefined
@@ -166,6 +167,10 @@ export class OpOf<Tx> implements LiveOp<Tx> {
 
   static isBegun(op: object): boolean {
     return #run in op && op.#run.isBegun
+  }
+
+  static hasStepsToReplay(op: object): boolean {
+    return #run in op && op.#run.history.unreached !== undefined
   }
 
   static isHalted(op: object): boolean {

@@ -1,0 +1,134 @@
+/** Natural mistakes in a first checkout. Each works or names its cure, and the right program beside it gets no warning. */
+import Stripe from 'stripe'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { createOnce, EffectRefused, type LiveOp, type Warning } from '../../../src/index.ts'
+import { memory } from '../../../tools/memory/store/index.ts'
+import { eventually } from '../../support/eventually.ts'
+
+const JOB = { scope: 'shop', key: 'order-a', payload: null }
+const OPEN = { id: 'pi_1', object: 'payment_intent', status: 'requires_action', client_secret: 'private' }
+
+function shop() {
+  const warnings: Warning[] = []
+  const once = createOnce({ store: memory(), onEvent: (warning) => warnings.push(warning) })
+  onTestFinished(() => once.close())
+  const said = (code: string) => warnings.flatMap((one) => (one.code === code ? one.message : [])).join('\n')
+  return { once, said }
+}
+
+/** Stripe's SDK gets this response without a network. */
+function createIntent(op: LiveOp<unknown>, body: object, status = 200) {
+  const httpClient = Stripe.createFetchHttpClient(() => Promise.resolve(Response.json(body, { status })))
+  const stripe = new Stripe('sk_test_dummy', { host: '127.0.0.1', httpClient, maxNetworkRetries: 0, telemetry: false })
+  return op.effect('charge', {
+    request: { amount: 4200, currency: 'eur', confirm: true },
+    call: (request, { idempotencyKey }) => stripe.paymentIntents.create(request, { idempotencyKey }),
+    delivery: 'keyed',
+    provider: 'stripeV1',
+  })
+}
+
+async function afterBooking(status: string, then: (op: LiveOp<unknown>, intent: Stripe.PaymentIntent) => unknown) {
+  const { once, said } = shop()
+  const handler = async (op: LiveOp<unknown>) => {
+    const intent = await createIntent(op, { ...OPEN, status })
+    await op.transaction('book', () => intent.id)
+    return await then(op, intent)
+  }
+  const kind = once.define('pay', { handler })
+  await kind.start(JOB)
+  await kind.signal(JOB, 'paid', true)
+  await kind.run(JOB)
+  return said('payment-not-final')
+}
+
+test.for(['requires_action', 'processing'])('booking an intent that is %s points to op.waitFor', async (status) => {
+  expect(await afterBooking(status, () => {})).toMatch(/is not paid.*op\.waitFor.*waits\.md/)
+})
+
+test('an intent that is paid, looked at, passed on or awaited causes no warning', async () => {
+  expect(await afterBooking('succeeded', () => {})).toBe('')
+  expect(await afterBooking('processing', (_op, intent) => intent.status)).toBe('')
+  expect(await afterBooking('requires_action', (_op, intent) => intent.client_secret)).toBe('')
+  expect(await afterBooking('requires_action', (_op, intent) => intent)).toBe('')
+  expect(await afterBooking('processing', (op) => op.waitFor('paid', { timeoutMs: 60_000 }))).toBe('')
+})
+
+test.for([true, false])('a failure points to op.sleep only if it directly follows a call: %s', async (polls) => {
+  const { once, said } = shop()
+  const fail = () => Promise.reject(new Error('not yet'))
+  const kind = once.define('pay', {
+    failuresMax: 2,
+    backoff: { minMs: 1, maxMs: 1 },
+    handler: (op) => createIntent(op, OPEN).then(() => (polls ? fail() : op.memo('rate', fail))),
+  })
+  await kind.start(JOB)
+  await once.worker({ kinds: [kind], pollMs: 10 }).start()
+  await eventually('the job is parked', () => said('job-parked') !== '')
+  for (const code of ['job-failed', 'job-parked'])
+    expect(/stored result of effect "charge".*op\.sleep/.test(said(code))).toBe(polls)
+})
+
+test('a timer that is started directly after its cancel points to replace, and a duplicate does not', async () => {
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
+  onTestFinished(() => clock.mockRestore())
+  const { once, said } = shop()
+  const release = once.define('release', { handler() {} })
+  const later = { delayMs: 900_000 }
+  await release.start(JOB, later)
+  expect(await release.start(JOB, { ...later, whenExists: 'replace' })).toBe('replaced')
+  await release.cancel(JOB)
+  await release.start(JOB)
+  clock.mockReturnValue(performance.now() + 6_000)
+  await release.start(JOB, later)
+  expect(said('start-after-cancel')).toBe('')
+
+  const other = { ...JOB, key: 'order-b' }
+  await release.start(other, later)
+  await release.cancel(other)
+  expect(await release.start(other, later)).toBe('exists')
+  expect(said('start-after-cancel')).toMatch(/will not run.*whenExists: 'replace'/)
+})
+
+test('one key in two kinds is refused with the advice to give each kind its own', async () => {
+  const { once } = shop()
+  await once.define('pay', { handler() {} }).run(JOB)
+  const ship = once.define('ship', { handler() {} })
+  const cure = 'give each kind its own key'
+  await expect(ship.start(JOB)).rejects.toThrow(cure)
+  await expect(ship.run(JOB)).rejects.toThrow(cure)
+  await expect(once.transaction({ ...JOB, key: 'request' }, () => ship.start(JOB))).rejects.toThrow(cure)
+  await expect(once.transaction(JOB, () => {})).rejects.toThrow('for a new intent, create a new key')
+})
+
+test('a refusal has the id of the declined intent and none of its other fields, also in a replay', async () => {
+  const { once } = shop()
+  const error = { type: 'card_error', code: 'card_declined', charge: 'ch_1', payment_intent: OPEN }
+  const refusals: unknown[] = []
+  const pay = () =>
+    once.run(JOB, async (op) => {
+      await createIntent(op, { error }, 402).catch((thrown: unknown) =>
+        refusals.push(thrown instanceof EffectRefused && thrown.refusal),
+      )
+      if (refusals.length === 1) throw new Error('down')
+    })
+  await pay().catch(pay)
+  const refusal = { status: 402, codes: ['card_declined', 'card_error'], id: 'pi_1' }
+  expect(refusals).toEqual([refusal, refusal])
+})
+
+test('parsing a plain OK names the line that works', async () => {
+  const { once, said } = shop()
+  const notify = (end: (response: Response) => unknown) =>
+    once.run(JOB, (op) =>
+      op.effect('notify', {
+        request: null,
+        call: () => end(new Response('OK')),
+        delivery: 'at-least-once',
+        patienceMs: 0,
+      }),
+    )
+  await expect(notify((response) => response.json())).rejects.toThrow()
+  expect(said('provider-failed')).toContain('return response.ok ? null : response')
+  expect(await notify((response) => (response.ok ? null : response))).toMatchObject({ state: 'succeeded' })
+})
