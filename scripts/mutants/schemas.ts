@@ -10,5 +10,5 @@ export const schemaMutants: readonly Mutant[] = inFile('src/domain/job/checked-p
     SCHEMA,
     'a default keeps its first value',
   ],
-  'slow-check-is-overtaken': ['earlier && bounded(earlier, TURN_MS_MAX)', 'undefined', SCHEMA, 'commit in their order'],
+  'slow-check-is-overtaken': ['earlier && bounded(earlier, TURN_MS_MAX)', 'undefined', SCHEMA, 'is not overtaken'],
 })

@@ -48,7 +48,7 @@ const tables = independent('tables belong to the deployment')
 
 /** These exports compute a value or build an object. None has a database to write to when it is called. */
 export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
-  '.': `EffectRefused OnceError canonicalJson classifyAnswer classifyFailure createOnce createRelaySteps fingerprint found
+  '.': `EffectRefused InvalidPayload OnceError canonicalJson classifyAnswer classifyFailure createOnce createRelaySteps fingerprint found
     isOnceError notApplied providerKey rejected requestFingerprint stillUnknown unprocessable`,
   './postgres': 'guardedPool joinPool postgres uniqueViolation',
   './postgres-js': 'guardedSql poolOf postgresJs',

@@ -335,12 +335,17 @@ export function defineKind<Tx, Payload, Result>(
       // The caller may change its objects once this call has returned. `write` gets an error, unless the mark fails first.
       const preparing = prepared(job, startOptions)
       preparing.catch(() => {})
-      const write = async (mark?: unknown) => (starts.value ?? (await starts.get())).startIn(await preparing, tx, mark)
-      // Nothing is awaited before `markedIn`, or the caller's next statement would come first.
-      const writing = engine.store.operations.markedIn?.(tx, write) ?? write()
+      const call = (turn?: Promise<unknown>) => {
+        const write = async (mark?: unknown) => {
+          if (turn !== undefined) await turn
+          return (starts.value ?? (await starts.get())).startIn(await preparing, tx, mark)
+        }
+        // Nothing is awaited before `markedIn`, or the caller's next statement would come first.
+        return engine.store.operations.markedIn?.(tx, write) ?? write()
+      }
       const work = workInTransaction()
       // A schema may take longer than the rest of a work that does not await this call.
-      const started = await (schema !== undefined && work?.open === true ? joinedOf(work).hold(writing) : writing)
+      const started = await (schema !== undefined && work?.open === true ? joinedOf(work).run(call) : call())
       if (!isChange(started)) return started
       const { delayMs } = (await preparing).how
       if (work?.open === true) joinedOf(work).afterCommit.push(() => wake.ring(name, delayMs))

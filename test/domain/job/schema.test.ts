@@ -4,6 +4,7 @@ import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { createOnce, InvalidPayload, type Kind, type LiveOp } from '../../../src/index.ts'
+import { nextTurn } from '../../../src/shared/timer.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { memoryBroker } from '../../../tools/testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -61,6 +62,16 @@ test('a value that is no schema, and a schema beside job, are refused', async ()
   expect(() => once.define('a', { schema: zod.shape, handler() {} })).toThrow('schema takes a Standard Schema')
   const job = once.define('a', { handler() {} })
   await expect(once.listen({ a: { topics: ['a'], schema: zod, job } })).rejects.toThrow('give schema to once.define')
+})
+
+test('a start with a slow check is not overtaken by a later start of its key', async () => {
+  const once = createOnce({ store: memory(), quiet: true })
+  const schema = z.number().refine((seats) => seats !== 5 || nextTurn().then(() => true))
+  const kind = once.define('seats', { schema, handler() {} })
+  const start = (key: string, payload: number) => kind.start({ scope: 'shop', key, payload }, { whenExists: 'replace' })
+  await start('loads-the-code', 1)
+  expect(await Promise.all([start('plan', 5), start('plan', 50)])).toEqual(['started', 'replaced'])
+  await once.close()
 })
 
 const post = (cents: unknown) =>

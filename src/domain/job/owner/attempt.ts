@@ -159,6 +159,8 @@ class JobAttempt<Tx> {
   readonly #settings: LeaseSettings
   #isCompensating = false
   #advice = ''
+  /** Set if the handler has succeeded, and has not waited. */
+  #withoutWait: OpRun<Tx> | undefined
   #refused: RefusedListing | undefined
   #compensation: OpRun<Tx>['compensation'] | undefined
 
@@ -215,7 +217,7 @@ class JobAttempt<Tx> {
         if (run.suspended !== undefined) return { cause: run.suspended }
         run.history.end()
         if (run.waits !== undefined) await run.waits.settle(true)
-        if (run.waits === undefined) reportOpenPayment(run.port, run.trail.ended)
+        if (run.waits === undefined) this.#withoutWait = run
         return ending
       }
     } catch (error) {
@@ -319,6 +321,8 @@ class JobAttempt<Tx> {
     const { attempt, lease, job } = this.#claimed
     // The steps are committed, so a result that is too large must not fail the operation.
     const { stored, told } = ending instanceof Rejection ? ending.done : encodeDone(ending.value, outcomeBytesMax)
+    // After the encoding, which reads a payment that the handler returns.
+    if (this.#withoutWait) reportOpenPayment(this.#withoutWait.port, this.#withoutWait.trail.ended)
     const options = { secrets, retentionMs: this.#settings.retentionMs }
     const made = recordWith({ ...attempt, token: lease.token }, ending.state, stored, options)
     // The fingerprint was stored by the first claim, and stays.
