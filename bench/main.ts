@@ -9,6 +9,7 @@ import { cpus } from 'node:os'
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { bulkSuite } from './bulk.ts'
 import { compareSuite } from './compare/suite.ts'
+import { controlsSuite } from './controls/suite.ts'
 import { guardSuite } from './guard.ts'
 import { httpSuite } from './http.ts'
 import { importSuite } from './import.ts'
@@ -35,6 +36,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
   listeners: listenersSuite,
   http: httpSuite,
   run: runSuite,
+  controls: controlsSuite,
   compare: compareSuite,
   scale: scaleSuite,
   purge: purgeSuite,
@@ -75,7 +77,7 @@ const program: Command = new Command('bench')
   .option('--pairs <n>', 'pairs of slices, or repetitions', atLeast(1))
   .option(
     '--messages <n>',
-    'fewer messages than the goals are about (relay, inbox, listeners, compare, distance, scale, repeats, capacity, show, console, statement)',
+    'fewer messages than the goals are about (relay, inbox, listeners, controls, compare, distance, scale, repeats, capacity, show, console, statement)',
     atLeast(1_000),
   )
   .option('--only <name>', 'only the result of this name')

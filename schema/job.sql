@@ -39,8 +39,8 @@ create trigger job_latest_moved before update of job on :schema.job_latest for e
 create trigger job_unlist_outdated after insert or update on :schema.job_latest for each row execute function :schema.job_unlist_outdated();
 
 -- From 0046_job_limits.sql
--- `allowance` of src/contracts/store/job-limits.ts, with its CATCH_UP_MS and TURN_MIN_MS. If there is room, the control is locked.
--- r_opens_at is null while all places are taken.
+-- `allowance` of src/contracts/store/job-limits.ts, with its constants. If there is room, the control is locked.
+-- r_opens_at is null while long jobs take all places.
 create or replace function :schema.job_allowance(p_name text, p_every_ms double precision,
     p_concurrency integer, p_now timestamptz, out r_room integer, out r_opens_at timestamptz)
   returns record
@@ -56,7 +56,7 @@ begin
   end if;
   r_room := 0;
   r_opens_at := greatest(v_next_at, p_now + interval '10 milliseconds');
-  select greatest(next_at, p_now - interval '40 milliseconds'), running into v_next_at, v_running
+  select next_at, running into v_next_at, v_running
   from :schema.control where part = 'kind' and name = p_name and (next_at > p_now) is not true
   for no key update skip locked;
   if not found then
@@ -67,8 +67,8 @@ begin
     select held from pg_catalog.unnest(v_running) held
     where (select job.lease_until > p_now from :schema.operation job where job.id = held));
   r_room := greatest(0, least(p_concurrency - pg_catalog.cardinality(v_running),
-    pg_catalog.floor(extract(epoch from p_now - v_next_at) * 1000 / nullif(p_every_ms, 0)) + 1));
-  r_opens_at := case when r_room > 0 then p_now end;
+    pg_catalog.floor(extract(epoch from least(p_now - v_next_at, interval '40 milliseconds')) * 1000 / nullif(p_every_ms, 0)) + 1));
+  r_opens_at := case when r_room > 0 then p_now when v_next_at > p_now - interval '3 seconds' then p_now + interval '500 milliseconds' end;
 end
 $function$;
 
@@ -289,6 +289,10 @@ begin
     continue when not found;
     if p_spares_last and v_found.claims > 0 and v_found.claims = v_candidate.claims_max - 1 then
       r_has_spared := true;
+      -- If the next job took the turn, the claim for this one would never find room.
+      if v_candidate.limit_of is not null then
+        v_room[v_candidate.limit_of] := 0;
+      end if;
       continue;
     end if;
     -- Later jobs must not overtake this one, which waits for a free slot.

@@ -59,6 +59,7 @@ import { outside } from 'effectively-once/postgres'
 declare const reason: string`,
   'docs/guides/jobs.md': `
 declare const handlerOfVersion2: ${HANDLER}, handlerOfVersion1: ${HANDLER}
+declare const sendInvoice: ${HANDLER}, checkOut: ${HANDLER}
 const report = once.define('report.make', { handler: handlerOfVersion2 })`,
   'docs/reference/jobs.md': `
 declare const tx: pg.PoolClient, id: number

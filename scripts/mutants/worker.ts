@@ -6,6 +6,12 @@ const on = (name: string): string => `postgres, pipelined pool ${name}`
 
 export const workerMutants: readonly Mutant[] = [
   ...inFile('sql/postgres/0046_job_limits.sql', {
+    'limit-ignores-running-jobs': [
+      'p_concurrency - pg_catalog.cardinality(v_running)',
+      'p_concurrency',
+      SUITE,
+      on('concurrent claims share the places of a kind, which come back with the end of each lease'),
+    ],
     'worker-keeps-the-fence': [
       'job.fence + 1',
       'job.fence',
@@ -23,6 +29,14 @@ export const workerMutants: readonly Mutant[] = [
       'v_candidate.may_ahead',
       SUITE,
       on('a claim ahead keeps the order, and stops at a job that is large, was begun, or whose kind does not allow it'),
+    ],
+  }),
+  ...inFile('src/domain/effect/perform.ts', {
+    'paused-job-calls-without-intent': [
+      'stored === undefined && gate !== undefined',
+      'false',
+      'test/domain/job/limit/limit.test.ts',
+      'stores and starts no call in a pause',
     ],
   }),
   ...inFile('src/adapters/stores/postgres/job/claims.ts', {

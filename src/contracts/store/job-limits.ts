@@ -27,17 +27,24 @@ export interface KindControls {
   isPaused(name: string, claimedMs?: number): Promise<boolean>
   /** Claims with a limit take no job of the kind for this time. It never shortens an earlier hold. */
   holdBack(name: string, forMs: number): Promise<void>
+  /** The kinds whose next turn is ahead, or has waited less than `TURN_TAKEN_MS`. Their due jobs lack no worker. */
+  limited(): Promise<readonly Pick<ClaimLimit, 'name' | 'versions'>[]>
 }
+
+export const TURN_TAKEN_MS = 3_000
 
 /** Claims make up for this much lateness, because no timer is exact. Older turns are lost, so a rest earns no burst. */
 export const CATCH_UP_MS = 40
 /** The shortest wait for a turn, so that a high rate takes several jobs in each claim. */
 export const TURN_MIN_MS = 10
 
+/** While a full kind has had a claim within `TURN_TAKEN_MS`, a place is expected after this time. */
+const PLACE_MS = 500
+
 export interface Allowance {
   /** How many jobs may be claimed now. */
   readonly room: number
-  /** When the next may be; null while all places are taken. */
+  /** When the next may be; null while long jobs take all places. */
   readonly opensInMs: number | null
 }
 
@@ -46,7 +53,7 @@ export function allowance({ everyMs, concurrency }: ClaimLimit, nextInMs: number
   if (nextInMs > 0) return { room: 0, opensInMs: Math.max(nextInMs, TURN_MIN_MS) }
   const turns = everyMs === 0 ? Number.POSITIVE_INFINITY : Math.floor(Math.min(-nextInMs, CATCH_UP_MS) / everyMs) + 1
   const room = concurrency === undefined ? turns : Math.min(turns, concurrency - running)
-  return room > 0 ? { room, opensInMs: 0 } : { room: 0, opensInMs: null }
+  return room > 0 ? { room, opensInMs: 0 } : { room: 0, opensInMs: -nextInMs < TURN_TAKEN_MS ? PLACE_MS : null }
 }
 
 /** `nextInMs` after so many claims. */

@@ -1,11 +1,13 @@
 /**
  * Pauses, as lists and warnings see them. Work that waits for a resume lacks no process, so only its pause is reported.
+ * Nor does a backlog that waits for the limit of its kind.
  *
  * @module
  */
 
 import type { ControlTarget } from '../../contracts/store/control.ts'
 import type { Standstill, StandstillState } from '../../contracts/store/inspector.ts'
+import { controlName, type KindControls } from '../../contracts/store/job-limits.ts'
 import type { OverdueKind } from '../../contracts/store/overdue.ts'
 import type { Store } from '../../contracts/store/store.ts'
 
@@ -33,7 +35,7 @@ export function controlOf({ part, name }: Pausable): ControlTarget {
 
 /** Takes stored names: the consumer of a listener, and the kind under which a job finishes requests. */
 export function pausableOf({ part, name }: Pausable): Pausable {
-  if (part === 'kind') return { part, name: name.replace(/^finish:/, '') }
+  if (part === 'kind') return { part, name: controlName(name) }
   return name.startsWith(LISTENER) ? { part: 'listener', name: name.slice(LISTENER.length) } : { part, name }
 }
 
@@ -48,18 +50,31 @@ export function isAmong(all: readonly Pausable[], one: Pausable): boolean {
   return all.some((other) => other.part === part && other.name === name)
 }
 
-/** Asks the store only if a job has been due for `minMs`. */
-export async function unpausedKinds(
+/** Those that neither a pause nor a limit holds up. Asks the store only if a job has been due for `minMs`. */
+export async function unheldKinds(
   store: Store<unknown>,
   due: readonly OverdueKind[],
   minMs = 0,
 ): Promise<OverdueKind[]> {
-  const pauses = due.some(({ overdueMs }) => overdueMs >= minMs) ? await pausesIn(store) : []
-  return due.filter(({ kind }) => !isAmong(pauses, { part: 'kind', name: kind }))
+  if (due.every(({ overdueMs }) => overdueMs < minMs)) return [...due]
+  const [pauses, limited] = [await pausesIn(store), await limitedIn(store)]
+  return due.filter(
+    ({ kind, version }) => !isAmong(pauses, { part: 'kind', name: kind }) && !isLimited(limited, kind, version),
+  )
 }
 
-/** Those of the groups that only a pause has caused. */
-export async function pausedGroups(
+type Limited = Awaited<ReturnType<KindControls['limited']>>
+
+async function limitedIn({ jobs }: Store<unknown>): Promise<Limited> {
+  return (await jobs.controls?.limited()) ?? []
+}
+
+function isLimited(limited: Limited, kind: string, version = 0): boolean {
+  return limited.some(({ name, versions }) => name === controlName(kind) && versions.includes(version))
+}
+
+/** Those of the groups that only a pause or a limit has caused. */
+export async function heldGroups(
   store: Store<unknown>,
   groups: readonly Standstill[],
   stillMs: number,
@@ -68,11 +83,15 @@ export async function pausedGroups(
   const slow = groups.filter(({ state }) => state === 'job-hangs')
   // The findings report pauses that cannot be read.
   const pauses = waiting.length + slow.length === 0 ? [] : await pausesIn(store).catch(() => [])
-  const paused = waiting.filter(({ name = '', consumer }) =>
-    isAmong(pauses, consumer === undefined ? { part: 'kind', name } : { part: 'consumer', name: consumer }),
+  const hasJobs = slow.length > 0 || waiting.some(({ of }) => of === 'operations')
+  const limited = hasJobs ? await limitedIn(store).catch(() => []) : []
+  const paused = waiting.filter(
+    ({ name = '', version, consumer }) =>
+      isLimited(limited, name, version) ||
+      isAmong(pauses, consumer === undefined ? { part: 'kind', name } : { part: 'consumer', name: consumer }),
   )
-  if (pauses.length === 0 || slow.length === 0) return paused
+  if (pauses.length + limited.length === 0 || slow.length === 0) return paused
   // A slow job counts as hanging only while others wait for a worker.
-  const due = await unpausedKinds(store, await store.jobs.overdue())
+  const due = await unheldKinds(store, await store.jobs.overdue())
   return due.some(({ overdueMs }) => overdueMs >= stillMs) ? paused : [...paused, ...slow]
 }

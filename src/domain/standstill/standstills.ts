@@ -21,7 +21,7 @@ import { isOnceError } from '../../shared/errors.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { pause } from '../../shared/waiting.ts'
 import type { Finding, FindingSource } from './finding.ts'
-import { pausedGroups } from './pauses.ts'
+import { heldGroups } from './pauses.ts'
 
 export interface StandstillFilter {
   /** Only this place. Default: all. */
@@ -92,7 +92,7 @@ export async function standstills(store: Store<unknown>, filter: StandstillFilte
   const errors = new Map<StandstillPlace, unknown>()
   const unpaused = async (of: StandstillPlace, most = limit): Promise<readonly Standstill[]> => {
     const all = await inspector.standstills(of, { limit: most, stillMs, rowsMax })
-    const paused = await pausedGroups(store, all, stillMs)
+    const paused = await heldGroups(store, all, stillMs)
     if (paused.length === 0) return all
     // Paused groups must not push others off the list.
     if (most < GROUPS_MAX && paused.some(({ groups }) => groups > most)) return await unpaused(of, GROUPS_MAX)

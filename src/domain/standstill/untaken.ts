@@ -10,7 +10,7 @@ import type { Store } from '../../contracts/store/store.ts'
 import { LIST } from '../../shared/command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { quoted } from './connection-trouble.ts'
-import { unpausedKinds } from './pauses.ts'
+import { unheldKinds } from './pauses.ts'
 import { standstills } from './standstills.ts'
 
 /** A worker or relay with the default `pollMs` takes new work sooner. */
@@ -22,7 +22,7 @@ type Report = (store: Store<unknown>, reporter: Reporter) => Promise<boolean>
 
 export const REPORT_UNTAKEN: Readonly<Record<'jobs' | 'outbox', Report>> = {
   async jobs(store, reporter) {
-    const due = await unpausedKinds(store, await store.jobs.overdue(), UNTAKEN_MS)
+    const due = await unheldKinds(store, await store.jobs.overdue(), UNTAKEN_MS)
     if (due.every(({ overdueMs }) => overdueMs < UNTAKEN_MS)) return false
     const groups = (await standstills(store, { of: 'operations', stillMs: UNTAKEN_MS })).standstills
     const kind = groups.find(({ state }) => state === 'no-worker')?.name

@@ -13,7 +13,7 @@ import { type CallerRules, encodeCaller, finishingKind } from '../../domain/oper
 import type { Engine } from '../../domain/operation/engine.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../../domain/operation/outcome.ts'
 import type { Wanted } from '../../domain/operation/wanted.ts'
-import { unpausedKinds } from '../../domain/standstill/pauses.ts'
+import { unheldKinds } from '../../domain/standstill/pauses.ts'
 import { detached } from '../../shared/detached.ts'
 import { describeError, inOwnWords } from '../../shared/error-name.ts'
 import { parseExactly } from '../../shared/exact-json.ts'
@@ -81,7 +81,7 @@ export class RouteFinish<Tx, Req> {
     const due = runs.isStopping ? [] : await store.jobs.overdue().catch(() => [])
     this.#isLooking = false
     const job = due.find(({ kind, overdueMs }) => kind === finishingKind(name) && overdueMs >= UNTAKEN_MS)
-    if (job === undefined || (await unpausedKinds(store, [job]).catch(() => [])).length === 0) return
+    if (job === undefined || (await unheldKinds(store, [job]).catch(() => [])).length === 0) return
     reporter.trouble(
       'job-unclaimed',
       `Failed requests wait for job "${name}" of version ${Math.abs(job.version)}, and no worker has taken them. ` +

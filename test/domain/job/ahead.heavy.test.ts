@@ -70,6 +70,13 @@ test('a job that does not start in time goes back without a trace, and the claim
   expect(await once.admin.history({ scope: next.scope, key: next.key })).toEqual([])
 })
 
+test('a job that was claimed ahead does not start after a pause has returned', async () => {
+  const { once, kind, next, ran, stored, finish } = await blocked()
+  await once.admin.pause({ kind: kind.name }, { actor: 'ada', reason: 'an outage' })
+  await finish()
+  expect([ran, await stored(next)]).toMatchObject([['blocker'], { fence: 0n, claims: 0 }])
+})
+
 test('a stop gives back the jobs that have not started', async () => {
   const { worker, next, ran, stored } = await blocked()
   await worker.stop()

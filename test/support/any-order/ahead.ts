@@ -5,7 +5,9 @@
 import { randomUUID } from 'node:crypto'
 import type { AheadJob, ClaimableKind, JobStore } from '../../../src/contracts/store/job.ts'
 import { AHEAD_BYTES_MAX, whenSettled } from '../../../src/contracts/store/job-ahead.ts'
+import { controlName } from '../../../src/contracts/store/job-limits.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
+import { pauseOf } from '../../../tools/memory/store/controls.ts'
 import type { MemoryTx } from '../../../tools/memory/store/index.ts'
 import { JobTable } from '../../../tools/memory/store/job-table.ts'
 import type { MemoryOperations } from '../../../tools/memory/store/operations.ts'
@@ -54,7 +56,7 @@ function claimAhead(table: JobTable, kinds: readonly ClaimableKind[], limit: num
   const due = limit === 0 ? [] : table.records.jobs().filter(({ dueAtMs }) => dueAtMs !== null && dueAtMs <= now)
   for (const job of due.sort((one, other) => Number(one.dueAtMs) - Number(other.dueAtMs))) {
     const kind = kinds.find((one) => one.kind === job.kind && one.version === job.version)
-    if (kind === undefined) continue
+    if (kind === undefined || pauseOf(table.operations.database, 'kind', controlName(kind.kind))) continue
     const isSmall = Buffer.byteLength(job.payload ?? '') <= AHEAD_BYTES_MAX
     if (ahead.length === limit || kind.mayAhead !== true || job.fence > 0n || !isSmall) break
     const { leaseMs } = kind

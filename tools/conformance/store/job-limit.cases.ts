@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import type { ClaimableKind } from '../../../src/contracts/store/job.ts'
-import type { ClaimLimit, KindControls } from '../../../src/contracts/store/job-limits.ts'
+import { type ClaimLimit, type KindControls, TURN_TAKEN_MS } from '../../../src/contracts/store/job-limits.ts'
 import { ACT, DAY_MS, effectOf, type JobBench, jobOf, KIND, present, releaseOf, withJobs } from './job-setup.ts'
 import { requiring, type StoreCase } from './suite.ts'
 
@@ -29,7 +29,8 @@ async function claimedKinds({ jobs }: JobBench, kinds: readonly ClaimableKind[],
 }
 
 async function pause({ opened }: JobBench): Promise<void> {
-  const controls = present(await opened.store.controls?.())
+  assert(opened.store.controls !== undefined)
+  const controls = await opened.store.controls()
   await controls.pause({ part: 'kind', name: KIND.kind }, HOUR_MS, { ...ACT, act: 'kind.pause' })
 }
 
@@ -100,6 +101,8 @@ export const jobLimitCases: readonly StoreCase[] = requiring(
         assert.equal(held.length, 2)
         const full = await bench.jobs.claimDue(kinds, 10)
         assert(full.claimed.length === 0 && full.nextDueInMs !== 0)
+        await bench.opened.advance(TURN_TAKEN_MS)
+        assert.equal((await bench.jobs.claimDue(kinds, 10)).turnInMs, undefined)
         await bench.jobs.release(present(held[0]).lease, releaseOf())
         assert.equal((await claimedKinds(bench, kinds)).length, 1)
         await bench.expire()
@@ -118,6 +121,17 @@ export const jobLimitCases: readonly StoreCase[] = requiring(
         await bench.opened.advance(DAY_MS)
         await enqueue(bench, OTHER)
         assert.deepEqual(await claimedKinds(bench, kinds, 2), [KIND.kind, OTHER.kind])
+      }),
+    },
+    {
+      name: 'a job that is spared on its last claim keeps the turn of its limit',
+      run: withControls(async (bench) => {
+        const kinds = limited({ everyMs: HOUR_MS }).map((kind) => ({ ...kind, claimsMax: 2 }))
+        const { id } = await bench.claim()
+        await bench.expire()
+        await enqueue(bench, KIND)
+        assert.equal((await bench.jobs.claimDue(kinds, 10, { sparesLast: true })).hasSpared, true)
+        assert.equal((await bench.jobs.claimDue(kinds, 1)).claimed[0]?.id, id)
       }),
     },
     {

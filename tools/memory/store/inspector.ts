@@ -12,6 +12,7 @@ import {
   type StandstillState,
 } from '../../../src/contracts/store/inspector.ts'
 import { type JobSummary, LOOKS_PROVEN } from '../../../src/contracts/store/job.ts'
+import { controlName } from '../../../src/contracts/store/job-limits.ts'
 import type { EffectRow } from '../../../src/contracts/store/step-row.ts'
 import type { MemoryInbox } from './inbox.ts'
 import type { MemoryJobs } from './jobs.ts'
@@ -98,8 +99,10 @@ async function operations({ jobs, records }: Tables, nowMs: number, stillMs: num
     if (isHeld && stored && isStillAfterCall(stored, nowMs - stillMs)) return [{ ...row, state: 'hangs-after-call' }]
     return isHeld && job.kind !== null ? [{ ...row, state: 'job-hangs' }] : []
   })
+  const limited = await jobs.controls.limited()
   // Workers take the oldest job first, so younger jobs of any kind may wait for the backlog of a kind that runs.
   const backlogMs = judged
+    .filter((row) => !limited.some(({ name }) => name === controlName(row.name ?? '')))
     .filter((row) => running.some(({ kind, version }) => kind === row.name && version === row.version))
     .reduce((most, { state, oldestMs }) => (state === 'no-worker' ? Math.max(most, oldestMs) : most), -1)
   // A job may run for hours, so it counts as hanging only while others wait.

@@ -10,8 +10,9 @@ import {
   type ClaimLimit,
   type KindControls,
   nextTurnInMs,
+  TURN_TAKEN_MS,
 } from '../../../src/contracts/store/job-limits.ts'
-import { type ControlRow, controlRow, pauseOf } from './controls.ts'
+import { type ControlRow, controlRow, controlTable, pauseOf } from './controls.ts'
 import type { JobTable } from './job-table.ts'
 
 const OPEN: Allowance = { room: Number.POSITIVE_INFINITY, opensInMs: 0 }
@@ -30,6 +31,12 @@ export class MemoryLimits implements KindControls {
   async holdBack(name: string, forMs: number): Promise<void> {
     const row = this.#row(name)
     row.nextAtMs = Math.max(row.nextAtMs ?? 0, this.#table.now + forMs)
+  }
+
+  async limited(): ReturnType<KindControls['limited']> {
+    return [...controlTable(this.#table.operations.database).values()]
+      .filter(({ nextAtMs = 0 }) => nextAtMs > this.#table.now - TURN_TAKEN_MS)
+      .map(({ name, versions = [] }) => ({ name, versions }))
   }
 
   hasPause(name: string | null | undefined): boolean {

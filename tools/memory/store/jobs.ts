@@ -122,7 +122,8 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
         .sort((one, other) => placeOf(one) - placeOf(other) || rankOf(one) - rankOf(other))
     const claimed: DueJob[] = []
     const parked: JobRecord[] = []
-    let hasSpared = false
+    // A spared job keeps the turn of its limit.
+    const spared = new Set<ClaimableKind['limit']>()
     for (const job of waiting().filter(
       ({ id, behind }) =>
         !this.#table.locked.has(id) && !this.#table.isHeld(this.#table.records.unfinished(behind ?? '')),
@@ -130,8 +131,9 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
       const kind = kindOf(job)
       if (kind === undefined || claimed.length + parked.length >= limit) break
       if (Number(job.dueAtMs) > now || this.controls.allowance(kind.limit, now).room === 0) continue
+      if (kind.limit !== undefined && spared.has(kind.limit)) continue
       if (options?.sparesLast === true && job.claims > 0 && job.claims === kind.claimsMax - 1) {
-        hasSpared = true
+        spared.add(kind.limit)
         continue
       }
       if (job.claims >= kind.claimsMax) {
@@ -147,7 +149,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
       dueInMs: Number(job.dueAtMs) - now,
       opensInMs: this.controls.allowance(kindOf(job)?.limit, now).opensInMs,
     }))
-    return { claimed, parked, ...nextLook(left), ...(hasSpared && { hasSpared }) }
+    return { claimed, parked, ...nextLook(left), ...(spared.size > 0 && { hasSpared: true }) }
   }
 
   async renew(leases: readonly { readonly lease: Lease; readonly leaseMs: number }[]): Promise<readonly RenewAnswer[]> {

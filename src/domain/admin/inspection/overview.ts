@@ -12,7 +12,7 @@ import { isOnceError } from '../../../shared/errors.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { processes } from '../../process/read.ts'
 import { scheduleLateness } from '../../schedule/lateness.ts'
-import { isAmong, type Pause, pausesIn, unpausedKinds } from '../../standstill/pauses.ts'
+import { isAmong, type Pause, pausesIn, unheldKinds } from '../../standstill/pauses.ts'
 
 /** A member is null if the store lacks it, or if `unread` names it. */
 export interface Overview {
@@ -98,7 +98,7 @@ async function ages({ store, parts }: Engine<unknown>): Promise<Ages> {
     found[name] = { oldestMs: ms ?? 0 }
   }
   if (!parts.missing.includes('jobs')) {
-    const due = await unpausedKinds(store, await jobs.overdue())
+    const due = await unheldKinds(store, await jobs.overdue())
     note('operations.due', Math.max(0, ...due.map(({ overdueMs }) => overdueMs)))
     for (const state of ['unknown', 'parked'] as const) {
       note(`operations.${state}`, (await jobs.list({ states: [state], limit: 1 }))[0]?.ageMs)

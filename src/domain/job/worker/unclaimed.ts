@@ -9,7 +9,7 @@
 import type { ClaimableKind, JobStore } from '../../../contracts/store/job.ts'
 import type { Store as WholeStore } from '../../../contracts/store/store.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
-import { unpausedKinds } from '../../standstill/pauses.ts'
+import { unheldKinds } from '../../standstill/pauses.ts'
 import { reportUnclaimed } from '../trouble.ts'
 import type { WorkerReport } from './events.ts'
 
@@ -63,7 +63,7 @@ export class Unclaimed {
     const foreign = (await (this.#sharedLook(nowMs) ?? this.#ownLook(nowMs)))
       .filter((job) => job.overdueMs > 0 && !this.#isOurs(job))
       .map((job) => ({ ...job, version: Math.abs(job.version) }))
-    const waiting = await unpausedKinds(this.#whole, foreign, UNTAKEN_MS)
+    const waiting = await unheldKinds(this.#whole, foreign, UNTAKEN_MS)
     this.#lookedMs = nowMs
     if (nowMs - this.#emittedMs >= REPEAT_MS) {
       this.#emittedMs = nowMs

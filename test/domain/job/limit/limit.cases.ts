@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
-import { ACT, CANCELLED, Shop } from '../cancel/cancel.cases.ts'
+import { ACT, CANCELLED, Gate, Shop } from '../cancel/cancel.cases.ts'
 
 const MINUTE_MS = 60_000
 const PAUSED = { code: 'OPERATION_IN_PROGRESS', message: expect.stringContaining('is paused') }
@@ -73,7 +73,7 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
       { failuresMax: 1, claimsMax: 1 },
     )
     await expect(kind.run(shop.job)).rejects.toMatchObject(PAUSED)
-    expect([await shop.steps(), await stored()]).toMatchObject([[], { failures: 0, claims: 0, reason: 'paused' }])
+    expect([await shop.steps(), await stored()]).toMatchObject([[], { failures: 0, claims: 0 }])
     request = 'right amount'
     await resume()
     await shop.work(kind)
@@ -90,7 +90,7 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
     const kind = shop.define(shop.order(undefined, { delivery, call, patienceMs: MINUTE_MS }))
     await kind.start(shop.job)
     await shop.work(kind)
-    expect([shop.done, await stored()]).toMatchObject([['call'], { failures: 0, reason: 'paused' }])
+    expect([shop.done, await stored()]).toMatchObject([['call'], { failures: 0, dueInMs: 0 }])
     await resume()
     await shop.work(kind)
     expect(shop.done).toEqual(['call', 'call', 'ship'])
@@ -124,6 +124,8 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
     )
     await kind.startMany(jobs(10))
     await Promise.all([1, 2, 3].map(() => shop.work(kind)))
+    // A drain gives up on places that other workers hold for seconds.
+    await shop.work(kind)
     expect(shop.done).toHaveLength(20)
     expect(running.most).toBeLessThanOrEqual(2)
   })
@@ -145,6 +147,27 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
       expect(shop.done).toHaveLength(3)
     },
   )
+
+  test('a backlog behind a limit lacks no worker until its turn passes, and hides no job that does', async () => {
+    const { shop, place, jobs } = await open()
+    const gate = new Gate()
+    const kind = shop.define(() => gate.pass(), { limit: { perSecond: 0.01 } })
+    const unserved = async () => {
+      const { standstills } = await shop.once.admin.standstills({ of: 'operations', stillMs: 0 })
+      return standstills.filter(({ state }) => state === 'no-worker').map(({ version }) => version)
+    }
+    await kind.startMany(jobs(3))
+    await place.advance(10)
+    await shop.define(() => {}, { version: 2 }).start(shop.job)
+    const working = shop.work(kind)
+    await gate.reached
+    expect(await unserved()).toEqual([2])
+    gate.open()
+    await working
+    expect(await unserved()).toEqual([2])
+    await place.advance(2 * MINUTE_MS)
+    expect(await unserved()).toEqual([1, 2])
+  })
 
   test('a limit ends with the code that has set it', async () => {
     const { shop, jobs } = await open()

@@ -62,6 +62,9 @@ export class MongoDueJobs {
         const round = nextRound(untried, limit - taken.length)
         if (round.length === 0) break
         await this.#takeAll(round, kinds, taken, spared)
+        // If the next job took the turn of a spared one, the claim for that one would never find room.
+        const kept = round.flatMap(({ _id, use }) => (use !== undefined && spared?.includes(_id) === true ? use : []))
+        for (const use of kept) for (const other of untried) if (other.use === use) untried.delete(other)
         // One transaction may hold many jobs, and a probe is faster than a wait for each.
         if (!hasProbed && round.every(({ _id }) => this.#locked.has(_id))) {
           hasProbed = true

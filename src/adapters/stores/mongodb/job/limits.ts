@@ -13,6 +13,7 @@ import {
   type KindControls,
   nextTurnInMs,
   TURN_MIN_MS,
+  TURN_TAKEN_MS,
 } from '../../../../contracts/store/job-limits.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/database.ts'
@@ -69,6 +70,13 @@ export class MongoLimits implements KindControls {
     await database.run(DOING, () =>
       database.collection(CONTROLS).updateOne({ _id: controlId('kind', name) }, [{ $set }], { upsert: true }),
     )
+  }
+
+  async limited(): ReturnType<KindControls['limited']> {
+    const database = this.#database
+    const filter = { $expr: { $gt: ['$nextAt', fromNow(-TURN_TAKEN_MS)] } }
+    const found = await database.run(DOING, () => database.collection(CONTROLS).find(filter).toArray())
+    return found.map(({ name, versions = [] }) => ({ name, versions }))
   }
 
   async use(limit: ClaimLimit, leaseMs: number): Promise<LimitUse> {
@@ -139,7 +147,8 @@ export class LimitUse {
 
   get #nextInMs(): number {
     const { nextAt = 0, nextFraction = 0, now } = this.#control
-    return nextTurnInMs(this.#limit, Number(nextAt) - Number(now) + nextFraction, this.#own.length)
+    const inMs = Number(nextAt) - Number(now) + nextFraction
+    return this.#own.length === 0 ? inMs : nextTurnInMs(this.#limit, inMs, this.#own.length)
   }
 
   get #running(): readonly Place[] {

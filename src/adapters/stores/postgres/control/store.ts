@@ -5,6 +5,8 @@
  */
 
 import type { ControlPart, ControlStore } from '../../../../contracts/store/control.ts'
+import { AHEAD_MS } from '../../../../contracts/store/job-ahead.ts'
+import { pause } from '../../../../shared/waiting.ts'
 import { withDataIfAllowed } from '../connection/closed-data.ts'
 import { Connections } from '../connection/connections.ts'
 import type { PgClient, PgPool, PgStatement } from '../connection/handle.ts'
@@ -22,6 +24,8 @@ export function controlStore(pool: PgPool, settings: PostgresSettings): ControlS
   return {
     async pause(target, forMs, act) {
       await runner.change(sql.pause({ ...target, ...act, forMs: forMs ?? null }), 'pausing')
+      // Until then a worker may start jobs that it has claimed ahead, without another statement.
+      if (target.part === 'kind') await pause(AHEAD_MS)
     },
     resume: async (target, act) => (await runner.change(sql.resume({ ...target, ...act }), 'resuming')).rows.length > 0,
     pauses: async () =>

@@ -110,7 +110,11 @@ with recursive kinds as (
     pg_catalog.count(*) over (partition by state) as groups
   from grouped
   where state <> 'no-worker' or state = 'no-worker'
-    and since < all(select backlog.since from grouped backlog where backlog.state = 'no-worker' and backlog.runs)
+    and since < all(select backlog.since from grouped backlog where backlog.state = 'no-worker' and backlog.runs
+      -- Other kinds overtake a backlog that waits for its limit.
+      and not exists (
+        select from :schema.control
+        where part = 'kind' and backlog.kind in (name, 'finish:' || name) and next_at > pg_catalog.now() - interval '3 seconds'))
 )
 select ranked.state, ranked.kind as name, ranked.kind_version as version, count, groups, effect, provider_key,
   job.id, scope, payload, failures + claims as attempts, reason as last_error,

@@ -28,6 +28,13 @@ export function kindControls<C extends PgClient>(runner: StatementRunner<C>, sch
       looks.set(name, { atMs, isPaused })
       return isPaused
     },
+    async limited() {
+      const { rows } = await runner.ask(sql.limited(), 'reading the limits of kinds')
+      return rows.map((row) => ({
+        name: String(row['name']),
+        versions: String(row['versions']).split(',').map(Number),
+      }))
+    },
     async holdBack(name, forMs) {
       await runner.ask(sql.holdBack({ name, forMs }), 'holding a kind back')
     },

@@ -5,6 +5,7 @@ import type pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { PgStatement } from '../../../../../src/adapters/stores/postgres/connection/handle.ts'
 import * as claims from '../../../../../src/adapters/stores/postgres/job/claims.sql.ts'
+import * as controls from '../../../../../src/adapters/stores/postgres/job/controls.sql.ts'
 import { limitValues } from '../../../../../src/adapters/stores/postgres/job/controls.ts'
 import * as effects from '../../../../../src/adapters/stores/postgres/job/effects.sql.ts'
 import * as inserts from '../../../../../src/adapters/stores/postgres/job/inserts.sql.ts'
@@ -35,6 +36,7 @@ const UNFINISHED = 5_000
 const schema = '"effectively_once"'
 const sql = {
   ...claims.statements(schema),
+  ...controls.statements(schema),
   ...effects.statements(schema),
   ...inserts.statements(schema),
   ...leases.statements(schema),
@@ -162,6 +164,9 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
       waits: true,
     }),
   ],
+  ['isPaused', sql.isPaused({ name: 'k1' })],
+  ['holdBack', sql.holdBack({ name: 'k1', forMs: 1 })],
+  ['limited', sql.limited()],
   ['overdue', sql.overdue()],
   ['storeStep', sql.storeStep(step)],
   ['removeExpired', sql.removeExpired(lease)],
@@ -180,6 +185,10 @@ test.each(STATEMENTS)('%s reads no table of ours from end to end', async (_name,
 /** Statements that are one call of a function of ours; its scans are counted. */
 const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['claimDue', () => claimOf7],
+  [
+    'claimDue of a limited kind',
+    () => sql.claimDue({ ...claim, limitOf: [1], limited: ['k1'], everyMs: [0], concurrency: [3] }),
+  ],
   ['discardPlans', () => sql.discardPlans()],
   ['gate', () => sql.gate({ ...step, timeoutMs: '1000', tag: 7 })],
   ['seal', () => sql.seal({ ...step, transactionId: null })],

@@ -7,8 +7,10 @@
 import { CALL_FAILS_MS } from '../../../../../contracts/store/inspector.ts'
 import { LOOKS_PROVEN } from '../../../../../contracts/store/job.ts'
 import { keyInPayload } from '../../../../../contracts/store/job-key.ts'
+import { controlName } from '../../../../../contracts/store/job-limits.ts'
 import type { Document } from '../../driver.ts'
 import { JOBS, type JobDocument, STEPS, UNACCOUNTED, UNACCOUNTED_FORMAT, UNFINISHED } from '../../job/documents.ts'
+import { MongoLimits } from '../../job/limits.ts'
 import { OPERATION_FORMAT } from '../../operation/documents.ts'
 import { aggregated, firstOf, firstRows, type Group, groupsOf, isBy, type Look } from './groups.ts'
 import { suspectIds } from './suspects.ts'
@@ -146,7 +148,7 @@ function someStep(condition: Document): Document {
 
 /**
  * A job may run for hours, so it counts as hanging only while others wait. Workers take the oldest job first, so younger jobs
- * of any kind may wait for the backlog of a kind that runs.
+ * of any kind may wait for the backlog of a kind that runs, unless that waits for its limit.
  */
 async function withoutBacklogs(look: Look, groups: readonly Group[], held: readonly string[]): Promise<Group[]> {
   const due = groups.filter(({ state }) => state === 'no-worker')
@@ -155,8 +157,11 @@ async function withoutBacklogs(look: Look, groups: readonly Group[], held: reado
     { $match: { _id: { $in: held } } },
     { $group: { _id: ['$job.kind', '$job.version'] } },
   ])
-  const backlogs = due.filter(({ first }) =>
-    running.some(({ _id }) => _id[0] === first.name && _id[1] === first.version),
+  const limited = running.length === 0 ? [] : await new MongoLimits(look.database).limited()
+  const backlogs = due.filter(
+    ({ first }) =>
+      !limited.some(({ name }) => name === controlName(first.name ?? '')) &&
+      running.some(({ _id }) => _id[0] === first.name && _id[1] === first.version),
   )
   return groups.filter(
     ({ state, since }) => state !== 'no-worker' || backlogs.every((backlog) => since < backlog.since),
