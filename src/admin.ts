@@ -51,6 +51,7 @@ import type {
 } from './domain/admin/repair/quarantine.ts'
 import type { RedriveOptions } from './domain/admin/repair/redrive.ts'
 import type { RetireReference } from './domain/admin/repair/retire.ts'
+import type { SignalOptions } from './domain/admin/repair/signal.ts'
 import type { UndoReference } from './domain/admin/repair/undo.ts'
 import type { DeadLetterReference } from './domain/admin/resend/dead-letters.ts'
 import type { PublishedEvent, PublishedFilter } from './domain/admin/resend/published.ts'
@@ -59,6 +60,7 @@ import type { JobsFilter, JobsPage } from './domain/admin/search/jobs.ts'
 import type { FindQuery, Hits } from './domain/admin/search/query.ts'
 import type { Timeline, TimelineReference } from './domain/admin/timeline/timeline.ts'
 import type { Reconciled } from './domain/effect/options.ts'
+import type { SignalAnswer } from './domain/job/wait/signal.ts'
 import type { RouteCounts } from './domain/operation/route-counts.ts'
 import type { ProcessFilter } from './domain/process/read.ts'
 import type { Horizon } from './domain/retention/horizon.ts'
@@ -102,6 +104,13 @@ export interface LiveAdmin extends OnceAdmin {
    * @throws {TypeError} An invalid filter, or a store that cannot browse jobs.
    */
   jobs(filter?: JobsFilter): Promise<JobsPage>
+  /** Sends an unfinished job a signal, as `kind.signal` does. Written to the audit log, and cannot be undone. */
+  signal(
+    reference: OperationReference,
+    name: string,
+    value: unknown,
+    options: SignalOptions,
+  ): Promise<SignalAnswer | 'busy' | 'changed'>
   /**
    * Pauses a kind, a listener or a consumer in all processes. Its work waits, and nothing fails. Written to the audit log.
    *

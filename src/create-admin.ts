@@ -23,6 +23,7 @@ const LATER = [
   'redrive',
   'finish',
   'cancel',
+  'signal',
   'pause',
   'resume',
   'unaccounted',

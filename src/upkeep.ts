@@ -31,6 +31,7 @@ import { discardMessages, quarantined, redriveMessages } from './domain/admin/re
 import { redrive } from './domain/admin/repair/redrive.ts'
 import { resolve } from './domain/admin/repair/resolve.ts'
 import { retire } from './domain/admin/repair/retire.ts'
+import { signal } from './domain/admin/repair/signal.ts'
 import { undo } from './domain/admin/repair/undo.ts'
 import { resendDeadLetters } from './domain/admin/resend/dead-letters.ts'
 import { resend } from './domain/admin/resend/history.ts'
@@ -72,6 +73,7 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
     resolve: onOperation('resolve', resolve) as LiveAdmin['resolve'],
     redrive: onOperation('redrive', redrive) as LiveAdmin['redrive'],
     finish: onOperation('finish', finish) as LiveAdmin['finish'],
+    signal: onOperation('signal', signal),
     cancel: onOperation('cancel', cancel) as LiveAdmin['cancel'],
     pause: onOperation('pause', pause),
     resume: onOperation('resume', resume),

@@ -156,6 +156,7 @@ export function NoResend({
 
 function isComplete(act: Act): boolean {
   if (act.act === 'resolve') return act.proof === 'notApplied' || (act.proof === 'found' && Boolean(act.result))
+  if (act.act === 'signal') return Boolean(act.value)
   return act.act !== 'finish' || Boolean(act.job)
 }
 
@@ -193,6 +194,10 @@ function Details({ act, onChange }: { readonly act: Act; readonly onChange: (act
         />
       </>
     )
+  }
+  if (act.act === 'signal') {
+    const hint = `JSON for the signal ${visible(act.name)}, as its usual sender would give it.`
+    return <Json label="Value" hint={hint} value={act.value} onChange={(value) => onChange({ ...act, value })} />
   }
   if (act.act !== 'resolve') return null
   // An override is given for one proof, and must not carry over to another.

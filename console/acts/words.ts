@@ -9,6 +9,7 @@ import type { Act } from '../../tools/console/protocol.ts'
 const VERBS: Readonly<Record<Act['act'], readonly [verb: string, object: string]>> = {
   resolve: ['Resolve', 'the operation'],
   redrive: ['Redrive', 'the operation'],
+  signal: ['Signal', 'the job'],
   acceptChanged: ['Accept', 'the changed requests'],
   cancel: ['Abort', 'the operation'],
   finish: ['Finish', 'the operation with a job'],

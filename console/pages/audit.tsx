@@ -20,6 +20,7 @@ const ACTS = [
   'redrive',
   'discard',
   'cancel',
+  'signal',
   'pause',
   'resume',
   'finish',

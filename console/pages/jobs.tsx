@@ -22,6 +22,7 @@ const STATES: Readonly<Record<NonNullable<JobsFilter['state']>, string>> = {
   running: 'Running',
   retrying: 'Retrying',
   delayed: 'Delayed',
+  waiting: 'In a wait or sleep',
   unknown: 'Result unknown',
   parked: 'Parked',
   succeeded: 'Succeeded',
@@ -73,12 +74,18 @@ function Jobs({ jobs }: { readonly jobs: readonly ListedJob[] }) {
       <Name text={key ?? id} />
     </a>
   )
-  const badges = ({ state, cancelled }: ListedJob) => (
+  const badges = ({ state, cancelled, wait }: ListedJob) => (
     <>
-      <State state={state} /> {cancelled && <Badge>aborted</Badge>}
+      {wait ? (
+        <Badge>{`${wait.for === 'signal' ? 'waits for' : 'sleeps in'} ${wait.name}`}</Badge>
+      ) : (
+        <State state={state} />
+      )}{' '}
+      {cancelled && <Badge>aborted</Badge>}
     </>
   )
-  const redrive = ({ id, state, dueAtMs }: ListedJob) => {
+  const redrive = ({ id, state, dueAtMs, wait }: ListedJob) => {
+    if (wait) return wait.for === 'signal' && <ActButton act={{ act: 'signal', id, name: wait.name }} />
     const isDelayed = state !== 'due' && dueAtMs !== null
     return (isDelayed || state === 'parked') && <ActButton act={{ act: 'redrive', id, isDelayed }} />
   }

@@ -57,6 +57,10 @@ declare const app: import('express').Express, scope: () => string`,
   'docs/reference/guarded-pool.md': `
 import { outside } from 'effectively-once/postgres'
 declare const reason: string`,
+  'docs/guides/waits.md': `
+import { rejected, type SignalName } from 'effectively-once'
+declare const DAY: number, scope: string, key: string, id: string
+declare const startRefund: (id: string) => Promise<void>, ship: () => Promise<void>`,
   'docs/guides/jobs.md': `
 declare const handlerOfVersion2: ${HANDLER}, handlerOfVersion1: ${HANDLER}
 declare const sendInvoice: ${HANDLER}, checkOut: ${HANDLER}

@@ -34,6 +34,7 @@ import { standstillMutants } from './standstills.ts'
 import { startMutants } from './start.ts'
 import { storedDataMutants } from './stored-data.ts'
 import { tenureMutants } from './tenure.ts'
+import { waitMutants } from './waits.ts'
 import { webhookMutants } from './webhooks.ts'
 import { workerMutants } from './worker.ts'
 
@@ -62,6 +63,7 @@ export const mutants: readonly Mutant[] = [
   ...compensationMutants,
   ...cancelMutants,
   ...endingMutants,
+  ...waitMutants,
   ...refusedMutants,
   ...exportMutants,
   ...comparisonMutants,

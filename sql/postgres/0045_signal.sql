@@ -10,6 +10,21 @@ alter table :schema.operation add column waits_until timestamptz;
 -- The number of signals that it has taken; null if none.
 alter table :schema.operation add column signals smallint;
 
+-- A role that may read the state of an operation by a grant on that column needs the first two for `list`.
+do $grants$
+declare
+  v_role text;
+begin
+  for v_role in
+    select distinct case when granted.grantee = 0 then 'public' else granted.grantee::regrole::text end
+    from pg_catalog.pg_attribute, pg_catalog.aclexplode(attacl) granted
+    where attrelid = ':schema.operation'::regclass and attname = 'state' and granted.privilege_type = 'SELECT'
+  loop
+    execute pg_catalog.format('grant select (waits_for, waits_until) on %s to %s', ':schema.operation'::regclass, v_role);
+  end loop;
+end
+$grants$;
+
 -- Answers in JSON, like src/contracts/store/signal-answer.ts. p_actor null: not audited.
 -- A function, because only a statement that begins after the row's lock sees a time-out that was committing.
 create function :schema.job_signal(p_id uuid, p_kind text, p_name text, p_result text, p_result_version integer,

@@ -17,8 +17,8 @@ import {
   currentOutbox,
   type Job,
   type LiveOnce,
+  type LiveOp,
   notApplied,
-  type Op,
   outside,
 } from '../../src/index.ts'
 import { memoryBroker } from '../../tools/memory/broker/index.ts'
@@ -162,7 +162,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
   // The handler stays open until `close`, so that its steps can be called.
   let close = () => {}
   let running: Promise<unknown> | undefined
-  const op = await new Promise<Required<Op<pg.PoolClient>>>((resolve) => {
+  const op = await new Promise<LiveOp<pg.PoolClient>>((resolve) => {
     running = once.run(fresh(), (given) => {
       resolve(given)
       return new Promise<void>((end) => {
@@ -181,6 +181,8 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'kind.startIn': joins((tx) => kind.startIn(tx, fresh())),
     'kind.startMany': joins(() => kind.startMany([fresh()])),
     'kind.cancel': joins(() => kind.cancel(fresh())),
+    'kind.signal': joins(() => kind.signal(fresh(), 'paid', 1)),
+    'kind.signalIn': joins((tx) => kind.signalIn(tx, fresh(), 'paid', 1)),
     'kind.run': refused('walk.run', () => kind.run(fresh())),
     'once.transaction': refused('once.transaction', () => once.transaction(fresh(), () => 1)),
     'once.statement': refused('once.statement', () => once.statement(fresh(), { text: 'select 1' })),
@@ -203,6 +205,8 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.subscribe': local(() => once.subscribe(() => {})()),
     'once.check': tables(() => once.check()),
     'op.transaction': refused('A step', () => op.transaction('a', () => 1)),
+    'op.waitFor': refused('A step', () => op.waitFor('f', { timeoutMs: 1 })),
+    'op.sleep': refused('A step', () => op.sleep('g', 1)),
     'op.memo': refused('A step', () => op.memo('b', () => 1)),
     'op.resource': refused('A step', () => op.resource('order/7')),
     'op.effect': refused('A step', () => op.effect('c', { request: 1, delivery: 'at-most-once', call: async () => 1 })),
@@ -252,6 +256,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.admin.processes': reads(() => admin.processes()),
     'once.admin.routeCounts': local(() => admin.routeCounts()),
     'once.admin.cancel': act(() => admin.cancel(missing, by)),
+    'once.admin.signal': act(() => admin.signal(missing, 'paid', 1, by)),
     'once.admin.finish': act(() => admin.finish(missing, { job: 'walk' }, by)),
     'once.admin.undo': act(() => admin.undo({ redrive: missing }, by)),
     'once.admin.erase': act(() => admin.erase({ scope: 'missing' }, by)),

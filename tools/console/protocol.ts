@@ -229,6 +229,8 @@ export type Act =
     }
   /** With `isDelayed`, the page calls it "Run now". */
   | { readonly act: 'redrive'; readonly id: string; readonly isDelayed?: boolean | undefined }
+  /** `value` is JSON text. */
+  | { readonly act: 'signal'; readonly id: string; readonly name: string; readonly value?: string | undefined }
   | { readonly act: 'acceptChanged'; readonly id: string }
   | { readonly act: 'cancel'; readonly id: string; readonly resend?: boolean | undefined }
   | {

@@ -102,6 +102,7 @@ export {
   type TcpProxyOptions,
   tcpProxy,
 } from '../services/tcp-proxy.ts'
+export { passTime } from './pass-time.ts'
 export {
   type FakeProvider,
   type FakeProviderOptions,

@@ -39,11 +39,11 @@ export async function resetData(once: object): Promise<void> {
       `resetData cannot empty the store "${store.name}"; give each test its own database or container`,
     )
   }
-  await refuseUnlessForTests(engine, await wiper.environment?.())
+  await refuseUnlessForTests('resetData', engine, await wiper.environment?.())
 
   // The second pass removes the writes of a handler that started between the first wait and its wipe.
   for (let passes = registry.parts.length > 0 ? 2 : 1; passes > 0; passes -= 1) {
-    await idle(engine)
+    await idle('resetData', engine)
     await wipe(engine, wiper)
   }
 }
@@ -65,22 +65,26 @@ async function wipe({ store, registry, repeats }: Engine<unknown>, wiper: Wiper)
   }
 }
 
-async function refuseUnlessForTests({ store }: Engine<unknown>, environment: string | undefined): Promise<void> {
+export async function refuseUnlessForTests(
+  caller: string,
+  { store }: Engine<unknown>,
+  environment: string | undefined,
+): Promise<void> {
   if (environment !== undefined && !environment.startsWith('test')) {
-    throw new TypeError(`resetData refuses this database, because its environment is "${environment}" and not "test"`)
+    throw new TypeError(`${caller} refuses this database, because its environment is "${environment}" and not "test"`)
   }
   const rows = (await (await store.processes?.())?.read(IN_USE_MS, 1)) ?? []
   if (rows.length > 0) {
     throw new TypeError(
-      'resetData refuses this database, because a process outside tests used it in the last 5 minutes',
+      `${caller} refuses this database, because a process outside tests used it in the last 5 minutes`,
     )
   }
 }
 
-async function idle(engine: Engine<unknown>): Promise<void> {
+export async function idle(caller: string, engine: Engine<unknown>): Promise<void> {
   const late = new AbortController()
   const { signal } = late
-  const cancel = after(IDLE_MS, () => late.abort(new Error(`resetData: work was still running after ${IDLE_MS} ms`)))
+  const cancel = after(IDLE_MS, () => late.abort(new Error(`${caller}: work was still running after ${IDLE_MS} ms`)))
   try {
     for (const one of engine.registry.parts) if (one.state() === 'running') await one.part?.drain?.(signal)
     while (!isIdle(engine)) {

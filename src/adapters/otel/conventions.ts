@@ -70,20 +70,23 @@ export function resultOf({ event }: OnceEvent): string {
   return event.slice(event.indexOf('.') + 1)
 }
 
-/** The value of `error.type`; undefined if the result is not a failure, or the message only waits for an earlier one. */
+/** The value of `error.type`; undefined if the result is not a failure, as if a message waits for an earlier one, or a job for a signal. */
 export function errorType(part: string, result: string, reason: string | undefined): string | undefined {
-  if (reason === 'behind') return undefined
+  if (reason === 'behind' || (part === 'job' && result === 'waiting')) return undefined
   return FAILURES.has(result) || (part === 'consumer' && result === 'mismatch') ? (reason ?? result) : undefined
 }
 
 /** For spans only, because these values are not bounded. */
-export function addFacts(to: Attributes, part: Part, { id, reason, attempt, count, type, identity }: EventFacts): void {
+export function addFacts(to: Attributes, part: Part, facts: EventFacts): void {
+  const { id, reason, attempt, count, type, identity, waitsFor, untilMs } = facts
   const isMessage = isMessaging(part)
   if (id !== undefined) to[isMessage ? 'messaging.message.id' : 'effectively_once.id'] = id
   if (reason !== undefined) to['effectively_once.reason'] = reason
   if (attempt !== undefined) to['effectively_once.attempt'] = attempt
   if (count !== undefined && !isMessage) to['effectively_once.count'] = count
   if (type !== undefined) to['effectively_once.message.type'] = type
+  if (waitsFor !== undefined) to['effectively_once.wait.name'] = waitsFor
+  if (untilMs !== undefined) to['effectively_once.wait.until'] = new Date(untilMs).toISOString()
   if (identity === undefined) return
   const { key, scope, correlationId } = identity
   if (key !== undefined) to['effectively_once.key'] = key

@@ -24,6 +24,8 @@ export interface PagedJob extends Position, Pick<OperationRow, 'scope' | 'state'
   readonly createdAtMs: number
   readonly isHeld: boolean
   readonly isExpired: boolean
+  /** The `endName` of its wait (./signal.ts). */
+  readonly waitsFor?: string | null | undefined
 }
 
 /** A payload may have megabytes. It begins with the key, which has 255 bytes at most before they are escaped. */

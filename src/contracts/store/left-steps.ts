@@ -16,12 +16,14 @@ export type Verdict = 'settled' | LeftCause
 /** By the name of the step. */
 export type Verdicts = ReadonlyMap<string, Verdict>
 
-/** A rejected operation with left steps. Payload and facts may be encrypted. */
+/** An operation with left steps. Payload and facts may be encrypted. */
 export interface LeftOperation {
   readonly id: string
   readonly scope: string
   readonly kind: string | null
   readonly payload: string | null
+  /** A success leaves only signals. */
+  readonly hasSucceeded: boolean
   /** All its calls that took effect, in their order. */
   readonly calls: readonly { readonly name: string; readonly facts: string | null }[]
 }

@@ -56,6 +56,7 @@ export type UndoAnswer =
 /**
  * - `redriven`: a job is due. A request or `once.run` is no longer parked, and continues when its caller retries.
  * - `needsRetry`: a request or `once.run` that is not parked. Only its caller's retry continues it.
+ * - `busy`: a process is working on it, or it is in `op.waitFor` or `op.sleep`.
  * - `alreadyDue`: the job only waits for a worker.
  */
 export type RedriveAnswer = 'redriven' | 'notFound' | 'busy' | 'needsRetry' | 'alreadyDue'

@@ -40,6 +40,10 @@ export function withWait(end: unknown): { readonly wait: Wait } | undefined {
   return what === 'signal' || what === 'time' ? { wait: { name, for: what } } : undefined
 }
 
+export function isEndOfWait({ position }: { readonly position: number }): boolean {
+  return position === END_POSITION
+}
+
 export interface StoredEnd {
   /** Null after an erasure. */
   readonly result: string | null

@@ -1,5 +1,5 @@
 /**
- * Wiper: empties the database of a test. Only `resetData` calls it, after its checks.
+ * Wiper: changes the database of a test. Only `resetData` and `passTime` call it, after their checks.
  *
  * @module
  */
@@ -13,4 +13,6 @@ export interface Wiper {
    * @param keptStreams - Ids of lines of progress that stay too.
    */
   wipe(keptStreams: readonly string[]): Promise<void>
+  /** @internal Makes the unfinished jobs older, and those without an owner due so much earlier. */
+  ageJobs?(ms: number): Promise<void>
 }

@@ -22,6 +22,8 @@ const DONE: readonly string[] = [
   'accounted',
   'discarded',
   'undone',
+  'delivered',
+  'early',
   'paused',
   'unknownName',
   'resumed',

@@ -7,9 +7,9 @@
 import type { Command } from 'commander'
 import type { ActNotice } from '../../../src/domain/admin/act.ts'
 import type { FinishingJob } from '../../../src/domain/admin/repair/hand-over.ts'
-import { losesDigits } from '../../../src/shared/exact-json.ts'
 import { type ActFlags, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
+import { jsonFlag } from '../json-flag.ts'
 import { withOnce } from '../with-once.ts'
 
 interface FinishFlags extends ActFlags {
@@ -28,25 +28,13 @@ export function finish(program: Command, io: CliIo): void {
     .option(...IF_VERSION)
     .action(async (id: string, flags: FinishFlags) => {
       const { job, key, actor, reason, ifVersion } = flags
-      const given = { job, key, payload: payloadOf(flags), status: statusOf(flags) }
+      const given = { job, key, payload: jsonFlag('--payload', flags.payload), status: statusOf(flags) }
       let message = ''
       const act = { actor, reason, ifVersion, onNotice: (notice: ActNotice) => (message = notice.message) }
       const result = await withOnce(flags, io, (once) => once.admin.finish({ id }, given, act))
       if (result.answer !== 'queued') throw new Error(`${result.answer}: ${message}`)
       for (const line of flags.json === true ? [JSON.stringify(result)] : message.split('\n')) io.out(line)
     })
-}
-
-function payloadOf({ payload }: FinishFlags): unknown {
-  if (payload === undefined) return undefined
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(payload)
-  } catch {
-    throw new UsageError('--payload takes JSON, for example \'{"cart":"cart-1"}\'')
-  }
-  if (losesDigits(payload)) throw new UsageError('--payload has a number that would lose digits; put it in quotes')
-  return parsed
 }
 
 function statusOf({ status }: FinishFlags): FinishingJob['status'] {

@@ -6,6 +6,7 @@
 
 import { type Command, Option } from 'commander'
 import { JOB_STATES, type JobsFilter, type JobsPage } from '../../../src/domain/admin/search/jobs.ts'
+import { waitWords } from '../../../src/domain/job/step/waiting.ts'
 import type { CliIo } from '../io.ts'
 import { withSameTarget } from '../list/same-target.ts'
 import { SCOPE_FILTER } from '../scope-flag.ts'
@@ -15,7 +16,7 @@ import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 export function jobs(program: Command, io: CliIo): void {
   onceOptions(program.command('jobs').description('list jobs by kind and state, with key and due time'))
-    .addOption(new Option('--state <state>', 'default: processing, which stands for the next four').choices(JOB_STATES))
+    .addOption(new Option('--state <state>', 'default: processing, which stands for the next five').choices(JOB_STATES))
     .option('--kind <kind>', 'the kind of job')
     .option(...SCOPE_FILTER)
     .option('--limit <n>', 'jobs (default: 100; at most 1000)', wholeNumber)
@@ -39,14 +40,17 @@ function jobsText(page: JobsPage): string {
   const next: NextStep[] = []
   if (page.jobs.some(({ state }) => state === 'delayed'))
     next.push(['To run a delayed job now', actCommand('redrive ID')])
+  if (page.jobs.some(({ wait }) => wait?.for === 'signal'))
+    next.push(['To send a signal that was lost', actCommand('signal ID NAME --value JSON')])
   if (page.after !== undefined) next.push(['To see more, add this option', `--after ${page.after}`])
   return tableText({
     title: 'Jobs',
     columns: ['ID', 'STATE', 'KIND', 'SCOPE', 'KEY', 'REFERENCE', 'CREATED', 'DUE'],
-    rows: page.jobs.map(({ id, state, cancelled, kind, scope, key, reference, createdAtMs, dueAtMs }) => {
+    rows: page.jobs.map(({ id, state, cancelled, kind, scope, key, reference, createdAtMs, dueAtMs, wait }) => {
+      const words = wait === undefined ? state : waitWords(wait)
       return [
         id,
-        cancelled ? `${state}, cancelled` : state,
+        cancelled ? `${words}, cancelled` : words,
         kind,
         scope,
         key,

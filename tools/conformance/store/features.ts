@@ -11,7 +11,7 @@ import type { StoreTraits } from '../../../src/contracts/store/traits.ts'
 export type StoreFeature =
   | ('outbox' | 'inbox' | 'jobs' | 'progress' | 'eraser' | 'repairs' | 'statement' | 'in')
   | ('jobs.cancel' | 'jobs.latest' | 'jobs.latestIn' | 'jobs.end')
-  | ('jobs.park' | 'jobs.handOver' | 'jobs.effect' | 'jobs.controls')
+  | ('jobs.park' | 'jobs.handOver' | 'jobs.effect' | 'jobs.signal' | 'jobs.controls')
   | ('inbox.readResult' | 'inbox.firstContent' | 'outbox.writers' | 'progress.schedules')
   | ('exclusive' | 'detectsOtherPayload' | 'showsRunning' | 'batches' | 'provesNoCommit')
   | ('purges' | 'asksLate' | 'waitsForLocks')
@@ -31,6 +31,7 @@ const FEATURES: Readonly<Record<StoreFeature, Offer>> = {
   'jobs.latest': (store) => store.jobs?.latest !== undefined,
   'jobs.latestIn': (store) => store.jobs?.latestIn !== undefined,
   'jobs.end': (store) => store.jobs?.end !== undefined,
+  'jobs.signal': (store) => store.jobs?.signal !== undefined,
   'jobs.park': (store) => store.jobs?.park !== undefined,
   'jobs.handOver': (store) => store.jobs?.handOver !== undefined,
   'jobs.effect': (store) => store.jobs?.effect !== undefined,

@@ -17,6 +17,7 @@ import { jobOperatorCases } from './job-operator.cases.ts'
 import { jobParkCases } from './job-park.cases.ts'
 import { jobRepairCases } from './job-repair.cases.ts'
 import { jobReplaceCases } from './job-replace.cases.ts'
+import { jobSignalCases } from './job-signal.cases.ts'
 import { jobStepCases } from './job-step.cases.ts'
 import { jobDigestCases } from './member-digests.cases.ts'
 import { type StoreCase, suite } from './suite.ts'
@@ -31,6 +32,7 @@ const cases: readonly StoreCase[] = [
   ...jobCancelCases,
   ...jobHandOverCases,
   ...jobParkCases,
+  ...jobSignalCases,
   ...jobReplaceCases,
   ...jobFormerKeyCases,
   ...jobCallCases,

@@ -33,6 +33,10 @@ export function commandOf(act: Act, person: Person, version: string | null): str
     }
     case 'redrive':
       return on(act.act, act.id)
+    case 'signal':
+      return on(`signal ${shellWord(act.id)}`, act.name, {
+        value: act.value ? oneLine(jsonOf('value', act.value)) : 'JSON',
+      })
     case 'acceptChanged':
       return on('redrive', act.id, { 'accept-changed': true })
     case 'cancel':

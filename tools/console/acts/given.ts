@@ -30,6 +30,7 @@ const PROOF = { proof: optional(oneOf('found', 'notApplied')), result: optional(
 const ACTS: Readonly<Record<Act['act'], Shape>> = {
   resolve: { id: text, effect: optional(text), ...PROOF },
   redrive: { id: text, isDelayed: optional(flag) },
+  signal: { id: text, name: text, value: optional(text) },
   acceptChanged: { id: text },
   cancel: { id: text, resend: optional(flag) },
   finish: { id: text, job: optional(text), payload: optional(text), status: optional(text) },
@@ -60,7 +61,7 @@ export function checkReason(reason: string): void {
 }
 
 /** @param what - The field's name in the page. */
-export function jsonOf(what: 'result' | 'payload', json = ''): unknown {
+export function jsonOf(what: 'result' | 'payload' | 'value', json = ''): unknown {
   let value: unknown
   try {
     value = JSON.parse(json)

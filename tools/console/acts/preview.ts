@@ -56,6 +56,8 @@ async function foresee(admin: OnceAdmin, act: Act, seen: Seen): Promise<Foreseen
   switch (act.act) {
     case 'resolve':
       return await resolving(admin, act, seen.operation)
+    case 'signal':
+      return await tried({ ...act, value: act.value || 'null' })
     case 'acceptChanged':
       return await tried(act, said.CHANGE_ACCEPTED)
     case 'cancel': {

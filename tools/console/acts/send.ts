@@ -18,14 +18,12 @@ type Sent = Omit<Acted, 'undo'>
 type By = VersionedActOptions & DryRunOptions
 /** Any other act would ignore `dryRun`, and take place. */
 export type Triable = Act & {
-  readonly act: 'redrive' | 'acceptChanged' | 'cancel' | 'finish' | 'redriveMessage' | 'undo'
+  readonly act: 'redrive' | 'acceptChanged' | 'cancel' | 'finish' | 'signal' | 'redriveMessage' | 'undo'
 }
 
 /** After `unaccounted` the call is listed, which is a change too. */
-const DONE =
-  'resolved unaccounted redriven queued cancelled cancelling discarded accounted undone paused unknownName resumed'.split(
-    ' ',
-  )
+const DONE = `resolved unaccounted redriven queued cancelled cancelling delivered early discarded accounted undone
+  paused unknownName resumed`.split(/\s+/)
 
 export const dryRun = (admin: OnceAdmin, act: Triable): Promise<Sent> =>
   send(admin, act, { actor: 'console', reason: 'dry run', dryRun: true })
@@ -55,6 +53,8 @@ async function call(admin: OnceAdmin, act: Act, by: By): Promise<string> {
     }
     case 'redrive':
       return await admin.redrive({ id: act.id }, by)
+    case 'signal':
+      return await (admin as LiveAdmin).signal({ id: act.id }, act.name, jsonOf('value', act.value), by)
     case 'acceptChanged':
       return await admin.redrive({ id: act.id }, { ...by, acceptChanged: true })
     case 'cancel':

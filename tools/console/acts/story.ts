@@ -113,6 +113,7 @@ function actsOf({ event, id, name, entryId, undo }: TimelineEntry, operation: Sh
     ],
     needsRedrive: [{ act: 'redrive', id }],
     wasRefused: operation?.refused?.state === 'half-done' ? [account] : [{ act: 'redrive', id }, account],
+    awaitsSignal: [{ act: 'signal', id, name: name ?? '' }],
     needsAccount: [account],
     hasOtherCode: [{ act: 'acceptChanged', id }],
     needsCaller: [{ act: 'finish', id }],

@@ -79,7 +79,7 @@ export function memory(): MemoryStore {
     evidence: async () => memoryEvidence(operations.records),
     callFinder: async () => memoryCallFinder(operations.records),
     jobPages: async () => memoryJobPages(operations.records, () => database.now()),
-    wiper: async () => ({ wipe }),
+    wiper: async () => ({ wipe, ageJobs: async (ms) => operations.records.ageJobs(ms) }),
     repairs: memoryRepairs(jobs, outbox, inbox, audit),
     nowMs: () => database.now(),
     begin: () => operations.begin(),

@@ -6,7 +6,7 @@
 
 import type { Position } from '../../../src/contracts/store/finder.ts'
 import type { JobPages, JobRange } from '../../../src/contracts/store/job-pages.ts'
-import { type JobRow, leftMs, type MemoryRecords } from './records.ts'
+import { awaitedBy, type JobRow, leftMs, type MemoryRecords } from './records.ts'
 
 export function memoryJobPages(records: MemoryRecords, now: () => number): JobPages {
   function timeIn(range: JobRange, job: JobRow): number | null {
@@ -26,7 +26,9 @@ export function memoryJobPages(records: MemoryRecords, now: () => number): JobPa
       const rows = records.allJobs().flatMap((job) => {
         const [atMs, { state }] = [timeIn(range, job), records.finished(job.id) ?? job]
         const isHeld = leftMs(job.leaseUntilMs, now()) !== null
-        return atMs === null ? [] : { ...job, state, atMicros: Math.floor(atMs * 1_000), isHeld, isExpired: false }
+        return atMs === null
+          ? []
+          : { ...job, state, atMicros: Math.floor(atMs * 1_000), isHeld, isExpired: false, waitsFor: awaitedBy(job) }
       })
       const rest = rows.filter((row) => order(row, after) > 0)
       return rest.sort(order).slice(0, limit)

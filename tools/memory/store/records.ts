@@ -115,6 +115,14 @@ export class MemoryRecords {
     for (const listed of this.refused.keys()) if (listed >= first && listed <= last) this.refused.delete(listed)
   }
 
+  ageJobs(ms: number): void {
+    for (const job of this.jobs().filter(({ kind }) => kind !== null)) {
+      const dueAtMs = job.leaseUntilMs ?? (job.dueAtMs && job.dueAtMs - ms)
+      const waits = job.waits && { ...job.waits, untilMs: job.waits.untilMs - ms }
+      this.put({ ...job, createdAtMs: job.createdAtMs - ms, dueAtMs, waits })
+    }
+  }
+
   prolong(id: string, ms: number): void {
     const { job, finished } = this.#rows.get(id) ?? {}
     if (finished) this.#rows.set(id, { job, finished: { ...finished, expiresAtMs: finished.expiresAtMs + ms } })

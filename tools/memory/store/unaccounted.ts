@@ -25,7 +25,7 @@ export class MemoryUnaccounted implements Unaccounted {
   /** By operation, its start, effect and provider key. The start is needed because an expired key can be reused. */
   readonly #rows: Map<string, Row> = new Map()
   /** Operations with left steps in the list. They may outlive their records. */
-  readonly #jobs: Map<string, JobRow> = new Map()
+  readonly #jobs: Map<string, JobRow & { readonly hasSucceeded: boolean }> = new Map()
 
   constructor(now: () => number, audit: Audit, log: UndoLog) {
     this.#log = log
@@ -66,7 +66,7 @@ export class MemoryUnaccounted implements Unaccounted {
   listLeft(job: JobRow, unjudged?: LeftCause): void {
     for (const entry of leftEntries(job.id, [...job.steps.values()], unjudged)) {
       this.note(`left ${job.createdAtMs}`, { id: job.id, scope: job.scope, ...entry })
-      this.#jobs.set(job.id, job)
+      this.#jobs.set(job.id, { ...job, hasSucceeded: unjudged === 'signal' })
     }
   }
 
@@ -85,7 +85,14 @@ export class MemoryUnaccounted implements Unaccounted {
     const calls = [...job.steps.values()].flatMap(({ name, state, effect }) =>
       state === 'done' && effect !== undefined ? { name, facts: effect.facts ?? null } : [],
     )
-    return { id, scope: job.scope, kind: job.kind, payload: job.payload, calls }
+    return {
+      id,
+      scope: job.scope,
+      kind: job.kind,
+      payload: job.payload,
+      calls,
+      hasSucceeded: this.#jobs.get(id)?.hasSucceeded === true,
+    }
   }
 
   #hasLeft(id: string): boolean {

@@ -16,6 +16,7 @@ const DEEDS: ReadonlyMap<string, string> = new Map(
     'operation.close': 'closed the refused job',
     'operation.finish': 'gave the operation to a job',
     'operation.cancel': 'cancelled the operation',
+    'operation.signal': 'sent the job a signal',
     'operation.erase': 'erased the data of operations',
     'operation.read': 'read the data of the operation',
     'effect.resolve': 'set the result of the call',

@@ -10,6 +10,7 @@ import type { AuditEntry } from '../../../contracts/store/inspector.ts'
 import type { JobSummary } from '../../../contracts/store/job.ts'
 import { type JobEvent, type JobRecord, LOOKS_PROVEN, type StepRecord } from '../../../contracts/store/job.ts'
 import { keyInPayload } from '../../../contracts/store/job-key.ts'
+import { isEndOfWait } from '../../../contracts/store/signal.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted, isEncryptedEverywhere } from '../../../encryption/text.ts'
@@ -86,7 +87,7 @@ export interface ShownOperation {
     'kind' | 'version' | 'cancelled' | 'ageMs' | 'leaseLeftMs' | 'dueInMs' | 'failures' | 'reason'
   > | null
   readonly steps: readonly ShownStep[]
-  /** The steps that its rejection has left, until a person accounts for them. */
+  /** The steps and signals that it has left, until a person accounts for them. */
   readonly listed?: readonly ListedCall[] | undefined
   /** Set while it is listed as refused. It then has its key and payload. */
   readonly refused?: RefusedJob | undefined
@@ -110,13 +111,14 @@ export async function show(
   const version = await versionOf(store, id)
   const job = await store.jobs.find(id)
   const live = job ?? (await peek(store, id, 'partition' in reference ? reference.partition : undefined))
-  const mayHaveLeft = live === undefined || live.state === 'rejected'
+  const steps = await store.jobs.steps(id, { mayBeStale: true })
+  const mayHaveLeft = live === undefined || live.state === 'rejected' || steps.some(isEndOfWait)
   const [left] = mayHaveLeft ? ((await store.jobs.left?.operations([id])) ?? []) : []
   const refused = mayHaveLeft ? await store.jobs.refused?.find(id) : undefined
   const kept = left ?? refused
-  const record = live ?? (kept && { scope: kept.scope, state: 'rejected' as const })
+  const record =
+    live ?? (kept && { scope: kept.scope, state: left?.hasSucceeded ? ('succeeded' as const) : ('rejected' as const) })
   if (record === undefined) return undefined
-  const steps = await store.jobs.steps(id, { mayBeStale: true })
   const resource = resourceOf(record, steps, id, ring)
   const shown = {
     id,

@@ -50,10 +50,15 @@ export async function outcomeFromOutside<Tx>(
  *
  * @throws {OnceError} SECRET_MISSING.
  */
-function ringOf<Tx>(engine: Engine<Tx>, text: string | null, place: string): KeyRing | undefined {
+export function ringOf<Tx>(
+  engine: Engine<Tx>,
+  text: string | null,
+  place: string,
+  needsKeys = false,
+): KeyRing | undefined {
   if (!isEncrypted(text)) return engine.ring
   const ring = knownRings(engine).find((one) => opens(text, place, one))
-  if (ring === undefined && engine.ring === undefined && !isEncryptedEverywhere(text)) {
+  if (ring === undefined && !needsKeys && engine.ring === undefined && !isEncryptedEverywhere(text)) {
     engine.reporter.report(
       'result-not-encrypted',
       'a result that once.admin.resolve has attached is stored unencrypted: this process does not know the keys of the operation. ' +

@@ -14,6 +14,7 @@ import { checkVersion, unlessChanged } from '../evidence/version.ts'
 import { heldLines } from '../held-advice.ts'
 import { idOf, type OperationReference } from '../reference.ts'
 import { MAY_HAVE_PAID, OWN_KEY_STAYS, SENT_AGAIN } from '../refused/notices.ts'
+import { notShortened, openWait } from '../wait-advice.ts'
 import { explain, nextLine, openCallsOf, undoLine } from './explain.ts'
 import { CHANGE_ACCEPTED, NO_OBSTACLE, notRedriven } from './notices.ts'
 import { rerunNamed } from './rerun.ts'
@@ -37,16 +38,22 @@ export async function redrive<Tx>(
   const accepts = flagOf('once.admin.redrive acceptChanged', act.acceptChanged)
   const refused = await jobs.refused?.find(id, !('id' in reference))
   if (refused !== undefined) return await rerunNamed(engine, refused, act)
-  const job = repairs === undefined || dryRun ? await jobs.find(id) : undefined
-  const isResent = act.onNotice !== undefined && refusedCallIn((job ?? (await jobs.find(id)))?.reason) !== undefined
+  const found = await jobs.find(id)
+  const wait = openWait(found)
+  const job = repairs === undefined || dryRun ? found : undefined
+  const isResent = refusedCallIn(found?.reason) !== undefined
   const foreseen = job === undefined ? 'notFound' : 'redriven'
   const send = async () => (dryRun ? foreseen : await (repairs ?? jobs).redrive(id, act))
   const accepted = accepts ? await acceptChanged(engine.store, id, act) : undefined
   const obstacle = accepted === 'accepted' ? undefined : accepted
   const answer =
-    obstacle ?? (job && futileRedrive(job)) ?? (await unlessChanged<RedriveAnswer>(engine.store, id, act, send))
+    obstacle ??
+    (wait && 'busy') ??
+    (job && futileRedrive(job)) ??
+    (await unlessChanged<RedriveAnswer>(engine.store, id, act, send))
   await explain(engine, act, { answer }, async () => {
     const change = accepted === 'accepted' ? [CHANGE_ACCEPTED] : []
+    if (wait !== undefined) return [...change, notShortened(wait, found?.dueInMs ?? null)]
     if (answer !== 'redriven') return [...change, notRedriven(answer, id, await openCallsOf(engine, id))]
     const warning = [...change, ...(isResent ? [MAY_HAVE_PAID, SENT_AGAIN, OWN_KEY_STAYS] : [])]
     return dryRun

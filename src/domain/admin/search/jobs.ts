@@ -9,6 +9,7 @@ import type { Position } from '../../../contracts/store/finder.ts'
 import { keyInPayload } from '../../../contracts/store/job-key.ts'
 import type { JobPages, JobRange, PagedJob } from '../../../contracts/store/job-pages.ts'
 import { isAboutToPark } from '../../../contracts/store/park.ts'
+import { type Wait, withWait } from '../../../contracts/store/signal.ts'
 import { choiceOption, describe, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
 import { storeLack } from '../../../shared/store-lack.ts'
 import type { Engine } from '../../operation/engine.ts'
@@ -24,6 +25,7 @@ export const JOB_STATES = [
   'running',
   'retrying',
   'delayed',
+  'waiting',
   'unknown',
   'parked',
   'succeeded',
@@ -31,7 +33,7 @@ export const JOB_STATES = [
 ] as const
 
 export interface JobsFilter {
-  /** Default `processing`, which stands for `due`, `running`, `retrying` and `delayed`. */
+  /** Default `processing`, which stands for `due`, `running`, `retrying`, `delayed` and `waiting`. */
   readonly state?: ListedJob['state'] | 'processing' | undefined
   readonly kind?: string | undefined
   /** A scope or its first parts, such as the tenant. */
@@ -48,7 +50,7 @@ export interface ListedJob {
   readonly kind: string
   /** JSON text. */
   readonly scope: string
-  /** `retrying` waits after a failure, and `delayed` waits without one. */
+  /** `retrying` waits after a failure, and `delayed` waits without one. `waiting` is in `op.waitFor` or `op.sleep`. */
   readonly state: Exclude<(typeof JOB_STATES)[number], 'processing'>
   /** Null if it is encrypted, or closed to this role. A finished job does not keep it. */
   readonly key: string | null
@@ -57,6 +59,8 @@ export interface ListedJob {
   readonly createdAtMs: number
   /** Null unless it waits for a worker or for its time. */
   readonly dueAtMs: number | null
+  /** Set if it is `waiting`, which lasts until `dueAtMs` at most. */
+  readonly wait?: Wait | undefined
   readonly failures: number
   readonly cancelled: boolean
 }
@@ -97,7 +101,7 @@ export async function listJobs(engine: Engine<unknown>, filter: JobsFilter = {})
   const isFinished = state === 'succeeded' || state === 'rejected'
   const isStopped = state === 'unknown' || state === 'parked'
   // The due time of a running job is the end of its lease.
-  const firstMicros = ['running', 'retrying', 'delayed'].includes(state) ? nowMs * 1_000 : 0
+  const firstMicros = ['running', 'retrying', 'delayed', 'waiting'].includes(state) ? nowMs * 1_000 : 0
   const stretch: Stretch = {
     after: after ?? { atMicros: isFinished ? LAST_MICROS : firstMicros, id: FIRST_ID },
     lastMicros: state === 'due' ? (nowMs + 1) * 1_000 : LAST_MICROS,
@@ -154,10 +158,11 @@ async function referencesOf(engine: Engine<unknown>, ids: readonly string[]): Pr
   return references
 }
 
-function stateOf({ state, isHeld, atMicros, failures }: PagedJob, nowMs: number): ListedJob['state'] {
+function stateOf({ state, isHeld, atMicros, failures, waitsFor }: PagedJob, nowMs: number): ListedJob['state'] {
   if (state !== 'processing') return state
   if (isHeld) return 'running'
   if (Math.floor(atMicros / 1_000) <= nowMs) return 'due'
+  if (waitsFor) return 'waiting'
   return failures > 0 ? 'retrying' : 'delayed'
 }
 
@@ -174,6 +179,7 @@ function listed(job: PagedJob, payloadStart: string, reference: string | null, n
     createdAtMs,
     dueAtMs: job.state === 'processing' && !job.isHeld && !isAboutToPark(atMs - nowMs) ? atMs : null,
     failures,
+    ...(stateOf(job, nowMs) === 'waiting' && withWait(job.waitsFor)),
     cancelled: job.version < 0,
   }
 }

@@ -7,8 +7,10 @@
 import { ATTEMPT_ENDS, placeIn, withPlace } from '../../../contracts/store/failure-text.ts'
 import type { AuditEntry } from '../../../contracts/store/inspector.ts'
 import type { JobEvent } from '../../../contracts/store/job.ts'
+import { withWait } from '../../../contracts/store/signal.ts'
 import { OTHER_SECRET, SHARED_ID } from '../../job/held-event.ts'
 import { wasGivenBack } from '../../job/owner/taken-over.ts'
+import { waitIn } from '../../job/step/waiting.ts'
 import { EXPIRED } from '../../operation/expired/permit.ts'
 import { actSentence } from '../audit/sentence.ts'
 import { reasonText } from '../next-steps.ts'
@@ -23,7 +25,7 @@ const SAME_ACT_MS = 5_000
 
 /** The audit's names for the acts that the history has too. */
 const AUDITED: Partial<Record<JobEvent['event'], RegExp>> = {
-  resolved: /\.resolve$/,
+  resolved: /\.(resolve|signal)$/,
   redriven: /\.(redrive|finish)$/,
   cancelled: /\.cancel$/,
   undone: /\.undo$/,
@@ -75,18 +77,27 @@ function failureOf({ event, detail, fence }: JobEvent): Pick<TimelineEntry, 'isF
 function told({ noun, history }: Member, happened: JobEvent, act?: AuditEntry): [event: string, text: string] {
   const { event, detail, fence, place } = placedEvent(happened, undefined)
   const why = detail === null ? '' : ` (${withPlace(reasonText(detail), place)})`
+  const wait = event === 'released' ? waitIn(detail) : undefined
+  if (wait !== undefined)
+    return ['waiting', `${noun} ${wait.words} until ${new Date(happened.atMs + wait.ms).toISOString()}`]
+  // As `op.attempt`, the count begins again after a wait.
+  const waited = history.findLast(
+    (one) => one.fence < fence && one.event === 'released' && waitIn(one.detail) !== undefined,
+  )
+  const attempt = fence - (waited?.fence ?? 0n)
   switch (event) {
     case 'takenOver':
+      if (waited !== undefined && attempt === 1n) return ['continued', `${noun} continued after its wait`]
       // MongoDB drops the oldest entries, which would show how the attempt before has ended.
       return wasGivenBack(history, fence - 1n) || (happened === history[0] && fence > 2n)
-        ? ['retried', `attempt ${fence} of ${noun} began`]
-        : ['crashed', `the process that ran ${noun} had crashed or stalled. Attempt ${fence} took over`]
+        ? ['retried', `attempt ${attempt} of ${noun} began`]
+        : ['crashed', `the process that ran ${noun} had crashed or stalled. Attempt ${attempt} took over`]
     case 'failed':
-      return [event, `attempt ${fence} of ${noun} failed${why}`]
+      return [event, `attempt ${attempt} of ${noun} failed${why}`]
     case 'released':
-      return [event, `attempt ${fence} of ${noun} ended early, without a failure${why}`]
+      return [event, `attempt ${attempt} of ${noun} ended early, without a failure${why}`]
     case 'unknown':
-      return ['inDoubt', `attempt ${fence} of ${noun} ended without knowing the result of a call${why}`]
+      return ['inDoubt', `attempt ${attempt} of ${noun} ended without knowing the result of a call${why}`]
     case 'parked':
       return [event, `${noun} was parked${detail === 'claims' ? ', because its process has crashed too often' : why}`]
     case 'replaced':
@@ -102,6 +113,8 @@ function told({ noun, history }: Member, happened: JobEvent, act?: AuditEntry): 
     case 'unaccounted':
       return [event, `a call of ${noun} may have taken effect in addition to the recorded one${why}`]
     case 'resolved': {
+      const signal = withWait(detail)?.wait.name
+      if (signal !== undefined) return ['signalled', `${noun} got the signal "${signal}"`]
       const [, effect, proof = ''] = /^(?:(.*): )?(\w+)$/s.exec(detail ?? '') ?? []
       const subject = effect === undefined ? noun : `the call ${effect}`
       return [event, `${subject} was resolved${Object.hasOwn(PROOFS, proof) ? `: it ${PROOFS[proof]}` : ''}`]

@@ -8,6 +8,7 @@ import type { AuditEntry } from '../../../contracts/store/inspector.ts'
 import type { JobEvent, JobRecord, StepRecord } from '../../../contracts/store/job.ts'
 import type { Lineage } from '../../../contracts/store/lineage.ts'
 import type { RefusedEntry } from '../../../contracts/store/refused.ts'
+import { isEndOfWait } from '../../../contracts/store/signal.ts'
 import type { UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
 import { withReadableErrors } from '../../encrypted/error-text.ts'
 import { pathOf } from '../../job/step/failure-rows.ts'
@@ -25,7 +26,7 @@ export interface Member extends Pick<TimelineEntry, 'id' | 'part' | 'name'> {
   /** Undefined if it has its outcome. */
   readonly job: JobRecord | undefined
   readonly steps: readonly StepRecord[]
-  /** Read only for a rejected operation. */
+  /** Read only for a rejected operation, and for one with signals. */
   readonly listed: readonly UnaccountedEffect[]
   readonly refused?: RefusedEntry | undefined
   readonly history: readonly JobEvent[]
@@ -52,12 +53,13 @@ export async function readMember({ store, ring }: Engine<unknown>, id: string): 
   const record = live ?? (refused && { scope: refused.scope, state: 'rejected' as const })
   if (record === undefined) return undefined
   const mayHaveSteps = stored?.isLeased !== false
-  const [rows, history, acts = [], listed = []] = await Promise.all([
+  const [rows, history, acts = []] = await Promise.all([
     mayHaveSteps ? store.jobs.steps(id, { mayBeStale: true }) : [],
     mayHaveSteps ? store.jobs.history(id) : [],
     inspector?.audit(id),
-    mayHaveSteps && record.state === 'rejected' ? store.jobs.left?.listed({ id }) : [],
   ])
+  const mayHaveLeft = (mayHaveSteps && record.state === 'rejected') || rows.some(isEndOfWait)
+  const listed = (mayHaveLeft ? await store.jobs.left?.listed({ id }) : undefined) ?? []
   const lineage = stored ?? guessedLineage(store.nowMs?.() ?? Date.now(), job, rows, history)
   // The audit outlives an earlier use of the same key.
   const audit = acts.filter(({ atMs = Infinity }) => atMs >= (lineage.createdAtMs ?? 0))

@@ -24,6 +24,7 @@ import {
   refusedStep,
   resolveStep,
 } from '../next-steps.ts'
+import { openWait, waitText } from '../wait-advice.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type Member } from './member.ts'
 
@@ -46,6 +47,16 @@ function steps({ id, steps, noun, lineage: { nowMs } }: Member, job: JobRecord):
   if (leaseLeftMs !== null) {
     const text = `a process is working on ${noun}. If that process has died, its lease ends in ${age(leaseLeftMs)}`
     return [['leaseEnds', [text], { atMs: Math.round(nowMs + leaseLeftMs) }]]
+  }
+  const wait = openWait(job)
+  if (wait !== undefined) {
+    const [text, more] = [
+      `${noun} ${waitText(wait, dueInMs)}`,
+      { name: wait.name, atMs: Math.round(nowMs + (dueInMs ?? 0)) },
+    ]
+    if (wait.for === 'time') return [['sleeps', [text], more]]
+    const command = act(`signal ${id} ${nameInCommand(wait.name)} --value JSON`)
+    return [['awaitsSignal', [`${text}. If that signal was lost, send it`, command], more]]
   }
   if (isHeldEvent(job)) return heldSteps([job.reason], id).map((advice) => ['needsRedrive', advice])
   if (isKept(job)) return [['needsCheck', expiredStep(id)]]
@@ -79,7 +90,7 @@ function accountStep({ id, listed, refused }: Member): Next[] {
 }
 
 function undoStep({ id, audit, job, history }: Member): Next[] {
-  const last = audit.findLast(({ act }) => /\.(resolve|redrive|finish|cancel|undo|unaccounted)$/.test(act))
+  const last = audit.findLast(({ act }) => /\.(resolve|redrive|finish|cancel|signal|undo|unaccounted)$/.test(act))
   if (last === undefined || (job === undefined && last.act !== 'operation.resolve')) return []
   // `undo` is refused after a later attempt.
   if (history.findLast(({ event }) => /^(takenOver|resolved|redriven)$/.test(event))?.event === 'takenOver') return []

@@ -7,6 +7,8 @@
 import { LOOKS_PROVEN, REJECTION_STEP, type StepRecord, type StoredEffect } from '../../../contracts/store/job.ts'
 import { isRunOf } from '../../../contracts/store/job-replace.ts'
 import type { StepLineage } from '../../../contracts/store/lineage.ts'
+import { isEndOfWait, withWait } from '../../../contracts/store/signal.ts'
+import { isSignal } from '../../job/wait/signal.ts'
 import type { Chain } from './chain.ts'
 import type { TimelineEntry } from './entry.ts'
 import { historyEntries } from './history.ts'
@@ -29,8 +31,9 @@ export function storyOf(member: Member, chain: Chain): Placed[] {
     const { createdAtMs = lastMs, lastAttemptAtMs = createdAtMs } = times.get(step.name) ?? {}
     // An answer has no time of its own, and may have been found by a later attempt.
     const claimMs = claims.find(({ fence }) => fence === step.fence)?.atMs
-    lastMs = Math.max(lastAttemptAtMs, claimMs ?? 0)
-    for (const entry of stepEntries(member, step, times.get(step.name))) story.push(afterClaim(placed(entry, lastMs)))
+    const stepMs = Math.max(lastAttemptAtMs, claimMs ?? 0)
+    if (!isEndOfWait(step)) lastMs = stepMs
+    for (const entry of stepEntries(member, step, times.get(step.name))) story.push(afterClaim(placed(entry, stepMs)))
   }
   story.push(
     ...member.links.flatMap((link) => linkEntries(member, link, chain)).map((entry) => afterClaim(placed(entry))),
@@ -76,6 +79,9 @@ function stepEntries(member: Member, step: StepRecord, times: StepLineage | unde
   const { name, type, state, effect } = step
   const atMs = times?.createdAtMs
   if (effect !== undefined) return callEntries(member, step, effect, times)
+  const { wait } = withWait(name) ?? {}
+  if (wait?.for === 'signal' && !isSignal(step))
+    return [entryOf(member, 'timedOut', `the wait of ${member.noun} for "${wait.name}" timed out`, { atMs })]
   if (name === REJECTION_STEP)
     return [entryOf(member, 'compensating', `${member.noun} began its compensation`, { atMs })]
   if (state === 'refused') return [entryOf(member, 'stepFailed', `the step ${name} of ${member.noun} failed`)]

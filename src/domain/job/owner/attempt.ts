@@ -83,7 +83,13 @@ export type Attempted =
        */
       readonly saving?: Promise<OperationRecord | undefined>
     }
-  | { readonly kind: 'released'; readonly state: JobRecord['state']; readonly reason: string; readonly error: unknown }
+  | {
+      readonly kind: 'released'
+      readonly state: JobRecord['state']
+      readonly reason: string
+      readonly error: unknown
+      readonly waiting?: Waiting | undefined
+    }
   /** Replaced by another owner, or its lease was over: nothing of the late work is stored. */
   | { readonly kind: 'lost'; readonly error: OnceError }
 
@@ -144,6 +150,7 @@ async function runHeard<Tx>(
     const ended = await during(activity, run)
     if (ended.kind === 'completed') activity?.end(ended.record.state === 'rejected' ? 'rejected' : 'succeeded')
     else if (ended.kind === 'lost') activity?.end('leaseLost')
+    else if (ended.waiting !== undefined) activity?.end('waiting', ended.waiting.facts)
     else if (activity !== undefined) endUnfinished(activity, ended.state, ended.error)
     return ended
   } catch (error) {
@@ -425,7 +432,8 @@ class JobAttempt<Tx> {
     reportWaiting(workerReporter ?? this.#engine.reporter, this.#subject, release, cause, this.#advice)
     if (workerReporter !== undefined) reportFailed(workerReporter, this.#subject, release, cause, this.#advice)
     const lease = cause instanceof Suspended || cause instanceof Stopping || cause instanceof Waiting
-    return { kind: 'released', state, reason, error: lease ? this.#callerError(cause, state) : cause }
+    const waiting = cause instanceof Waiting ? cause : undefined
+    return { kind: 'released', state, reason, waiting, error: lease ? this.#callerError(cause, state) : cause }
   }
 
   /** The error for the caller of an operation that was given back. */

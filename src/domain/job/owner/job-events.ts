@@ -9,7 +9,6 @@ import { isOnceError } from '../../../shared/errors.ts'
 import type { Activity } from '../../../shared/events/activity.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'
 import { LeftToCaller } from '../../operation/caller.ts'
-import { Waiting } from '../step/waiting.ts'
 import { isGivenBack } from './given-back.ts'
 import { Stopping } from './stopping.ts'
 
@@ -17,10 +16,7 @@ import { Stopping } from './stopping.ts'
 export function endUnfinished(activity: Activity<'job'>, state: JobRecord['state'], error: unknown): void {
   const isStopped = isOnceError(error) && error.cause instanceof Stopping
   const reason = isStopped ? 'stopping' : reasonOf(error)
-  if (isOnceError(error) && error.cause instanceof Waiting) {
-    const { wait, dueInMs } = error.cause
-    activity.end('waiting', { reason: wait.for, waitsFor: wait.name, untilMs: Date.now() + dueInMs })
-  } else if (state === 'parked') activity.end('parked', { reason })
+  if (state === 'parked') activity.end('parked', { reason })
   else if (state === 'unknown' || isOnceError(error, 'COMMIT_UNRESOLVED')) activity.end('unresolved', { reason })
   else if (isStopped || isGivenBack(error) || error instanceof LeftToCaller || isOnceError(error, 'SECRET_MISSING')) {
     activity.end('released', { reason })

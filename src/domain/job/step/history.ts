@@ -10,7 +10,7 @@
 
 import { isInDoubt } from '../../../contracts/store/effect-resolution.ts'
 import type { StepRecord, StepType } from '../../../contracts/store/job.ts'
-import { END_POSITION } from '../../../contracts/store/signal.ts'
+import { isEndOfWait } from '../../../contracts/store/signal.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { nextTurn } from '../../../shared/timer.ts'
@@ -62,7 +62,7 @@ export class StepHistory {
     this.isShared = isShared
     this.hasBegun = rows.some(({ type }) => type !== 'memo')
     if (rows.length === 0) return
-    const { steps, forgotten, failureRows } = pathOf(rows.filter(({ position }) => position !== END_POSITION))
+    const { steps, forgotten, failureRows } = pathOf(rows.filter((row) => !isEndOfWait(row)))
     this.#byName = new Map(steps.map((step) => [step.name, step]))
     this.#byPosition = new Map(steps.map((step) => [step.position, step]))
     this.#unreached = new Set(steps)

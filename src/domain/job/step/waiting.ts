@@ -6,6 +6,7 @@
 
 import type { Release } from '../../../contracts/store/job.ts'
 import { endName, type Wait } from '../../../contracts/store/signal.ts'
+import type { EventFacts } from '../../../shared/events/event.ts'
 
 /** Otherwise one failure before the wait would list the job as failing for days. */
 const FRESH = { failures: 0, excused: { attempts: 0, waitedMs: null } }
@@ -21,11 +22,21 @@ export class Waiting extends Error {
     this.dueInMs = dueInMs
   }
 
+  get facts(): EventFacts {
+    return { reason: this.wait.for, waitsFor: this.wait.name, untilMs: Date.now() + this.dueInMs }
+  }
+
   get release(): Release {
     const { message: reason, dueInMs, wait } = this
     const detail = `${reason} (${dueInMs} ms)`
     return { state: 'processing', dueInMs, failed: false, reason, detail, count: FRESH, waitsFor: endName(wait) }
   }
+}
+
+/** Reads the `detail` of a release. */
+export function waitIn(detail: string | null): { readonly words: string; readonly ms: number } | undefined {
+  const [, words, ms] = /^((?:waits for the signal|sleeps in) ".*") \((\d+) ms\)$/.exec(detail ?? '') ?? []
+  return words === undefined ? undefined : { words, ms: Number(ms) }
 }
 
 export function waitWords(wait: Wait): string {

@@ -8,9 +8,11 @@ import type { JobRecord, JobStore, NewStep } from '../../../contracts/store/job.
 import { END_POSITION, endName, SIGNAL_VERSION, WAIT_VERSION, type Wait } from '../../../contracts/store/signal.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
+import { paysOut } from '../../effect/decline.ts'
 import { type EffectPort, readAgain, readStep, untilAnswered, writeStep, writeVerdicts } from '../../effect/record.ts'
 import { finisherOf } from '../../operation/caller.ts'
 import { identify } from '../../operation/identity.ts'
+import { decodeSignal } from '../wait/signal.ts'
 import type { StartedStep, StepHistory } from './history.ts'
 import type { OpFacts, Waited } from './op.ts'
 import type { Trail } from './trail.ts'
@@ -61,10 +63,12 @@ export class Waits {
     const end = known ?? (isHalted ? undefined : await this.#end(wait, started, ms))
     if (end === undefined || end instanceof Waiting) return end
     if (end.resultVersion !== SIGNAL_VERSION) return { timedOut: true }
-    // A webhook reports on the call before the wait, so the refund of that call also covers the signal.
-    const call = trail.ended.findLast(({ isCall, hasAmount, mayStay }) => isCall && (hasAmount || !mayStay))
+    // A webhook reports on the payment that was opened before the wait, so the refund of that call also covers the signal.
+    const call = trail.ended
+      .slice(this.#read.at(-1)?.after)
+      .findLast(({ isCall, hasAmount, works }) => isCall && (hasAmount || works.some(paysOut)))
     this.#read.push({ name: end.name, after: trail.ended.length, isCompensated: (call?.works.length ?? 0) > 0 })
-    return { timedOut: false, value: (JSON.parse(end.result ?? '') as { value?: unknown }).value }
+    return { timedOut: false, value: decodeSignal(end.result ?? '').value }
   }
 
   /** The handler has called `op.onRejected`. */

@@ -5,7 +5,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { ENCRYPTED, isEncryptedResult } from '../../../contracts/store/job.ts'
+import { isEncryptedResult } from '../../../contracts/store/job.ts'
 import { SIGNAL_VERSION, SIGNALS_MAX, type StoredEnd, signalName } from '../../../contracts/store/signal.ts'
 import { decryptText } from '../../../encryption/text.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
@@ -15,7 +15,7 @@ import type { Engine } from '../../operation/engine.ts'
 import { joinedOf, type WorkInTransaction } from '../../transaction/running.ts'
 import { encryptedResult, stepPlace } from '../encrypted.ts'
 import { checkName } from '../step/history.ts'
-import { isStored, type Sending, type SignalAnswer } from './signal.ts'
+import { decodeSignal, isSignal, isStored, type Sending, type SignalAnswer } from './signal.ts'
 
 export async function send<Tx>(engine: Engine<Tx>, sending: Sending, tx?: Tx): Promise<SignalAnswer> {
   const { jobs } = engine.store
@@ -54,9 +54,11 @@ export async function sendJoined<Tx>(
 
 function answerAfter({ result, resultVersion }: StoredEnd, { id, name, text, ring }: Sending): SignalAnswer {
   const isEncrypted = isEncryptedResult(resultVersion)
-  if (resultVersion - (isEncrypted ? ENCRYPTED : 0) !== SIGNAL_VERSION) return 'timedOut'
+  if (!isSignal({ result, resultVersion })) return 'timedOut'
   const first =
     result !== null && isEncrypted ? decryptText(result, stepPlace('result', id, signalName(name)), ring) : result
   if (first === null) return 'erased'
-  return isDeepStrictEqual(JSON.parse(first), JSON.parse(text)) ? 'repeated' : 'other'
+  const { value, isOfOperator } = decodeSignal(first)
+  if (isDeepStrictEqual(value, decodeSignal(text).value)) return 'repeated'
+  return isOfOperator === true ? 'disputed' : 'other'
 }

@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { Signal, StoredEnd } from '../../../contracts/store/signal.ts'
+import { ENCRYPTED } from '../../../contracts/store/job.ts'
+import { SIGNAL_VERSION, type Signal, type StoredEnd } from '../../../contracts/store/signal.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'
 
@@ -22,6 +23,7 @@ import { encodeOutcome } from '../../operation/outcome.ts'
  * Nothing was stored, and the answer is no reason for a refund:
  * - `succeeded`: the job has succeeded without this wait.
  * - `erased`: the job had a signal, whose value can no longer be compared.
+ * - `disputed`: an operator has sent another value, which may mean the same payment. Throw, so that a person decides.
  * - `notFound`: the job is not started yet, or is past its retention. Throw, so that the sender repeats it.
  */
 export type SignalAnswer =
@@ -33,6 +35,7 @@ export type SignalAnswer =
   | 'other'
   | 'succeeded'
   | 'erased'
+  | 'disputed'
   | 'notFound'
 
 export interface Sending extends Omit<Signal, keyof StoredEnd> {
@@ -45,9 +48,18 @@ const BYTES_MAX = 65_536
 const SUBJECT = { name: 'The signal', limit: 'a fixed limit', hint: 'Send only the fields that the job needs.' }
 
 /** Never null, which stands for an erased value. @throws {OnceError} OUTCOME_NOT_REPRESENTABLE, OUTCOME_TOO_LARGE. */
-export function encodeSignal(value: unknown): string {
-  const text = encodeOutcome(value, BYTES_MAX, SUBJECT)
-  return text === null ? '{}' : `{"value":${text}}`
+export function encodeSignal(value: unknown, isOfOperator?: true): string {
+  encodeOutcome(value, BYTES_MAX, SUBJECT)
+  return JSON.stringify({ value, isOfOperator })
+}
+
+export function decodeSignal(text: string): { readonly value?: unknown; readonly isOfOperator?: true } {
+  return JSON.parse(text) as object
+}
+
+/** False for a time-out. Needs no key. */
+export function isSignal({ resultVersion }: StoredEnd): boolean {
+  return resultVersion === SIGNAL_VERSION || resultVersion === SIGNAL_VERSION + ENCRYPTED
 }
 
 export function isStored(answer: string): boolean {

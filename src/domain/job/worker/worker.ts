@@ -300,7 +300,7 @@ export class JobWorker<Tx> implements Worker {
       reportNotStored(this.#unheard, job.id, 'start', error)
       ended = { kind: 'released', state: 'processing', reason: 'unreported', error }
     }
-    if (ended === undefined) return
+    if (ended === undefined || (ended.kind === 'released' && ended.waiting !== undefined)) return
     if (ended.kind === 'released' && ended.error instanceof KindPaused) void this.#ahead.giveBack()
     if (ended.kind === 'lost' && !(await wasCancelled(this.#engine.store.jobs, job.lease))) {
       reportLost(this.#unheard, job, job.leaseMs)

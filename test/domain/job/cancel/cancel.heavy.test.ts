@@ -8,7 +8,7 @@ import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
-import type { Op, SchedulerEvent } from '../../../../src/index.ts'
+import type { LiveOp, Op, SchedulerEvent } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
@@ -139,7 +139,7 @@ test.each(['once.run', 'a route', 'a runner'])(
   async (door) => {
     const shop = new Shop(memory())
     const gate = new Gate()
-    const handler = (op: Required<Op<unknown>>, context: Pick<Op<unknown>, 'signal'> = op) => {
+    const handler = (op: LiveOp<unknown>, context: Pick<Op<unknown>, 'signal'> = op) => {
       op.onRejected('look', () => shop.apply(`aborted: ${context.signal.aborted}`))
       return shop.order(() => (op.fence === 1n ? down() : gate.pass()))(op)
     }

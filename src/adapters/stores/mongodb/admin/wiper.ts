@@ -6,6 +6,7 @@
 
 import type { Wiper } from '../../../../contracts/store/wiper.ts'
 import type { MongoDatabase } from '../connection/database.ts'
+import { JOBS, UNFINISHED } from '../job/documents.ts'
 import { LANES } from '../outbox/documents.ts'
 import { PROGRESS } from '../progress/documents.ts'
 import type { CollectionDeclaration } from '../schema/declaration.ts'
@@ -16,6 +17,16 @@ export function mongoWiper(database: MongoDatabase, collections: readonly Collec
   const kept = [LANES, ROUTES, SECRETS].map(({ name }) => name)
   const wiped = [...collections, REPEATS].filter(({ name }) => !kept.includes(name))
   return {
+    async ageJobs(ms) {
+      const earlier = (field: string) => ({ $subtract: [`$job.${field}`, ms] })
+      const $set = {
+        'job.createdAt': earlier('createdAt'),
+        'job.waitsUntil': { $ifNull: [earlier('waitsUntil'), '$$REMOVE'] },
+        'job.dueAt': { $ifNull: ['$job.leaseUntil', earlier('dueAt')] },
+      }
+      const jobs = { state: { $in: UNFINISHED }, 'job.kind': { $ne: null } }
+      await database.run('passing time in a test', () => database.collection(JOBS).updateMany(jobs, [{ $set }]))
+    },
     async wipe(keptStreams) {
       const wipe = ({ name }: CollectionDeclaration) =>
         database.collection({ name }).deleteMany(name === PROGRESS.name ? { _id: { $nin: keptStreams } } : {})

@@ -78,13 +78,13 @@ export function leftOperations(records: JobRecords, ids: readonly string[]): Pro
       .collection(STEPS)
       .find({ ...own, type: 'effect', state: 'done' }, WITHOUT_TEXTS)
       .toArray()
-    return (await records.readAll({ _id: { $in: ids } })).flatMap(({ _id: id, scope, job }) => {
+    return (await records.readAll({ _id: { $in: ids } })).flatMap(({ _id: id, scope, state, job }) => {
       // An operation that began after the entry is a later life of its key.
       if (!job || !entries.some(({ operation, foundAt }) => operation === id && foundAt >= job.createdAt)) return []
       const calls = steps.flatMap(({ operation, name, effect }) =>
         operation === id ? { name, facts: effect?.facts ?? null } : [],
       )
-      return { id, scope, kind: job.kind, payload: job.payload, calls }
+      return { id, scope, kind: job.kind, payload: job.payload, calls, hasSucceeded: state === 'succeeded' }
     })
   })
 }

@@ -46,7 +46,8 @@ with recursive kinds as (
   ) period (after, until), lateral (
     select id from :schema.operation job
     where job.kind = kinds.kind and job.kind_version = kinds.kind_version and due_at > after and due_at <= until
-      and state = 'processing' and (due_at <= pg_catalog.now() or lease_until is not null or fence > 0 and failures = 0)
+      and state = 'processing' and (due_at <= pg_catalog.now() or lease_until is not null
+        or fence > 0 and failures = 0 and waits_until is distinct from due_at)
     order by due_at limit (select :rowsMax::int)
   ) walked
 ), unfinished as (

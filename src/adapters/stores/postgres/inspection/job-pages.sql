@@ -21,10 +21,11 @@ from pg_catalog.clock_timestamp() now left join queues on true;
 with after as (select timestamptz 'epoch' + :afterMicros::bigint * interval '1 microsecond' as at),
 job as not materialized (
   select id, scope, kind, kind_version, state, failures, created_at, due_at, lease_until, expires_at,
+    case when waits_until = due_at then waits_for end as waits_for,
     least(expires_at, response_expires_at) as purge_at, /* data */ not_applied
   from :schema.operation
 )
-select id::text as id, scope, kind, kind_version, failures,
+select id::text as id, scope, kind, kind_version, failures, waits_for,
   case when state <> 'parked' or not_applied is null then state::text
     when not_applied::boolean then 'rejected' else 'succeeded' end as state,
   (extract(epoch from at) * 1000000)::bigint::text as at_micros, extract(epoch from created_at) * 1000 as created_at_ms,

@@ -48,6 +48,7 @@ function toJob(row: Record<string, unknown>): PagedJob {
     version: Number(row['kind_version']),
     failures: Number(row['failures']),
     createdAtMs: Math.floor(Number(row['created_at_ms'])),
+    waitsFor: row['waits_for'] as string | null,
     isHeld: row['is_held'] === true,
     isExpired: row['is_expired'] === true,
   }

@@ -42,7 +42,7 @@ order by found_at;
 -- name: left.operations
 -- prepared: no
 -- An operation that began after the entry is a later life of its key.
-select job.id, job.scope, job.kind, /* data */ payload, (
+select job.id, job.scope, job.kind, job.state = 'succeeded' as "hasSucceeded", /* data */ payload, (
     select pg_catalog.json_agg(done)::text from (
       select name, /* data */ facts from :schema.step
       where operation_id = job.id and type = 'effect' and state = 'done'

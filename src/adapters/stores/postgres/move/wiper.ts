@@ -6,6 +6,7 @@
  */
 
 import type { Wiper } from '../../../../contracts/store/wiper.ts'
+import { statements } from './aging.sql.ts'
 import type { PostgresMoves } from './store.ts'
 
 /** Each has a trigger `NAME_keep`, which only the table's owner can turn off. */
@@ -28,6 +29,7 @@ export function wiper(moves: PostgresMoves, schema: string): Wiper {
   ]
   return {
     environment: () => moves.environment(),
+    ageJobs: (ms) => moves.transaction(async (send) => void (await send(statements(schema).ageJobs({ ms })))),
     wipe: (keptStreams) =>
       moves.transaction(async (send) => {
         for (const text of [...TABLES.map(empty), ...APPEND_ONLY.flatMap(emptyAppendOnly)]) await send({ text })

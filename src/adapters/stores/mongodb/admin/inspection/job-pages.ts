@@ -25,6 +25,7 @@ const ROW = {
   version: '$job.version',
   failures: '$job.failures',
   createdAtMs: { $toDouble: '$job.createdAt' },
+  waitsFor: { $cond: [{ $eq: ['$job.waitsUntil', '$job.dueAt'] }, '$job.waitsFor', null] },
   isHeld: { $gt: ['$job.leaseUntil', NOW] },
   isExpired: { $not: [HOLDS_KEY] },
 }

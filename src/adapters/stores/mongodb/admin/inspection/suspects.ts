@@ -24,7 +24,10 @@ export async function suspectIds(look: Bound): Promise<string[]> {
     found.push(await idsOf(look, 'unfinished', [{ $match: { state } }, ...firstRows(look, { 'job.createdAt': 1 })]))
   }
   const soon = { 'job.dueAt': { $gt: now, $lte: new Date(now.getTime() + LEASE_SIGHT_MS) } }
-  const wasClaimed = { $or: [{ 'job.leaseUntil': { $gt: now } }, { 'job.fence': { $gt: 0 }, 'job.failures': 0 }] }
+  const isInNoWait = { $expr: { $ne: ['$job.waitsUntil', '$job.dueAt'] } }
+  const wasClaimed = {
+    $or: [{ 'job.leaseUntil': { $gt: now } }, { 'job.fence': { $gt: 0 }, 'job.failures': 0, ...isInNoWait }],
+  }
   for (const kind of await kindsWithDueTime(database)) {
     for (const range of [{ 'job.dueAt': { $lte: now } }, { ...soon, ...wasClaimed }]) {
       const $match = { $and: [PROCESSING, HAS_DUE_TIME, kind, range] }

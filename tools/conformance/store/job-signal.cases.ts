@@ -1,0 +1,61 @@
+/**
+ * Signals end waits. Stores of users may lack this.
+ *
+ * @module
+ */
+
+import assert from 'node:assert/strict'
+import { END_POSITION, SIGNAL_VERSION, signalName, WAIT_VERSION } from '../../../src/contracts/store/signal.ts'
+import { DAY_MS, type JobBench, jobOf, KIND, present, recordOf, releaseOf, stepOf, withJobs } from './job-setup.ts'
+import type { StoreCase } from './suite.ts'
+
+const END = signalName('paid')
+const MEMO = { type: 'memo', resultVersion: WAIT_VERSION } as const
+const WAITS = releaseOf({ dueInMs: DAY_MS, waitsFor: END })
+
+const send = async ({ jobs }: JobBench, id: string) =>
+  await present(jobs.signal?.bind(jobs))({
+    id,
+    kind: KIND.kind,
+    name: 'paid',
+    result: '{}',
+    resultVersion: SIGNAL_VERSION,
+  })
+
+function withSignals(name: string, run: (bench: JobBench) => Promise<void>): StoreCase {
+  return { name, requires: ['jobs.signal'], run: (harness) => withJobs(harness, run) }
+}
+
+export const jobSignalCases: readonly StoreCase[] = [
+  withSignals('a signal makes its waiting job due, also if it comes just before the release', async (bench) => {
+    const [before, after, never] = [await bench.claim(), await bench.claim(), await bench.claim()]
+    for (const lease of [before, after, never]) await bench.jobs.writeStep(lease, stepOf('paid', MEMO))
+    assert.equal(await send(bench, before.id), 'delivered')
+    for (const lease of [before, after, never]) await bench.jobs.release(lease, WAITS)
+    assert.equal(await send(bench, after.id), 'delivered')
+    assert.deepEqual((await bench.claimDue()).map(({ id }) => id).sort(), [before.id, after.id].sort())
+    assert.deepEqual((await bench.find(never.id)).wait, { name: 'paid', for: 'signal' })
+    assert.equal((await bench.find(after.id)).wait, undefined)
+  }),
+  withSignals('of a signal and a time-out at the same time, exactly one is stored', async (bench) => {
+    const lease = await bench.claim()
+    await bench.jobs.writeStep(lease, stepOf('paid', MEMO))
+    const timeOut = stepOf(END, { ...MEMO, position: END_POSITION })
+    const [sent, written] = await Promise.all([send(bench, lease.id), bench.jobs.writeStep(lease, timeOut)])
+    const { result, resultVersion } = await bench.step(lease.id, END)
+    assert.deepEqual(
+      [sent === 'delivered', written === 'stored'],
+      [resultVersion === SIGNAL_VERSION, resultVersion === WAIT_VERSION],
+    )
+    assert.deepEqual(await send(bench, lease.id), { result, resultVersion })
+  }),
+  withSignals('I17: an outcome lists a signal that no owner has settled', async (bench) => {
+    for (const state of ['succeeded', 'rejected'] as const) {
+      const job = jobOf()
+      const lease = await bench.claim(job)
+      assert.equal(await send(bench, job.id), 'early')
+      assert.equal(await bench.jobs.complete(lease, recordOf(job, lease.token, { state })), 'stored')
+      assert.equal((await bench.jobs.unaccounted(10)).find(({ id }) => id === job.id)?.cause, 'signal')
+    }
+  }),
+]
