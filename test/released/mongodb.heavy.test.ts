@@ -18,7 +18,7 @@ import { advance, openDatabase, ownCollections, sharedMongo, type TestDatabase }
 import { drained } from '../support/scenes/encrypted-shop.ts'
 import { type App, appOn, eventId, inSteps, mark, named, request, VALUE, writeSamples } from './mongodb-samples.ts'
 
-const NEWEST = 1
+const NEWEST = 2
 const fileOf = (version: number) => `test/released/stored/mongodb-${version}.jsonl`
 
 type Sample = readonly [collection: string, document: Document]
@@ -132,6 +132,11 @@ const READERS: Readonly<Record<string, (app: App, samples: readonly Sample[]) =>
   },
   async audit({ once }) {
     expect((await once.admin.show({ id: idOf('proven') }))?.audit).toMatchObject([{ act: 'effect.resolve', ...ANN }])
+  },
+  async control({ store }) {
+    expect(await (await store.controls?.())?.pauses()).toMatchObject([
+      { part: 'kind', name: 'paused', endsInMs: null, ...ANN },
+    ])
   },
   async route({ store }) {
     expect(await store.routes?.names('identity')).toEqual(['POST /payments'])

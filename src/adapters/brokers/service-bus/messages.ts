@@ -18,7 +18,18 @@ const CREDIT_MAX = 2_000
 const ATTACH_TIMEOUT_MS = 5_000
 const ABANDON_TIMEOUT_MS = 2_000
 
+/** The client takes its prefetch as soon as it has a link, so a paused subscription opens none. */
 export async function takeMessages(entity: Entity, into: BusSubscription, session: Session): Promise<Receivers> {
+  if (into.held.flow !== 'paused') return await receive(entity, into, session)
+  let receiving: Promise<Receivers> | undefined
+  into.gate
+    .until(() => into.held.flow === 'running', session.signal)
+    .then(() => (receiving = receive(entity, into, session)))
+    .catch((error: unknown) => session.signal.aborted || session.lose(troubleOf(error)))
+  return { stop: async () => await (await receiving)?.stop(), close: async () => await (await receiving)?.close() }
+}
+
+async function receive(entity: Entity, into: BusSubscription, session: Session): Promise<Receivers> {
   const receiver = entity.receiver()
   const settle = settlerOf(receiver)
   const unsettled = new Set<Taken>()

@@ -6,6 +6,7 @@
 
 import { isCancelled } from '../../../contracts/store/cancel.ts'
 import { type JobRecord, LOOKS_PROVEN } from '../../../contracts/store/job.ts'
+import { isAmong, type Pause } from '../../standstill/pauses.ts'
 import { age } from '../age.ts'
 import { awaitsCheck } from '../evidence/call.ts'
 import { heldSteps, isHeldEvent } from '../held-advice.ts'
@@ -33,16 +34,19 @@ type Next = readonly [event: string, advice: Advice, more?: Partial<TimelineEntr
 /** A placeholder, unless the name means the same in every shell. */
 const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
 
-export function nextOf(member: Member): TimelineEntry[] {
+export function nextOf(member: Member, pauses: readonly Pause[]): TimelineEntry[] {
   const { job } = member
   const cancelled: Next[] = isCancelled(job) ? [['compensates', CANCELLED_STEP]] : []
-  return [...cancelled, ...(job === undefined ? accountStep(member) : steps(member, job)), ...undoStep(member)].map(
-    ([event, [text, ...commands], more]) =>
-      entryOf(member, event, text, { ...more, ...(commands.length > 0 && { commands }) }),
+  return [
+    ...cancelled,
+    ...(job === undefined ? accountStep(member) : steps(member, job, pauses)),
+    ...undoStep(member),
+  ].map(([event, [text, ...commands], more]) =>
+    entryOf(member, event, text, { ...more, ...(commands.length > 0 && { commands }) }),
   )
 }
 
-function steps({ id, steps, noun, lineage: { nowMs } }: Member, job: JobRecord): Next[] {
+function steps({ id, steps, noun, lineage: { nowMs } }: Member, job: JobRecord, pauses: readonly Pause[]): Next[] {
   const { leaseLeftMs, dueInMs } = job
   if (leaseLeftMs !== null) {
     const text = `a process is working on ${noun}. If that process has died, its lease ends in ${age(leaseLeftMs)}`
@@ -76,7 +80,11 @@ function steps({ id, steps, noun, lineage: { nowMs } }: Member, job: JobRecord):
   if (job.state === 'parked') next.push(['needsRedrive', redriveStep(id)])
   if (hasOtherCode(job)) next.push(['hasOtherCode', changedStep(id)])
   if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])
-  if (dueInMs === 0) next.push(['due', [`${noun} is due, and waits for a worker with its kind and version`]])
+  const pause = pauses.find((one) => isAmong([one], { part: 'kind', name: job.kind ?? '' }))
+  if (dueInMs === 0 && pause !== undefined) {
+    const text = `${noun} is due, but its kind has been paused for ${age(pause.ageMs)}`
+    next.push(['paused', [text, act(`resume --kind ${nameInCommand(pause.name)}`)]])
+  } else if (dueInMs === 0) next.push(['due', [`${noun} is due, and waits for a worker with its kind and version`]])
   else if (dueInMs !== null) {
     next.push(['due', [`a worker can continue ${noun} in ${age(dueInMs)}`], { atMs: Math.round(nowMs + dueInMs) }])
   }

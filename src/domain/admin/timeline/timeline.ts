@@ -8,6 +8,7 @@ import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { normalisedId } from '../../inbox/message/identity.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { repeatEntries } from '../../repeat/entries.ts'
+import { pausesIn } from '../../standstill/pauses.ts'
 import { LINKS_MAX } from '../../transaction/links.ts'
 import { findId, isName } from '../reference.ts'
 import type { Hit } from '../search/query.ts'
@@ -51,13 +52,14 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
   const gaps = hasLinks
     ? gapsOf(chain, first)
     : [`The store "${name}" keeps no links between operations, jobs and events.`]
+  const pauses = members.some(({ job }) => job?.kind) ? await pausesIn(engine.store) : []
   const entries = sorted(story, others)
   const namedId = 'messageId' in named ? normalisedId(named.messageId) : undefined
   const message = chain.messages.flatMap(({ hits = [] }) => hits).find(({ id }) => id === namedId)
   return {
     ...(message && { message }),
     entries,
-    next: [...members.flatMap(nextOf), ...others.flatMap(({ next }) => next)],
+    next: [...members.flatMap((member) => nextOf(member, pauses)), ...others.flatMap(({ next }) => next)],
     unrecorded: [
       ...new Set([...(entries.length === 0 ? [] : gaps), ...others.flatMap(({ unrecorded }) => unrecorded)]),
     ],

@@ -7,6 +7,7 @@
 import type { WaitingEntry } from '../../../contracts/store/inbox.ts'
 import { causeOf } from '../../../shared/cause.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
+import { isAmong, pausesIn } from '../../standstill/pauses.ts'
 import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
 
@@ -50,10 +51,11 @@ export class InboxTrouble {
   }
 
   async #overdue(): Promise<string | undefined> {
-    const { store, nowMs = Date.now } = this.#host
+    const { store, engine, nowMs = Date.now } = this.#host
     const { consumer, graceMs } = this.#settings
     const rows = this.#runnable(await store.listWaiting({ consumer, limit: ROWS_MAX }))
     if (rows.some(({ dueAt }) => nowMs() - dueAt.getTime() > ROW_OVERDUE_MS)) {
+      if (engine && isAmong(await pausesIn(engine.store), { part: 'consumer', name: consumer })) return undefined
       return `messages that have been due for more than ${ROW_OVERDUE_MS / 60_000} minutes`
     }
     return (await store.overdueMarksMs(graceMs)) > MARKS_OVERDUE_MS ? 'expired marks that are not deleted' : undefined

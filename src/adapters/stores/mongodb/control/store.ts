@@ -6,6 +6,7 @@
 
 import type { ControlStore, StoredPause } from '../../../../contracts/store/control.ts'
 import type { MongoDatabase } from '../connection/database.ts'
+import { refuseNewerFormat } from '../connection/errors.ts'
 import { fromNow, literals, msUntil, NOW } from '../connection/expressions.ts'
 import { audit } from '../schema/audit.ts'
 import { CONTROL_FORMAT, CONTROLS, controlId, IS_PAUSED } from './documents.ts'
@@ -36,14 +37,18 @@ export function mongoControls(database: MongoDatabase): ControlStore {
         if (matchedCount > 0) await audit(database, session, [{ ...act, subject: name }])
         return matchedCount > 0
       }),
-    pauses() {
+    async pauses() {
       const ageMs = { $max: [0, { $subtract: [NOW, '$pausedAt'] }] }
       const endsInMs = { $cond: [{ $gt: [{ $year: '$pausedUntil' }, 9_000] }, null, msUntil('$pausedUntil')] }
-      const projection = { _id: 0, part: 1, name: 1, actor: 1, reason: 1, ageMs, endsInMs }
+      const projection = { _id: 0, format: 1, part: 1, name: 1, actor: 1, reason: 1, ageMs, endsInMs }
       const options = { projection, sort: { pausedAt: 1, name: 1 } }
-      return database.run('reading the pauses', () =>
-        controls().find<StoredPause>({ $expr: IS_PAUSED }, options).toArray(),
+      const found = await database.run('reading the pauses', () =>
+        controls().find<StoredPause & { format: number }>({ $expr: IS_PAUSED }, options).toArray(),
       )
+      return found.map(({ format, ...pause }) => {
+        refuseNewerFormat('A pause', { format }, CONTROL_FORMAT)
+        return pause
+      })
     },
   }
 }
