@@ -4,6 +4,7 @@ const BY_PATH: Readonly<Record<string, RegExp>> = {
   kafka: /kafka|debezium|host-examples/,
   aws: /sqs/,
   azure: /cosmos|service-bus|event-hubs/,
+  checkout: /\/package\/checkout/,
   drill: /\/(drill|windows)\//,
   probe: /\/probe\//,
   console: /console/,

@@ -1,4 +1,4 @@
-/** The two reading paths of the manual stay short. Words are counted as `wc -w` does, with code. */
+/** The reading paths of the manual stay short. Words are counted as `wc -w` does, with code. */
 import { readFileSync } from 'node:fs'
 import { posix } from 'node:path'
 import { expect, test } from 'vitest'
@@ -26,6 +26,18 @@ test.for(['express', 'fastify', 'hono', 'koa', 'nestjs', 'nextjs', 'node-http'])
 
 test('a shop with payments, webhooks, listeners and a schedule takes at most 9,000 words of reading', () => {
   expect(wordsOf(SHOP)).toBeLessThanOrEqual(9_000)
+})
+
+test('a checkout that waits for its webhook takes at most 4,000 words of reading', () => {
+  expect(wordsOf(['README.md', 'docs/guides/checkout.md'])).toBeLessThanOrEqual(4_000)
+})
+
+test('its job, its refund and its webhook route have fewer than 80 lines together', () => {
+  const blocks = readFileSync('docs/guides/checkout.md', 'utf8').match(
+    /(?<=#(?:checkout|refund|webhook)\n).*?(?=\n```)/gs,
+  )
+  expect(blocks).toHaveLength(3)
+  expect(blocks?.join('\n').split('\n').length).toBeLessThan(80)
 })
 
 test('CONTRIBUTING.md has at most 800 words', () => {

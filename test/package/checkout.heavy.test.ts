@@ -1,0 +1,273 @@
+/** The shop of docs/guides/checkout.md, with Stripe's SDK against the stand-in. */
+import { spawn } from 'node:child_process'
+import { createHmac } from 'node:crypto'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import type { Event, Fault, Refund } from '../../examples/checkout/stand-in.ts'
+import { notApplied } from '../../src/index.ts'
+import { freePort } from '../../tools/services/postgres.ts'
+import { withCompiled } from '../support/compiled-example.ts'
+import { cellsWith } from '../support/dump.ts'
+import { eventually } from '../support/eventually.ts'
+import { quickPglite } from '../support/quick-pglite.ts'
+import { MERCHANT_KEY, SeatShop } from '../support/scenes/seat-shop.ts'
+
+const SOLD = { seat: 'sold', money: 'succeeded', left: [] }
+const REFUNDED = { seat: 'released', money: 'refunded', left: [] }
+const UNPAID = { seat: 'released', money: 'canceled', left: [] }
+const ACT = { actor: 'ann', reason: 'an outage' }
+const CREATE = 'POST /v1/payment_intents'
+const REFUND = 'POST /v1/refunds'
+const DAY = 24 * 60
+
+/** An order whose job waits for the webhook. */
+async function waiting(paidWith?: string): Promise<{ shop: SeatShop; order: string }> {
+  const shop = await SeatShop.open()
+  const order = await shop.order()
+  await shop.work()
+  if (paidWith !== undefined) await shop.pay(order, paidWith)
+  return { shop, order }
+}
+
+const typesOfNotices = ({ merchant }: SeatShop) => merchant.notices.map(({ body }) => JSON.parse(body).type)
+const lastEvent = ({ standIn }: SeatShop) => standIn.events.at(-1) as Event
+
+describe('an order', () => {
+  test('gives its client the secret without storing it, and is sold only after 3-D Secure', async () => {
+    const { shop, order } = await waiting('pm_card_threeDSecure2Required')
+    const intent = shop.intentOf(order)
+    await shop.deliver()
+    await shop.work(10)
+    expect(await shop.read(order, '?secret')).toEqual({ state: 'held', clientSecret: intent.client_secret })
+    shop.standIn.decide(intent, true)
+    await shop.deliver()
+    await shop.work()
+    expect(await shop.books(order)).toEqual(SOLD)
+    expect(await cellsWith(shop.pool, intent.client_secret)).toEqual([])
+  })
+
+  test('keeps its seat from others for 15 minutes, and cannot be paid after that', async () => {
+    const { shop, order } = await waiting()
+    const second = await shop.order()
+    await shop.work(10)
+    expect(await shop.read(second)).toMatchObject({ state: 'sold-out' })
+    await shop.work(6)
+    expect(await shop.books(order)).toEqual(UNPAID)
+    await expect(shop.pay(order)).rejects.toMatchObject({ code: 'payment_intent_unexpected_state' })
+    const third = await shop.order('A1', 'tap-1')
+    expect(await shop.order('A1', 'tap-1')).toBe(third)
+    await shop.work()
+    expect(await shop.read(third)).toMatchObject({ state: 'held' })
+  })
+
+  test('is reported to the merchant with a signature, under the same id after a failure', async () => {
+    const { shop, order } = await waiting('pm_card_visa')
+    shop.merchant.failures.push(503)
+    await shop.deliver()
+    await shop.workUntil('all jobs have ended', async () => (await shop.left()).length === 0)
+    const { notices } = shop.merchant
+    expect(notices.map(({ body }) => JSON.parse(body))).toEqual(Array(2).fill({ type: 'order.sold', order }))
+    for (const { headers, body } of notices) {
+      const signed = [notices[0]?.headers['webhook-id'], headers['webhook-timestamp'], body].join('.')
+      expect(headers['webhook-signature']).toBe(
+        `v1,${createHmac('sha256', MERCHANT_KEY).update(signed).digest('base64')}`,
+      )
+    }
+  })
+})
+
+describe('a webhook', () => {
+  test('that arrives before the response of its call sells the seat', async () => {
+    const shop = await SeatShop.open()
+    const order = await shop.order()
+    shop.standIn.beforeResponse = (call) => call === CREATE && shop.pay(order).then(() => shop.deliver())
+    await shop.work()
+    expect(await shop.books(order)).toEqual(SOLD)
+  })
+
+  test('that arrives again, also under a new id after the sale, refunds nothing', async () => {
+    const { shop, order } = await waiting('pm_card_visa')
+    await Promise.all([shop.deliver(), shop.deliver()])
+    await shop.work()
+    expect(await shop.deliver([{ ...lastEvent(shop), id: 'evt_again' }])).toEqual([200])
+    await shop.work(DAY)
+    expect(await shop.books(order)).toEqual(SOLD)
+    expect(typesOfNotices(shop)).toEqual(['order.sold'])
+  })
+
+  test.for(['before', 'after'])('about a declined card, %s that of the second card, changes nothing', async (when) => {
+    const { shop, order } = await waiting()
+    await expect(shop.pay(order, 'pm_card_visa_chargeDeclined')).rejects.toMatchObject({ code: 'card_declined' })
+    await shop.pay(order)
+    for (const event of when === 'before' ? shop.standIn.events : shop.standIn.events.toReversed()) {
+      await shop.deliver([event])
+      await shop.work()
+    }
+    expect(await shop.books(order)).toEqual(SOLD)
+  })
+
+  test('is not needed for the refund, and makes no second one if it arrives days later', async () => {
+    const { shop, order } = await waiting('pm_card_visa')
+    await shop.work(16)
+    expect(await shop.books(order)).toEqual(REFUNDED)
+    await shop.work(3 * DAY)
+    expect(Math.max(...(await shop.deliver()))).toBeLessThan(300)
+    await shop.work()
+    // The stand-in would refuse a second refund, and its job would be left.
+    expect(await shop.books(order)).toEqual(REFUNDED)
+    expect(typesOfNotices(shop)).toEqual([])
+  })
+
+  test.for([
+    { isPaid: true, end: REFUNDED },
+    { isPaid: false, end: UNPAID },
+  ])('is not needed for a direct debit that is decided days after the release: $end.money', async ({ isPaid, end }) => {
+    const { shop, order } = await waiting('pm_direct_debit')
+    await shop.work(16)
+    await shop.work(3 * DAY)
+    expect(await shop.books(order)).toEqual({
+      seat: 'released',
+      money: 'processing',
+      left: ['payment.refund processing'],
+    })
+    shop.standIn.decide(shop.intentOf(order), isPaid)
+    await shop.work(DAY)
+    expect(await shop.books(order)).toEqual(end)
+  })
+
+  test('starts the refund itself if the compensation has not run', async () => {
+    const { shop, order } = await waiting('pm_card_visa')
+    await shop.admin.resolve({ scope: 'orders', key: order, final: true }, notApplied(), ACT)
+    await shop.deliver()
+    await shop.work()
+    expect(await shop.books(order)).toMatchObject({ money: 'refunded' })
+  })
+
+  test('about an unknown order or a returned refund is parked, and one about another product is ignored', async () => {
+    const { shop } = await waiting('pm_card_visa')
+    const paid = lastEvent(shop)
+    const about = (id: string, metadata: Record<string, string>) => ({
+      ...paid,
+      id,
+      data: { object: { ...paid.data.object, metadata } },
+    })
+    await shop.work(16)
+    shop.standIn.bounce(shop.standIn.refunds[0] as Refund)
+    const events = [about('evt_other', {}), about('evt_unknown', { seat_order: 'unknown' }), lastEvent(shop)]
+    expect(await shop.deliver(events)).toEqual([200, 500, 500])
+    await shop.deliver([...events, ...events])
+    expect(await shop.left()).toEqual(Array(2).fill(expect.stringMatching(/stripe.* parked/)))
+  })
+})
+
+describe('a cancel', () => {
+  test('before the payment releases the seat and closes the PaymentIntent', async () => {
+    const { shop, order } = await waiting()
+    await shop.cancel(order)
+    await shop.work()
+    expect(await shop.books(order)).toEqual(UNPAID)
+  })
+
+  test.for(['before', 'after'])('directly %s the webhook refunds once', async (when) => {
+    const { shop, order } = await waiting('pm_card_visa')
+    if (when === 'after') await shop.deliver()
+    expect(await shop.cancel(order)).toBe('cancelling')
+    await shop.deliver()
+    await shop.work()
+    expect(await shop.books(order)).toEqual(REFUNDED)
+  })
+
+  test('after an early webhook refunds, and the unread signal is listed', async () => {
+    const shop = await SeatShop.open()
+    const order = await shop.order()
+    shop.standIn.beforeResponse = async (call) => {
+      if (call !== CREATE) return
+      await shop.pay(order)
+      await shop.deliver()
+      await shop.cancel(order)
+    }
+    await shop.workUntil('the refund is made', () => shop.standIn.refunds.length > 0)
+    expect(await shop.books(order)).toEqual({ ...REFUNDED, left: [expect.stringContaining('paid')] })
+  })
+
+  test('after the sale changes nothing', async () => {
+    const { shop, order } = await waiting('pm_card_visa')
+    await shop.deliver()
+    await shop.work()
+    expect(await shop.cancel(order)).toBe('decided')
+    await shop.work()
+    expect(await shop.books(order)).toEqual(SOLD)
+  })
+})
+
+describe('a pause', () => {
+  test('of checkouts opens no payment, and keeps a webhook beyond the deadline', async () => {
+    const { shop, order } = await waiting('pm_card_visa')
+    await shop.admin.pause({ kind: 'seat.checkout' }, ACT)
+    const next = await shop.order('A2')
+    await shop.work(60)
+    await shop.deliver()
+    await shop.work()
+    expect([await shop.read(order), await shop.read(next)]).toMatchObject([{ state: 'held' }, { state: 'pending' }])
+    expect(shop.standIn.intents).toHaveLength(1)
+    await shop.admin.resume({ kind: 'seat.checkout' }, ACT)
+    await shop.work()
+    expect(await shop.books(order)).toEqual({ ...SOLD, left: ['seat.checkout processing'] })
+    expect(await shop.read(next)).toMatchObject({ state: 'held' })
+  })
+
+  test('of refunds does not delay the release, and a late webhook joins the waiting refund', async () => {
+    const { shop, order } = await waiting('pm_card_visa')
+    await shop.admin.pause({ kind: 'payment.refund' }, { ...ACT, forMs: 3_600_000 })
+    await shop.work(16)
+    await shop.deliver()
+    expect(await shop.books(order)).toEqual({
+      seat: 'released',
+      money: 'succeeded',
+      left: ['payment.refund processing'],
+    })
+    await shop.work(60)
+    expect(await shop.books(order)).toEqual(REFUNDED)
+  })
+})
+
+test.for<Fault>(['throttled', 'response lost', '500 before the work', '500 after the work'])(
+  'there is one payment and one refund although each first call fails: %s',
+  async (fault) => {
+    const shop = await SeatShop.open()
+    const failed: string[] = []
+    shop.standIn.faultOf = (call) => {
+      if (failed.includes(call) || call.endsWith('/confirm')) return undefined
+      failed.push(call)
+      return fault
+    }
+    const order = await shop.order()
+    const offered = 'select from orders where payment is not null'
+    await shop.workUntil('the payment is open', async () => (await shop.pool.query(offered)).rowCount === 1)
+    await shop.pay(order)
+    await shop.work(16)
+    await shop.workUntil('all jobs have ended', async () => (await shop.left()).length === 0)
+    expect(await shop.books(order)).toEqual(REFUNDED)
+    expect(failed).toEqual(expect.arrayContaining([CREATE, REFUND]))
+  },
+)
+
+test('the command sells and refunds on the embedded database, and serves the console', async () => {
+  const quick = await quickPglite('migrated')
+  const env = { ...process.env, ...quick.env, CHECKOUT_STRIPE_KEY: '', PORT: String(await freePort()) }
+  await withCompiled('examples/checkout/main.ts', async (program) => {
+    const child = spawn(process.execPath, [...quick.args, program], { env })
+    onTestFinished(() => void child.kill('SIGKILL'))
+    let output = ''
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk))
+    const printed = async (pattern: RegExp) => {
+      await eventually(`it prints ${pattern}`, () => pattern.test(output) || child.exitCode !== null)
+      expect(output).toMatch(pattern)
+      return pattern.exec(output)?.[1] ?? ''
+    }
+    await fetch(await printed(/Pass 3-D Secure: (http:\/\/127\.0\.0\.1\S+)\n/))
+    await printed(/order\.sold.*order\.sold/s)
+    await printed(/refund\.created/)
+    const page = await fetch(await printed(/Console: (\S+)/))
+    expect([page.status, page.headers.get('content-type')]).toEqual([200, expect.stringContaining('text/html')])
+  })
+})
