@@ -25,11 +25,12 @@ export async function controlsSuite(options: SuiteOptions): Promise<SuiteResult>
   const close = () => Promise.all(shops.splice(0).map((shop) => shop.close()))
   try {
     for (const [name, measure] of Object.entries({ limit, claim, signal, waiting })) {
-      if (options.only?.startsWith(name) !== false)
-        results.push(...(await measure(open, options, database).finally(close)))
+      if (options.only?.startsWith(name) !== false) results.push(...(await measure(open, options, database)))
+      await close()
     }
     return { ...aboutDatabase(database), results }
   } finally {
+    await close()
     await database.stop()
   }
 }
