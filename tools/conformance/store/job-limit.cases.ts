@@ -130,7 +130,7 @@ export const jobLimitCases: readonly StoreCase[] = requiring(
       }),
     },
     {
-      name: 'a job that is spared on its last claim keeps the turn of its limit',
+      name: 'a claim that spares a job keeps the turn of its limit for it',
       needs: 'clock',
       run: withControls(async (bench) => {
         const kinds = limited({ everyMs: HOUR_MS }).map((kind) => ({ ...kind, claimsMax: 2 }))
