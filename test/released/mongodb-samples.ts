@@ -59,7 +59,7 @@ export async function writeSamples(db: Db): Promise<void> {
   await app.once.chunk({ scope: 'orders', name: 'export' }, () => VALUE)
   await app.store.routes?.add('identity', 'POST /payments')
   await app.store.references?.secret()
-  await app.once.admin.pause({ kind: 'paused' }, { ...ANN, onNotice() {} })
+  await createOnce({ store: app.store, quiet: true }).admin.pause({ kind: 'paused' }, ANN)
 }
 
 async function operations(app: App): Promise<void> {

@@ -29,6 +29,7 @@ export interface ControlAct extends Act {
   readonly act: string
 }
 
+/** @internal */
 export interface ControlStore {
   /** A second pause replaces the actor, the reason and the end of the first, and keeps its age. */
   pause(target: ControlTarget, forMs: number | undefined, act: ControlAct): Promise<void>

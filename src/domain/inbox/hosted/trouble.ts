@@ -17,7 +17,7 @@ const ROW_OVERDUE_MS = 600_000
 const MARKS_OVERDUE_MS = 86_400_000
 
 type Settings = Pick<ConsumerSettings<unknown>, 'consumer' | 'graceMs' | 'stopKeyOnWaiting'>
-type Host = Pick<ConsumerHost<unknown>, 'store' | 'nowMs'>
+type Host = Pick<ConsumerHost<unknown>, 'store' | 'engine' | 'nowMs'>
 
 export class InboxTrouble {
   readonly #reporter: Reporter

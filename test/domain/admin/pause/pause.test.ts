@@ -58,10 +58,10 @@ test('a paused kind has a gauge, and the workers of other kinds do not call it u
 test('the commands pause, list, resume and audit', async (context) => {
   const { once, cli } = await onPostgres(context)
   const by = ['--actor', 'ann', '--reason', 'outage']
-  const { id } = await once.define('pay', { handler() {} }).start({ scope: 'shop', key: 'a', payload: null })
+  await once.define('pay', { handler() {} }).start({ scope: 'shop', key: 'a', payload: null })
   expect(await cli('pause', '--kind', 'pay', '--for', '6h', ...by)).toMatchObject({ code: 0 })
   expect((await cli('list')).out).toMatch(/^paused +kind +pay +\d+ \w+ +in 6 h +ann +outage$/m)
-  expect((await once.admin.timeline({ id })).next).toMatchObject([{ event: 'paused' }])
+  expect((await once.admin.timeline({ scope: 'shop', key: 'a' })).next).toMatchObject([{ event: 'paused' }])
   expect(await cli('resume', '--kind', 'pya', ...by)).toEqual({
     code: 1,
     out: expect.stringContaining('Paused: kind pay'),
