@@ -154,7 +154,7 @@ export type {
 } from './domain/job/settings.ts'
 export type { StartedMany, StartManyOptions } from './domain/job/start-many.ts'
 export type { LiveOp, Op, SignalName, Waited } from './domain/job/step/op.ts'
-export type { SignalAnswer } from './domain/job/wait/signal.ts'
+export type { SignalAnswer } from './domain/job/step/signal.ts'
 export type { WorkerEvent } from './domain/job/worker/events.ts'
 export type { DrainOptions, WorkableKind, WorkerOptions } from './domain/job/worker/options.ts'
 export type { Worker, WorkerHealth } from './domain/job/worker/worker.ts'

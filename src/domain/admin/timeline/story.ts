@@ -8,7 +8,7 @@ import { LOOKS_PROVEN, REJECTION_STEP, type StepRecord, type StoredEffect } from
 import { isRunOf } from '../../../contracts/store/job-replace.ts'
 import type { StepLineage } from '../../../contracts/store/lineage.ts'
 import { isEndOfWait, withWait } from '../../../contracts/store/signal.ts'
-import { isSignal } from '../../job/wait/signal.ts'
+import { isSignal } from '../../job/step/signal.ts'
 import type { Chain } from './chain.ts'
 import type { TimelineEntry } from './entry.ts'
 import { historyEntries } from './history.ts'

@@ -14,8 +14,8 @@ import { handleOf } from '../../operation/inner.ts'
 import { joinedOf, refuseOwnClaim, workInTransaction } from '../../transaction/running.ts'
 import type { JobName } from '../cancel/cancel.ts'
 import type { SignalName } from '../step/op.ts'
+import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal.ts'
 import type { Wakes } from '../wakes.ts'
-import { encodeSignal, isStored, type Sending, type SignalAnswer } from './signal.ts'
 
 export interface Signals<Tx> {
   /**

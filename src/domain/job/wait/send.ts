@@ -15,7 +15,7 @@ import type { Engine } from '../../operation/engine.ts'
 import { joinedOf, type WorkInTransaction } from '../../transaction/running.ts'
 import { encryptedResult, stepPlace } from '../encrypted.ts'
 import { checkName } from '../step/history.ts'
-import { decodeSignal, isSignal, isStored, type Sending, type SignalAnswer } from './signal.ts'
+import { decodeSignal, isSignal, isStored, type Sending, type SignalAnswer } from '../step/signal.ts'
 
 export async function send<Tx>(engine: Engine<Tx>, sending: Sending, tx?: Tx): Promise<SignalAnswer> {
   const { jobs } = engine.store

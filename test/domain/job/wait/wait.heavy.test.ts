@@ -126,7 +126,9 @@ test('a signal that its transaction cannot take yet is stored before the commit'
     const client = tx as pg.PoolClient
     await client.query('savepoint own')
     await client.query('select 1 / 0').catch(() => {})
-    return await kind.signal(shop.name, PAID, PAYMENT).finally(() => client.query('rollback to own'))
+    const answer = await kind.signal(shop.name, PAID, PAYMENT)
+    await client.query('rollback to own')
+    return answer
   })
   expect([sent, await kind.run(shop.job)]).toMatchObject([{ value: 'delivered' }, { value: 'pi_1' }])
 })

@@ -12,7 +12,7 @@ import { Shop } from '../cancel/cancel.cases.ts'
 import { call, idOf } from '../ending/left.cases.ts'
 import { awaitPayment, PAID, waitCases, waiting } from './wait.cases.ts'
 
-const open = () => new Shop(memory() as Store<unknown>)
+const open = () => new Shop(memory())
 
 describe('memory', () => waitCases(open))
 
