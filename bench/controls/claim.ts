@@ -16,7 +16,6 @@ export const claim: Measure = async (open, { say, pairs = 60 }, { cpu }) => {
   await shop.pool.query(
     readFileSync(FORMER, 'utf8').replaceAll(':schema', 'effectively_once').replaceAll('.job_claim(', '.former_claim('),
   )
-  await shop.kind('mail').startMany(Array.from({ length: 2_000 }, () => newJob()))
   const client = await shop.pool.connect()
   const claimOfTen = async (name: string) => {
     await client.query(`prepare ${name} as select r_job from effectively_once.${name}(
@@ -26,8 +25,10 @@ export const claim: Measure = async (open, { say, pairs = 60 }, { cpu }) => {
   }
   try {
     const [candidate, baseline] = [await claimOfTen('job_claim'), await claimOfTen('former_claim')]
-    const figures = await paired({ candidate, baseline, callers: 1, sliceMs: 250, pairs, warmUp: 200, cpu })
-    return [ratioResult('claim-without-controls', figures, { cpuLimit: 1.05 }, say)]
+    const measure = () => paired({ candidate, baseline, callers: 1, sliceMs: 250, pairs, warmUp: 200, cpu })
+    const idle = ratioResult('claim-idle', await measure(), {}, say)
+    await shop.kind('mail').startMany(Array.from({ length: 2_000 }, () => newJob()))
+    return [idle, ratioResult('claim-without-controls', await measure(), { cpuLimit: 1.05 }, say)]
   } finally {
     client.release()
   }
