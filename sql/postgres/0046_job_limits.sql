@@ -112,6 +112,7 @@ declare
   v_found record;
   v_is_ahead boolean;
   v_until timestamptz;
+  v_checked record;
   v_name text;
   v_due_at timestamptz;
   v_allowed record;
@@ -126,28 +127,33 @@ begin
   if pg_catalog.current_setting('transaction_read_only') = 'on' then
     raise exception 'read-only' using errcode = 'EO005';
   end if;
-  perform :schema.sees_operations(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass);
+  -- One statement, because an idle poll pays for each.
+  select array(select name from :schema.control where part = 'kind' and paused_until > v_now) as paused,
+    :schema.sees_operations(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass)
+  into v_checked;
   r_has_spared := false;
-  for v_name in select name from :schema.control where part = 'kind' and paused_until > v_now loop
+  foreach v_name in array v_checked.paused loop
     p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, v_name, null), 'finish:' || v_name, null);
   end loop;
-  for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
-    select pg_catalog.min((
-      select job.due_at from :schema.operation job
-      where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_ceiling
-      order by job.due_at limit 1)) into v_due_at
-    from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place;
-    r_limited_since := least(r_limited_since, v_due_at);
-    v_room[v_of] := 0;
-    -- An idle worker locks nothing.
-    if v_due_at <= v_now then
-      v_allowed := :schema.job_allowance(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now);
-      v_room[v_of] := v_allowed.r_room;
-      v_due_at := v_allowed.r_opens_at;
-      r_turn_at := least(r_turn_at, nullif(v_due_at, v_now));
-    end if;
-    v_opens_at[v_of] := v_due_at;
-  end loop;
+  if p_limited is not null then
+    for v_of in 1 .. pg_catalog.cardinality(p_limited) loop
+      select pg_catalog.min((
+        select job.due_at from :schema.operation job
+        where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_ceiling
+        order by job.due_at limit 1)) into v_due_at
+      from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place;
+      r_limited_since := least(r_limited_since, v_due_at);
+      v_room[v_of] := 0;
+      -- An idle worker locks nothing.
+      if v_due_at <= v_now then
+        v_allowed := :schema.job_allowance(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now);
+        v_room[v_of] := v_allowed.r_room;
+        v_due_at := v_allowed.r_opens_at;
+        r_turn_at := least(r_turn_at, nullif(v_due_at, v_now));
+      end if;
+      v_opens_at[v_of] := v_due_at;
+    end loop;
+  end if;
   for v_candidate in
     select oldest.id, sent.*, p_limit_of[place] as limit_of
     from unnest(p_kind, p_version, p_lease_ms, p_claims_max, p_may_ahead) with ordinality
@@ -214,15 +220,17 @@ begin
     return next;
   end loop;
   r_job := null;
-  for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
-    if v_of = any(v_ids_of) then
-      v_opens_at[v_of] := :schema.job_use_limit(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now,
-        array(select v_ids[place] from pg_catalog.unnest(pg_catalog.array_positions(v_ids_of, v_of)) place),
-        array(select distinct p_version[place] from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place));
-    end if;
-    r_next_due_at := least(r_next_due_at, v_opens_at[v_of]);
-    p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, p_limited[v_of], null), 'finish:' || p_limited[v_of], null);
-  end loop;
+  if p_limited is not null then
+    for v_of in 1 .. pg_catalog.cardinality(p_limited) loop
+      if v_of = any(v_ids_of) then
+        v_opens_at[v_of] := :schema.job_use_limit(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now,
+          array(select v_ids[place] from pg_catalog.unnest(pg_catalog.array_positions(v_ids_of, v_of)) place),
+          array(select distinct p_version[place] from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place));
+      end if;
+      r_next_due_at := least(r_next_due_at, v_opens_at[v_of]);
+      p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, p_limited[v_of], null), 'finish:' || p_limited[v_of], null);
+    end loop;
+  end if;
   r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
   select least(r_next_due_at, pg_catalog.min(waiting.due_at)) into r_next_due_at
   from unnest(p_kind, p_version) as sent (kind, version)
