@@ -21,6 +21,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   fingerprintMode: 'canonical',
   outbox: 'effectively_once.outbox',
   audit: 'effectively_once.audit',
+  'control.pause part': 'kind',
   'job.effect_decided state': 'done',
   'job.write_step state': 'done',
   'job.store_step state': 'done',
