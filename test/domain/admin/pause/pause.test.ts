@@ -2,6 +2,7 @@ import { Registry } from 'prom-client'
 import { describe, expect, test, vi } from 'vitest'
 import { prometheus } from '../../../../src/adapters/prometheus/index.ts'
 import { Unclaimed } from '../../../../src/domain/job/worker/unclaimed.ts'
+import { identify } from '../../../../src/domain/operation/identity.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { Reporter } from '../../../../src/shared/reporter.ts'
 import { oncePerTicket } from '../../../../tools/console/acts/act.ts'
@@ -61,7 +62,7 @@ test('the commands pause, list, resume and audit', async (context) => {
   await once.define('pay', { handler() {} }).start({ scope: 'shop', key: 'a', payload: null })
   expect(await cli('pause', '--kind', 'pay', '--for', '6h', ...by)).toMatchObject({ code: 0 })
   expect((await cli('list')).out).toMatch(/^paused +kind +pay +\d+ \w+ +in 6 h +ann +outage$/m)
-  expect((await once.admin.timeline({ scope: 'shop', key: 'a' })).next).toMatchObject([{ event: 'paused' }])
+  expect((await once.admin.timeline({ id: identify('shop', 'a').id })).next).toMatchObject([{ event: 'paused' }])
   expect(await cli('resume', '--kind', 'pya', ...by)).toEqual({
     code: 1,
     out: expect.stringContaining('Paused: kind pay'),
