@@ -1,6 +1,7 @@
 /**
- * The books balance: a shop meets bad answers, crashes, cancels, replacements and a deploy. In the end each payment in the
- * provider's record is booked, refunded or was listed. Nothing harmless was listed, and the product's advice has emptied the list.
+ * The books balance: a shop meets bad answers, crashes, cancels, late signals, pauses, replacements and a deploy. In the end each
+ * payment in the provider's record is booked, refunded or was listed. Nothing harmless was listed, and the product's advice has
+ * emptied the list.
  *
  * To add a feature, name it in ../support/books/order.ts as a shape or a twist, use it in shop.ts or customers.ts, and state its
  * fault in judge.ts. New advice goes into operator.ts. A failure prints the story of each order that went wrong.
@@ -36,6 +37,16 @@ const EVENTS = [
   'bulk cancel',
   'closed',
   'stale act',
+  'signal delivered',
+  'signal early',
+  'timed out',
+  'woke',
+  'resume',
+  'pause runs out',
+  ...sized(
+    [],
+    ['signal timedOut', 'signal ended', 'signal other', 'signal repeated', 'signal rolled back', 'pause during a call'],
+  ),
 ]
 const EXTRA_SEASONS_MAX = 20
 
@@ -51,6 +62,7 @@ const NEED_NEW_WORKERS: readonly Feature[] = [
   'outage',
   'subscription',
   'cart',
+  'checkout',
 ]
 
 // The quick run does not load the driver.
@@ -63,8 +75,12 @@ async function play(empty: EmptyPlace, number: number, more: Partial<Plan> = {})
     isEncrypted: number % 2 === 1,
     parksRefused: number % 3 === 2,
     actsInBulk: [1, 3].includes(number % 5),
-    // An outage doubles the number of rounds.
-    without: number % 5 === 0 ? [] : ['outage'],
+    without: [
+      // An outage doubles the number of rounds.
+      ...(number % 5 === 0 ? [] : (['outage'] as const)),
+      // A paused kind misses a third of the storm, so few of its jobs are parked.
+      ...(number % 7 === 1 ? (['pause'] as const) : []),
+    ],
     ...more,
   }
   const orders = await new Season(await empty(), plan).play()

@@ -11,8 +11,10 @@ import {
   type FullKind,
   type Inbox,
   type JobMessage,
+  type LiveKind,
+  type LiveOnce,
+  type LiveOp,
   type Message,
-  type Once,
   type Op,
   rejected,
   unprocessable,
@@ -30,6 +32,9 @@ export interface Data {
   readonly fails?: boolean
   /** The work that compensates a booking fails until then. */
   readonly failsToRefund?: boolean
+  /** How long a job waits for its signal, and sleeps after it. */
+  readonly waitMs?: number
+  readonly sleepMs?: number
 }
 
 export interface Setting {
@@ -51,9 +56,11 @@ export class Customer {
   readonly id: string
   readonly data: Data
   readonly scope: readonly string[]
-  readonly once: Once<unknown>
+  readonly once: LiveOnce<unknown>
   readonly messageIds: string[] = []
   readonly kinds: Readonly<Record<'pay' | 'index' | 'book', Paying<Data>>> & { readonly mail: Paying<JobMessage<Data>> }
+  /** Their jobs stay unfinished, and the other customer's process must not get them. A test pauses the second. */
+  readonly ownKinds: Readonly<Record<'collect' | 'remind', LiveKind<unknown, Data, unknown>>>
   readonly route: WebhookEndpoint<(request: Request) => Promise<Response>, unknown>
   readonly inbox: Inbox
   /** The cause of all failures is corrected. */
@@ -85,6 +92,11 @@ export class Customer {
         failuresMax: 1,
         handler: (op, { body }: JobMessage<Data>) => this.pay(op, body),
       }),
+    }
+    const collecting = { failuresMax: 1, handler: (op: LiveOp<unknown>, data: Data) => this.#collect(op, data) }
+    this.ownKinds = {
+      collect: once.define(`collect-${id}`, collecting),
+      remind: once.define(`remind-${id}`, collecting),
     }
     const options = { from: stripe({ secrets: SECRET }), scope: () => this.scope, failuresMax: 1 }
     this.route = webhook(once, { ...options, whenExpired: 'keep' }, ({ payload }) => ({
@@ -183,8 +195,18 @@ export class Customer {
       handlers,
       ...FAST,
     })
-    const worker = once.worker({ kinds: [kinds.pay, kinds.index, kinds.book, this.route.parked], ...FAST })
+    const worker = once.worker({
+      kinds: [kinds.pay, kinds.index, kinds.book, ...Object.values(this.ownKinds), this.route.parked],
+      ...FAST,
+    })
     await Promise.all([this.#consume(consumer), drained(worker), this.inbox.drain()])
+  }
+
+  async #collect(op: LiveOp<unknown>, { waitMs = 100 * 86_400_000, sleepMs = 0 }: Data): Promise<unknown> {
+    const paid = await op.waitFor<Data>('paid', { timeoutMs: waitMs })
+    if (paid.timedOut) return rejected({ code: 'UNPAID' })
+    await op.sleep('cooling-off', sleepMs)
+    return this.work(paid.value)
   }
 
   /** A failure quarantines the message at once. */

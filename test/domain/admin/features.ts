@@ -181,7 +181,52 @@ export const JOB_CONTROLS: Readonly<Record<string, Feature>> = {
   },
 }
 
+/** @param begin - After `start` the signal is early; `run` takes the job to its wait. */
+const signalled =
+  (begin: 'start' | 'run', payload: object, signals: Readonly<Record<string, object>>): Feature =>
+  (customer, key) =>
+    sent(async () => {
+      const { collect } = customer.ownKinds
+      await collect[begin](named(customer, key, payload)).catch(ignore)
+      for (const [name, more] of Object.entries(signals)) {
+        await collect.signal({ scope: customer.scope, key }, name, { ...customer.data, ...more })
+      }
+    })
+
+/** Waits, signals and pauses. One test takes them all. */
+export const WAITS: Readonly<Record<string, Feature>> = {
+  'waiting job': signalled('run', {}, {}),
+  'delivered signal': signalled('run', {}, { paid: {} }),
+  'early signal, and one that no wait reads': signalled('start', {}, { paid: {}, shipped: {} }),
+  'signal after the time-out': signalled('run', { waitMs: 0 }, { paid: {} }),
+  'signal of a sleeping job': signalled('run', { sleepMs: 100 * 86_400_000 }, { paid: {} }),
+  'signal of a parked job': signalled('run', {}, { paid: FAILS }),
+  async 'signal of a job that is cancelled before its wait'(customer, key) {
+    const stored = await signalled('start', {}, { paid: {} })(customer, key)
+    await customer.ownKinds.collect.cancel({ scope: customer.scope, key })
+    return stored
+  },
+  async 'signal of an operator'(customer, key) {
+    const retry = () => customer.once.admin.signal({ scope: customer.scope, key }, 'paid', customer.data, ACT)
+    await signalled('run', {}, {})(customer, key)
+    expect(await retry()).toBe('delivered')
+    return { retry }
+  },
+  async 'signal of a paused job'(customer, key) {
+    const { remind } = customer.ownKinds
+    await remind.run(named(customer, key)).catch(ignore)
+    await customer.once.admin.pause({ kind: remind.name }, ACT)
+    return await sent(() => remind.signal({ scope: customer.scope, key }, 'paid', customer.data))
+  },
+  async 'event of a paused listener'(customer, key) {
+    // The pause ends while the operator waits for the event.
+    await customer.once.admin.pause({ listener: `stock-${customer.id}` }, { ...ACT, forMs: 1_800_000 })
+    return await message(`stocked-${customer.id}`)(customer, key)
+  },
+}
+
 export const FEATURES: Readonly<Record<string, Feature>> = {
+  ...WAITS,
   ...JOB_CONTROLS,
   ...ENCODINGS,
   transaction: (customer, key) => sent(() => customer.once.transaction(named(customer, key), () => customer.data)),

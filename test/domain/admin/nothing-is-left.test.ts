@@ -21,7 +21,7 @@ import { fc } from '../../support/seeded-fast-check.ts'
 import { sized } from '../../support/sized.ts'
 import { advance, empty } from '../../support/tables.ts'
 import { Customer } from './customer.ts'
-import { ENCODINGS, FEATURES, JOB_CONTROLS, keyFor, type Stored } from './features.ts'
+import { ENCODINGS, FEATURES, JOB_CONTROLS, keyFor, type Stored, WAITS } from './features.ts'
 
 const HOUR_MS = 3_600_000
 const ROUNDS_MAX = 6
@@ -122,6 +122,16 @@ test.for(sized([{}], [{}, { isEncrypted: false }, { isEncrypted: false, redrives
       before = (await shop.pool.query(query)).rows
     })
     expect(before).toEqual([{ placeholders: 1, requests: 2, parked: 2 }])
+  },
+)
+
+test.for(sized<Partial<Case>[]>([{ isInMemory: true }], [{}, { isEncrypted: false, cancels: false, redrives: true }]))(
+  'T7: nothing is left of waits, signals and paused work: %j',
+  async (more) => {
+    const drawn = { ...CONTROLS, features: Object.keys(WAITS), ...more }
+    const onSeen = vi.fn()
+    await check(drawn, await placeOf(drawn), onSeen)
+    expect(onSeen).toHaveBeenCalled()
   },
 )
 

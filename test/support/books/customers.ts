@@ -1,8 +1,10 @@
 /** Everything that reaches the shop from outside: orders, changes, cancels, webhooks and requests for erasure. */
 import { found, isOnceError } from '../../../src/index.ts'
 import { EDITIONS, type Order } from './order.ts'
+import { pauseKind } from './pauses.ts'
 import { type Call, keep, type Result, resultOf } from './provider.ts'
 import type { Shop } from './shop.ts'
+import { transfer } from './transfers.ts'
 import { ACT, DEPLOY_ROUND, LONG_MS, ROUND_MS, type World } from './world.ts'
 
 /** Before the workers of a round start. */
@@ -12,7 +14,7 @@ export async function visit(world: World, shop: Shop, order: Order): Promise<voi
   if (order.shape === 'tick') await tick(shop, order, age)
   else if (order.isSeries) await change(shop, order, age)
   else if (age === 0) await place(shop, order)
-  if (order.has('cancel') && cancelMoment(order) === `round ${age}`) await cancel(shop, order)
+  await meet(world, shop, order, `round ${age}`)
   if (order.has('impatient') && world.round === DEPLOY_ROUND) await hurry(shop, order)
   if (order.has('webhook') && !world.isCalm && order.pick(`late webhook ${age}`, [true, false])) {
     const applied = world.provider.record.findLast((call) => call.order === order && call.name !== 'mail')
@@ -33,10 +35,7 @@ export async function interrupt(world: World, shop: Shop, call: Call, isAnswered
   if (order.has('webhook') && applied !== undefined && order.pick(`early webhook ${number}`, [true, false])) {
     await webhook(shop, call, keep(resultOf(applied)))
   }
-  if (order.has('cancel') && cancelMoment(order) === `call ${number}`) {
-    order.note('cancel during a call')
-    await cancel(shop, order)
-  }
+  await meet(world, shop, order, `call ${number}`)
   if (order.isSeries && order.shape !== 'tick' && number === order.pick('changes during a call', [0, 0, 1, 2])) {
     await startEdition(shop, order).catch((error: unknown) => {
       if (!isOnceError(error, 'OPERATION_IN_PROGRESS')) throw error
@@ -69,6 +68,18 @@ export async function readOutcome({ once, kinds }: Shop, order: Order): Promise<
   const outcome = await kinds[order.shape].run(order.job()).then((result) => JSON.stringify(result), codeOf)
   order.outcome ??= outcome
   if (outcome !== order.outcome) order.faults.add('its outcome changed')
+}
+
+/** The acts that are due at this moment of the order. A signal comes before or after the cancel. */
+async function meet(world: World, shop: Shop, order: Order, moment: string): Promise<void> {
+  const signals = order.shape === 'checkout' && order.pick('signals', ['first', 'first', 'last'])
+  if (signals === 'first') await transfer(world, shop, order, moment)
+  if (order.has('cancel') && cancelMoment(order) === moment) {
+    if (moment.startsWith('call')) order.note('cancel during a call')
+    await cancel(shop, order)
+  }
+  if (signals === 'last') await transfer(world, shop, order, moment)
+  if (order.has('pause')) await pauseKind(world, shop.once.admin, order, moment)
 }
 
 function cancelMoment(order: Order): string {

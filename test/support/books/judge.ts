@@ -24,6 +24,14 @@ const FAULTS: Record<string, (account: Account) => boolean> = {
     !account.order.saw('closed') &&
     account.seats !== account.kept.length &&
     !account.order.listed.some(({ effect }) => effect === 'seat'),
+  'a checkout has a seat without a payment, or the reverse': (account) =>
+    account.order.shape === 'checkout' && account.seats !== sum(account.linesOf('payment')),
+  'sender and handler disagree': ({ order, payments }) =>
+    payments.some(({ id }) =>
+      order.saw(`stored ${id}`) ? order.saw('timed out', `returned ${id}`) : order.saw(`got ${id}`),
+    ),
+  'a delivered signal has not reached its handler': ({ order }) =>
+    order.saw('signal delivered') && !order.saw('registered a refund'),
   'a service has lost an event': ({ order }) => order.saw('event') && !(order.saw('billing') && order.saw('shipping')),
   'a wrong proof is not listed': ({ order }) => order.saw('wrong proof') && order.listed.length === 0,
   'listed instead of refunded': (account) =>
@@ -41,7 +49,7 @@ export function faultsOf(order: Order, record: readonly Applied[], books: readon
 /** The customer can pay, and still waits for the goods. */
 function isOwed(order: Order): boolean {
   if (['newsletter', 'subscription', 'lateSeat'].includes(order.shape)) return false
-  if (order.has('declined') || order.has('soldOut')) return false
+  if (order.has('declined') || order.has('soldOut') || order.saw('timed out')) return false
   // A new run would take the voucher again.
   if (order.shape === 'voucher' && order.saw('settled by hand')) return false
   return !order.saw('cancel', 'closed', 'caller got a failure', 'erasure')
@@ -52,6 +60,7 @@ function needsPerson(account: Account, { effect, providerKey, state }: Order['li
   if (order.saw('wrong proof')) return true
   if (state !== 'rejected') return false
   if (effect === 'seat') return order.shape === 'lateSeat' && account.seats > 0
+  if (isSignal(effect)) return account.kept.length > 0
   const call = account.calls.find(({ key }) => key === providerKey)
   if (call === undefined) return false
   // The product cannot know that a plain step is a refund, or that a newer update has overwritten this one.
@@ -91,9 +100,14 @@ class Account {
     return 1 - this.refunds(call) - sum(this.linesOf('payment').filter(({ item }) => item === call.id))
   }
 
-  isListed({ key }: Applied): boolean {
-    return this.order.listed.some(({ providerKey }) => providerKey === key)
+  isListed({ id, key }: Applied): boolean {
+    const isStored = this.order.saw(`stored ${id}`)
+    return this.order.listed.some(({ providerKey, effect }) => providerKey === key || (isStored && isSignal(effect)))
   }
+}
+
+function isSignal(listedStep: string): boolean {
+  return listedStep.includes('paid')
 }
 
 function sum(lines: readonly Line[]): number {

@@ -46,6 +46,9 @@ export class Operator {
       await this.#runRefusedAgain()
     }
     const firsts = groups.filter(({ of }) => of === 'operations').map(({ first }) => first)
+    for (const order of [...firsts, ...waiting].map(({ scope }) => this.#world.orderOf(scope))) {
+      if (order.isInHealthyWait) order.faults.add('false alarm: listed for its wait')
+    }
     return [...firsts, ...waiting, ...calls].map(({ scope }) => this.#world.orderOf(scope))
   }
 

@@ -25,10 +25,15 @@ const TWISTS = {
   staleAct: 0.3,
   webhook: 0.3,
   erased: 0.15,
+  /** A colleague pauses its kind, and so the other orders of its shape too. */
+  pause: 0.12,
+  paysTwice: 0.3,
+  /** The first webhook fails after its signal. */
+  senderFails: 0.3,
 }
 export type Twist = keyof typeof TWISTS
 
-const ANY: readonly Twist[] = ['bug', 'crash', 'webhook', 'staleAct']
+const ANY: readonly Twist[] = ['bug', 'crash', 'webhook', 'staleAct', 'pause']
 const JOB: readonly Twist[] = [...ANY, 'declined', 'draft', 'erased']
 const SALE: readonly Twist[] = [...JOB, 'cancel', 'chargeRefused', 'closed', 'impatient']
 
@@ -50,6 +55,7 @@ export type Shape =
   | 'subscription'
   | 'cart'
   | 'tick'
+  | 'checkout'
 
 const TWISTS_OF: Record<Shape, readonly Twist[]> = {
   plain: SALE,
@@ -63,11 +69,12 @@ const TWISTS_OF: Record<Shape, readonly Twist[]> = {
   request: ['bug', 'crash', 'webhook', 'declined'],
   rawWebhook: ['declined'],
   lateSeat: ['webhook'],
-  payout: [],
+  payout: ['pause'],
   outage: [],
   subscription: ANY,
   cart: ANY,
   tick: ANY,
+  checkout: ['bug', 'crash', 'cancel', 'soldOut', 'impatient', 'erased', 'pause', 'paysTwice', 'senderFails'],
 }
 
 export type Feature = Shape | Twist
@@ -94,6 +101,8 @@ export class Order {
   readonly faults: Set<string> = new Set()
   /** The entries for which the operator has accounted, each with the state of its operation. */
   readonly listed: (UnaccountedEffect & { readonly state: string | undefined })[] = []
+  /** The round in which its handler first reached each wait. */
+  readonly waitsSince: Map<string, number> = new Map()
   outcome: string | undefined
   readonly #seed: number
   readonly #counts = new Map<string, number>()
@@ -118,6 +127,11 @@ export class Order {
   /** Its only trouble is a provider that asks it to wait. */
   get onlyWaits(): boolean {
     return this.shape === 'payout' || this.shape === 'outage'
+  }
+
+  /** It has reached `waitFor` and not left its `sleep`, and nothing has disturbed it. */
+  get isInHealthyWait(): boolean {
+    return this.waitsSince.size > 0 && !this.saw('woke', 'timed out', 'crash', 'cancel')
   }
 
   job(edition = 1): { scope: string; key: string; payload: Payload } {
@@ -155,11 +169,16 @@ export class Order {
   }
 }
 
+/** These vary little, so one of each is enough for a season. Checkouts take their further turns. */
+const ONE_EACH: readonly Shape[] = ['newCustomer', 'newsletter', 'payout']
+
 export function drawOrders(seed: number, count: number, without: readonly Feature[]): Order[] {
   // These two have the most twists.
-  const shapes = [...SHAPES, ...(['plain', 'saga', 'saga', 'saga'] as const)].filter((one) => !without.includes(one))
-  return Array.from(
-    { length: count },
-    (_, index) => new Order(seed, `order-${index}`, shapes[index % shapes.length] as Shape, without),
-  )
+  const all = [...SHAPES, ...(['plain', 'saga', 'saga', 'saga'] as const)]
+  const turns = all.filter((one) => one !== 'checkout' && !without.includes(one))
+  return Array.from({ length: count }, (_, index) => {
+    const shape = turns[index % turns.length] as Shape
+    const isCheckout = index >= turns.length && ONE_EACH.includes(shape) && !without.includes('checkout')
+    return new Order(seed, `order-${index}`, isCheckout ? 'checkout' : shape, without)
+  })
 }

@@ -58,6 +58,14 @@ export class Provider {
     return this.record.findLast((call) => call.key === key)
   }
 
+  /** Also for money that moves without a call of a job. */
+  apply(call: Call): Applied {
+    const applied = { ...call, id: `${call.name}_${this.record.length}`, round: this.#weather.round, atMs: Date.now() }
+    this.record.push(applied)
+    call.order.note('applied', applied.id)
+    return applied
+  }
+
   async receive(call: Call): Promise<Answer> {
     const number = call.order.count(`call of ${call.name}`)
     const fate = this.#fateOf(call, number)
@@ -82,6 +90,8 @@ export class Provider {
       return number > OUTAGE_CALLS ? 'answered' : order.delivery.startsWith('keyed') ? '503' : '429'
     }
     if (this.#weather.isCalm) return 'answered'
+    // Otherwise few checkouts would reach their wait before the signal.
+    if (order.shape === 'checkout' && name === 'mail' && number > 1) return 'answered'
     if (number <= order.pick(`waits of ${name}`, [0, 0, 0, 0, 0, 3])) return order.pick<Fate>('wait', ['429', '503'])
     return order.pick(`fate of ${name} ${number}`, FATES)
   }
@@ -117,9 +127,7 @@ export class Provider {
       call.order.note(refusal[1])
       return refusal
     }
-    const applied = { ...call, id: `${call.name}_${this.record.length}`, round: this.#weather.round, atMs: Date.now() }
-    this.record.push(applied)
-    call.order.note('applied', applied.id)
+    const applied = this.apply(call)
     return fate === '500 after the work' ? [500, 'api_error'] : resultOf(applied)
   }
 

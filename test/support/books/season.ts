@@ -14,6 +14,7 @@ import { erase, interrupt, readOutcome, visit } from './customers.ts'
 import { faultsOf } from './judge.ts'
 import { Operator } from './operator.ts'
 import { Order } from './order.ts'
+import { endPauses } from './pauses.ts'
 import type { Place } from './places.ts'
 import type { Call } from './provider.ts'
 import { announce, type Kinds } from './routes.ts'
@@ -77,6 +78,7 @@ export class Season {
     const world = this.#world
     if (!world.isCalm && this.#stores[0].calls !== undefined) await compareStatements(world, shop.once.admin)
     const listed = await new Operator(world, shop.once.admin).followAdvice()
+    await endPauses(world, shop.once.admin)
     const unfinished = await shop.once.admin.unfinished({ states: ['processing', 'unknown', 'parked'], limit: 1_000 })
     // A request that has changed nothing may wait for its caller for ever.
     const running = unfinished.filter(({ kind }) => kind !== null).map(({ scope }) => world.orderOf(scope))

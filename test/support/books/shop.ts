@@ -88,6 +88,18 @@ const HANDLERS: Record<Shape, (steps: Steps) => Promise<unknown>> = {
     for (let seller = 0; seller <= FAILURES_MAX; seller++) payments.push(await steps.pay(`seller-${seller}`))
     await steps.book(payments)
   },
+  /** The mail asks for the payment, and gives a signal or a cancel the time to come before the wait. */
+  async checkout(steps) {
+    await steps.holdSeat()
+    steps.freeSeatIfRejected()
+    await steps.mail()
+    const payment = await steps.awaitTransfer()
+    if (payment === undefined) return rejected({ code: 'UNPAID' })
+    await steps.sleepOneRound()
+    if (steps.order.has('soldOut')) return soldOut()
+    await steps.book([payment])
+    return steps.unbookIfRejected([payment])
+  },
   async subscription(steps) {
     await steps.call('update')
     await steps.storePlan()

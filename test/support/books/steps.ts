@@ -2,7 +2,7 @@
 import { found, type LiveOp, notApplied } from '../../../src/index.ts'
 import { EDITIONS, type Order, type Payload } from './order.ts'
 import { DOUBTFUL, keep, type Result, resultOf, type Sent } from './provider.ts'
-import { type Line, LONG_MS, SETTLE_MS, type World } from './world.ts'
+import { type Line, LONG_MS, ROUND_MS, SETTLE_MS, type World } from './world.ts'
 
 export class Steps {
   readonly op: LiveOp<unknown>
@@ -19,6 +19,7 @@ export class Steps {
     this.#world = world
     this.#edition = edition
     const { order } = this
+    if (world.mustRest(order)) order.faults.add('ran during a pause')
     // The many pauses of the storm would take real time.
     this.#patienceMs = order.onlyWaits ? undefined : 0
     const repeats = isOld ? order.delivery.startsWith('keyed') : order.delivery === 'keyed'
@@ -60,10 +61,23 @@ export class Steps {
   }
 
   async payRefundably(name = 'charge'): Promise<Result> {
-    const payment = await this.pay(name)
-    this.order.count('registered a refund')
-    this.op.onRejected(`refund-${name}`, () => this.call(`refund-${name}`, { refunds: payment.id }))
-    return payment
+    return this.#refundIfRejected(name, await this.pay(name))
+  }
+
+  /** The payment of ./transfers.ts, if it comes by the second round from now. */
+  async awaitTransfer(): Promise<Result | undefined> {
+    const rounds = this.#roundsIn('paid')
+    const paid = await this.op.waitFor<Result>('paid', { timeoutMs: 1.75 * ROUND_MS })
+    if (paid.timedOut && rounds < 2) this.order.faults.add('timed out too soon')
+    this.order.note(paid.timedOut ? 'timed out' : `got ${paid.value.id}`)
+    return paid.timedOut ? undefined : this.#refundIfRejected('transfer', { id: paid.value.id, isPaid: true })
+  }
+
+  async sleepOneRound(): Promise<void> {
+    const rounds = this.#roundsIn('cooling-off')
+    await this.op.sleep('cooling-off', 0.75 * ROUND_MS)
+    if (rounds < 1) this.order.faults.add('woke too soon')
+    this.order.note('woke')
   }
 
   async mail(): Promise<void> {
@@ -95,6 +109,18 @@ export class Steps {
 
   storePlan(): Promise<void> {
     return this.#write('plan', 'plan', [String(this.#edition)], 1, () => this.#meetBug())
+  }
+
+  #refundIfRejected(name: string, payment: Result): Result {
+    this.order.count('registered a refund')
+    this.op.onRejected(`refund-${name}`, () => this.call(`refund-${name}`, { refunds: payment.id }))
+    return payment
+  }
+
+  #roundsIn(wait: string): number {
+    const since = this.order.waitsSince.get(wait) ?? this.#world.round
+    this.order.waitsSince.set(wait, since)
+    return this.#world.round - since
   }
 
   async #write(

@@ -1,6 +1,6 @@
 /** The state that shop, customers and operator share during one season. */
 import type { Release } from '../released-code.ts'
-import { drawOrders, type Feature, type Order } from './order.ts'
+import { drawOrders, type Feature, type Order, type Shape } from './order.ts'
 import type { Place } from './places.ts'
 import { Provider } from './provider.ts'
 
@@ -36,12 +36,20 @@ export interface Line {
   readonly change: 1 | -1
 }
 
+export interface Pause {
+  /** The order whose twist it is. */
+  readonly order: Order
+  readonly round: number
+  readonly isTimed: boolean
+}
+
 export class World {
   round = 0
   readonly orders: readonly Order[]
   readonly plan: Plan
   readonly place: Place
   readonly provider: Provider = new Provider(this)
+  readonly pauses: Map<Shape, Pause> = new Map()
   readonly #written: Line[] = []
 
   constructor(place: Place, plan: Plan) {
@@ -56,6 +64,11 @@ export class World {
 
   get isDeployed(): boolean {
     return this.round >= DEPLOY_ROUND
+  }
+
+  /** In the round of the pause, a job may have been claimed before it. */
+  mustRest({ shape }: Order): boolean {
+    return (this.pauses.get(shape)?.round ?? this.round) < this.round
   }
 
   /** The order of the event in ./routes.ts. Only new routes keep such an event. */
