@@ -8,4 +8,12 @@ export const waitMutants: readonly Mutant[] = [
     'unread-signal-forgotten': ["verdict: 'signal'", "verdict: 'settled'", WAIT, 'lists an early signal'],
     'signal-beats-earlier-cancel': ['job.version < 0', 'false', WAIT, 'beats a later signal'],
   }),
+  ...inFile('src/domain/job/wait/send.ts', {
+    'late-payment-is-kept': [
+      "return 'timedOut'",
+      "return 'repeated'",
+      'test/domain/books-balance.test.ts',
+      'in memory',
+    ],
+  }),
 ]
