@@ -113,7 +113,9 @@ export async function openShop({ pool, payments, webhookSecret, merchant, holdMs
   })
   app.get('/orders/:id', async (c) => {
     const { rows } = await pool.query('select state, payment from orders where id = $1', [c.req.param('id')])
-    const { state = 'pending', payment } = rows[0] ?? {}
+    // An order that is cancelled before its first step never gets a row.
+    const job = rows.length > 0 ? undefined : await once.admin.show({ scope: 'orders', key: c.req.param('id') })
+    const { state = job?.state === 'rejected' ? 'released' : 'pending', payment } = rows[0] ?? {}
     const wantsSecret = state === 'held' && payment && c.req.query('secret') !== undefined
     return c.json({ state, clientSecret: wantsSecret ? await payments.secretOf(payment) : null })
   })

@@ -160,6 +160,14 @@ describe('a webhook', () => {
 })
 
 describe('a cancel', () => {
+  test('before the first step ends the polling of the browser', async () => {
+    const shop = await SeatShop.open()
+    const order = await shop.order()
+    expect(await shop.read(order)).toMatchObject({ state: 'pending' })
+    await shop.cancel(order)
+    expect(await shop.read(order)).toMatchObject({ state: 'released' })
+  })
+
   test('before the payment releases the seat and closes the PaymentIntent', async () => {
     const { shop, order } = await waiting()
     await shop.cancel(order)

@@ -9,6 +9,7 @@ import { refuseUnknownOptions } from '../../../shared/options.ts'
 import { hasCaller } from '../../job/cancel/outcome.ts'
 import { payloadPlace } from '../../job/encrypted.ts'
 import { encodeSignal, isStored, type SignalAnswer } from '../../job/step/signal.ts'
+import { waitWords } from '../../job/step/waiting.ts'
 import { send } from '../../job/wait/send.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { checkAct, type DryRunOptions, flagOf, type VersionedActOptions } from '../act.ts'
@@ -53,6 +54,10 @@ export async function signal<Tx>(
   const given = { name, act, text: encodeSignal(value, true), dryRun: flagOf('once.admin.signal dryRun', act.dryRun) }
   const id = await findId(store, reference)
   const job = id === undefined ? undefined : await store.jobs.find(id)
+  // A misspelt name could not be taken back.
+  if (job?.wait?.for === 'signal' && job.wait.name !== name) {
+    throw new TypeError(`once.admin.signal: the job ${waitWords(job.wait)}, so send that one first`)
+  }
   let answer: Answer = 'notFound'
   if (job?.kind && !hasCaller(job)) {
     // A signal has no undo, and with `refusePlain` an unencrypted one would stop its job for good.

@@ -38,7 +38,7 @@ import { watchOpenPayment } from './stale-result.ts'
 import { type OpenStep, Trail } from './trail.ts'
 import { refuseRejected, runStepTransaction } from './transaction.ts'
 import { Waiting } from './waiting.ts'
-import { besideWait, checkWaitMs, Waits } from './waits.ts'
+import { BesideWait, checkWaitMs, Waits } from './waits.ts'
 
 /** An attempt's op, and how it has gone. */
 export class OpRun<Tx> implements AttemptState {
@@ -209,8 +209,8 @@ export class OpRun<Tx> implements AttemptState {
   }
 
   /**
-   * The handler gets its own promise, so a failed step that it does not await is still an unhandled rejection. A stop
-   * and a halt are excepted: they are not the step's failure, and the operation reports them.
+   * The handler gets its own promise, so a failed step that it does not await is still an unhandled rejection. A stop,
+   * a halt and a wait beside a step are excepted: they are not the step's failure, and the operation reports them.
    */
   #counted<T>(step: Promise<T>, open?: OpenStep): Promise<T> {
     this.#open += 1
@@ -224,6 +224,7 @@ export class OpRun<Tx> implements AttemptState {
         this.#closed(open, false)
         if (this.#held.stopped !== undefined) void handled(answer)
         if (error instanceof Error && error === this.#halt) void handled(answer)
+        if (error instanceof BesideWait) void handled(answer)
         throw error
       },
     )
@@ -348,7 +349,7 @@ export class OpRun<Tx> implements AttemptState {
   async #wait<T>(wait: Wait, ms: number): Promise<Waited<T>> {
     checkWaitMs(wait, ms)
     const started = this.#start(wait.name, 'memo')
-    if (!this.isIdle) throw (this.#suspended = besideWait())
+    if (!this.isIdle) throw (this.#suspended = new BesideWait())
     const waits = (this.waits ??= new Waits(this, this.#engine.store.jobs))
     let end: Waited<unknown> | Waiting | undefined
     waits.isOpen = true
@@ -378,7 +379,7 @@ export class OpRun<Tx> implements AttemptState {
   #start(name: string, type: StepRecord['type']): StartedStep {
     if (this.#ended) throw afterItsEnd()
     refuseNestedStep(this)
-    if (this.waits?.isOpen === true) this.#suspended ??= besideWait()
+    if (this.waits?.isOpen === true) this.#suspended ??= new BesideWait()
     this.check()
     let started: StartedStep
     try {

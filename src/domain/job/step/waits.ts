@@ -117,6 +117,9 @@ export function checkWaitMs(wait: Wait, ms: number): void {
 }
 
 /** A replay could not repeat which of them ended first. */
-export function besideWait(): TypeError {
-  return inOwnWords(new TypeError('op.waitFor and op.sleep cannot run beside another step; await each in turn'))
+export class BesideWait extends TypeError {
+  constructor() {
+    super('op.waitFor and op.sleep cannot run beside another step; await each in turn')
+    inOwnWords(this)
+  }
 }

@@ -8,7 +8,7 @@ import { oncePerTicket } from '../../../../tools/console/acts/act.ts'
 import { preview } from '../../../../tools/console/acts/preview.ts'
 import { story } from '../../../../tools/console/acts/story.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
-import { Shop } from '../cancel/cancel.cases.ts'
+import { ACT, Shop } from '../cancel/cancel.cases.ts'
 import { call, idOf } from '../ending/left.cases.ts'
 import { awaitPayment, PAID, waitCases, waiting } from './wait.cases.ts'
 
@@ -23,6 +23,22 @@ test.each([
   const shop = open()
   const kind = shop.define((op) => Promise.allSettled([one(op), other(op)]).then(() => 'done'))
   await expect(kind.run(shop.job)).rejects.toThrow('beside another step')
+})
+
+test('a wait without await fails its attempt, and causes no unhandled rejection', async () => {
+  const shop = open()
+  const kind = shop.define((op) => {
+    void op.waitFor(PAID, { timeoutMs: 1_000 })
+    return call('mail')(op)
+  })
+  await expect(kind.run(shop.job)).rejects.toThrow('beside another step')
+})
+
+test("an operator's signal is refused if the job waits for another name", async () => {
+  const shop = open()
+  const kind = await waiting(shop)
+  await expect(shop.once.admin.signal(shop.name, 'payed', 1, ACT)).rejects.toThrow('waits for the signal "paid"')
+  expect(await kind.signal(shop.name, 'payed', 1)).toBe('early')
 })
 
 test('once.run cannot wait, and a wait needs a bound', async () => {
