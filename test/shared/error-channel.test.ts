@@ -138,7 +138,7 @@ test('details survive an error that cannot be read, and include the errors of an
 test('onError gets the failure of a broker, also if the relay has its own onEvent', async () => {
   const heard: unknown[] = []
   const once = createOnce({ store: memory(), onError: (error, { code }) => heard.push([code, String(error)]) })
-  onTestFinished(async () => void (await once.close()))
+  onTestFinished(() => once.close())
   await once.transaction(operation(), async ({ outbox }) => void (await outbox.add({ topic: 'paid', payload: 1 })))
   await once.relay({ broker: memoryBroker(), onEvent() {} }).start()
   await eventually('onError is called', () => heard.length > 0)
