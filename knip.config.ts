@@ -48,8 +48,6 @@ const config: KnipConfig = {
     'express4',
     // Read as a file by test/console/visit.ts.
     'axe-core',
-    // Used in examples/checkout.
-    'stripe',
     // Used in examples/existing.
     '@nestjs/typeorm',
     // Started by name in test/tools/drill/in-tests.release.test.ts.

@@ -8,7 +8,7 @@ import { eventually } from '../../../support/eventually.ts'
 export const ANN = { actor: 'ann', reason: 'outage' }
 const HOUR_MS = 3_600_000
 
-export async function shopOn(harness: StoreHarness) {
+async function shopOn(harness: StoreHarness) {
   const opened = await harness.open()
   const { store } = opened
   const once = createOnce({ store, quiet: true })

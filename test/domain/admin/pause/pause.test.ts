@@ -1,5 +1,5 @@
 import { Registry } from 'prom-client'
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { prometheus } from '../../../../src/adapters/prometheus/index.ts'
 import { Unclaimed } from '../../../../src/domain/job/worker/unclaimed.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
@@ -13,7 +13,7 @@ import { eventually } from '../../../support/eventually.ts'
 import { memoryHarness } from '../../../support/harnesses/memory.ts'
 import { postgresHarness } from '../../../support/harnesses/postgres.ts'
 import { onPostgres } from '../../../support/scenes/list.ts'
-import { ANN, pauseTests, shopOn } from './pause.cases.ts'
+import { ANN, pauseTests } from './pause.cases.ts'
 
 describe('memory', () => pauseTests(memoryHarness))
 describe('PostgreSQL', () => pauseTests(postgresHarness({})))
@@ -42,7 +42,10 @@ test.each([
 })
 
 test('a paused kind has a gauge, and the workers of other kinds do not call it unclaimed', async () => {
-  const { opened, store, once } = await shopOn(memoryHarness)
+  const opened = await memoryHarness.open()
+  const { store } = opened
+  const once = createOnce({ store, quiet: true })
+  onTestFinished(() => once.close().then(() => opened.close()))
   for (const key of ['pay', 'mail']) await once.define(key, { handler() {} }).start({ scope: 'shop', key, payload: 1 })
   await once.admin.pause({ kind: 'pay' }, ANN)
   await opened.advance(120_000)
@@ -76,7 +79,7 @@ test('the commands pause, list, resume and audit', async (context) => {
 })
 
 test('a dialog of the console does not end a pause that another person has made since', async () => {
-  const { once } = await shopOn(memoryHarness)
+  const once = createOnce({ store: memory(), quiet: true })
   once.define('pay', { handler() {} })
   const asking = { admin: once.admin, person: { name: 'bob', role: 'operator' } } as unknown as Asking
   const open = async (verb: 'pause' | 'resume') => {

@@ -183,18 +183,16 @@ test('a claim of jobs ends the plans that its session made for a nearly empty ta
   })
   await client.connect()
   const kinds = { kind: ['none'], version: [1], leaseMs: [1_000], claimsMax: [3], mayAhead: [false] }
-  const poll = claimsSql
-    .statements(SCHEMA)
-    .claimDue({
-      ...kinds,
-      limit: 1,
-      ahead: 0,
-      aheadBytesMax: 0,
-      sparesLast: false,
-      floorAtMs: null,
-      sightMs: null,
-      ...limitValues([]),
-    })
+  const poll = claimsSql.statements(SCHEMA).claimDue({
+    ...kinds,
+    limit: 1,
+    ahead: 0,
+    aheadBytesMax: 0,
+    sparesLast: false,
+    floorAtMs: null,
+    sightMs: null,
+    ...limitValues([]),
+  })
   const rowsForOneJob = async () => {
     await client.query('begin')
     const before = Number((await client.query(READ)).rows[0].rows)
