@@ -2,7 +2,7 @@
  * The suites as the author of a store gets them: through the door for tests, with nothing but an object that has
  * the contract's methods. A sound store passes; each wrong variant fails a case.
  */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
   type ConformanceCase,
   inboxCases,
@@ -81,6 +81,13 @@ test('SC60: a store written by a user passes the published suites', async () => 
   // Control: the proxy that makes the wrong variants below does not fail by itself.
   const same = (own: Methods) => ({ lookup: own['lookup'] ?? fail, wait: own['wait'] ?? fail })
   expect(await failures(ALL, ownStore('inbox', same))).toEqual([])
+})
+
+test('the memory store passes the cases of jobs if its clock ticks between any two readings', async () => {
+  let nowMs = Date.now()
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => ++nowMs)
+  onTestFinished(() => clock.mockRestore())
+  expect(await failures(jobCases, memoryHarness)).toEqual([])
 })
 
 describe('SC60: the published suites find fault with a store', () => {

@@ -146,7 +146,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
       claimed.push({ ...this.#recordOf(owned), lease: { id, token, fence }, leaseMs: kind.leaseMs })
     }
     const left = waiting().map((job) => ({
-      dueInMs: Number(job.dueAtMs) - now,
+      dueInMs: Number(job.dueAtMs) - this.#table.now,
       opensInMs: this.controls.allowance(kindOf(job)?.limit, now).opensInMs,
     }))
     return { claimed, parked, ...nextLook(left), ...(spared.size > 0 && { hasSpared: true }) }
@@ -192,6 +192,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
   async release(lease: Lease, { failed, reason, count, waitsFor, ...release }: Release): Promise<FencedAnswer> {
     const job = this.#table.writable(lease)
     if (typeof job === 'string') return job
+    const { now } = this.#table
     const proven = job.events.some(({ event, fence }) => event === 'resolved' && fence === lease.fence)
     const { state, dueInMs } =
       (release.state === 'unknown' || waitsFor !== undefined) && proven
@@ -205,14 +206,13 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
         reason,
         ...(release.compensates === true && { run: { ...job.run, compensates: true } }),
         leaseUntilMs: null,
-        dueAtMs: dueInMs === null ? null : this.#table.now + dueInMs,
+        dueAtMs: dueInMs === null ? null : now + dueInMs,
         claims: waitsFor === undefined ? Math.max(0, job.claims - 1) : 0,
-        waits:
-          waitsFor === undefined ? undefined : { end: waitsFor, untilMs: this.#table.now + (release.dueInMs ?? 0) },
+        waits: waitsFor === undefined ? undefined : { end: waitsFor, untilMs: now + (release.dueInMs ?? 0) },
         failures: count?.failures ?? job.failures + (failed ? 1 : 0),
         ...(count !== undefined && {
           excused: count.excused.attempts,
-          waitingSinceMs: count.excused.waitedMs === null ? null : this.#table.now - count.excused.waitedMs,
+          waitingSinceMs: count.excused.waitedMs === null ? null : now - count.excused.waitedMs,
         }),
       },
       event,
