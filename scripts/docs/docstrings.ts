@@ -175,6 +175,8 @@ declare const connectionString: string, email: string`,
 import pg from 'pg'
 import { postgres } from 'effectively-once/postgres'
 declare const connectionString: string`,
+  'tools/testing/pass-time.ts': `${APPLICATION}
+import { passTime } from 'effectively-once/testing'`,
   'tools/testing/reset.ts': `${APPLICATION}
 import { resetData } from 'effectively-once/testing'`,
   'tools/testing/provider/fake-provider.ts': `
