@@ -57,6 +57,10 @@ declare const app: import('express').Express, scope: () => string`,
   'docs/reference/guarded-pool.md': `
 import { outside } from 'effectively-once/postgres'
 declare const reason: string`,
+  'docs/guides/schemas.md': `
+import { z } from 'zod'
+declare const charge: (op: unknown, cents: number, at: Date) => Promise<void>
+declare const add: (tx: pg.PoolClient, cents: number) => Promise<void>`,
   'docs/guides/waits.md': `
 import { rejected, type SignalName } from 'effectively-once'
 declare const DAY: number, scope: string, key: string, id: string
