@@ -35,7 +35,7 @@ export function controlRow(database: MemoryDatabase, part: ControlPart, name: st
   return row
 }
 
-/** Undefined if there is none, or if it has ended. */
+/** Undefined if no pause is stored, or if the pause has ended. */
 export function pauseOf(database: MemoryDatabase, part: ControlPart, name: string): ControlRow['pause'] {
   const pause = controlTable(database).get(`${part} ${name}`)?.pause
   return pause !== undefined && pause.untilMs > database.now() ? pause : undefined
