@@ -10,6 +10,7 @@
 interface Fetched {
   readonly ok: boolean
   readonly status: number
+  readonly bodyUsed?: boolean
   readonly headers: { get(name: string): string | null }
   text(): Promise<string>
 }
@@ -24,6 +25,13 @@ export function isFetched(value: unknown): value is Fetched {
     typeof text === 'function' &&
     typeof headers?.get === 'function'
   )
+}
+
+/** Whether `keep` has looked for fields of the content on an unread Response, as in `({ id }) => ({ id })`. */
+export function missesContent(result: unknown, kept: unknown): boolean {
+  if (!isFetched(result) || result.bodyUsed === true || typeof kept !== 'object' || kept === null) return false
+  const sought = Object.entries(kept).filter(([name]) => !(name in result))
+  return sought.length > 0 && sought.every(([, value]) => value === undefined)
 }
 
 /** Throws a failed Response in the shape that HTTP clients use, so that it is classified as the provider's answer. */

@@ -14,7 +14,7 @@ import { encodeDone } from '../operation/done-outcome.ts'
 import { decodeOutcome, type EncodedOutcome, encodeOutcome } from '../operation/outcome.ts'
 import { askReconcile } from './call.ts'
 import { EffectRefused, type Refusal } from './failure.ts'
-import { isFetched } from './fetched.ts'
+import { isFetched, missesContent } from './fetched.ts'
 import { askAgainInMs } from './patience.ts'
 import type { Classified } from './provider/index.ts'
 import type { EffectPort } from './record.ts'
@@ -27,6 +27,9 @@ export interface Result {
   /** The value for the handler. @throws {Suspended} if the result has no JSON form. */
   give(): unknown
 }
+
+const RAW_RESPONSE =
+  'call returned a Response of fetch; return its content instead, for example `await response.json()`'
 
 type StoredResult = Pick<StepRecord, 'result' | 'resultVersion'>
 
@@ -42,15 +45,13 @@ export async function resultOf<Request, R>(
 ): Promise<Result> {
   try {
     const kept: unknown = await settings.keep(value)
-    if (isFetched(kept))
-      throw new TypeError(
-        'call returned a Response of fetch; return its content instead, for example `await response.json()`',
-      )
+    if (isFetched(kept) || missesContent(value, kept)) throw new TypeError(RAW_RESPONSE)
     const plain: unknown = kept === undefined ? undefined : JSON.parse(JSON.stringify(kept) ?? 'null')
     const { stored, told } = encodeDone(plain, bytesMax)
     return { stored: storedResult(stored), give: () => given(name, told) }
   } catch (cause) {
-    const why = 'its result cannot be kept as JSON; select the fields to store with the option keep'
+    const cure = isFetched(value) ? RAW_RESPONSE : 'select the fields to store with the option keep'
+    const why = `its result cannot be kept as JSON; ${cure}`
     return {
       stored: { result: null, resultVersion: NO_RESULT },
       give: () => {
