@@ -81,7 +81,10 @@ export const HAS_DUE_TIME = { 'job.dueAt': { $type: 'date' } } as const
 /** The branches of an `$or`. */
 export const HAS_FAILED = [{ 'job.failures': { $gt: 0 } }, { 'job.claims': { $gt: 2 } }] as const
 
-/** These indexes leave finished records out, and `troubled` also healthy jobs. */
+/** The filter of the index `signals` (./unlisted-signals.ts). */
+export const ENDED_WITH_SIGNALS = { 'job.signals': { $gt: 0 }, state: { $in: ['succeeded', 'rejected'] } } as const
+
+/** These indexes leave ordinary finished records out, and `troubled` also healthy jobs. */
 export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
   name: OPERATIONS.name,
   shardKey: OPERATIONS.shardKey,
@@ -97,6 +100,7 @@ export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
       key: { 'job.dueAt': 1, 'job.createdAt': 1 },
       partialFilterExpression: { state: 'processing', $or: [{ 'job.dueAt': { $type: 'null' } }, ...HAS_FAILED] },
     },
+    { name: 'signals', key: { 'job.signals': 1 }, partialFilterExpression: ENDED_WITH_SIGNALS },
   ],
 }
 

@@ -7,13 +7,16 @@
 import type { MongoDatabase } from '../connection/database.ts'
 import type { LeasedParts } from '../operation/documents.ts'
 import { LATEST, STEPS, UNACCOUNTED } from './documents.ts'
+import { listUnlistedSignals } from './unlisted-signals.ts'
 
 export function leasedParts(database: MongoDatabase): LeasedParts {
   return {
     async spared() {
+      const unlisted = await listUnlistedSignals(database)
       const pipeline = [{ $match: { accountedAt: null, cause: { $exists: true } } }, { $group: { _id: '$operation' } }]
       const list = database.collection(UNACCOUNTED)
-      return (await database.run('listing effects', () => list.aggregate(pipeline).toArray())).map(({ _id }) => _id)
+      const listed = await database.run('listing effects', () => list.aggregate(pipeline).toArray())
+      return [...unlisted, ...listed.map(({ _id }) => _id)]
     },
     async remove(ids, session) {
       await database.collection(STEPS).deleteMany({ operation: { $in: ids } }, { session })

@@ -37,7 +37,7 @@ export async function listLeft(
     const _id = JSON.stringify([job.life, entry.effect])
     await database.collection(UNACCOUNTED).replaceOne({ _id }, { _id, ...shared, ...entry }, { session, upsert: true })
   }
-  return entries.length === 0 ? {} : { 'job.payload': '$job.payload' }
+  return { 'job.signals': '$$REMOVE', ...(entries.length > 0 && { 'job.payload': '$job.payload' }) }
 }
 
 /** The rejection of an operator is undone. */

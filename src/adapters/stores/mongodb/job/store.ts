@@ -28,6 +28,7 @@ import { signalIn } from './signal.ts'
 import { MongoSteps } from './steps.ts'
 import { inAct, unlessBusy } from './transactions.ts'
 import { MongoUnaccounted } from './unaccounted.ts'
+import { listUnlistedSignals } from './unlisted-signals.ts'
 
 export type MongoJobs<Tx> = Required<Omit<JobPart<Tx>, 'isOverloaded' | 'ownOpen' | 'settleAhead'>>
 
@@ -106,7 +107,10 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
     resolveEffect: (reference, proof, act) => resolution.resolveEffect(reference, proof, act),
     reportCall: (call, finding, act) => resolution.reportCall(call, finding, act),
     resolveCall: (call, result, act) => resolution.resolveCall(call, result, act),
-    unaccounted: (limit) => unaccounted.unaccounted(limit),
+    async unaccounted(limit) {
+      await listUnlistedSignals(database)
+      return await unaccounted.unaccounted(limit)
+    },
     refused: { ...refusedJobs(records), reopen: (lease, name, intent) => steps.reopen(lease, name, intent) },
     left: {
       judge: (lease, verdicts) => steps.judge(lease, verdicts),

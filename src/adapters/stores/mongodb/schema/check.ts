@@ -13,7 +13,7 @@ import { withSessionCheck } from '../transaction/session-check.ts'
 import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './declaration.ts'
 
 /** Raise it with each new collection or index. */
-export const SCHEMA_VERSION = 4
+export const SCHEMA_VERSION = 5
 /** The oldest `SCHEMA_VERSION` whose release can work with this one's documents. */
 export const COMPATIBLE_FROM = 1
 

@@ -5,6 +5,7 @@
  */
 
 import type { Backlog, BacklogName, LaneState } from '../../../../../contracts/store/inspector.ts'
+import { controlName } from '../../../../../contracts/store/job-limits.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { mongoControls } from '../../control/store.ts'
 import type { Document } from '../../driver.ts'
@@ -50,7 +51,7 @@ export async function backlogs(database: MongoDatabase, countMax: number): Promi
   const quarantined = { filter: { state: 'quarantined' }, hint: BY.quarantined, order: 'quarantinedAt' }
   const pauses = await mongoControls(database).pauses()
   const paused = (part: string) => pauses.filter((pause) => pause.part === part).map(({ name }) => name)
-  const isServed = (kind: Document) => !paused('kind').includes(String(kind['job.kind']).replace(/^finish:/, ''))
+  const isServed = (kind: Document) => !paused('kind').includes(controlName(String(kind['job.kind'])))
   const served = paused('consumer').length === 0 ? {} : { consumer: { $nin: paused('consumer') } }
   return {
     'operations.due': await read(JOBS, ...(await kindsWithDueTime(database)).filter(isServed).map(due)),

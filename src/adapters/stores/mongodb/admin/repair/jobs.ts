@@ -34,11 +34,12 @@ export async function undoOnOperation({ database, session }: Undoing, kept: Undo
   if (later > 0 || (act !== 'operation.resolve' && found.token !== former.token)) return 'changed'
   return async () => {
     const { token, state, step } = former
-    const { kind, payload, claims, failures, reason, leaseUntil, dueAt } = former.job
+    const { kind, payload, claims, failures, reason, leaseUntil, dueAt, signals } = former.job
     await records.updateIn(session, found._id, {
       ...WITHOUT_OUTCOME,
       ...literals({ token, state }),
       ...jobFields({ kind, claims, failures, reason, leaseUntil, dueAt, ...(payload !== undefined && { payload }) }),
+      ...(signals !== undefined && jobFields({ signals })),
       ...happened('undone', act),
     })
     if (act === 'operation.resolve') await unlistLeft(database, session, found._id, job.createdAt)
