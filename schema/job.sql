@@ -161,6 +161,8 @@ $function$;
 --
 -- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
 -- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
+-- Replaced by 0048_claim_behind.sql
+-- Looks for the lease of an earlier run only if the job has one.
 create or replace function :schema.job_claim(p_kind text[], p_version integer[], p_lease_ms bigint[],
     p_claims_max integer[], p_may_ahead boolean[], p_limit integer, p_ahead integer, p_ahead_bytes_max integer,
     p_spares_last boolean)
@@ -197,6 +199,8 @@ $function$;
 --
 -- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
 -- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
+-- Replaced by 0048_claim_behind.sql
+-- Looks for the lease of an earlier run only if the job has one.
 create or replace function :schema.job_claim(p_kind text[], p_version integer[], p_lease_ms bigint[],
     p_claims_max integer[], p_may_ahead boolean[], p_limit integer, p_ahead integer, p_ahead_bytes_max integer,
     p_spares_last boolean, p_floor timestamptz, p_ceiling timestamptz, p_head_start_ms bigint[] default null::bigint[],
@@ -263,11 +267,11 @@ begin
     end loop;
   end if;
   for v_candidate in
-    select oldest.id, sent.*, p_limit_of[place] as limit_of
+    select oldest.id, oldest.behind, sent.*, p_limit_of[place] as limit_of
     from unnest(p_kind, p_version, p_lease_ms, p_claims_max, p_may_ahead) with ordinality
       as sent (kind, version, lease_ms, claims_max, may_ahead, place)
     cross join lateral (
-      select job.id, job.due_at from :schema.operation job
+      select job.id, job.due_at, job.behind from :schema.operation job
       where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between p_floor and v_now
       order by job.due_at limit v_among
     ) oldest
@@ -278,6 +282,9 @@ begin
   loop
     exit when v_taken = p_limit + p_ahead;
     continue when v_room[v_candidate.limit_of] = 0;
+    if v_candidate.behind is not null then
+      continue when (select earlier.lease_until > v_now from :schema.operation earlier where earlier.id = v_candidate.behind);
+    end if;
     v_is_ahead := v_taken >= p_limit;
     select job.claims, job.due_at,
       v_is_ahead and v_candidate.may_ahead and job.fence = 0 and pg_catalog.octet_length(job.payload) <= p_ahead_bytes_max
@@ -288,8 +295,6 @@ begin
     where job.id = v_candidate.id and (
       job.state in ('processing', 'unknown') and job.kind = v_candidate.kind and job.kind_version = v_candidate.version
       and job.due_at <= v_now and (job.lease_until is null or job.lease_until <= v_now)
-      and (job.behind is null
-        or (select earlier.lease_until > v_now from :schema.operation earlier where earlier.id = job.behind) is not true)
     ) is true
     for no key update of job skip locked;
     continue when not found;
@@ -960,6 +965,31 @@ begin
     end if;
   end if;
   return case when v_position is null then '"early"' else '"delivered"' end;
+end
+$function$;
+
+-- From 0047_signal_turn.sql
+-- Lets serializable senders go one at a time while an index is so small that they would meet on its pages. Always true.
+--
+-- An upsert as in operation_find cannot avoid the predicate lock here, because the check of the step's foreign key takes one too.
+-- If each sender commits before the next one reads, their conflicts follow the order of their commits, which PostgreSQL accepts.
+-- The wait is shorter than the default deadlock_timeout. A sender that gives up only risks a retry.
+create or replace function :schema.job_signal_turn()
+  returns boolean
+  language plpgsql
+  set lock_timeout to '750ms'
+as $function$
+declare
+  v_small_bytes constant integer := 2 * 1024 * 1024;
+  v_step :schema.step;
+  v_index regclass := pg_catalog.to_regclass(pg_catalog.pg_typeof(v_step)::text || '_pkey');
+begin
+  if pg_catalog.pg_relation_size(v_index) < v_small_bytes then
+    perform pg_catalog.pg_advisory_xact_lock(pg_catalog.hashtextextended('effectively-once signal ' || v_index::oid, 0));
+  end if;
+  return true;
+exception when lock_not_available then
+  return true;
 end
 $function$;
 

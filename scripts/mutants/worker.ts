@@ -12,6 +12,8 @@ export const workerMutants: readonly Mutant[] = [
       SUITE,
       on('concurrent claims share the places of a kind, which come back with the end of each lease'),
     ],
+  }),
+  ...inFile('sql/postgres/0048_claim_behind.sql', {
     'worker-keeps-the-fence': [
       'job.fence + 1',
       'job.fence',

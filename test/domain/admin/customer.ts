@@ -1,5 +1,7 @@
 /** A customer for tests of erasing: a process that stores a marker, and the parts that work on it. */
+
 import { createHmac, randomUUID } from 'node:crypto'
+import { z } from 'zod'
 import { webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { stripe } from '../../../src/adapters/webhooks/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
@@ -93,7 +95,13 @@ export class Customer {
         handler: (op, { body }: JobMessage<Data>) => this.pay(op, body),
       }),
     }
-    const collecting = { failuresMax: 1, handler: (op: LiveOp<unknown>, data: Data) => this.#collect(op, data) }
+    const collecting = {
+      failuresMax: 1,
+      limit: { concurrency: 100 },
+      // Its output differs from the input, so both are stored.
+      schema: z.custom<Data>().transform((data) => ({ ...data, copy: data.card })),
+      handler: (op: LiveOp<unknown>, data: Data) => this.#collect(op, data),
+    }
     this.ownKinds = {
       collect: once.define(`collect-${id}`, collecting),
       remind: once.define(`remind-${id}`, collecting),

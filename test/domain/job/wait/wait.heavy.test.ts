@@ -79,7 +79,28 @@ function serverCases(openShop: () => Shop, options?: TransactionOptions): void {
   })
 }
 
+type Stores = { readonly postgres: typeof postgres; readonly mongodb: typeof mongodb }
+
+function besideOldRelease(openShop: () => Shop, storeOf: (release: Stores) => unknown): void {
+  test('0.3.0 does not run a job past its wait, and the signals of the jobs that it ends are listed', async () => {
+    const release = await codeOf<Pick<Stores, 'mongodb'>>('21815d9', ['mongodb'])
+    const old = release.createOnce({ store: storeOf(release) as Store<unknown>, quiet: true })
+    const [woken, fresh] = [openShop(), openShop()]
+    const runOld = (shop: Shop) =>
+      old.define(`order-${shop.name.key}`, { handler: () => shop.apply('ship') }).run(shop.job)
+    await (await waiting(woken)).signal(woken.name, PAID, PAYMENT)
+    await expect(runOld(woken)).rejects.toMatchObject({ code: 'SECRET_MISSING' })
+    await old.admin.resolve(woken.name, notApplied(), ACT)
+    const kind = fresh.define(awaitPayment)
+    await kind.start(fresh.job)
+    await kind.signal(fresh.name, PAID, PAYMENT)
+    await runOld(fresh)
+    expect([woken.done, await listed(woken), await listed(fresh)]).toEqual([[], UNREAD, UNREAD])
+  }, 300_000)
+}
+
 describe('postgres', () => {
+  besideOldRelease(open, (release) => release.postgres(pool))
   waitCases(open)
   serverCases(open, { isolation: 'serializable' })
 })
@@ -100,6 +121,19 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   afterAll(() => database.close())
   waitCases(onMongo)
   serverCases(onMongo)
+  besideOldRelease(onMongo, (release) => release.mongodb(database.db))
+})
+
+test('serializable senders for different jobs do not roll each other back', async () => {
+  // The senders' wait for their turn must not run out on a slow machine.
+  await pool.query("alter function effectively_once.job_signal_turn set lock_timeout to '1min'")
+  const shop = open()
+  const kind = shop.define(awaitPayment)
+  const jobs = Array.from({ length: 50 }, () => event())
+  await kind.startMany(jobs)
+  const signal = vi.fn((job: (typeof jobs)[number]) => kind.signal(job, PAID, PAYMENT))
+  await Promise.all(jobs.map((job) => shop.once.transaction(event(), () => signal(job), { isolation: 'serializable' })))
+  expect(signal).toHaveBeenCalledTimes(jobs.length)
 })
 
 test('a signal notifies the workers of other processes', async ({ onTestFinished }) => {
@@ -152,22 +186,6 @@ test('a sender that then writes a row of a running step commits once, and so doe
   await running
   expect([await kind.run(job), await setup.booked('lock')]).toMatchObject([{ value: 'pi_1' }, [{ charge: 'xx' }]])
 })
-
-test('0.3.0 does not run a job past its wait, and the signals of the jobs that it ends are listed', async () => {
-  const release = await codeOf('21815d9')
-  const old = release.createOnce({ store: release.postgres(pool), quiet: true })
-  const [woken, fresh] = [open(), open()]
-  const runOld = (shop: Shop) =>
-    old.define(`order-${shop.name.key}`, { handler: () => shop.apply('ship') }).run(shop.job)
-  await (await waiting(woken)).signal(woken.name, PAID, PAYMENT)
-  await expect(runOld(woken)).rejects.toMatchObject({ code: 'SECRET_MISSING' })
-  await old.admin.resolve(woken.name, notApplied(), ACT)
-  const kind = fresh.define(awaitPayment)
-  await kind.start(fresh.job)
-  await kind.signal(fresh.name, PAID, PAYMENT)
-  await runOld(fresh)
-  expect([woken.done, await listed(woken), await listed(fresh)]).toEqual([[], UNREAD, UNREAD])
-}, 300_000)
 
 test('the command lists a wait, and sends its signal', async () => {
   const shop = open()

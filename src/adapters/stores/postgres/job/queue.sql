@@ -95,4 +95,6 @@ select case when :ifVersion::text is null or :schema.require_version(:id::uuid, 
   :actor::text, :reason::text
 )::text end as answer
 where (:transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8)
+  and case when :dryRun::boolean or pg_catalog.current_setting('transaction_isolation') <> 'serializable' then true
+    else :schema.job_signal_turn() end
   and (:mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ',')));
