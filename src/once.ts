@@ -105,7 +105,8 @@ export interface Once<Tx> extends DeprecatedMembers {
    *
    * @throws {TypeError} An invalid name, or an option out of range.
    */
-  define<Payload, Result>(
+  // A union with `LiveOnce` is callable only if both have the same type parameters.
+  define<Payload, Result, _Schema = undefined>(
     name: string,
     options: LiveKindOptions<Tx, Payload, Storable<Result>, Required<Op<Tx>>>,
   ): FullKind<Tx, Payload, Awaited<Result>>

@@ -221,7 +221,7 @@ test.for([{}, { encryption: ENCRYPTION }])(
       ['old', today, old],
       ['today', old, today],
     ] as const) {
-      const kinds = [first, second].map((once: Once<Tx>) =>
+      const kinds = [first, second].map((once) =>
         once.define(name, { handler: (op, _n: number) => noting(op, `${name}-job`) }),
       )
       const job = { ...JOB, key: name }
