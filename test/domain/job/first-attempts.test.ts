@@ -136,7 +136,7 @@ test('parsing a plain OK names the line that works', async () => {
 test('a keep that takes a Response for its content names the cure, and stores no empty result', async () => {
   const charge = (keep: (response: Response & { id?: string }) => unknown) =>
     shop().once.run(JOB, (op) =>
-      op.effect('charge', { request: null, delivery: 'keyed', call: () => Response.json(OPEN), keep: keep as never }),
+      op.effect('charge', { request: null, delivery: 'keyed', call: () => Response.json(OPEN), keep }),
     )
   await expect(charge(({ id, status }) => ({ id, status }))).rejects.toThrow('await response.json()')
   expect(await charge(({ status }) => ({ status }))).toMatchObject({ value: { status: 200 } })
