@@ -95,7 +95,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
   }
 
   isUsed(tx: MongoTx): boolean {
-    return handleBehind(tx)?.uses !== 0
+    return handleBehind(tx)?.writes.count !== 0
   }
 
   async assertTransaction(tx: MongoTx): Promise<void> {

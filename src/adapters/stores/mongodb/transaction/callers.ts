@@ -23,6 +23,7 @@ export async function inCallersTransaction<T>(
   act: (session: MongoSession) => Promise<T>,
 ): Promise<T> {
   const session = await sessionOf(tx)
+  handleBehind(tx)?.writes.add()
   try {
     return await database.run(doing, () => handleBehind(tx)?.call(act) ?? act(session))
   } catch (error) {

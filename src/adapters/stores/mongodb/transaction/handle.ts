@@ -12,6 +12,7 @@ import type { Document, DriverDb, MongoSession, MongoTx } from '../driver.ts'
 import { boundCollection, type Call, withSession } from './bound-collection.ts'
 import { type Copy, JOURNAL_CALLS_MAX, Journal, type Send } from './journal.ts'
 import { lentSession } from './lent-session.ts'
+import { isWrite, Writes } from './writes.ts'
 
 /** By `tx` and by each lent session. */
 const handles = /* @__PURE__ */ processWide('mongodb handles', () => new WeakMap<object, Handle>())
@@ -42,6 +43,7 @@ interface Cursor {
 export class Handle {
   readonly tx: MongoTx
   readonly client: object
+  readonly writes: Writes = new Writes()
   /** Grows with each call that the work sends in the transaction. */
   uses = 0
   /** Whether the work has rolled back a transaction of its own that had joined this one. */
@@ -154,12 +156,14 @@ export class Handle {
   /** Sends one call of the work. After a conflict it waits, and goes on in a fresh transaction if the journal allows that. */
   send(call: Call): Promise<unknown> {
     const send: Send = (given, session) => call.apply(withSession(given, call.at, session)) as Promise<unknown>
-    return this.#inOrder(() => this.#repeating(call, send, this.#journal.copy(call.given, call.at)))
+    const answer = this.#inOrder(() => this.#repeating(call, send, this.#journal.copy(call.given, call.at)))
+    return this.writes.watch(call, answer)
   }
 
   /** Makes a cursor or a bulk operation. Only a cursor that is read with `toArray` can be repeated. */
   build(call: Call): unknown {
-    const { lent } = this
+    if (isWrite(call)) this.writes.add()
+    const lent = lentSession(this.#session, this, isWrite(call))
     let isInOrder = false
     const get = (_: unknown, member: PropertyKey): unknown => Reflect.get(isInOrder ? this.#session : lent, member)
     const copy = this.#journal.copy(call.given, call.at)

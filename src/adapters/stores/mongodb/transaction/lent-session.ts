@@ -7,11 +7,13 @@
  */
 
 import type { MongoSession } from '../driver.ts'
+import type { Writes } from './writes.ts'
 
 export interface Lender {
   readonly isOpen: boolean
   readonly isCommitted: boolean
-  readonly uses: number
+  readonly writes: Writes
+  readonly failure: unknown
   isRolledBack: boolean
   assertOpen(): void
   beforeSend(): void
@@ -26,16 +28,15 @@ export interface Internals {
   unpin?(options?: object): void
 }
 
-export function lentSession(session: MongoSession & Internals, lender: Lender): MongoSession {
-  /** For each transaction that the work has open on this view: `uses` at its start. */
+/** @param mayWrite - False for the session of a cursor that only reads. A session does not see the commands that are sent in it. */
+export function lentSession(session: MongoSession & Internals, lender: Lender, mayWrite = true): MongoSession {
+  /** For each transaction that the work has open on this view: the count of writes at its start. */
   const started: number[] = []
   const start = () => {
     lender.assertOpen()
-    started.push(lender.uses)
+    started.push(lender.writes.count)
   }
-  const rollBack = async () => {
-    if (lender.uses > (started.pop() ?? 0)) lender.isRolledBack = true
-  }
+  const rollBack = async () => rollBackSince(started.pop() ?? 0, lender)
   const end = async () => (started.length > 0 ? await rollBack() : undefined)
   const own: Record<PropertyKey, unknown> = {
     __proto__: null,
@@ -72,6 +73,7 @@ export function lentSession(session: MongoSession & Internals, lender: Lender): 
       if (member === 'isPinned') return lender.isOpen
       // The driver reads this when it builds a command, and sends that without waiting for anything.
       if (member === 'serverSession' && !maySend(target, lender)) return undefined
+      if (member === 'serverSession' && mayWrite) lender.writes.add()
       return own[member] ?? (Reflect.get(target, member) as unknown)
     },
     // Mongoose keeps the documents of one transaction under a symbol of its session.
@@ -79,6 +81,11 @@ export function lentSession(session: MongoSession & Internals, lender: Lender): 
     deleteProperty: (target, member) => Reflect.deleteProperty(typeof member === 'symbol' ? own : target, member),
   })
   return lent
+}
+
+/** A rollback with nothing to undo lets the work go on. After a failure it must not, or a loop that retries would never end. */
+export function rollBackSince(writes: number, lender: Lender): void {
+  if (lender.writes.mayHaveChangedSince(writes) || lender.failure !== undefined) lender.isRolledBack = true
 }
 
 /** Older drivers build a command in a callback, where a throw would end the process. Without a server session they fail the call. */

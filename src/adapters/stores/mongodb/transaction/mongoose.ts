@@ -161,6 +161,7 @@ function joinedOn(connection: MongooseConnection): Joined | undefined {
 
 function read({ handle }: Joined, call: Call): unknown {
   if (handle.isClosed) return handle.ended().then(() => sendIn(undefined, call))
+  if (call.collection === '') handle.writes.add()
   // The `bulkWrite` of a connection makes ids and runs validators, so it cannot be repeated.
   return call.collection === '' ? handle.call(async (session) => await sendIn(session, call)) : handle.send(call)
 }

@@ -180,10 +180,10 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   }
 
   async #commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
-    if (this.#handle.isRolledBack) return 'endedByWork'
     if (this.conflict !== undefined) return 'conflict'
     // The server may not have seen the call whose connection was lost, and would commit the rest without it.
     if (this.hasMetLoss) throw this.#handle.failure
+    if (this.#handle.isRolledBack) return 'endedByWork'
     const { database } = this.#host
     const refusal = await database.answer(this.#guard.doing.commit, async () => {
       const reason = await this.#guard.record(this.#own.session, record)
