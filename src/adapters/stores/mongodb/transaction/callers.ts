@@ -25,7 +25,7 @@ export async function inCallersTransaction<T>(
   const session = await sessionOf(tx)
   handleBehind(tx)?.writes.add()
   try {
-    return await database.run(doing, () => handleBehind(tx)?.call(act) ?? act(session))
+    return await database.run(doing, () => handleBehind(tx)?.own(act) ?? act(session))
   } catch (error) {
     const cause = error instanceof OnceError ? error.cause : undefined
     throw hasLabel(cause, 'TransientTransactionError') ? cause : error

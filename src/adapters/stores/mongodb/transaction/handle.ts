@@ -61,7 +61,7 @@ export class Handle {
   readonly #awaitingEnd: (() => void)[] = []
   #lent: MongoSession | undefined
   #state: 'unasked' | 'open' | 'closed' | 'ended' = 'unasked'
-  /** While calls may be repeated, each waits for the one before, so that they have one order. */
+  /** Each call waits for the one before: a session takes one command at a time, and a replay needs one order. */
   #last: Promise<unknown> | undefined
   /** The conflict after which the transaction is being started again, or could not be. */
   #restartsAfter: Error | undefined
@@ -145,7 +145,15 @@ export class Handle {
     throw this.#restartsAfter
   }
 
-  /** Runs calls of the driver that cannot be repeated, and notes their failure. */
+  /** Runs calls of the store, which run no code of the work. */
+  own<T>(act: Act<T>): Promise<T> {
+    return this.#inOrder(() => {
+      this.#journal.giveUp()
+      return act(this.#session)
+    })
+  }
+
+  /** Runs calls of the driver that cannot be repeated and may run code of the work, and notes their failure. */
   call<T>(act: Act<T>): Promise<T> {
     return this.#inOrder(() => {
       this.#journal.giveUp()
@@ -232,12 +240,13 @@ export class Handle {
     this.#isFailureVague = true
   }
 
-  #inOrder<T>(act: () => Promise<T>, mayRepeat = true): Promise<T> {
-    if (!this.isOpen) return this.opened().then(() => this.#inOrder(act, mayRepeat))
+  /** @param holdsOthers - False if `act` may run code of the work, whose calls would wait for it forever. */
+  #inOrder<T>(act: () => Promise<T>, holdsOthers = true): Promise<T> {
+    if (!this.isOpen) return this.opened().then(() => this.#inOrder(act, holdsOthers))
     this.uses += 1
     const calling = this.#after(this.#last, act)
     const settled = this.awaitAtEnd(calling)
-    if (mayRepeat && this.#journal.isWhole && (this.uses === 1 || this.#turns !== undefined)) this.#last = settled
+    if (holdsOthers) this.#last = settled
     // A promise of its own, so that Node.js still reports a rejection that the work ignores.
     return calling.then((result) => result)
   }

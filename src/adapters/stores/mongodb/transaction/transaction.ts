@@ -104,7 +104,7 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
 
   /** Our own calls while the work runs, such as those of `ifNewer`. Fails after a refusal and after the end. */
   run<T>(doing: string, act: (session: MongoSession) => Promise<T>): Promise<T> {
-    return this.#handle.call((session) => this.#host.database.answer(doing, () => act(session)))
+    return this.#handle.own((session) => this.#host.database.answer(doing, () => act(session)))
   }
 
   async commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
