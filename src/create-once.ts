@@ -269,6 +269,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   const events = new EventStream(identify, new ErrorChannel(errorDetails, receiver))
   const toLogger = logger && ((entry: LogEntry) => withoutWork(() => log(logger, identify, entry, errorDetails)))
   const reporter = new Reporter({ onEvent: listener, log: toLogger, quiet, events }, () => given.shortage?.())
+  given.reportTo?.(reporter)
   const origin = { store: given.identity ?? given, reporter }
   const ring: KeyRing | undefined =
     encryption === undefined ? undefined : { ...keyRing(encryption), isEverywhere: true }

@@ -11,8 +11,9 @@ import { processWide } from './process-wide.ts'
  * `conflict`: a deadlock or a serialization failure. `timedOut`: a work or handler has used up its time limit.
  * `leftOpen`: the cause of such an error, if the work had ended but a transaction of its own had not.
  * `yourTransaction`: a write was refused in a transaction that the application began. `kept`: an expired key waits for a redrive.
+ * `killed`: another process has taken this one for dead, and rolled its transaction back.
  */
-type Reason = 'conflict' | 'timedOut' | 'leftOpen' | 'yourTransaction' | 'kept'
+type Reason = 'conflict' | 'timedOut' | 'leftOpen' | 'yourTransaction' | 'kept' | 'killed'
 
 const reasons = /* @__PURE__ */ processWide('reasons', () => new WeakMap<object, Reason>())
 

@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { type Collection, type Db, type Document, MongoClient, type MongoClientOptions } from 'mongodb'
 import { inject, onTestFinished } from 'vitest'
+import { HEARTBEATS } from '../../src/adapters/stores/mongodb/connection/heartbeat/documents.ts'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { AUDIT } from '../../src/adapters/stores/mongodb/schema/audit.ts'
 import { PREFIX } from '../../src/adapters/stores/mongodb/schema/declaration.ts'
@@ -107,7 +108,8 @@ export async function runningOperations(url: string): Promise<string> {
 /** The names of our collections that hold data of processes. */
 export async function ownCollections(db: Db): Promise<string[]> {
   const all = await db.listCollections({}, { nameOnly: true }).toArray()
-  return all.map(({ name }) => name).filter((name) => name.startsWith(PREFIX) && name !== `${PREFIX}migration`)
+  const others = [`${PREFIX}migration`, HEARTBEATS]
+  return all.map(({ name }) => name).filter((name) => name.startsWith(PREFIX) && !others.includes(name))
 }
 
 /** Moves every stored date `ms` into the past, as if so much time had passed. Waits for transactions that wrote these documents. */

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Reporter } from '../../shared/reporter.ts'
 import type { BulkStore } from './bulk.ts'
 import type { CallFinder } from './call-finder.ts'
 import type { CallStore } from './calls.ts'
@@ -87,6 +88,8 @@ export interface Store<Tx> {
   fullAt?(): number | undefined
   /** @internal A request got its connection too late. */
   callerLeft?(): void
+  /** @internal Takes the reporter for warnings of the store's own background work. */
+  reportTo?(reporter: Reporter): void
   /** Absent in stores written for release 0.1.0, whose acts cannot be undone. */
   readonly repairs?: RepairStore | undefined
   /** Absent in stores whose data cannot be moved or copied. */

@@ -6,6 +6,7 @@
 
 import { integer, OptionTable } from '../../../shared/option-table.ts'
 import { processWide } from '../../../shared/process-wide.ts'
+import { DEAD_AFTER_MS } from './connection/heartbeat/documents.ts'
 import { type DriverDb, type MongoDb, type MongooseConnection, type MongoTx, VERSIONS } from './driver.ts'
 import { type MongoStore, storeOn } from './store.ts'
 
@@ -17,10 +18,13 @@ export { joinMongoose } from './transaction/mongoose.ts'
 export interface MongoOptions {
   /** How long to wait for the answer to a call of this package, milliseconds. Default 10_000; 100 to 300_000. */
   readonly answerTimeoutMs?: number | undefined
+  /** How long this process may be silent before another rolls its transactions back, milliseconds. Default 5_000; 3_000 to 3_600_000. */
+  readonly deadAfterMs?: number | undefined
 }
 
 const OPTIONS = /* @__PURE__ */ new OptionTable<MongoOptions>(() => ({
   answerTimeoutMs: integer(100, 300_000, 10_000),
+  deadAfterMs: integer(3_000, 3_600_000, DEAD_AFTER_MS),
 }))
 
 /**
@@ -34,10 +38,10 @@ export function mongodb<D extends MongoDb>(
   db: D | MongooseConnection<D>,
   options: MongoOptions = {},
 ): MongoStore<MongoTx<D>> {
-  const { answerTimeoutMs } = OPTIONS.read('mongodb', options)
+  const { answerTimeoutMs, deadAfterMs } = OPTIONS.read('mongodb', options)
   const given = db as Partial<MongoDb & MongooseConnection> | undefined
   const on = (driver: () => unknown, identity: object) =>
-    storeOn(driver as () => DriverDb | undefined, identity, answerTimeoutMs) as MongoStore<MongoTx<D>>
+    storeOn(driver as () => DriverDb | undefined, identity, answerTimeoutMs, deadAfterMs) as MongoStore<MongoTx<D>>
   if (typeof given?.getClient === 'function') return on(() => given.db, given)
   if (typeof given?.collection !== 'function' || typeof given.client?.startSession !== 'function') {
     throw new TypeError(`mongodb() takes a database, such as client.db('shop'), or mongoose.connection; ${VERSIONS}`)

@@ -22,6 +22,8 @@ import { ADMIN_COLLECTIONS } from './admin/documents.ts'
 import { mongoReferences, mongoRoutes } from './admin/names.ts'
 import { mongoRepairs } from './admin/repair/store.ts'
 import { MongoDatabase } from './connection/database.ts'
+import type { HeartbeatSettings } from './connection/heartbeat/heartbeat.ts'
+import { withHeartbeat } from './connection/heartbeat/registry.ts'
 import { CONTROLS } from './control/documents.ts'
 import type { DriverDb, MongoTx } from './driver.ts'
 import { INBOX_COLLECTIONS } from './inbox/documents.ts'
@@ -71,8 +73,11 @@ export function storeOn(
   db: () => DriverDb | undefined,
   identity: object,
   answerTimeoutMs: number,
+  deadAfterMs: number,
 ): MongoStore<MongoTx> {
-  const database = new MongoDatabase(db, answerTimeoutMs, (own) => checkDeployment(own, COLLECTIONS))
+  const heartbeat: HeartbeatSettings = { deadAfterMs }
+  const source = withHeartbeat(db, heartbeat)
+  const database = new MongoDatabase(source, answerTimeoutMs, (own) => checkDeployment(own, COLLECTIONS))
   const outbox = new OutboxCalls(database)
   const host: TransactionHost = {
     database,
@@ -83,6 +88,9 @@ export function storeOn(
     name: 'mongodb',
     identity,
     traits: TRAITS,
+    reportTo(reporter) {
+      heartbeat.reporter = reporter
+    },
     operations: new MongoOperations(host, leasedParts(database)),
     jobs: mongoJobs(host),
     references: mongoReferences(database),

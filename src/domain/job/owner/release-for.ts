@@ -7,7 +7,7 @@
 
 import type { JobRecord, Release } from '../../../contracts/store/job.ts'
 import { nameOfError, stored } from '../../../shared/error-name.ts'
-import { isFailover } from '../../../shared/error-reason.ts'
+import { hasReason, isFailover } from '../../../shared/error-reason.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import { backoffMs } from '../../../shared/waiting.ts'
@@ -42,6 +42,7 @@ export function releaseFor(cause: unknown, releasing: Releasing): Release {
 
 function withoutFailure(cause: unknown, { job, settings, reporter }: Releasing): Release | undefined {
   if (isFailover(cause)) return afterOutage('REPLICA_REFUSED')
+  if (hasReason(cause, 'killed')) return afterOutage('STORE_UNAVAILABLE')
   if (isGivenBack(cause)) return cause.release
   if (cause instanceof Stopping) return { state: 'processing', dueInMs: 0, failed: false, reason: 'stopping' }
   if (cause instanceof PutBack) return { state: 'processing', dueInMs: 0, failed: false, reason: 'put back' }

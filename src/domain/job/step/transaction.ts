@@ -8,7 +8,8 @@
 
 import type { NewStep, StepRecord } from '../../../contracts/store/job.ts'
 import { openStep } from '../../../contracts/store/open.ts'
-import type { StepVerdict } from '../../../contracts/store/transaction.ts'
+import type { GuardedTransaction, StepVerdict } from '../../../contracts/store/transaction.ts'
+import { withReason } from '../../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../shared/waiting.ts'
 import type { HeldLease } from '../../lease/lease.ts'
@@ -16,7 +17,7 @@ import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { Rejected } from '../../operation/rejected.ts'
 import { AFTER_CONFLICT, Contention } from '../../transaction/contention.ts'
 import type { LiveWorkContext } from '../../transaction/context.ts'
-import { type End, type Guard, runGuarded, serverLimitMs } from '../../transaction/flow.ts'
+import { type End, type FlowHost, type Guard, runGuarded, serverLimitMs } from '../../transaction/flow.ts'
 import type { OwnerEngine } from '../encrypted.ts'
 import { STEP_OPTIONS, type StepTransactionOptions } from '../settings.ts'
 import type { StartedStep } from './history.ts'
@@ -39,11 +40,15 @@ export async function runStepTransaction<Tx, W>(
   const { jobs } = engine.store
   const { name, position } = started
   let result: string | null = null
+  let last: GuardedTransaction<Tx, StepVerdict, NewStep> | undefined
   const guard: Guard<Tx, StepVerdict, NewStep> = {
     id: held.lease.id,
     stop: held,
     open: () => openStep(jobs, held.lease, { idleTimeoutMs: serverLimitMs(timeoutMs), hasCaller: !held.isOfWorker }),
-    work: (context) => work(context),
+    work(context, _verdict, transaction) {
+      last = transaction
+      return work(context)
+    },
     record(value) {
       held.check()
       result = encodeOutcome(refuseRejected(value), engine.outcomeBytesMax)
@@ -70,7 +75,7 @@ export async function runStepTransaction<Tx, W>(
     if (held.lost !== undefined) throw held.lost
     const error = 'error' in end ? end.error : undefined
     if (end.kind === 'storeFailed' && held.isOfWorker) engine.reporter.blamesHandlers(error)
-    if (!isWorthRetrying(end)) {
+    if (!isWorthRetrying(end, engine.flow)) {
       if (!unresolved) throw error
       return await committedBefore(jobs.steps(held.lease.id), name)
     }
@@ -81,15 +86,19 @@ export async function runStepTransaction<Tx, W>(
     }
     if (tries - (contention?.waits ?? 0) >= attemptsMax) {
       if (unresolved) throw commitUnresolved(name)
-      throw error instanceof Error ? error : conflicts(name, tries)
+      const failure = error instanceof Error ? error : conflicts(name, tries)
+      throw last?.mayBeKilled === true ? withReason('killed', failure) : failure
     }
     await pause(backoffMs(tries, RETRY), held.signal)
   }
 }
 
 /** After a lost answer to COMMIT, the next try either finds the step by its name or is the one that commits. */
-function isWorthRetrying(end: End<StepVerdict, NewStep>): boolean {
-  if (end.kind === 'storeFailed') return end.during !== 'commit' && isOnceError(end.error) && end.error.retryable
+function isWorthRetrying(end: End<StepVerdict, NewStep>, { store }: FlowHost): boolean {
+  if (end.kind === 'storeFailed') {
+    const mayPass = isOnceError(end.error) && end.error.retryable
+    return mayPass && (end.during !== 'commit' || store.failureOf(end.error) === 'connectionLost')
+  }
   return end.kind === 'conflict' || end.kind === 'connectionLost' || end.kind === 'unresolved'
 }
 

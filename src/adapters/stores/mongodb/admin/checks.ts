@@ -10,6 +10,7 @@ import type { MongoDatabase } from '../connection/database.ts'
 import type { Document } from '../driver.ts'
 import { checkSchema } from '../schema/check.ts'
 import type { CollectionDeclaration } from '../schema/declaration.ts'
+import { deadTransactions } from './dead-transactions.ts'
 
 interface Privilege {
   readonly resource: { readonly db?: string; readonly collection?: string; readonly anyResource?: boolean }
@@ -81,5 +82,6 @@ export function mongoChecks(database: MongoDatabase, collections: readonly Colle
     { name: 'schema', needs: 'connection', run: () => refusalOf('schema', STOPS, checkSchema(database, collections)) },
     { name: 'durability', needs: 'connection', run: durability },
     { name: 'rights', needs: 'schema', run: rights },
+    { name: 'heartbeats', needs: 'rights', run: () => deadTransactions(database) },
   ]
 }

@@ -30,6 +30,7 @@ const BY_CODE: Readonly<Record<number, ErrorKind>> = {
   133: 'connection', // FailedToSatisfyReadPreference
   134: 'connection', // ReadConcernMajorityNotAvailableYet
   189: 'connection', // PrimarySteppedDown
+  237: 'aborted', // CursorKilled
   251: 'aborted', // NoSuchTransaction
   262: 'connection', // ExceededTimeLimit
   290: 'aborted', // TransactionExceededLifetimeLimitSeconds
@@ -39,6 +40,7 @@ const BY_CODE: Readonly<Record<number, ErrorKind>> = {
   10334: 'tooLarge', // BSONObjectTooLarge
   11000: 'duplicate', // DuplicateKey
   11600: 'connection', // InterruptedAtShutdown
+  11601: 'aborted', // Interrupted, as by killSessions
   11602: 'connection', // InterruptedDueToReplStateChange
   13435: 'connection', // NotPrimaryNoSecondaryOk
   13436: 'connection', // NotPrimaryOrSecondary

@@ -136,7 +136,8 @@ export class MongoDatabase {
         const cause = error instanceof OnceError ? error.cause : undefined
         if (options.onConflict !== undefined && classify(cause) === 'conflict') return options.onConflict()
         const pauseMs = backoffMs(tries, RETRY)
-        if (!hasLabel(cause, 'TransientTransactionError') || performance.now() + pauseMs >= deadlineMs) throw error
+        const mayPass = hasLabel(cause, 'TransientTransactionError') || classify(cause) === 'aborted'
+        if (!mayPass || performance.now() + pauseMs >= deadlineMs) throw error
         await pause(pauseMs)
       }
     }
@@ -152,7 +153,7 @@ export class MongoDatabase {
     const own = new Session(this.db, this.answerTimeoutMs)
     let acting: Promise<T> | undefined
     try {
-      const result = await this.answer(doing, () => (acting = act(own.session)))
+      const result = await this.answer(doing, () => (acting = own.whenListed(act)))
       const answer = await own.commit().catch((error: unknown) => {
         throw toOnceError(error, doing, this.db.databaseName)
       })

@@ -18,7 +18,7 @@ export function toOnceError(error: unknown, doing: string, database: string): un
     case 'aborted':
       return unavailable(
         `${placeOf(database)} had rolled the transaction back before ${doing}. It does that after a fail-over, after ` +
-          'transactionLifetimeLimitSeconds, and after any failed call, even if the callback catches the error',
+          'transactionLifetimeLimitSeconds, after a silence of deadAfterMs, and after any failed call, even if the callback catches the error',
         error,
       )
     case 'conflict':

@@ -8,6 +8,8 @@ import { backoffMs, bounded, pause } from '../../../../shared/waiting.ts'
 import type { DriverDb, MongoSession } from '../driver.ts'
 import { classify, codeOf, hasLabel } from './classify.ts'
 import { refusedAcrossShards } from './errors.ts'
+import type { Heartbeat } from './heartbeat/heartbeat.ts'
+import { heartbeatOf } from './heartbeat/registry.ts'
 
 const COMMIT_AGAIN = { minMs: 20, maxMs: 500 }
 /** As the answer to a commit: a shard refused to prepare it, and the coordinator has decided to roll back. */
@@ -21,17 +23,34 @@ export class Session {
    */
   readonly session: MongoSession
   readonly #own: MongoSession
+  readonly #heartbeat: Heartbeat
+  readonly #listing: Promise<unknown> | undefined
+  readonly #lapsesBefore: number
   readonly #boundMs: number
   #isCommitted = false
   #state: 'open' | 'restarting' | 'over' = 'open'
 
   constructor(db: DriverDb, boundMs: number) {
     this.#boundMs = boundMs
-    this.#own = db.client.startSession()
+    this.#heartbeat = heartbeatOf(db)
+    const { session, listing } = this.#heartbeat.startSession()
+    this.#own = session
+    this.#listing = listing
+    this.#lapsesBefore = this.#heartbeat.lapses()
     this.#start()
     this.session = new Proxy(this.#own, {
       get: (own, member) => (member === 'hasEnded' ? this.#state !== 'open' : (Reflect.get(own, member) as unknown)),
     })
+  }
+
+  /** Whether this process has been silent for so long that another may have ended the transaction. */
+  get mayBeKilled(): boolean {
+    return this.#heartbeat.lapses() > this.#lapsesBefore
+  }
+
+  /** Makes the first call once the heartbeat has listed the session. A session beside an open one is usually listed ahead. */
+  whenListed<T>(first: (session: MongoSession) => Promise<T>): Promise<T> {
+    return this.#listing === undefined ? first(this.session) : this.#listing.then(() => first(this.session))
   }
 
   /**
@@ -52,7 +71,7 @@ export class Session {
         if (hasLabel(error, 'TransientTransactionError') && !isLoss) throw error
         if (codeOf(error) === NOT_SUPPORTED_IN_TRANSACTION) throw refusedAcrossShards(error)
         // Any other error proves nothing, because the driver may have sent the commit twice.
-        const mayPass = isLoss || hasLabel(error, 'UnknownTransactionCommitResult')
+        const mayPass = isLoss || classify(error) === 'aborted' || hasLabel(error, 'UnknownTransactionCommitResult')
         const pauseMs = backoffMs(sends, COMMIT_AGAIN)
         if (!mayPass || performance.now() + pauseMs >= deadlineMs) return 'unresolved'
         await pause(pauseMs)

@@ -67,9 +67,9 @@ export class MongoMarks {
     const database = this.#database
     const own = new Session(database.db, database.answerTimeoutMs)
     const update = { $setOnInsert: { format: MARK_FORMAT } }
-    const writing = database
-      .collection(MARKS)
-      .updateOne({ _id: mark.id }, update, { session: own.session, upsert: true })
+    const writing = own.whenListed((session) =>
+      database.collection(MARKS).updateOne({ _id: mark.id }, update, { session, upsert: true }),
+    )
     try {
       return (await database.answer('claiming a redelivery', () => writing)).upsertedCount === 1 ? 'new' : 'busy'
     } catch (error) {

@@ -88,8 +88,13 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
     return failureOf(this.#handle.failure) === 'retry' ? this.#handle.failure : undefined
   }
 
+  /** The error of a killed call has no label, so the handle misses it if the work has used `tx.session` itself. */
   get hasMetLoss(): boolean {
-    return failureOf(this.#handle.failure) === 'connectionLost'
+    return failureOf(this.#handle.failure) === 'connectionLost' || this.mayBeKilled
+  }
+
+  get mayBeKilled(): boolean {
+    return this.#own.mayBeKilled
   }
 
   ask(): Promise<Verdict> {
@@ -143,7 +148,8 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
     const { doing, busy } = this.#guard
     let isAllowed = false
     try {
-      const verdict = await database.answer(doing.ask, () => (this.#asking = this.#guard.ask(this.#own.session)))
+      const ask = (session: MongoSession) => this.#guard.ask(session)
+      const verdict = await database.answer(doing.ask, () => (this.#asking = this.#own.whenListed(ask)))
       isAllowed = endByVerdict(verdict) === undefined
       if (isAllowed) this.#handle.open()
       else if ((await this.#own.commit()) === 'unresolved') {
@@ -182,7 +188,7 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   async #commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
     if (this.conflict !== undefined) return 'conflict'
     // The server may not have seen the call whose connection was lost, and would commit the rest without it.
-    if (this.hasMetLoss) throw this.#handle.failure
+    if (failureOf(this.#handle.failure) === 'connectionLost') throw this.#handle.failure
     if (this.#handle.isRolledBack) return 'endedByWork'
     const { database } = this.#host
     const refusal = await database.answer(this.#guard.doing.commit, async () => {
