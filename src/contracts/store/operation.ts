@@ -95,6 +95,8 @@ export interface OpenOptions {
   readonly idleTimeoutMs: number
   /** The name of a route, whose handler cannot run again after a conflict. Set for a store with `conflictsAtOnce`. */
   readonly route?: string | undefined
+  /** @internal Set with `route`. Returns a function that says whether the caller has left, and may be costly. */
+  readonly watchCaller?: (() => () => boolean) | undefined
   /** @internal The work runs no code of the application, so it needs no second connection. */
   readonly isOwnWork?: boolean | undefined
 }

@@ -43,6 +43,8 @@ export class HeldLease {
   hasAdvanced = false
   /** Set if this owner takes a worker's slot: how many short pauses a call may spend in it while its provider is unavailable. */
   pausesMax: number | undefined
+  /** Set by a worker. A step calls it when it begins to wait for a document, and the result when it has ended. */
+  onBlocked: (() => () => void) | undefined
   /** Set for the job of a kind. */
   gate: CallGate | undefined
   /** Outlives the lease. */

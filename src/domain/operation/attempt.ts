@@ -21,6 +21,7 @@ export interface AttemptOptions extends FlowOptions {
   readonly isolation: Isolation | undefined
   readonly retentionMs: number
   readonly route?: string | undefined
+  readonly watchCaller?: (() => () => boolean) | undefined
 }
 
 export type AttemptEnd = End<OperationVerdict, NewRecord>
@@ -54,12 +55,13 @@ class OperationGuard<Tx> implements Guard<Tx, OperationVerdict, NewRecord> {
   }
 
   open(): Promise<GuardedTransaction<Tx, OperationVerdict, NewRecord>> {
-    const { gated, isolation, timeoutMs, route } = this.#options
+    const { gated, isolation, timeoutMs, route, watchCaller } = this.#options
     return openOperation(this.#engine.store.operations, this.#attempt, {
       gated: gated || this.#rejection !== undefined,
       isolation,
       idleTimeoutMs: serverLimitMs(timeoutMs),
-      route,
+      route: this.#rejection === undefined ? route : undefined,
+      watchCaller,
       isOwnWork: this.#engine.isOwnWork,
     })
   }

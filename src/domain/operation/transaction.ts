@@ -278,7 +278,7 @@ class Transaction<Tx, W> {
     const { attemptsMax, timeoutMs, signal } = this.#settings
     this.#contention ??= new Contention(this.#engine, timeoutMs)
     // With one attempt the work must never run again, as the middleware of a route.
-    if (attemptsMax > 1 && (await this.#contention.waitOut(signal))) return undefined
+    if (attemptsMax > 1 && (await this.#contention.waitOut(error, signal))) return undefined
     this.#tries += 1
     if (this.#tries >= this.#settings.attemptsMax) {
       const message = `The transaction was rolled back by conflicts or lost connections ${this.#tries} times`

@@ -26,13 +26,13 @@ import { newAttempt } from './operation.ts'
 export async function runUnrecorded<Tx>(
   engine: Engine<Tx>,
   work: (context: LiveWorkContext<Tx>) => Promise<boolean>,
-  { isolation, timeoutMs, route }: Pick<AttemptOptions, 'isolation' | 'timeoutMs' | 'route'>,
+  { isolation, timeoutMs, route, watchCaller }: Pick<AttemptOptions, 'isolation' | 'timeoutMs' | 'route' | 'watchCaller'>,
   partition?: string,
 ): Promise<void> {
   refuseNesting()
   // Without the gate nothing is locked or looked up; the identity only satisfies the contract.
   const attempt = newAttempt({ scope: 'unrecorded', key: randomUUID(), payload: null, partition })
-  const options = { gated: false, isolation, idleTimeoutMs: serverLimitMs(timeoutMs), route }
+  const options = { gated: false, isolation, idleTimeoutMs: serverLimitMs(timeoutMs), route, watchCaller }
   const guard: Guard<Tx, OperationVerdict, undefined> = {
     open: () => openOperation(engine.store.operations, attempt, options),
     work,

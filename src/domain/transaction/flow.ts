@@ -24,6 +24,7 @@ import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
+import { conflictFactsOf, withConflictFacts } from './contention.ts'
 import { type LiveWorkContext, TransactionContext } from './context.ts'
 import type { Origin } from './joined.ts'
 import { storedLinks } from './links.ts'
@@ -221,7 +222,8 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
       case 'refused':
         return this.#rollBack(this.#transaction.ask().then((verdict) => ({ kind, verdict })))
       case 'conflict':
-        return this.#end({ kind, error: undefined })
+        // The store may know of a conflict in a call that the work had not awaited.
+        return this.#end((conflictFactsOf(this.#transaction.conflict) && this.#conflict(undefined)) ?? { kind, error: undefined })
       case 'endedByWork':
         return this.#end(endedByWork())
       case 'exists':
@@ -344,7 +346,10 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
 
   #conflict(thrown: unknown): End<V, R> | undefined {
     const error = this.#host.store.failureOf(thrown) === 'retry' ? thrown : this.#transaction.conflict
-    return error === undefined ? undefined : { kind: 'conflict', error }
+    if (error === undefined) return undefined
+    const facts = conflictFactsOf(this.#transaction.conflict)
+    if (facts?.overload !== undefined) return { kind: 'timedOut', error: facts.overload }
+    return { kind: 'conflict', error: withConflictFacts(error, facts) }
   }
 
   /** A framework turns the error of a route into a response, which would hide the cause. Other callers get the error. */

@@ -165,7 +165,9 @@ export function settingsOf<Tx, Req>(
   exchange: Exchange<Tx, Req>,
 ): TransactionSettings {
   const { transaction } = policy
-  return engine.traits.conflictsAtOnce === true ? { ...transaction, route: routeOf(policy, exchange) } : transaction
+  if (engine.traits.conflictsAtOnce !== true) return transaction
+  let hasLeft: (() => boolean) | undefined
+  return { ...transaction, route: routeOf(policy, exchange), watchCaller: () => (hasLeft ??= exchange.watchCaller()) }
 }
 
 /** Above this share of the key's lifetime the process clock is not trusted to say that a key is young enough. */

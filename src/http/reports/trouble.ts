@@ -5,6 +5,7 @@
  */
 
 import { isFailedCall } from '../../domain/effect/suspended.ts'
+import { conflictFactsOf } from '../../domain/transaction/contention.ts'
 import type { Difference } from '../../fingerprint/difference.ts'
 import { causeOf, wordsOf } from '../../shared/cause.ts'
 import { isOwnError, withoutData } from '../../shared/error-name.ts'
@@ -34,6 +35,8 @@ const ANSWER =
 
 const RELIEVE =
   "Raise `max` of the pool (and transactionsMax, if you set it), or move slow calls out of the transaction with mode: 'run' or a job."
+
+const LOCK_IN_ORDER = 'If this happens often, lock rows in the same order in all handlers.'
 
 const LEFT_OPEN = 'has answered, but a transaction or cursor on the guarded pool is still open'
 const END_IT =
@@ -68,8 +71,9 @@ export class RouteTrouble<Req> {
     const route = this.#nameOf(routed)
     const facts = this.#factsOf(routed, error)
     if (hasReason(error, 'conflict')) {
-      const cause = wordsOf(error) ?? 'a deadlock or a serialization failure'
-      const next = 'A retry is safe. If this happens often, lock rows in the same order in all handlers.'
+      const advice = conflictFactsOf((error as Error).cause)?.advice
+      const cause = advice ?? wordsOf(error) ?? 'a deadlock or a serialization failure'
+      const next = advice === undefined ? `A retry is safe. ${LOCK_IN_ORDER}` : 'A retry is safe.'
       this.#unlessHeard.trouble(
         'route-conflict',
         `${route} was rolled back and answered 503: ${cause}. ${next}`,

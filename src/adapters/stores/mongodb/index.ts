@@ -20,11 +20,14 @@ export interface MongoOptions {
   readonly answerTimeoutMs?: number | undefined
   /** How long this process may be silent before another rolls its transactions back, milliseconds. Default 5_000; 3_000 to 3_600_000. */
   readonly deadAfterMs?: number | undefined
+  /** Transactions that run at the same time. One that has waited for a document no longer counts. Default 256; 1 to 10_000. */
+  readonly transactionsMax?: number | undefined
 }
 
 const OPTIONS = /* @__PURE__ */ new OptionTable<MongoOptions>(() => ({
   answerTimeoutMs: integer(100, 300_000, 10_000),
   deadAfterMs: integer(3_000, 3_600_000, DEAD_AFTER_MS),
+  transactionsMax: integer(1, 10_000, 256),
 }))
 
 /**
@@ -38,10 +41,10 @@ export function mongodb<D extends MongoDb>(
   db: D | MongooseConnection<D>,
   options: MongoOptions = {},
 ): MongoStore<MongoTx<D>> {
-  const { answerTimeoutMs, deadAfterMs } = OPTIONS.read('mongodb', options)
+  const { answerTimeoutMs, deadAfterMs, transactionsMax } = OPTIONS.read('mongodb', options)
   const given = db as Partial<MongoDb & MongooseConnection> | undefined
   const on = (driver: () => unknown, identity: object) =>
-    storeOn(driver as () => DriverDb | undefined, identity, answerTimeoutMs, deadAfterMs) as MongoStore<MongoTx<D>>
+    storeOn(driver as () => DriverDb | undefined, identity, answerTimeoutMs, deadAfterMs, transactionsMax) as MongoStore<MongoTx<D>>
   if (typeof given?.getClient === 'function') return on(() => given.db, given)
   if (typeof given?.collection !== 'function' || typeof given.client?.startSession !== 'function') {
     throw new TypeError(`mongodb() takes a database, such as client.db('shop'), or mongoose.connection; ${VERSIONS}`)

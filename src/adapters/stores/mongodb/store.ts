@@ -6,7 +6,7 @@
  * - its class, which takes the `TransactionHost` and gets a line in `storeOn` and in `MongoStore`.
  *
  * It reaches MongoDB through `host.database` (./connection/database.ts): `run` for single calls, `transaction` for several.
- * Users' code runs in a `MongoTransaction` with the part's `MongoGuard`, and the `…In` methods use `inCallersTransaction`.
+ * Users' code runs in `openTransaction` with the part's `MongoGuard`, and the `…In` methods use `inCallersTransaction`.
  * Instants are BSON dates from `NOW` (./connection/expressions.ts); the tests move every date to let time pass. Users' text is
  * never the name of a field, and in a pipeline it needs `literal`. Acts of operators call `audit`.
  *
@@ -24,6 +24,7 @@ import { mongoRepairs } from './admin/repair/store.ts'
 import { MongoDatabase } from './connection/database.ts'
 import type { HeartbeatSettings } from './connection/heartbeat/heartbeat.ts'
 import { withHeartbeat } from './connection/heartbeat/registry.ts'
+import { contenders } from './contention/contenders.ts'
 import { CONTROLS } from './control/documents.ts'
 import type { DriverDb, MongoTx } from './driver.ts'
 import { INBOX_COLLECTIONS } from './inbox/documents.ts'
@@ -74,6 +75,7 @@ export function storeOn(
   identity: object,
   answerTimeoutMs: number,
   deadAfterMs: number,
+  transactionsMax: number,
 ): MongoStore<MongoTx> {
   const heartbeat: HeartbeatSettings = { deadAfterMs }
   const source = withHeartbeat(db, heartbeat)
@@ -82,6 +84,7 @@ export function storeOn(
   const host: TransactionHost = {
     database,
     addRows: (session, rows) => insertRows(outbox, session, rows),
+    admit: contenders(database, transactionsMax),
   }
   const inbox = new MongoInbox(host)
   return {

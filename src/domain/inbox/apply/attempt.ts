@@ -136,8 +136,8 @@ export class Attempts<Tx> implements StopSource {
           return { kind: 'refused', verdicts: ['duplicate'] }
         }
         if (result.kind !== 'conflict') return result
-        contention ??= new Contention(this.#host, timeoutMs)
-        if (await contention.waitOut()) continue
+        contention ??= new Contention(this.#host, timeoutMs, () => this.#reason !== undefined)
+        if (await contention.waitOut(result.error)) continue
         conflicts += 1
         if (conflicts > CONFLICTS_MAX) {
           const message = `The transaction was rolled back by conflicts ${conflicts} times`

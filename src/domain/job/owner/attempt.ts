@@ -68,6 +68,7 @@ export interface Claimed {
   readonly workerReporter?: Reporter
   /** Called when only an outcome of so many characters is left to store, which waits for a returned promise. */
   readonly onOutcome?: ((chars: number) => Promise<void> | undefined) | undefined
+  readonly onBlocked?: HeldLease['onBlocked']
 }
 
 type Handler<Tx> = (op: LiveOp<Tx>) => unknown
@@ -108,6 +109,7 @@ export async function runClaimed<Tx>(
 ): Promise<Attempted> {
   const held = keeper.hold(claimed.lease, settings.leaseMs, claimed.startedMs)
   if (claimed.workerReporter !== undefined) held.pausesMax = pausesInSlot(claimed.job, settings)
+  held.onBlocked = claimed.onBlocked
   const { controls } = engine.store.jobs
   if (controls && settings.kind) held.gate = new KindGate(controls, settings.kind, settings.limit !== undefined)
   const drop = () => keeper.drop(held)

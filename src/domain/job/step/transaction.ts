@@ -36,6 +36,22 @@ export async function runStepTransaction<Tx, W>(
   work: (context: LiveWorkContext<Tx>) => W,
   options: StepTransactionOptions = {},
 ): Promise<Pick<NewStep, 'result' | 'resultVersion'>> {
+  let unblock: (() => void) | undefined
+  try {
+    return await runTries(engine, held, started, work, options, () => (unblock ??= held.onBlocked?.()))
+  } finally {
+    unblock?.()
+  }
+}
+
+async function runTries<Tx, W>(
+  engine: OwnerEngine<Tx>,
+  held: HeldLease,
+  started: StartedStep,
+  work: (context: LiveWorkContext<Tx>) => W,
+  options: StepTransactionOptions,
+  onConflict: () => void,
+): Promise<Pick<NewStep, 'result' | 'resultVersion'>> {
   const { timeoutMs, attemptsMax } = STEP_OPTIONS.read('op.transaction', options)
   const { jobs } = engine.store
   const { name, position } = started
@@ -82,7 +98,8 @@ export async function runStepTransaction<Tx, W>(
     unresolved ||= end.kind === 'unresolved'
     if (end.kind === 'conflict' && attemptsMax > 1) {
       contention ??= new Contention(engine.flow, timeoutMs)
-      if (await contention.waitOut(held.signal)) continue
+      if (engine.flow.traits?.conflictsAtOnce === true) onConflict()
+      if (await contention.waitOut(error, held.signal)) continue
     }
     if (tries - (contention?.waits ?? 0) >= attemptsMax) {
       if (unresolved) throw commitUnresolved(name)

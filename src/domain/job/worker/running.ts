@@ -1,12 +1,13 @@
 /**
  * Running: the jobs of a worker, from their start until their end is stored. A job leaves its slot when only its outcome is
- * left to store.
+ * left to store, and lends it to other kinds while a step waits for a document.
  *
  * @module
  */
 
 import type { DueJob } from '../../../contracts/store/job.ts'
 import { keptContext } from '../../../shared/detached.ts'
+import { after } from '../../../shared/timer.ts'
 import { pause } from '../../../shared/waiting.ts'
 import type { Claimed } from '../owner/attempt.ts'
 import type { Ahead } from './ahead.ts'
@@ -18,6 +19,10 @@ const STORING_MAX = 200
 const STORING_CHARS_MAX = 32_768
 /** While jobs wait for slots, outcomes gather for this long and share a commit, milliseconds. */
 const GATHER_MS = 10
+/** A shorter wait for a document keeps the slot, milliseconds. */
+const LEND_AFTER_MS = 1_000
+
+export type SlotHooks = Pick<Claimed, 'onOutcome' | 'onBlocked'>
 
 export interface RunningParts {
   readonly slots: Slots
@@ -26,7 +31,7 @@ export interface RunningParts {
   /** Aborted when no waiting job may start any more. */
   readonly signal: AbortSignal
   /** Never rejects. */
-  run(job: DueJob, startedMs: number, onOutcome: Claimed['onOutcome']): Promise<void>
+  run(job: DueJob, startedMs: number, slot: SlotHooks): Promise<void>
   /** A job has left its slot, or has ended. */
   changed(what: 'left' | 'ended'): void
 }
@@ -68,6 +73,7 @@ export class Running {
     const leave = () => {
       if (!hasSlot) return
       hasSlot = false
+      slots.takeBack(job)
       slots.leave(job.kind)
       ahead.measured(performance.now() - sinceMs)
       this.startWaiting()
@@ -79,9 +85,19 @@ export class Running {
       this.#parts.changed('left')
       return ahead.waiting > 0 ? this.#gathered() : undefined
     }
+    const onBlocked = () => {
+      const cancel = after(LEND_AFTER_MS, () => {
+        if (hasSlot) slots.lend(job)
+        this.#parts.changed('left')
+      })
+      return () => {
+        cancel()
+        slots.takeBack(job)
+      }
+    }
     slots.take(job.kind)
     lastClaim.busy += 1
-    const run = this.#inWorker(() => this.#parts.run(job, startedMs, onOutcome)).finally(() => {
+    const run = this.#inWorker(() => this.#parts.run(job, startedMs, { onOutcome, onBlocked })).finally(() => {
       this.#jobs.delete(run)
       lastClaim.busy -= 1
       ahead.ended(job)

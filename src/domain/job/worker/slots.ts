@@ -23,6 +23,9 @@ export class Slots {
   /** Free slots of each kind that has its own `concurrency`. */
   readonly #rooms: Map<string, number> = new Map()
   readonly #mayRest: readonly DefinedKind<never>[]
+  readonly #usedBy: Map<string, number> = new Map()
+  /** Jobs whose slots other kinds may use. Their own kind may not, or it would fill the worker with waiting jobs. */
+  readonly #lenders: Set<object> = new Set()
   #used = 0
 
   constructor(kinds: readonly DefinedKind<never>[], max: number) {
@@ -55,7 +58,7 @@ export class Slots {
   }
 
   get free(): number {
-    return this.#max - this.#used
+    return Math.max(0, this.#max - this.#used + this.#lenders.size)
   }
 
   hasRoom(name: string): boolean {
@@ -77,15 +80,25 @@ export class Slots {
     this.#change(kind, -1)
   }
 
+  lend(job: object): void {
+    this.#lenders.add(job)
+  }
+
+  takeBack(job: object): void {
+    this.#lenders.delete(job)
+  }
+
   #roomOf(kind: string): number {
     const name = definedName(kind)
     if (this.#mayRest.some((one) => one.name === name && one.isResting?.() === true)) return 0
-    return this.#rooms.get(name) ?? Number.POSITIVE_INFINITY
+    const left = this.#lenders.size === 0 ? Number.POSITIVE_INFINITY : this.#max - (this.#usedBy.get(name) ?? 0)
+    return this.#rooms.get(name) ?? left
   }
 
   #change(kind: string | null, by: number): void {
     this.#used += by
     const name = definedName(kind)
+    this.#usedBy.set(name, (this.#usedBy.get(name) ?? 0) + by)
     const room = this.#rooms.get(name)
     if (room !== undefined) this.#rooms.set(name, room - by)
   }

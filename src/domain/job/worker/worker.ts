@@ -29,7 +29,7 @@ import { decryptedPayload } from '../encrypted.ts'
 import { reportOtherSteps } from '../finish/trouble.ts'
 import { finishingWork, type Work } from '../finish/work.ts'
 import { type DefinedKind, type KindHandler, withoutScope } from '../kind.ts'
-import { type Attempted, type Claimed, runClaimed } from '../owner/attempt.ts'
+import { type Attempted, runClaimed } from '../owner/attempt.ts'
 import { KindPaused } from '../owner/kind-gate.ts'
 import { Stopping } from '../owner/stopping.ts'
 import type { LeaseSettings } from '../settings.ts'
@@ -45,7 +45,7 @@ import type { DrainOptions, WorkerSettings } from './options.ts'
 import { IdlePoll } from './poll.ts'
 import { rest } from './rest.ts'
 import { Rings } from './rings.ts'
-import { Running } from './running.ts'
+import { Running, type SlotHooks } from './running.ts'
 import { definedName, Slots } from './slots.ts'
 import { Unclaimed } from './unclaimed.ts'
 
@@ -134,7 +134,7 @@ export class JobWorker<Tx> implements Worker {
     this.#running = new Running({
       ...parts,
       signal: this.#loop.signal,
-      run: (job, startedMs, onOutcome) => this.#run(job, startedMs, onOutcome),
+      run: (job, startedMs, slot) => this.#run(job, startedMs, slot),
       changed: (what) => this.#changed(what),
     })
     this.#claims = new Claims({ ...parts, running: this.#running, store: engine.store.jobs })
@@ -288,13 +288,13 @@ export class JobWorker<Tx> implements Worker {
     if (this.#claims.isWaiting || (what === 'ended' && this.#ahead.waiting === 0)) this.#loop.wake.ring()
   }
 
-  async #run(job: DueJob, startedMs: number, onOutcome: Claimed['onOutcome']): Promise<void> {
+  async #run(job: DueJob, startedMs: number, slot: SlotHooks): Promise<void> {
     const name = job.kind ?? ''
     this.#rings.won(name)
     const facts = { id: job.id, kind: name, fence: job.lease.fence }
     let ended: Attempted | undefined
     try {
-      ended = await this.#attempt(job, startedMs, onOutcome)
+      ended = await this.#attempt(job, startedMs, slot)
     } catch (error) {
       // The store has not learned of this end: the lease runs out by itself.
       reportNotStored(this.#unheard, job.id, 'start', error)
@@ -311,7 +311,7 @@ export class JobWorker<Tx> implements Worker {
   }
 
   /** @returns undefined for a run of `latest` whose turn it is not. */
-  async #attempt(job: DueJob, startedMs: number, onOutcome: Claimed['onOutcome']): Promise<Attempted | undefined> {
+  async #attempt(job: DueJob, startedMs: number, slot: SlotHooks): Promise<Attempted | undefined> {
     const kind = this.#kinds.get(definedName(job.kind))
     const handler = kind?.handlers.get(Math.abs(job.version))
     if (kind === undefined || handler === undefined) throw new Error('the store returned a job of another kind')
@@ -344,7 +344,7 @@ export class JobWorker<Tx> implements Worker {
         job,
         key: work.key,
         workerReporter: this.#unheard,
-        onOutcome,
+        ...slot,
       },
       work.run,
       { ...work.settings, leaseMs: job.leaseMs },

@@ -79,12 +79,12 @@ export class Session {
     }
   }
 
-  /** Rolls back, and starts a fresh transaction after the pause. False if the end has come meanwhile. */
-  async restart(pauseMs: number): Promise<boolean> {
+  /** Rolls back, and starts a fresh transaction after the wait. False if the end has come meanwhile. */
+  async restart(wait: () => Promise<void>): Promise<boolean> {
     if (this.#state !== 'open') return false
     this.#state = 'restarting'
     const aborted = await bounded(this.#own.abortTransaction(), this.#boundMs)
-    await pause(pauseMs)
+    if (aborted.kind === 'done' && this.#state === 'restarting') await wait()
     if (aborted.kind !== 'done' || this.#state !== 'restarting') return false
     this.#start()
     this.#state = 'open'

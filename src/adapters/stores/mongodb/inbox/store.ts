@@ -20,7 +20,7 @@ import { Holding } from '../../documents/holding.ts'
 import { failureOf } from '../connection/classify.ts'
 import { CONTROLS, controlId, IS_PAUSED } from '../control/documents.ts'
 import type { MongoTx } from '../driver.ts'
-import { MongoTransaction, type TransactionHost } from '../transaction/transaction.ts'
+import { openTransaction, type TransactionHost } from '../transaction/transaction.ts'
 import { NamedIndexes } from './constraints.ts'
 import { MARKS, type MarkDocument, WAITING } from './documents.ts'
 import { InboxGuard, type InboxParts } from './guard.ts'
@@ -46,9 +46,10 @@ export class MongoInbox extends Holding implements InboxStore<MongoTx> {
     if (runs.length > 1 && runs.some((run) => run.claim !== undefined && run.claim.uncounted !== true)) {
       throw new TypeError('a message with a counted claim runs in a transaction of its own')
     }
-    await this.#host.database.checked()
     const guard = new InboxGuard(this.#parts, runs, options)
-    const transaction = new MongoTransaction(this.#host, guard)
+    const { id, consumer } = (runs[0] as InboxRun).mark
+    const party = { id, scope: consumer, line: 'background', limitMs: options.idleTimeoutMs } as const
+    const transaction = await openTransaction(this.#host, guard, party)
     return Object.assign(transaction, {
       ifNewer: (consumer: string, entity: string, version: bigint) =>
         transaction.run('comparing a version', (session) => guard.ifNewer(session, consumer, entity, version)),

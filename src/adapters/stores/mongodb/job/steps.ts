@@ -18,6 +18,7 @@ import type {
   FencedAnswer,
   Lease,
   NewStep,
+  StepOpenOptions,
   StepRecord,
   StepTransaction,
 } from '../../../../contracts/store/job.ts'
@@ -27,7 +28,7 @@ import type { StepVerdict } from '../../../../contracts/store/transaction.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { literal, NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession, MongoTx } from '../driver.ts'
-import { type MongoGuard, MongoTransaction, type TransactionHost } from '../transaction/transaction.ts'
+import { type MongoGuard, openTransaction, type TransactionHost } from '../transaction/transaction.ts'
 import { JOBS, STEPS, type StepDocument } from './documents.ts'
 import { ownedBy } from './fields.ts'
 import { type JobRecords } from './records.ts'
@@ -64,9 +65,10 @@ export class MongoSteps {
     return found.map((step) => stepRecordOf(stepRowOf(step), step.now.getTime()))
   }
 
-  async openGuarded(lease: Lease): Promise<StepTransaction<MongoTx>> {
-    await this.#host.database.checked()
-    return new MongoTransaction(this.#host, this.#guard(lease))
+  /** A step may follow a payment, so it is never refused in favour of a new request. */
+  openGuarded(lease: Lease, { idleTimeoutMs: limitMs }: StepOpenOptions): Promise<StepTransaction<MongoTx>> {
+    const { id, scope = '' } = lease
+    return openTransaction(this.#host, this.#guard(lease), { id, scope, line: 'background', limitMs })
   }
 
   writeStep(lease: Lease, step: NewStep): Promise<FencedAnswer | 'exists'> {

@@ -45,8 +45,8 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
   const unaccounted = new MongoUnaccounted(database)
   const resolution = new MongoResolution(records, unaccounted)
   const operator = new MongoJobOperator(records, leased)
-  const inTx = <T>(tx: MongoTx, doing: string, act: (session: MongoSession) => Promise<T>) =>
-    inCallersTransaction(database, tx, doing, act)
+  const inTx = <T>(tx: MongoTx, id: string, doing: string, act: (session: MongoSession) => Promise<T>) =>
+    inCallersTransaction(database, tx, doing, act, { id })
   return {
     controls: limits,
     async claim(job, leaseMs) {
@@ -68,39 +68,39 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
     overdue: () => due.overdue(),
 
     steps: (id, options) => steps.steps(id, options?.mayBeStale),
-    openGuarded: (lease) => steps.openGuarded(lease),
+    openGuarded: (lease, options) => steps.openGuarded(lease, options),
     writeStep: async (lease, { unlessPaused, ...step }) =>
       (await limits.isPaused(unlessPaused)) ? 'exists' : await steps.writeStep(lease, step),
     changeEffect: (lease, name, change) => steps.changeEffect(lease, name, change),
 
-    enqueueIn: (tx, job, delayMs) => inTx(tx, 'starting a job', (session) => queue.enqueue(session, job, delayMs)),
+    enqueueIn: (tx, job, delayMs) => inTx(tx, job.id, 'starting a job', (session) => queue.enqueue(session, job, delayMs)),
     replace: (job, delayMs) =>
       unlessBusy(database, 'replacing a job', (session) => queue.replace(session, job, delayMs)),
-    replaceIn: (tx, job, delayMs) => inTx(tx, 'replacing a job', (session) => queue.replace(session, job, delayMs)),
+    replaceIn: (tx, job, delayMs) => inTx(tx, job.id, 'replacing a job', (session) => queue.replace(session, job, delayMs)),
     latest: (job, delayMs) => unlessBusy(database, 'starting a job', (session) => queue.latest(session, job, delayMs)),
-    latestIn: (tx, job, delayMs) => inTx(tx, 'starting a job', (session) => queue.latest(session, job, delayMs)),
+    latestIn: (tx, job, delayMs) => inTx(tx, job.id, 'starting a job', (session) => queue.latest(session, job, delayMs)),
     end: (record, by) => database.transaction('ending a job', (session) => queue.end(session, record, by)),
-    endIn: (tx, record, by) => inTx(tx, 'ending a job', (session) => queue.end(session, record, by)),
+    endIn: (tx, record, by) => inTx(tx, record.id, 'ending a job', (session) => queue.end(session, record, by)),
     runs: {
       ofKey: (keyId) => database.run('reading the runs of a key', () => runsOfKey(records, keyId)),
       outdate({ record, by, ...how }, tx) {
         const [doing, end] = ['ending a job', (session: MongoSession) => queue.end(session, record, by, how)]
-        return tx === undefined ? database.transaction(doing, end) : inTx(tx, doing, end)
+        return tx === undefined ? database.transaction(doing, end) : inTx(tx, record.id, doing, end)
       },
       unclaim: (lease, wait) => unclaim(records, lease, wait),
     },
     park(id, reason, tx) {
       const [doing, park] = ['parking an operation', (session: MongoSession) => queue.park(session, id, reason)]
-      return tx === undefined ? database.transaction(doing, park) : inTx(tx, doing, park)
+      return tx === undefined ? database.transaction(doing, park) : inTx(tx, id, doing, park)
     },
     signal(signal, tx) {
       const [doing, act] = ['sending a signal', (session: MongoSession) => signalIn(records, session, signal)]
-      return tx === undefined ? inAct(database, doing, act) : inTx(tx, doing, act)
+      return tx === undefined ? inAct(database, doing, act) : inTx(tx, signal.id, doing, act)
     },
     canWithhold: true,
     cancel(cancel, tx) {
       const [doing, act] = ['cancelling an operation', (session: MongoSession) => cancelIn(records, session, cancel)]
-      return tx === undefined ? inAct(database, doing, act) : inTx(tx, doing, act)
+      return tx === undefined ? inAct(database, doing, act) : inTx(tx, cancel.id, doing, act)
     },
 
     effect: (reference) => resolution.effect(reference),

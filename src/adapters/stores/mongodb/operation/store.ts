@@ -28,12 +28,11 @@ import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
 import { inCallersTransaction, sessionOf } from '../transaction/callers.ts'
 import { handleBehind } from '../transaction/handle.ts'
-import { type MongoGuard, MongoTransaction, type TransactionHost } from '../transaction/transaction.ts'
+import { type MongoGuard, openTransaction, type TransactionHost } from '../transaction/transaction.ts'
 import { finishedFields, type LeasedParts, OPERATION_FORMAT, OPERATIONS } from './documents.ts'
 import { lookup } from './lookup.ts'
 import { overdueMs, purge } from './purge.ts'
 import { claimFields, takeKey } from './take-key.ts'
-import { type Habits, RouteTurns } from './turns.ts'
 
 type OperationGuard = MongoGuard<OperationVerdict, NewRecord | undefined>
 
@@ -49,7 +48,6 @@ export class MongoOperations implements OperationPart<MongoTx> {
   readonly #host: TransactionHost
   readonly #database: MongoDatabase
   readonly #leased: LeasedParts | undefined
-  readonly #habits: Habits = new Map()
 
   constructor(host: TransactionHost, leased: LeasedParts | undefined) {
     this.#host = host
@@ -60,14 +58,13 @@ export class MongoOperations implements OperationPart<MongoTx> {
   /** Every transaction of MongoDB has snapshot isolation, and its time limit is the server's. */
   async openGuarded(
     attempt: Attempt,
-    { gated, isolation, route }: OpenOptions,
+    { gated, isolation, route, watchCaller, idleTimeoutMs: limitMs }: OpenOptions,
   ): Promise<OperationTransaction<MongoTx>> {
     if (isolation === 'serializable') {
       throw new TypeError("MongoDB has no isolation 'serializable'; write to each document that the work depends on")
     }
-    await this.#database.checked()
-    const turns = route === undefined ? undefined : new RouteTurns(this.#database, this.#habits, route)
-    return new MongoTransaction(this.#host, gated ? this.#gated(attempt) : this.#ungated(attempt), turns)
+    const party = { id: attempt.id, scope: attempt.scope, line: 'request', limitMs, route, watchCaller } as const
+    return await openTransaction(this.#host, gated ? this.#gated(attempt) : this.#ungated(attempt), party)
   }
 
   lookup(id: string): Promise<FoundRecord | undefined> {
@@ -103,7 +100,8 @@ export class MongoOperations implements OperationPart<MongoTx> {
   }
 
   addIn(tx: MongoTx, rows: readonly OutboxRow[]): Promise<void> {
-    return inCallersTransaction(this.#database, tx, 'adding messages', (session) => this.#host.addRows(session, rows))
+    const add = (session: MongoSession) => this.#host.addRows(session, rows)
+    return inCallersTransaction(this.#database, tx, 'adding messages', add, {})
   }
 
   /** After `busy` the server has rolled the caller's transaction back. */
@@ -122,9 +120,10 @@ export class MongoOperations implements OperationPart<MongoTx> {
   /** The caller may answer with an outcome and roll back, so the outcome of another transaction must have a majority. */
   async lookupIn(tx: MongoTx, id: string): Promise<FoundRecord | undefined> {
     const { storedTokens } = callerOf(await sessionOf(tx))
-    const seen = await inCallersTransaction(this.#database, tx, 'reading the record', (session) =>
-      lookup(this.#database, id, session),
-    ).catch((error: unknown) => {
+    const read = (session: MongoSession) => lookup(this.#database, id, session)
+    // `start` reads only the fingerprint. An outcome is read after `claimIn`, which cannot be repeated.
+    const repeat = { seen: (found: FoundRecord | undefined) => found?.fingerprint }
+    const seen = await inCallersTransaction(this.#database, tx, 'reading the record', read, repeat).catch((error: unknown) => {
       if (failureOf(error) === 'other') throw error
     })
     if (seen !== undefined && (!isFinished(seen) || storedTokens.has(seen.token))) return seen

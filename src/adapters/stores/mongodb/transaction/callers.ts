@@ -8,12 +8,13 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { hasLabel } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
-import { handleBehind } from './handle.ts'
+import { handleBehind, type Repeat } from './handle.ts'
 
 /**
  * Like `database.run`, but a transient error of the driver is thrown as it is, so that `withTransaction` tries again. After
  * any error of the server, also a conflict, the caller's transaction is rolled back.
  *
+ * @param repeat - Set if a route may send `act` again after a wait. `id` names the operation that it writes.
  * @throws {OnceError} NOT_A_TRANSACTION.
  */
 export async function inCallersTransaction<T>(
@@ -21,22 +22,31 @@ export async function inCallersTransaction<T>(
   tx: unknown,
   doing: string,
   act: (session: MongoSession) => Promise<T>,
+  repeat?: Pick<Repeat<T>, 'seen'> & { readonly id?: string },
 ): Promise<T> {
   const session = await sessionOf(tx)
-  handleBehind(tx)?.writes.add()
-  try {
-    return await database.run(doing, () => handleBehind(tx)?.own(act) ?? act(session))
-  } catch (error) {
-    const cause = error instanceof OnceError ? error.cause : undefined
-    throw hasLabel(cause, 'TransientTransactionError') ? cause : error
-  }
+  // The time limit is that of one answer, and does not include a wait for a document.
+  const run = (own: MongoSession) =>
+    database
+      .run(doing, () => act(own))
+      .catch((error: unknown) => {
+        const cause = error instanceof OnceError ? error.cause : undefined
+        throw hasLabel(cause, 'TransientTransactionError') ? cause : error
+      })
+  const handle = handleBehind(tx)
+  if (handle === undefined) return await run(session)
+  handle.writes.add()
+  const given = repeat?.id === undefined ? [] : [{ id: repeat.id }]
+  return await handle.own(run, repeat && { ...repeat, call: { database: '', collection: '', method: doing, given, at: 1 } })
 }
 
 /** @throws {OnceError} NOT_A_TRANSACTION. */
 export async function sessionOf(tx: unknown): Promise<MongoSession> {
   const handle = handleBehind(tx)
   await handle?.opened()
-  const session = (handle?.lent ?? tx) as Partial<MongoSession> | null | undefined
+  // While a call waits for a document, the driver's session is between two transactions.
+  if (handle !== undefined) return handle.lent
+  const session = tx as Partial<MongoSession> | null | undefined
   if (typeof session?.inTransaction === 'function' && session.inTransaction()) return session as MongoSession
   throw new OnceError('NOT_A_TRANSACTION', 'No transaction of MongoDB is open on the given session', {
     hint: 'Pass the session inside `session.withTransaction` or `connection.transaction`, or after `session.startTransaction()`.',

@@ -10,6 +10,7 @@ import { usedLate } from '../../../../shared/used-late.ts'
 import { classify, isDriverError } from '../connection/classify.ts'
 import type { Document, DriverDb, MongoSession, MongoTx } from '../driver.ts'
 import { boundCollection, type Call, withSession } from './bound-collection.ts'
+import type { Contender, Sent } from './contender.ts'
 import { type Copy, JOURNAL_CALLS_MAX, Journal, type Send } from './journal.ts'
 import { lentSession } from './lent-session.ts'
 import { isWrite, Writes } from './writes.ts'
@@ -25,11 +26,11 @@ export interface Handled {
   restart(): Promise<boolean>
 }
 
-/** Makes the reads of a route wait for documents that it will change (../operation/turns.ts). */
-export interface Turns {
-  /** Called before the work gets the result. Throws the driver's `conflict` if another transaction has the turn. */
-  after(call: Call, result: unknown, session: MongoSession): Promise<void>
-  committed(): void
+/** Makes a call of the store repeatable. It must change nothing but the transaction. */
+export interface Repeat<T> {
+  readonly call: Sent
+  /** The part of the result that must be the same in a replay. Default: all. */
+  readonly seen?: ((result: T) => unknown) | undefined
 }
 
 type Act<T> = (session: MongoSession) => Promise<T>
@@ -56,7 +57,7 @@ export class Handle {
   readonly #session: MongoSession
   readonly #transaction: Handled
   readonly #journal: Journal
-  readonly #turns: Turns | undefined
+  readonly #contender: Contender
   readonly #pending: Set<Promise<unknown>> = new Set()
   readonly #awaitingEnd: (() => void)[] = []
   #lent: MongoSession | undefined
@@ -68,10 +69,10 @@ export class Handle {
   /** The failure is known only by its kind, until the error itself is seen. */
   #isFailureVague = false
 
-  /** @param turns - Set for a route. Other works run again after a conflict, so they need no journal either. */
-  constructor(db: DriverDb, session: MongoSession, transaction: Handled, turns: Turns | undefined) {
-    this.#turns = turns
-    this.#journal = new Journal(turns === undefined ? 0 : JOURNAL_CALLS_MAX)
+  constructor(db: DriverDb, session: MongoSession, transaction: Handled, contender: Contender) {
+    this.#contender = contender
+    // Other works run again after a conflict, so only a route needs a journal.
+    this.#journal = new Journal(contender.party.route === undefined ? 0 : JOURNAL_CALLS_MAX)
     this.client = db.client
     this.#session = session
     this.#transaction = transaction
@@ -117,7 +118,6 @@ export class Handle {
     this.#state = 'ended'
     this.isCommitted = isCommitted
     this.#journal.giveUp()
-    if (isCommitted) this.#turns?.committed()
     for (const resolve of this.#awaitingEnd.splice(0)) resolve()
   }
 
@@ -146,10 +146,19 @@ export class Handle {
   }
 
   /** Runs calls of the store, which run no code of the work. */
-  own<T>(act: Act<T>): Promise<T> {
-    return this.#inOrder(() => {
-      this.#journal.giveUp()
-      return act(this.#session)
+  own<T>(act: Act<T>, repeat?: Repeat<T>): Promise<T> {
+    return this.#inOrder(async () => {
+      if (repeat === undefined) {
+        this.#journal.giveUp()
+        return await act(this.#session)
+      }
+      let result: T | undefined
+      const send: Send = async (_, session) => {
+        result = await act(session)
+        return repeat.seen === undefined ? result : repeat.seen(result)
+      }
+      await this.#repeating(repeat.call, send, this.#journal.copy([], 0))
+      return result as T
     })
   }
 
@@ -265,14 +274,12 @@ export class Handle {
     }
   }
 
-  async #repeating(call: Call, plain: Send, copy: Copy | undefined): Promise<unknown> {
-    const turns = this.#turns
-    const inTurn: Send = async (given, session) => {
-      const result = await plain(given, session)
-      await turns?.after(call, result, session)
-      return result
+  async #repeating(call: Sent, plain: Send, copy: Copy | undefined): Promise<unknown> {
+    const send: Send = (given, session) => {
+      const next = this.#journal.isWhole ? 'first' : 'final'
+      const sending = this.#restartsAfter === undefined ? next : 'replay'
+      return this.#contender.send({ ...call, given }, sending, session, () => plain(given, session))
     }
-    const send = turns === undefined ? plain : inTurn
     for (;;) {
       try {
         const result = await send(call.given, this.#session)

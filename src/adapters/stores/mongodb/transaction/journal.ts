@@ -149,7 +149,7 @@ function copyOf(value: unknown, spend: Spend, withoutId: [Identified, Identified
   return own
 }
 
-function isPlain(value: unknown): value is object {
+export function isPlain(value: unknown): value is object {
   if (typeof value !== 'object' || value === null) return false
   const prototype: unknown = Object.getPrototypeOf(value)
   return prototype === Object.prototype || prototype === null

@@ -14,17 +14,17 @@ import {
   endByVerdict,
   type GuardedTransaction,
 } from '../../../../contracts/store/transaction.ts'
+import { withConflictFacts } from '../../../../domain/transaction/contention.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { usedLate } from '../../../../shared/used-late.ts'
-import { backoffMs, bounded } from '../../../../shared/waiting.ts'
+import { bounded } from '../../../../shared/waiting.ts'
 import { classify, failureOf, nameOf } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { placeOf, toOnceError, unavailable } from '../connection/errors.ts'
 import { Session } from '../connection/session.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
-import { Handle, type Turns } from './handle.ts'
-
-const RESTART = { minMs: 4, maxMs: 200 }
+import type { Contender, Party } from './contender.ts'
+import { Handle } from './handle.ts'
 
 /** The question and the record of one kind. Its methods pass `{ session }` to each call, and throw the driver's errors. */
 export interface MongoGuard<Verdict, Record> {
@@ -54,10 +54,26 @@ export interface TransactionHost {
   readonly database: MongoDatabase
   /** Inserts messages in the session's transaction, and throws the driver's errors. */
   addRows(session: MongoSession, rows: readonly OutboxRow[]): Promise<void>
+  /** Waits until the work may open a transaction. @throws {OnceError} TOO_BUSY. */
+  admit(party: Party): Promise<Contender>
 }
 
-/** Use it as `await host.database.checked(); return new MongoTransaction(host, guard)`. */
-export class MongoTransaction<Verdict extends AnyVerdict, Record>
+export async function openTransaction<Verdict extends AnyVerdict, Record>(
+  host: TransactionHost,
+  guard: MongoGuard<Verdict, Record>,
+  party: Party,
+): Promise<MongoTransaction<Verdict, Record>> {
+  await host.database.checked()
+  const contender = await host.admit(party)
+  try {
+    return new MongoTransaction(host, guard, contender)
+  } catch (error) {
+    contender.ended('other')
+    throw error
+  }
+}
+
+class MongoTransaction<Verdict extends AnyVerdict, Record>
   implements GuardedTransaction<MongoTx, Verdict, Record>
 {
   readonly tx: MongoTx
@@ -65,18 +81,19 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   readonly #guard: MongoGuard<Verdict, Record>
   readonly #own: Session
   readonly #handle: Handle
+  readonly #contender: Contender
   #asking: Promise<Verdict> | undefined
   #verdict: Promise<Verdict> | undefined
   #ending: Promise<boolean> | undefined
-  #restarts = 0
 
-  constructor(host: TransactionHost, guard: MongoGuard<Verdict, Record>, turns?: Turns) {
+  constructor(host: TransactionHost, guard: MongoGuard<Verdict, Record>, contender: Contender) {
     const { database } = host
     this.#host = host
     this.#guard = guard
+    this.#contender = contender
     this.#own = new Session(database.db, database.answerTimeoutMs)
     const handled = { ask: () => this.ask(), restart: () => this.#restart().catch(() => false) }
-    this.#handle = new Handle(database.db, this.#own.session, handled, turns)
+    this.#handle = new Handle(database.db, this.#own.session, handled, contender)
     this.tx = this.#handle.tx
   }
 
@@ -85,7 +102,8 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   }
 
   get conflict(): unknown {
-    return failureOf(this.#handle.failure) === 'retry' ? this.#handle.failure : undefined
+    const { failure } = this.#handle
+    return failureOf(failure) === 'retry' ? withConflictFacts(failure, this.#contender) : undefined
   }
 
   /** The error of a killed call has no label, so the handle misses it if the work has used `tx.session` itself. */
@@ -166,8 +184,8 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
 
   async #restart(): Promise<boolean> {
     if (this.#guard.mayAskAgain !== true) return false
-    this.#restarts += 1
-    if (!(await this.#own.restart(backoffMs(this.#restarts, RESTART)))) return false
+    const contender = this.#contender
+    if (!(await this.#own.restart(() => contender.beforeRestart())) || contender.overload !== undefined) return false
     this.#verdict = this.#ask()
     return endByVerdict(await this.#verdict) === undefined
   }
@@ -192,6 +210,7 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
     if (this.#handle.isRolledBack) return 'endedByWork'
     const { database } = this.#host
     const refusal = await database.answer(this.#guard.doing.commit, async () => {
+      await this.#contender.beforeCommit(this.#own.session)
       const reason = await this.#guard.record(this.#own.session, record)
       if (reason === undefined && outbox.length > 0) await this.#host.addRows(this.#own.session, outbox)
       return reason
@@ -213,6 +232,8 @@ export class MongoTransaction<Verdict extends AnyVerdict, Record>
   #end(isCommitted: boolean): Promise<boolean> {
     this.#handle.close()
     this.#ending ??= this.#own.end(this.#asking).then(async (hasAnswered) => {
+      const hasLost = this.conflict !== undefined && !this.#handle.isCutOff
+      this.#contender.ended(isCommitted ? 'committed' : hasLost ? 'conflict' : 'other')
       this.#handle.end(isCommitted)
       await this.#guard.ended?.(isCommitted)
       return hasAnswered

@@ -43,7 +43,7 @@ export function isWrite({ method, given: [stages] }: Pick<Call, 'method' | 'give
   return (last?.['$merge'] ?? last?.['$out']) !== undefined
 }
 
-function changedNothing({ method, given, at }: Call, result: Document | null): boolean {
+export function changedNothing({ method, given, at }: Omit<Call, 'apply'>, result: Document | null): boolean {
   if (method.startsWith('findOneAnd')) {
     // An upsert returns null too. The driver 5 wraps the document, as `includeResultMetadata` does.
     if (result === null) return !(given[at] as Document | undefined)?.['upsert']

@@ -2,7 +2,7 @@
  * Connections: how our transactions take and give back clients of the user's pool.
  *
  * At most `limit` of our transactions hold a client at once, so that the pool keeps room for the application's own
- * queries; the others wait in turns (./lines.ts), without a connection, and no longer than `acquireTimeoutMs`. Their handlers may all
+ * queries; the others wait in turns (../../waiting/lines.ts), without a connection, and no longer than `acquireTimeoutMs`. Their handlers may all
  * wait for a single statement of ours, as in `once.admin`, so one such statement can always run (B107).
  *
  * @module
@@ -17,7 +17,7 @@ import { cannotWrite, type Failover, failoverOf, isFromStandby } from './failove
 import type { PgClient, PgPool } from './handle.ts'
 import { holdersOf, latestTenures } from './holders.ts'
 import type { Kept } from './kept.ts'
-import { type InLine, type Line, Lines } from './lines.ts'
+import { type InLine, type Line, Lines } from '../../waiting/lines.ts'
 import { isExhausted, poolFailed, poolTimedOut, tooBusy } from './shortage.ts'
 import { type Candidate, Tenure } from './tenure.ts'
 import { wireOf } from './wire/strategies.ts'

@@ -10,7 +10,7 @@
  */
 
 import type { PgClient } from './handle.ts'
-import type { Line } from './lines.ts'
+import type { Line } from '../../waiting/lines.ts'
 import { maySkipPool } from './wire/stock-pool.ts'
 import type { Wire } from './wire/wire.ts'
 

@@ -30,7 +30,7 @@ import { classify, sqlState, violatedConstraint } from '../connection/classify.t
 import type { Connections } from '../connection/connections.ts'
 import { toOnceError } from '../connection/errors.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
-import type { Line } from '../connection/lines.ts'
+import type { Line } from '../../waiting/lines.ts'
 import { SchemaLocks } from '../connection/locks.ts'
 import { owned } from '../connection/own-types.ts'
 import { repeated } from '../connection/run.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type InLine, type Line, Lines } from '../../../../../src/adapters/stores/postgres/connection/lines.ts'
+import { type InLine, type Line, Lines } from '../../../../src/adapters/stores/waiting/lines.ts'
 
 const waiter = (scope: string, line: Line = 'request'): InLine => ({ scope, line, refuse() {} })
 const users = (length: number) => Array.from({ length }, (_, n) => waiter(`user-${n}`))

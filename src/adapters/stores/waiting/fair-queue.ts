@@ -1,5 +1,5 @@
 /**
- * Fair queue: callers that wait for a connection are served in turns, one of each scope after the other. A flood from one
+ * Fair queue: waiting callers are served in turns, one of each scope after the other. A flood from one
  * tenant therefore delays only its own requests.
  *
  * @module

@@ -1,0 +1,52 @@
+/**
+ * Advice: the words for a wait that was long or in vain. They name calls and collections, never a filter.
+ *
+ * @module
+ */
+
+import { OnceError } from '../../../../shared/errors.ts'
+import type { Sent } from '../transaction/contender.ts'
+import { JOURNAL_CALLS_MAX } from '../transaction/journal.ts'
+
+const RELIEVE = 'Write a document that many want last, move slow calls to a job, or split the document.'
+const KEEP_JOURNAL =
+  `A route waits only within its first ${JOURNAL_CALLS_MAX} calls and 1 MB. Use tx.collection() or joinMongoose instead of tx.session, ` +
+  'toArray() instead of a cursor, and bulkWrite() instead of a builder'
+
+/** @param changed - The earlier call whose replay had another result. */
+export function whyLost(waited: Sent | undefined, changed: Sent | undefined, wasDeadlock: boolean): string {
+  if (changed === undefined) return `${named(waited)} met another writer and could not wait. ${KEEP_JOURNAL}`
+  const cure = wasDeadlock
+    ? 'Two requests took documents in opposite order: sort the ids first, or load them with one find()'
+    : cureOf(changed)
+  return `${named(changed)} had another result after ${named(waited)} had waited for another writer. ${cure}`
+}
+
+export function longWait(call: Sent | undefined, afterMs: number): string {
+  return `${named(call)} has waited ${afterMs} ms for a document that other transactions use. ${RELIEVE}`
+}
+
+export function documentOverloaded(call: Sent | undefined): OnceError {
+  const message = `Too many transactions wait for the document of ${named(call)}, so this one was rolled back`
+  return new OnceError('TOO_BUSY', message, { hint: RELIEVE })
+}
+
+export function storeOverloaded(limit: number): OnceError {
+  return new OnceError('TOO_BUSY', `All ${limit} transactions (transactionsMax) were busy, so the work did not run`, {
+    hint: 'Shorten the transactions, start more processes, or raise transactionsMax of mongodb().',
+  })
+}
+
+function cureOf({ collection, method }: Sent): string {
+  if (collection === '' || /^(insert|update|replace|delete|bulk)/.test(method)) {
+    return 'Make the call that waited first, and give an upsert its _id'
+  }
+  return method.startsWith('find')
+    ? 'Use updateOne() with $inc and the condition in its filter, or leave the fields that others change out of the projection'
+    : 'Keep the number in a document and use findOneAndUpdate() with $inc, or make the call that waited first'
+}
+
+function named(call: Sent | undefined): string {
+  if (call === undefined) return 'a call with tx.session'
+  return call.collection === '' ? call.method : `${call.method}() on "${call.collection}"`
+}

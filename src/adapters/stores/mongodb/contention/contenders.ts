@@ -1,0 +1,192 @@
+/**
+ * Contenders: MongoDB rolls back the second writer of a document, and these make it wait instead.
+ *
+ * A writer queues behind the others of its process. A route cannot run again, so it also locks a document before its handler sees
+ * it. The lock keeps the document unchanged during a later wait, and the turn shows whether the snapshot is older than the lock.
+ *
+ * @module
+ */
+
+import { workInTransaction } from '../../../../domain/transaction/running.ts'
+import type { OnceError } from '../../../../shared/errors.ts'
+import type { Reporter } from '../../../../shared/reporter.ts'
+import { soon } from '../../../../shared/timer.ts'
+import type { MongoDatabase } from '../connection/database.ts'
+import type { Document, MongoSession } from '../driver.ts'
+import type { Contender, Party, Sending, Sent } from '../transaction/contender.ts'
+import { changedNothing } from '../transaction/writes.ts'
+import { documentOverloaded, longWait, storeOverloaded, whyLost } from './advice.ts'
+import { Habits } from './habits.ts'
+import { changes, namesIn, targetsOf } from './names.ts'
+import { Queue } from './queue.ts'
+import { Turns } from './turns.ts'
+import { type Arena, Waits, type Wanted } from './waits.ts'
+
+const LONG_WAIT_MS = 5_000
+
+/** By the id of its party: a work that has waited for its documents, and is about to run again. */
+type Returning = Map<string, MongoContender>
+
+/** The returned function throws TOO_BUSY. */
+export function contenders(database: MongoDatabase, transactionsMax: number): (party: Party) => Promise<Contender> {
+  const arena: Arena = { database, habits: new Habits(), table: new Map(), seats: new Queue(transactionsMax) }
+  const returning: Returning = new Map()
+  return async (party) => {
+    const back = party.route === undefined ? returning.get(party.id) : undefined
+    if (back !== undefined) return back.resume()
+    const waits = new Waits(arena, party)
+    if (await waits.admit()) return new MongoContender(arena, returning, party, waits)
+    waits.end()
+    throw storeOverloaded(transactionsMax)
+  }
+}
+
+class MongoContender implements Contender {
+  readonly party: Party
+  overload: OnceError | undefined
+  readonly #habits: Habits
+  readonly #returning: Returning
+  readonly #waits: Waits
+  readonly #turns: Turns
+  /** The collections that a route has read documents of. */
+  readonly #read: Set<string> = new Set()
+  /** The work does not queue for these names again: it would take its locks in the opposite order. */
+  readonly #written: Set<string> = new Set()
+  #wanted: Wanted | undefined
+  /** The call that is on its way or has failed, and the earlier one that was sent again for it. */
+  #call: Sent | undefined
+  #replayed: Sent | undefined
+  #reporter: Reporter | undefined
+  #warnAtMs: number | undefined
+  #resumes = 0
+
+  constructor({ database, habits }: Arena, returning: Returning, party: Party, waits: Waits) {
+    this.party = party
+    this.#habits = habits
+    this.#returning = returning
+    this.#waits = waits
+    this.#turns = new Turns(database)
+  }
+
+  get advice(): string | undefined {
+    return this.party.route === undefined ? undefined : whyLost(this.#call, this.#replayed, this.#waits.wasDeadlock)
+  }
+
+  async send(call: Sent, sending: Sending, session: MongoSession, send: () => Promise<unknown>): Promise<unknown> {
+    const { route } = this.party
+    const mayWait = sending === 'first' || route === undefined
+    this.#reporter ??= workInTransaction()?.origin?.reporter
+    this.#replayed = sending === 'replay' ? call : undefined
+    if (sending !== 'replay') this.#call = call
+    this.#wanted = { names: [] }
+    const result = await (changes(call) ? this.#write(call, mayWait, session, send) : send())
+    const names = route !== undefined || changes(call) ? namesIn(call, result) : []
+    if (names.length > 0) await this.#show(call, names, mayWait, session)
+    this.#wanted = undefined
+    if (sending !== 'replay') this.#call = undefined
+    return result
+  }
+
+  async beforeRestart(isOver?: () => boolean): Promise<void> {
+    const wanted = this.#wanted
+    this.#wanted = undefined
+    this.#turns.rolledBack()
+    this.#warnIfLong()
+    const entry = await this.#waits.afterConflict(wanted, () => {
+      this.#warnIfLong()
+      return isOver?.() === true
+    })
+    if (entry === 'shed') this.overload = documentOverloaded(this.#call)
+  }
+
+  async beforeRetry(isOver: () => boolean): Promise<boolean> {
+    if (this.#waits.isEnded) return false
+    await this.resume().beforeRestart(isOver)
+    this.#returning.set(this.party.id, this)
+    this.#endUnlessResumed()
+    return true
+  }
+
+  beforeCommit(session: MongoSession): Promise<unknown> | undefined {
+    return this.#turns.remove(session)
+  }
+
+  ended(end: 'committed' | 'conflict' | 'other'): void {
+    const { route } = this.party
+    if (end === 'conflict' && route === undefined) return this.#endUnlessResumed()
+    if (end === 'conflict' && this.overload === undefined) this.#waits.lost()
+    if (end === 'committed' && route !== undefined) {
+      for (const collection of this.#read) this.#habits.committedAfterRead(route, collection)
+    }
+    this.#waits.end()
+  }
+
+  resume(): this {
+    this.#resumes += 1
+    if (this.#returning.get(this.party.id) === this) this.#returning.delete(this.party.id)
+    return this
+  }
+
+  /** A work keeps its locks from one try to the next, which follows without any input or output if it follows at all. */
+  #endUnlessResumed(): void {
+    const resumes = this.#resumes
+    soon(() => {
+      if (resumes === this.#resumes) this.resume().#waits.end()
+    })
+  }
+
+  async #write(call: Sent, mayWait: boolean, session: MongoSession, send: () => Promise<unknown>): Promise<unknown> {
+    const { locks } = this.#waits
+    const { route } = this.party
+    const hasRead = this.#read.has(call.collection)
+    if (hasRead && route !== undefined) this.#habits.changedAfterRead(route, call.collection)
+    const targets = targetsOf(call)
+    const fresh = targets.filter(({ name }) => mayWait && !this.#written.has(name))
+    this.#wanted = { names: fresh.map(({ name }) => name) }
+    // The queue of a filter may be waiting for the very document that this route has read.
+    if (fresh.some(({ name, isId }) => (isId || !hasRead) && locks.isBusy(name))) throw conflict()
+    const ids = targets.filter(({ isId }) => isId).map(({ name }) => name)
+    if (this.#habits.isChangedAfterRead(call.collection)) await this.#turns.take(ids, session)
+    const result = await send()
+    for (const { name } of fresh) this.#written.add(name)
+    if (ids.length > 0 && !changedNothing(call, result as Document | null) && !this.#waits.isEnded) for (const name of ids) locks.hold(name)
+    return result
+  }
+
+  /** The work is about to see these documents. */
+  async #show(call: Sent, names: readonly string[], mayWait: boolean, session: MongoSession): Promise<void> {
+    const { locks, isEnded } = this.#waits
+    const { route } = this.party
+    const isRead = !changes(call)
+    if (isRead) this.#read.add(call.collection)
+    const isNeeded = () => !isRead || this.#habits.locksReads(route ?? '', call.collection)
+    if (isEnded || !isNeeded()) return
+    const locked = mayWait && route !== undefined ? names : []
+    if (locked.length > 0) this.#wanted = { names, isNeeded }
+    if (locked.some((name) => locks.isBusy(name))) throw conflict()
+    for (const name of locked) locks.hold(name)
+    const publishing = locks.publish(locked)
+    try {
+      if (isRead || this.#habits.isChangedAfterRead(call.collection)) await this.#turns.take(names, session)
+    } finally {
+      await publishing
+    }
+    if (!(await publishing)) throw conflict()
+  }
+
+  #warnIfLong(): void {
+    this.#warnAtMs ??= performance.now() + LONG_WAIT_MS
+    if (performance.now() < this.#warnAtMs) return
+    this.#warnAtMs = Infinity
+    const message = longWait(this.#call, LONG_WAIT_MS)
+    this.#reporter?.trouble('document-busy', `${this.party.route ?? 'A transaction'}: ${message}`, message)
+  }
+}
+
+/** Has the form of the server's WriteConflict, which it anticipates. */
+function conflict(): Error {
+  const errorLabels = ['TransientTransactionError']
+  const hasErrorLabel = (label: string) => errorLabels.includes(label)
+  const fields = { name: 'MongoServerError', code: 112, codeName: 'WriteConflict', errorLabels, hasErrorLabel }
+  return Object.assign(new Error('Another transaction is using the document'), fields)
+}

@@ -1,0 +1,67 @@
+/**
+ * Names: the documents that a call writes or returns, as names for locks and turns. Pure.
+ *
+ * A conflict does not name its document, so the filter stands for it. A wrong guess only costs a wait or another conflict.
+ *
+ * @module
+ */
+
+import { hash } from 'node:crypto'
+import type { Document } from '../driver.ts'
+import type { Sent } from '../transaction/contender.ts'
+import { isPlain, textOf } from '../transaction/journal.ts'
+
+/** Of one call. */
+const NAMES_MAX = 32
+const CHANGES = /^(update|replace|delete|findOneAnd|bulkWrite)/
+/** Conditions such as "enough in stock" differ between customers who want the same document. */
+const CONDITION = /^\$(gte?|lte?|ne|nin|not|exists)$/
+
+export interface Target {
+  readonly name: string
+  /** The name is that of a document, and not of a filter. */
+  readonly isId: boolean
+}
+
+interface Found {
+  readonly _id?: unknown
+  /** With `includeResultMetadata`, and in the driver 5. */
+  readonly value?: Found | null
+}
+
+export function changes({ collection, method }: Sent): boolean {
+  return collection === '' || CHANGES.test(method)
+}
+
+export function targetsOf(call: Sent): Target[] {
+  if (!changes(call)) return []
+  const [first] = call.given
+  const filters = Array.isArray(first) ? first.slice(0, NAMES_MAX).map(filterOfBulk) : [first]
+  return filters.filter(isPlain).map((filter) => {
+    const { _id } = filter as Found
+    if (_id !== undefined && operatorOf(_id) === '') return { name: nameOf(call, _id), isId: true }
+    const fixed = Object.entries(filter).filter(([key, value]) => key !== '$expr' && !CONDITION.test(operatorOf(value)))
+    return { name: nameOf(call, fixed.length > 0 ? fixed : [filter]), isId: false }
+  })
+}
+
+/** The documents that the work sees in this result. */
+export function namesIn(call: Sent, result: unknown): string[] {
+  if (!call.method.startsWith('find')) return []
+  const found = (Array.isArray(result) ? result.slice(0, NAMES_MAX) : [result]) as (Found | null)[]
+  const ids = found.map((one) => one?._id ?? one?.value?._id).filter((id) => id !== undefined)
+  return [...new Set(ids.map((id) => nameOf(call, id)))]
+}
+
+/** Release 0.3.0 gives its turns the same names. */
+function nameOf({ database, collection }: Sent, id: unknown): string {
+  return hash('sha256', textOf([database, collection, id]), 'hex')
+}
+
+function filterOfBulk(write: Record<string, Document | undefined> | undefined): unknown {
+  return Object.values(write ?? {})[0]?.['filter']
+}
+
+function operatorOf(value: unknown): string {
+  return (isPlain(value) && Object.keys(value).find((key) => key.startsWith('$'))) || ''
+}

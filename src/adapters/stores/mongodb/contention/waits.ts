@@ -1,0 +1,141 @@
+/**
+ * Waits: where one work waits, before its transaction and after a conflict.
+ *
+ * @module
+ */
+
+import { backoffMs, pause } from '../../../../shared/waiting.ts'
+import { Wake } from '../../../../shared/wake.ts'
+import type { MongoDatabase } from '../connection/database.ts'
+import type { Party } from '../transaction/contender.ts'
+import type { Habits } from './habits.ts'
+import { Locks, type LockTable, POLL, type WaitEnd } from './locks.ts'
+import type { Entry, Queue, Wait } from './queue.ts'
+
+/** One lock for all routes that have lost requests, because they may have lost them to each other. */
+const SINGLE = ['single']
+/** The queue of works whose conflict was in a call that the store does not see. */
+const UNSEEN = ['unseen']
+/** These two queues mix unrelated works, so a waiter goes on without its lock after this time. */
+const SINGLE_WAIT_MS = 5_000
+const UNSEEN_WAIT_MS = 3_000
+
+/** What the works of one store share. */
+export interface Arena {
+  readonly database: MongoDatabase
+  readonly habits: Habits
+  readonly table: LockTable
+  /** For `transactionsMax`. */
+  readonly seats: Queue
+}
+
+/** The locks that a call lacked. */
+export interface Wanted {
+  readonly names: readonly string[]
+  /** Set for locks that are published. The route may turn out to only read the documents while the request waits. */
+  readonly isNeeded?: () => boolean
+}
+
+export class Waits {
+  readonly locks: Locks
+  wasDeadlock = false
+  isEnded = false
+  readonly #arena: Arena
+  readonly #party: Party
+  readonly #wake: Wake = new Wake()
+  /** Apart from `locks`, which a deadlock releases. */
+  #single: Locks | undefined
+  #hasSeat = false
+  #pauses = 0
+
+  constructor(arena: Arena, party: Party) {
+    this.#arena = arena
+    this.#party = party
+    this.locks = new Locks(arena.database, arena.table)
+  }
+
+  /** False if the store is overloaded. */
+  async admit(): Promise<boolean> {
+    const { seats } = this.#arena
+    const wait = within(this.#party.limitMs, { party: this.#party, wake: this.#wake, isOver: () => false })
+    if (this.#takesSingle()) await this.#runSingly(wait)
+    this.#hasSeat = seats.tryEnter() || (await seats.enter(wait)) === 'entered'
+    return this.#hasSeat
+  }
+
+  /** The work gives up its seat, so that a hot document does not stop the works that want others. */
+  async afterConflict(wanted: Wanted | undefined, isOver: () => boolean): Promise<Entry> {
+    this.#leaveSeat()
+    const wait = { party: this.#party, wake: this.#wake, isOver: () => this.isEnded || isOver() }
+    // The document is held outside of this process's queues.
+    if (!(wanted?.names ?? UNSEEN).some((name) => this.locks.isBusy(name))) {
+      for (const name of wanted?.names ?? UNSEEN) this.locks.hold(name)
+      this.#pauses += 1
+      await pause(backoffMs(this.#pauses, POLL))
+    }
+    for (;;) {
+      const end = await (wanted === undefined ? this.#queueUnseen(wait) : this.#take(wanted, wait))
+      if (end === 'deadlock' && this.locks.hasPublished) {
+        this.lost()
+        this.wasDeadlock = true
+      }
+      if (this.isEnded) this.end()
+      if (end !== 'deadlock') return end
+      await this.locks.release()
+    }
+  }
+
+  /** Waiting could not save this request. A deadlock has counted already. */
+  lost(): void {
+    if (this.#party.route !== undefined && !this.wasDeadlock) this.#arena.habits.lost(this.#party.route)
+  }
+
+  end(): void {
+    this.isEnded = true
+    this.#wake.ring()
+    this.#leaveSeat()
+    void this.locks.release().then(() => this.#single?.release())
+  }
+
+  async #take(wanted: Wanted, wait: Wait): Promise<WaitEnd> {
+    const { names, isNeeded } = wanted
+    const end = await this.locks.queueFor(names, wait)
+    if (end !== 'entered' || isNeeded === undefined) return end
+    if (!isNeeded()) {
+      this.locks.drop(names)
+      return end
+    }
+    if (this.locks.hasPublished || !this.#takesSingle()) return await this.locks.pollFor(names, wait)
+    // Otherwise the requests that were already waiting would go from one deadlock to the next.
+    await this.locks.release()
+    await this.#runSingly(wait)
+    return await this.#take(wanted, wait)
+  }
+
+  /** A work that conflicts again goes to the end, because the others may want other documents. */
+  #queueUnseen(wait: Wait): Promise<WaitEnd> {
+    this.locks.drop(UNSEEN)
+    return this.locks.queueFor(UNSEEN, within(UNSEEN_WAIT_MS, wait))
+  }
+
+  #takesSingle(): boolean {
+    const { route } = this.#party
+    return route !== undefined && this.#single === undefined && this.#arena.habits.takeSingle(route)
+  }
+
+  async #runSingly(whole: Wait): Promise<void> {
+    const wait = within(SINGLE_WAIT_MS, whole)
+    const single = (this.#single = new Locks(this.#arena.database, this.#arena.table))
+    if ((await single.queueFor(SINGLE, wait)) === 'entered') await single.pollFor(SINGLE, wait)
+  }
+
+  #leaveSeat(): void {
+    if (this.#hasSeat) this.#arena.seats.leave()
+    this.#hasSeat = false
+  }
+}
+
+function within(limitMs: number, wait: Wait): Wait {
+  const untilMs = performance.now() + limitMs
+  return { ...wait, isOver: () => performance.now() >= untilMs || wait.isOver() }
+}
