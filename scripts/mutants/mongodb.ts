@@ -4,6 +4,8 @@ import { inFile, type Mutant } from './mutant.ts'
 const STORE = 'src/adapters/stores/mongodb'
 const MAJORITY = 'test/adapters/stores/mongodb/majority.release.test.ts'
 const FAULTS = 'test/adapters/stores/mongodb/faults.release.test.ts'
+const CONTENDED_ROUTES = 'test/adapters/stores/mongodb/contention/routes.release.test.ts'
+const CONTENDED_WORKS = 'test/adapters/stores/mongodb/contention/works.release.test.ts'
 const JOB_CASES = 'test/tools/conformance/mongodb-job.heavy.test.ts'
 
 export const mongodbMutants: readonly Mutant[] = [
@@ -27,6 +29,13 @@ export const mongodbMutants: readonly Mutant[] = [
   ...inFile(`${STORE}/connection/session.ts`, {
     'mongodb-commit-without-majority': ["w: 'majority'", 'w: 1', MAJORITY, 'the intent of a call'],
     'mongodb-commit-not-sent-again': ['!mayPass ||', 'true ||', FAULTS, 'is cut before the server gets it'],
+  }),
+  ...inFile(`${STORE}/contention/contenders.ts`, {
+    'mongodb-lock-only-in-process': ['locks.publish(locked)', 'locks.publish([])', CONTENDED_ROUTES, 'takes two products'],
+    'mongodb-retry-without-queue': ['if (this.#waits.isEnded) return false', 'return false', CONTENDED_WORKS, 'transactions wait in a queue'],
+  }),
+  ...inFile(`${STORE}/contention/queue.ts`, {
+    'mongodb-dropped-without-crowd': ['this.#waiters >= CROWD', 'this.#waiters >= 0', CONTENDED_ROUTES, 'dropped only in a crowd'],
   }),
   ...inFile(`${STORE}/outbox/calls.ts`, {
     'mongodb-relay-without-majority': ["level: 'snapshot'", "level: 'local'", MAJORITY, 'the relay does not read'],

@@ -1,0 +1,76 @@
+/** A market on MongoDB: numbered products, and stalls that compete for them like processes. */
+import { randomUUID } from 'node:crypto'
+import { once as eventOf } from 'node:events'
+import type { AddressInfo } from 'node:net'
+import express from 'express'
+import type { Db } from 'mongodb'
+import { expect, onTestFinished } from 'vitest'
+import { idempotency, onceOf } from '../../../src/adapters/frameworks/express/index.ts'
+import { type MongoOptions, mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
+import { createOnce } from '../../../src/index.ts'
+import { sharedMongo } from '../mongodb.ts'
+import { mongoShop, type ShopTx } from './mongodb-shop.ts'
+
+export type Checkout = (tx: ShopTx, customer: number) => Promise<unknown>
+export type Stall = Awaited<ReturnType<typeof openStall>>
+
+export const PATIENT = { timeout: 60_000 }
+export const SELL = { $inc: { sold: 1 } }
+export const range = (length: number) => Array.from({ length }, (_, index) => index)
+export const products = (on: Pick<Db, 'collection'>) => on.collection<{ _id: number; sold: number }>('products')
+
+/** Three ways to sell a product: the handler sees nothing of it, sees it in the write, or reads it first. */
+export const sell = (tx: ShopTx, _id: number) => products(tx).updateOne({ _id }, SELL)
+export const take = (tx: ShopTx, _id: number) => products(tx).findOneAndUpdate({ _id }, SELL)
+export async function save(tx: ShopTx, _id: number): Promise<void> {
+  const product = await products(tx).findOne({ _id })
+  await products(tx).updateOne({ _id }, { $set: { sold: Number(product?.sold) + 1 } })
+}
+
+export async function mongoMarket(url = sharedMongo) {
+  const { db, client } = await mongoShop(url, { monitorCommands: true })
+  const all = range(8).map((_id) => ({ _id, sold: 0 }))
+  await products(db).insertMany(all, { writeConcern: { w: 'majority' } })
+  /** The names of the commands in transactions. */
+  const commands: string[] = []
+  client.on('commandStarted', ({ commandName, command }) => 'autocommit' in command && commands.push(commandName))
+  const rollbacks = () => commands.filter((name) => name === 'abortTransaction').length
+  return {
+    db,
+    commands,
+    stall: (options?: MongoOptions) => openStall(db, options),
+    sold: async (_id: number) => (await products(db).findOne({ _id }))?.sold,
+    /** A wait begins with a rollback. */
+    waiting: (count: number) => expect.poll(rollbacks, PATIENT).toBeGreaterThanOrEqual(count),
+  }
+}
+
+async function openStall(db: Db, options?: MongoOptions) {
+  const warnings: { code: string; message: string }[] = []
+  const errors: unknown[] = []
+  const store = mongodb(db, { answerTimeoutMs: 60_000, deadAfterMs: 60_000, ...options })
+  const once = createOnce({ store, onEvent: (warning) => void warnings.push(warning) })
+  const app = express()
+  const server = app.listen(0, '127.0.0.1')
+  await eventOf(server, 'listening')
+  onTestFinished(async () => {
+    server.close().closeAllConnections()
+    await once.close()
+  })
+  /** Returns a function that posts, and returns the status. */
+  function route(checkout: Checkout, name = 'orders') {
+    const guard = idempotency(once, { scope: () => 'shop', timeoutMs: 60_000, onError: (error) => errors.push(error) })
+    app.post(`/${name}`, guard, (req, res) =>
+      checkout(onceOf(once, req).tx, Number(req.query['customer'])).then(
+        () => res.status(201).end(),
+        () => res.status(400).end(),
+      ),
+    )
+    return async (customer = 0, signal: AbortSignal | null = null) => {
+      const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}/${name}?customer=${customer}`
+      return (await fetch(address, { method: 'POST', headers: { 'idempotency-key': randomUUID() }, signal })).status
+    }
+  }
+  const warning = (wanted: string) => warnings.find(({ code }) => code === wanted)?.message
+  return { once, route, warning, errors }
+}
