@@ -31,11 +31,26 @@ export const mongodbMutants: readonly Mutant[] = [
     'mongodb-commit-not-sent-again': ['!mayPass ||', 'true ||', FAULTS, 'is cut before the server gets it'],
   }),
   ...inFile(`${STORE}/contention/contenders.ts`, {
-    'mongodb-lock-only-in-process': ['locks.publish(locked)', 'locks.publish([])', CONTENDED_ROUTES, 'takes two products'],
-    'mongodb-retry-without-queue': ['if (this.#waits.isEnded) return false', 'return false', CONTENDED_WORKS, 'transactions wait in a queue'],
+    'mongodb-lock-only-in-process': [
+      'locks.publish(locked)',
+      'locks.publish([])',
+      CONTENDED_ROUTES,
+      'takes two products',
+    ],
+    'mongodb-retry-without-queue': [
+      'if (this.#waits.isEnded) return false',
+      'return false',
+      CONTENDED_WORKS,
+      'transactions wait in a queue',
+    ],
   }),
   ...inFile(`${STORE}/contention/queue.ts`, {
-    'mongodb-dropped-without-crowd': ['this.#waiters >= CROWD', 'this.#waiters >= 0', CONTENDED_ROUTES, 'dropped only in a crowd'],
+    'mongodb-dropped-without-crowd': [
+      'this.#waiters >= CROWD',
+      'this.#waiters >= 0',
+      CONTENDED_ROUTES,
+      'dropped only in a crowd',
+    ],
   }),
   ...inFile(`${STORE}/outbox/calls.ts`, {
     'mongodb-relay-without-majority': ["level: 'snapshot'", "level: 'local'", MAJORITY, 'the relay does not read'],

@@ -26,7 +26,12 @@ import { newAttempt } from './operation.ts'
 export async function runUnrecorded<Tx>(
   engine: Engine<Tx>,
   work: (context: LiveWorkContext<Tx>) => Promise<boolean>,
-  { isolation, timeoutMs, route, watchCaller }: Pick<AttemptOptions, 'isolation' | 'timeoutMs' | 'route' | 'watchCaller'>,
+  {
+    isolation,
+    timeoutMs,
+    route,
+    watchCaller,
+  }: Pick<AttemptOptions, 'isolation' | 'timeoutMs' | 'route' | 'watchCaller'>,
   partition?: string,
 ): Promise<void> {
   refuseNesting()

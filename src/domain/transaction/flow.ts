@@ -223,7 +223,9 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
         return this.#rollBack(this.#transaction.ask().then((verdict) => ({ kind, verdict })))
       case 'conflict':
         // The store may know of a conflict in a call that the work had not awaited.
-        return this.#end((conflictFactsOf(this.#transaction.conflict) && this.#conflict(undefined)) ?? { kind, error: undefined })
+        return this.#end(
+          (conflictFactsOf(this.#transaction.conflict) && this.#conflict(undefined)) ?? { kind, error: undefined },
+        )
       case 'endedByWork':
         return this.#end(endedByWork())
       case 'exists':

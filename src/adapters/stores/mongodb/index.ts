@@ -44,7 +44,13 @@ export function mongodb<D extends MongoDb>(
   const { answerTimeoutMs, deadAfterMs, transactionsMax } = OPTIONS.read('mongodb', options)
   const given = db as Partial<MongoDb & MongooseConnection> | undefined
   const on = (driver: () => unknown, identity: object) =>
-    storeOn(driver as () => DriverDb | undefined, identity, answerTimeoutMs, deadAfterMs, transactionsMax) as MongoStore<MongoTx<D>>
+    storeOn(
+      driver as () => DriverDb | undefined,
+      identity,
+      answerTimeoutMs,
+      deadAfterMs,
+      transactionsMax,
+    ) as MongoStore<MongoTx<D>>
   if (typeof given?.getClient === 'function') return on(() => given.db, given)
   if (typeof given?.collection !== 'function' || typeof given.client?.startSession !== 'function') {
     throw new TypeError(`mongodb() takes a database, such as client.db('shop'), or mongoose.connection; ${VERSIONS}`)

@@ -149,7 +149,8 @@ class MongoContender implements Contender {
     if (this.#habits.isChangedAfterRead(call.collection)) await this.#turns.take(ids, session)
     const result = await send()
     for (const { name } of fresh) this.#written.add(name)
-    if (ids.length > 0 && !changedNothing(call, result as Document | null) && !this.#waits.isEnded) for (const name of ids) locks.hold(name)
+    if (ids.length > 0 && !changedNothing(call, result as Document | null) && !this.#waits.isEnded)
+      for (const name of ids) locks.hold(name)
     return result
   }
 

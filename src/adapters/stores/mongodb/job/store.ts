@@ -73,12 +73,15 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
       (await limits.isPaused(unlessPaused)) ? 'exists' : await steps.writeStep(lease, step),
     changeEffect: (lease, name, change) => steps.changeEffect(lease, name, change),
 
-    enqueueIn: (tx, job, delayMs) => inTx(tx, job.id, 'starting a job', (session) => queue.enqueue(session, job, delayMs)),
+    enqueueIn: (tx, job, delayMs) =>
+      inTx(tx, job.id, 'starting a job', (session) => queue.enqueue(session, job, delayMs)),
     replace: (job, delayMs) =>
       unlessBusy(database, 'replacing a job', (session) => queue.replace(session, job, delayMs)),
-    replaceIn: (tx, job, delayMs) => inTx(tx, job.id, 'replacing a job', (session) => queue.replace(session, job, delayMs)),
+    replaceIn: (tx, job, delayMs) =>
+      inTx(tx, job.id, 'replacing a job', (session) => queue.replace(session, job, delayMs)),
     latest: (job, delayMs) => unlessBusy(database, 'starting a job', (session) => queue.latest(session, job, delayMs)),
-    latestIn: (tx, job, delayMs) => inTx(tx, job.id, 'starting a job', (session) => queue.latest(session, job, delayMs)),
+    latestIn: (tx, job, delayMs) =>
+      inTx(tx, job.id, 'starting a job', (session) => queue.latest(session, job, delayMs)),
     end: (record, by) => database.transaction('ending a job', (session) => queue.end(session, record, by)),
     endIn: (tx, record, by) => inTx(tx, record.id, 'ending a job', (session) => queue.end(session, record, by)),
     runs: {

@@ -123,9 +123,11 @@ export class MongoOperations implements OperationPart<MongoTx> {
     const read = (session: MongoSession) => lookup(this.#database, id, session)
     // `start` reads only the fingerprint. An outcome is read after `claimIn`, which cannot be repeated.
     const repeat = { seen: (found: FoundRecord | undefined) => found?.fingerprint }
-    const seen = await inCallersTransaction(this.#database, tx, 'reading the record', read, repeat).catch((error: unknown) => {
-      if (failureOf(error) === 'other') throw error
-    })
+    const seen = await inCallersTransaction(this.#database, tx, 'reading the record', read, repeat).catch(
+      (error: unknown) => {
+        if (failureOf(error) === 'other') throw error
+      },
+    )
     if (seen !== undefined && (!isFinished(seen) || storedTokens.has(seen.token))) return seen
     return await this.lookup(id)
   }

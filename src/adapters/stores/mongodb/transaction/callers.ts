@@ -37,7 +37,10 @@ export async function inCallersTransaction<T>(
   if (handle === undefined) return await run(session)
   handle.writes.add()
   const given = repeat?.id === undefined ? [] : [{ id: repeat.id }]
-  return await handle.own(run, repeat && { ...repeat, call: { database: '', collection: '', method: doing, given, at: 1 } })
+  return await handle.own(
+    run,
+    repeat && { ...repeat, call: { database: '', collection: '', method: doing, given, at: 1 } },
+  )
 }
 
 /** @throws {OnceError} NOT_A_TRANSACTION. */

@@ -73,9 +73,7 @@ export async function openTransaction<Verdict extends AnyVerdict, Record>(
   }
 }
 
-class MongoTransaction<Verdict extends AnyVerdict, Record>
-  implements GuardedTransaction<MongoTx, Verdict, Record>
-{
+class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTransaction<MongoTx, Verdict, Record> {
   readonly tx: MongoTx
   readonly #host: TransactionHost
   readonly #guard: MongoGuard<Verdict, Record>

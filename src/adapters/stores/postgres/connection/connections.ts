@@ -10,6 +10,7 @@
 
 import type { OnceError } from '../../../../shared/errors.ts'
 import { nextTurn } from '../../../../shared/timer.ts'
+import { type InLine, type Line, Lines } from '../../waiting/lines.ts'
 import { poolMax } from '../options.ts'
 import { classify } from './classify.ts'
 import { insideAnother } from './errors.ts'
@@ -17,7 +18,6 @@ import { cannotWrite, type Failover, failoverOf, isFromStandby } from './failove
 import type { PgClient, PgPool } from './handle.ts'
 import { holdersOf, latestTenures } from './holders.ts'
 import type { Kept } from './kept.ts'
-import { type InLine, type Line, Lines } from '../../waiting/lines.ts'
 import { isExhausted, poolFailed, poolTimedOut, tooBusy } from './shortage.ts'
 import { type Candidate, Tenure } from './tenure.ts'
 import { wireOf } from './wire/strategies.ts'

@@ -9,8 +9,8 @@
  * @module
  */
 
-import type { PgClient } from './handle.ts'
 import type { Line } from '../../waiting/lines.ts'
+import type { PgClient } from './handle.ts'
 import { maySkipPool } from './wire/stock-pool.ts'
 import type { Wire } from './wire/wire.ts'
 

@@ -3,7 +3,17 @@ import { CROWD } from '../../../../../src/adapters/stores/mongodb/contention/que
 import { OPERATIONS } from '../../../../../src/adapters/stores/mongodb/operation/documents.ts'
 import { Latch } from '../../../../support/http/latch.ts'
 import { sharedMongo, sharedShards } from '../../../../support/mongodb.ts'
-import { type Checkout, mongoMarket, PATIENT, products, range, type Stall, save, sell, take } from '../../../../support/scenes/mongodb-market.ts'
+import {
+  type Checkout,
+  mongoMarket,
+  PATIENT,
+  products,
+  range,
+  type Stall,
+  save,
+  sell,
+  take,
+} from '../../../../support/scenes/mongodb-market.ts'
 
 const ORDERS = 18
 const HOT = 3

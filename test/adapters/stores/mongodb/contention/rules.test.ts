@@ -3,7 +3,13 @@ import { lockInCircle } from '../../../../../src/adapters/stores/mongodb/content
 import { Habits, SINGLES_PER_LOSS } from '../../../../../src/adapters/stores/mongodb/contention/habits.ts'
 import { namesIn, targetsOf } from '../../../../../src/adapters/stores/mongodb/contention/names.ts'
 
-const call = (method: string, first: unknown) => ({ database: 'shop', collection: 'stock', method, given: [first], at: 2 })
+const call = (method: string, first: unknown) => ({
+  database: 'shop',
+  collection: 'stock',
+  method,
+  given: [first],
+  at: 2,
+})
 const nameOf = (filter: unknown, method = 'updateOne') => targetsOf(call(method, filter))[0]?.name
 
 test('a read, a write and a bulk write give a document the same name', () => {

@@ -2,7 +2,16 @@ import { randomUUID } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { Latch } from '../../../../support/http/latch.ts'
 import { sharedMongo } from '../../../../support/mongodb.ts'
-import { mongoMarket, PATIENT, products, range, SELL, type Stall, save, sell } from '../../../../support/scenes/mongodb-market.ts'
+import {
+  mongoMarket,
+  PATIENT,
+  products,
+  range,
+  SELL,
+  type Stall,
+  save,
+  sell,
+} from '../../../../support/scenes/mongodb-market.ts'
 import type { ShopTx } from '../../../../support/scenes/mongodb-shop.ts'
 
 const RUSH = 40
