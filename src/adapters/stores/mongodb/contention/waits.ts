@@ -100,16 +100,16 @@ export class Waits {
   async #take(wanted: Wanted, wait: Wait): Promise<WaitEnd> {
     const { names, isNeeded } = wanted
     const end = await this.locks.queueFor(names, wait)
-    if (end !== 'entered' || isNeeded === undefined) return end
-    if (!isNeeded()) {
-      this.locks.drop(names)
-      return end
-    }
-    if (this.locks.hasPublished || !this.#takesSingle()) return await this.locks.pollFor(names, wait)
+    if (end !== 'entered') return end
     // Otherwise the requests that were already waiting would go from one deadlock to the next.
-    await this.locks.release()
-    await this.#runSingly(wait)
-    return await this.#take(wanted, wait)
+    if (!this.locks.hasPublished && this.#takesSingle()) {
+      await this.locks.release()
+      await this.#runSingly(wait)
+      return await this.#take(wanted, wait)
+    }
+    if (isNeeded?.() === true) return await this.locks.pollFor(names, wait)
+    if (isNeeded !== undefined) this.locks.drop(names)
+    return end
   }
 
   /** A work that conflicts again goes to the end, because the others may want other documents. */
