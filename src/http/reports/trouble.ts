@@ -22,6 +22,8 @@ import { SetupError } from './setup-error.ts'
 
 /** The first bodies of a route, and later one in so many. */
 const SAMPLED = 100
+/** The caller chooses the names of fields, so only these reach the log. */
+const PLAIN_FIELD = /^[\w.[\]-]{1,64}$/
 
 /** A request and its route. Every `Exchange` is one. */
 export interface RoutedRequest<Req> extends Matched {
@@ -205,10 +207,10 @@ export class RouteTrouble<Req> {
     return this.#bodies <= SAMPLED || this.#bodies % SAMPLED === 0
   }
 
-  hashesSecret(matched: Matched): void {
+  hashesSecret(matched: Matched, field: string): void {
     const route = this.#nameOf(matched)
-    const cause =
-      'got a request with a password or card data. A reader of the table can test guesses against its stored hash'
+    const where = PLAIN_FIELD.test(field) ? ` in the field "${field}"` : ''
+    const cause = `got a request with a password or card data${where}. A reader of the table can test guesses against its stored hash`
     const next = 'Give createOnce the option secrets, or name the field in ignoreMembers.'
     this.#reporter.report('form-secret-hashed', `${route} ${cause}. ${next}`, route)
   }

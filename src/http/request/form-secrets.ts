@@ -22,6 +22,9 @@ const SHORT =
 const MAY_BE_CARD = /(?:^| )(?:number|num|card|cc)$/
 /** No secret, but an empty field or a checkbox such as `show_password`. */
 const SWITCH = /^(?:|0|1|on|yes|true|false)$/
+/** India's postal code has this name, and six digits. */
+const POSTAL_NAME = /(?<!(?:new|old|current|confirm|card|cc)[\W_]?)pin[ _-]?code\]?$/i
+const POSTAL_VALUE = /^[1-9]\d\d ?\d{3}$/
 /** Bounds the work for a name that a caller has made long. */
 const NAME_END = 100
 const MEMBERS_MAX = 200
@@ -35,20 +38,26 @@ export function isSecret(entry: FormEntry): boolean {
   return MAY_BE_CARD.test(words) && isCardNumber(entry.value.toString())
 }
 
-/** For a form that a script sends as JSON. The members nearest to the top are looked at. */
-export function hasSecretMember(json: unknown, ignored: readonly string[]): boolean {
-  const members: [string, unknown][] = [['', json]]
-  for (const [name, value] of members) {
+/** For warnings. A page still leaves out an entry that looks like a postal code, because it may be a PIN. */
+export function isLikelySecret(entry: FormEntry): boolean {
+  if (!isSecret(entry)) return false
+  return !(entry.kind === 'text' && POSTAL_NAME.test(entry.name.slice(-NAME_END)) && POSTAL_VALUE.test(entry.value))
+}
+
+/** The name of the first secret in a form that a script sends as JSON. The members nearest to the top are looked at. */
+export function secretMember(json: unknown, ignored: readonly string[]): string | undefined {
+  const members: [name: string, value: unknown, last: string][] = [['', json, '']]
+  for (const [name, value, last] of members) {
     if (typeof value === 'object' && value !== null) {
       for (const [own, member] of Object.entries(value).slice(0, MEMBERS_MAX - members.length)) {
         // The patterns are not evaluated, so a member counts as ignored under any parent.
-        if (!ignored.some((path) => `.${path}`.endsWith(`.${own}`))) members.push([`${name} ${own}`, member])
+        if (!ignored.some((path) => `.${path}`.endsWith(`.${own}`))) members.push([`${name} ${own}`, member, own])
       }
     } else if (typeof value === 'string' || typeof value === 'number') {
-      if (isSecret({ kind: 'text', name, value: String(value) })) return true
+      if (isLikelySecret({ kind: 'text', name, value: String(value) })) return last
     }
   }
-  return false
+  return undefined
 }
 
 /** The first digit of the large card schemes, and the check digit of ISO/IEC 7812. */

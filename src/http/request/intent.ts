@@ -23,7 +23,7 @@ import type { Policy } from '../policy.ts'
 import { SetupError } from '../reports/setup-error.ts'
 import { comparedForm } from './compared-form.ts'
 import { type FormEntry, formEntries } from './form-entries.ts'
-import { hasSecretMember, isSecret } from './form-secrets.ts'
+import { isLikelySecret, secretMember } from './form-secrets.ts'
 import { requestHeader } from './header.ts'
 import { hookBody } from './hook-body.ts'
 import { inflatedRequest } from './inflated.ts'
@@ -125,11 +125,13 @@ export function reportHashedSecret<Req>(
   const isForm = /form/i.test(type)
   if (!isForm && !(policy.trouble.samplesBody() && /json/i.test(type))) return
   const { ignoreMembers = [] } = policy
-  const isHashed = (entry: FormEntry) => isSecret(entry) && !ignoreMembers.includes(entry.name)
+  const isHashed = (entry: FormEntry) => isLikelySecret(entry) && !ignoreMembers.includes(entry.name)
   const entries = isForm ? formEntries(exchange.headers, body) : undefined
-  if (entries?.some(isHashed) ?? hasSecretMember(hookBody(policy, exchange, body).json(), ignoreMembers)) {
-    policy.trouble.hashesSecret(exchange)
-  }
+  const field =
+    entries === undefined
+      ? secretMember(hookBody(policy, exchange, body).json(), ignoreMembers)
+      : entries.find(isHashed)?.name
+  if (field !== undefined) policy.trouble.hashesSecret(exchange, field)
 }
 
 /** A TypeError about a value that the application gave is a mistake of its set-up. */

@@ -152,12 +152,28 @@ test('T4: a field whose name says little is asked for again if it holds a card n
 test.each<[object, string[] | undefined, boolean]>([
   [{ password: 'tea' }, undefined, true],
   [{ payments: [{ card: { cvc: 123 } }] }, undefined, true],
+  [{ address: { pincode: '560001' }, billingPinCode: 110001 }, undefined, false],
+  [{ pincode: '1234' }, undefined, true],
+  [{ card: { pin_code: '560001' } }, undefined, true],
   [{ user: { password: 'tea' } }, ['user.password'], false],
   [{ password: null, pass: true, card: 'tok_1', pin: { id: 'p7' } }, undefined, false],
 ])('T4: the JSON body %j with ignoreMembers %j reports a hashed secret: %s', async (json, ignoreMembers, isHashed) => {
   const { submit, codes } = shop({ form: false, ignoreMembers })
   await submit(JSON.stringify(json), { 'content-type': 'application/json', 'idempotency-key': randomUUID() })
   expect(codes.includes('form-secret-hashed')).toBe(isHashed)
+})
+
+test.each([
+  ['application/json', '{"ann@example.com":{"cvc":123}}', 'card data in the field "cvc". A'],
+  ['application/x-www-form-urlencoded', 'pincode=560001&user[pin]=1234', 'card data in the field "user[pin]". A'],
+  ['application/json', '{"a\\npassword":"tea"}', 'card data. A'],
+])('T4: the warning for %s %s names the field, if its name is plain', async (type, body, words) => {
+  const messages: string[] = []
+  const once = createOnce({ store: memory(), onEvent: ({ message }: Warning) => messages.push(message) })
+  const route = idempotency(once, { scope, writes: 'none', operation: 'POST /pay' }, () => new Response())
+  const headers = { 'content-type': type, 'idempotency-key': randomUUID() }
+  await route(new Request('http://127.0.0.1/pay', { method: 'POST', headers, body }))
+  expect(messages.join()).toContain(words)
 })
 
 test('T4: a route that has served many JSON bodies still reports a secret that keeps coming', async () => {
