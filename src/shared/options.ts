@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isObjectId } from './object-id.ts'
 import type { Backoff } from './waiting.ts'
 
 const NAME_SHOWN_MAX = 64
@@ -125,6 +126,7 @@ export function shown(value: unknown): string {
 export function describe(value: unknown): string {
   if (value === null) return 'null'
   if (typeof value === 'number') return String(value)
+  if (isObjectId(value)) return 'an ObjectId (use String(id))'
   if (typeof value === 'object') return Array.isArray(value) ? 'an array' : 'an object'
   return typeof value === 'string' ? `a string of ${value.length} characters` : typeof value
 }

@@ -10,6 +10,7 @@ import type { LibraryTransaction } from '../../contracts/store/library-transacti
 import { type EncryptionKeys, ringWithin } from '../../encryption/key-ring.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { FirstUse } from '../../shared/first-use.ts'
+import { withIdsAsText } from '../../shared/object-id.ts'
 import { AS_GIVEN, backoff, choice, integer, OptionTable } from '../../shared/option-table.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
@@ -374,7 +375,7 @@ export function defineKind<Tx, Payload, Result>(
           : handlers.get(op.version)?.(op, payload as Payload)
       const handle = (op: LiveOp<Tx>) =>
         schema === undefined
-          ? handler(op, job.payload)
+          ? handler(op, withIdsAsText(job.payload))
           : payloadChecks.get().then(({ callWithStored }) => callWithStored(engine, handler, op, settings))
       const flow = (call?: Call) =>
         toStore(wantedOf(job)).then((wanted) =>

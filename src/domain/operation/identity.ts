@@ -8,6 +8,7 @@ import type { OperationIdentity } from '../../contracts/store/operation.ts'
 import { hash } from '../../shared/crypto.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
+import { isObjectId, type ObjectIdLike } from '../../shared/object-id.ts'
 import { describe } from '../../shared/options.ts'
 
 /**
@@ -16,8 +17,8 @@ import { describe } from '../../shared/options.ts'
  */
 export type Scope = string | readonly string[]
 
-/** A scope as functions take it. An integer, such as the id of a user, is the same as its decimal digits. */
-export type ScopeInput = string | number | bigint | readonly (string | number | bigint)[]
+/** A scope as functions take it. An integer, such as the id of a user, is the same as its decimal digits, and an ObjectId as its hex digits. */
+export type ScopeInput = string | number | bigint | ObjectIdLike | readonly (string | number | bigint | ObjectIdLike)[]
 
 /** Longest key, UTF-8 bytes (B18). */
 export const KEY_BYTES_MAX = 255
@@ -52,6 +53,7 @@ export function checkedPartition(partition: unknown): string {
 
 /** A number above 2^53 stays a number, and is refused: it may have been rounded to the id of another user. */
 export function scopePart(part: unknown): unknown {
+  if (isObjectId(part)) return part.toHexString()
   return typeof part === 'bigint' || Number.isSafeInteger(part) ? String(part) : part
 }
 

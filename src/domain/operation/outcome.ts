@@ -14,6 +14,7 @@ import type { OperationRecord } from '../../contracts/store/operation.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { isLongInteger, parseExactly, stringifyExactly } from '../../shared/exact-json.ts'
 import { JSON_DEPTH_MAX, type JsonKey, JsonWalk, refusePart } from '../../shared/json-walk.ts'
+import { isObjectId } from '../../shared/object-id.ts'
 import { processWide } from '../../shared/process-wide.ts'
 
 /** Format written now. A higher one comes with a reader of each earlier one, and with stored rows (test/released/stored). */
@@ -34,6 +35,8 @@ export interface Subject {
   readonly hint?: string
   /** It may have a BigInt that a number would round. */
   readonly takesLong?: boolean
+  /** It may have an ObjectId, which is read back as a string, as from the payload of a message. */
+  readonly takesObjectId?: boolean
 }
 
 const RESULT: Subject = { name: 'The result', limit: 'outcomeBytesMax' }
@@ -42,6 +45,7 @@ export const JOB_PAYLOAD: Subject = {
   name: 'The payload of the job',
   limit: 'jobPayloadBytesMax',
   hint: 'Pass a reference to the data instead of the data, or raise `jobPayloadBytesMax` of createOnce().',
+  takesObjectId: true,
 }
 
 /**
@@ -141,8 +145,9 @@ class OutcomeWalk extends JsonWalk {
     else refusePart(typeof value === 'number' || value === undefined ? String(value) : `a ${typeof value}`)
   }
 
-  convert(value: object): object {
-    return value
+  convert(value: object): unknown {
+    if (!isObjectId(value)) return value
+    return this.#subject.takesObjectId === true ? value.toHexString() : refusePart('an ObjectId (use String(id))')
   }
 
   enter(value: object, isTooDeep: boolean): void {

@@ -45,7 +45,12 @@ export interface Sending extends Omit<Signal, keyof StoredEnd> {
 
 /** Each attempt of a job reads all its signals. */
 const BYTES_MAX = 65_536
-const SUBJECT = { name: 'The signal', limit: 'a fixed limit', hint: 'Send only the fields that the job needs.' }
+const SUBJECT = {
+  name: 'The signal',
+  limit: 'a fixed limit',
+  hint: 'Send only the fields that the job needs.',
+  takesObjectId: true,
+}
 
 /** Never null, which stands for an erased value. @throws {OnceError} OUTCOME_NOT_REPRESENTABLE, OUTCOME_TOO_LARGE. */
 export function encodeSignal(value: unknown, isOfOperator?: true): string {
