@@ -13,6 +13,9 @@ export const sharedMongo: string | undefined = inject('mongo')
 /** The same for mongos with two shards. Only release tests get it: its processes would slow down all of CI. */
 export const sharedShards: string | undefined = inject('mongoShards')
 
+/** The options of the snippet that Atlas shows under "Connect". */
+export const STRICT: MongoClientOptions = { serverApi: { version: '1', strict: true, deprecationErrors: true } }
+
 export interface TestDatabase {
   readonly client: MongoClient
   readonly db: Db

@@ -19,6 +19,8 @@ export interface GuardedTransaction<Tx, Verdict, Record> {
   readonly conflict: unknown
   /** The error of a statement of the work that met a full disk, even if the work caught it. */
   readonly outage?: unknown
+  /** @internal Set if the work may have missed confirmed writes. It replaces the work's refusal or error, which must not be final. */
+  readonly staleRead?: Error | undefined
   /** Whether a statement of the work has failed because the connection was lost, whatever error the work made of that. */
   readonly hasMetLoss?: boolean
   /** @internal Whether another process may have taken this one for dead, and rolled the transaction back. */

@@ -308,7 +308,8 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   /** The verdict comes first: after a refusal the work's statements only report an aborted transaction. */
   async #whyFailed(error: unknown): Promise<End<V, R>> {
     const { workKind } = this.#options
-    const end = (await this.#refusal(workKind === 'route')) ?? this.#conflict(error) ?? this.#outage()
+    const end =
+      (await this.#refusal(workKind === 'route')) ?? this.#conflict(error) ?? this.#outage() ?? this.#staleRead()
     if (end !== undefined) return end
     const isOwn = this.#transaction.hasMetLoss !== true && this.#host.store.failureOf(error) === 'other'
     if (workKind === 'callback' && isOwn) return { kind: 'failed', error }
@@ -318,7 +319,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
 
   /** A rejection or an error response stands only if it is not the work's reaction to a broken transaction. */
   async #whyDiscarded(): Promise<End<V, R>> {
-    const refusal = (await this.#refusal()) ?? this.#outage()
+    const refusal = (await this.#refusal()) ?? this.#outage() ?? this.#staleRead()
     if (refusal !== undefined) return refusal
     try {
       if (!(await this.#transaction.untouched())) return endedByWork()
@@ -357,6 +358,11 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   /** A framework turns the error of a route into a response, which would hide the cause. Other callers get the error. */
   #outage(): End<V, R> | undefined {
     const error = this.#options.workKind === 'route' ? this.#transaction.outage : undefined
+    return error === undefined ? undefined : { kind: 'storeFailed', error, during: 'commit' }
+  }
+
+  #staleRead(): End<V, R> | undefined {
+    const error = this.#transaction.staleRead
     return error === undefined ? undefined : { kind: 'storeFailed', error, during: 'commit' }
   }
 

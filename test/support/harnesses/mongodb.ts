@@ -5,7 +5,7 @@ import { LANES, MESSAGES } from '../../../src/adapters/stores/mongodb/outbox/doc
 import { AUDIT, AUDIT_ORDER, type AuditDocument } from '../../../src/adapters/stores/mongodb/schema/audit.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { type OpenPartialStore, partialHarness } from '../../../tools/conformance/store/partial-harness.ts'
-import { advance, openDatabase, ownCollections, runningOperations, type TestDatabase } from '../mongodb.ts'
+import { advance, openDatabase, ownCollections, runningOperations, STRICT, type TestDatabase } from '../mongodb.ts'
 
 /**
  * The suite's harness over a database of its own for each store that is open. A store that was closed leaves it, emptied, to
@@ -22,7 +22,7 @@ export function mongoHarness(url: string | undefined): StoreHarness<MongoTx<Db>>
     })
   })
   async function newDatabase(): Promise<Db> {
-    const database = await openDatabase(url)
+    const database = await openDatabase(url, STRICT)
     all.push(database)
     await mongodb(database.db).migrate()
     await database.db.createCollection('business')

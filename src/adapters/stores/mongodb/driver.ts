@@ -81,7 +81,6 @@ export interface Collection<T> {
   find<R = T>(filter: Document, options?: CallOptions): Cursor<R>
   aggregate<R = T>(pipeline: readonly Document[], options?: CallOptions): Cursor<R>
   countDocuments(filter: Document, options?: CallOptions): Promise<number>
-  distinct<R>(field: string, filter: Document, options?: CallOptions): Promise<R[]>
   updateOne(filter: Document, update: Update, options?: CallOptions): Promise<Updated>
   updateMany(filter: Document, update: Update, options?: CallOptions): Promise<Updated>
   replaceOne(filter: Document, document: T, options?: CallOptions): Promise<Updated>
@@ -90,5 +89,5 @@ export interface Collection<T> {
   deleteOne(filter: Document, options?: CallOptions): Promise<{ readonly deletedCount: number }>
   deleteMany(filter: Document, options?: CallOptions): Promise<{ readonly deletedCount: number }>
   bulkWrite(writes: readonly Document[], options?: CallOptions): Promise<BulkWritten>
-  listIndexes(options?: CallOptions): Cursor<{ readonly name: string }>
+  listIndexes(options?: CallOptions): Cursor<{ readonly name: string; readonly sparse?: boolean }>
 }

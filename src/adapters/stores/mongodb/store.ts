@@ -93,6 +93,7 @@ export function storeOn(
     traits: TRAITS,
     reportTo(reporter) {
       heartbeat.reporter = reporter
+      database.clusterTime.reporter = reporter
     },
     operations: new MongoOperations(host, leasedParts(database)),
     jobs: mongoJobs(host),

@@ -18,6 +18,12 @@ test.each([
   [Object.assign(error('MongoBulkWriteError'), NO_MAJORITY), 'connection', 'connectionLost'],
   [error('MongoBulkWriteError', 11000), 'duplicate', 'other'],
   [error('MongoServerError', 13), 'privilege', 'other'],
+  [error('MongoServerError', 8000), 'privilege', 'other'],
+  [
+    Object.assign(error('MongoServerError', 8000), { message: 'you are over your space quota' }),
+    'full',
+    'connectionLost',
+  ],
   [error('MongoServerError', 10334), 'tooLarge', 'other'],
   [error('MongoServerError', 50), 'other', 'other'],
   [error('PaymentError', 112), 'other', 'other'],

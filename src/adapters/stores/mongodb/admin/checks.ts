@@ -6,6 +6,7 @@
 
 import { type Check, refusalOf } from '../../../../contracts/store/checks.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
+import { adminCommand } from '../connection/admin-command.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { Document } from '../driver.ts'
 import { checkSchema } from '../schema/check.ts'
@@ -27,10 +28,8 @@ const ACTIONS = ['find', 'insert', 'update', 'remove']
 
 export function mongoChecks(database: MongoDatabase, collections: readonly CollectionDeclaration[]): readonly Check[] {
   const ask = async (command: Document) => {
-    const { client } = await database.connected()
-    return await database.answer('checking the deployment', () =>
-      client.db('admin').command(command, { readPreference: 'primary' }),
-    )
+    const db = await database.connected()
+    return await database.answer('checking the deployment', () => adminCommand(db, command))
   }
 
   /** The store writes with `w: 'majority'`, which waits for the journal unless the replica set says otherwise. */

@@ -7,7 +7,8 @@
 import type { ContentStore } from '../../../../contracts/store/content.ts'
 import { HeldMessages } from '../../documents/messages.ts'
 import { toDelivery } from '../../documents/rows.ts'
-import { type MongoDatabase, OWN_OPTIONS } from '../connection/database.ts'
+import { adminCommand } from '../connection/admin-command.ts'
+import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { QUARANTINE, WAITING } from '../inbox/documents.ts'
 import { MongoHolding } from '../inbox/holding.ts'
@@ -52,7 +53,7 @@ export function mongoContents(database: MongoDatabase): ContentStore {
 }
 
 async function userOf({ db }: MongoDatabase): Promise<string> {
-  const { authInfo } = await db.command({ connectionStatus: 1 }, { ...OWN_OPTIONS, readConcern: undefined })
+  const { authInfo } = await adminCommand(db, { connectionStatus: 1 })
   const { authenticatedUsers } = authInfo as { readonly authenticatedUsers: readonly { readonly user: string }[] }
   return authenticatedUsers[0]?.user ?? 'anonymous'
 }

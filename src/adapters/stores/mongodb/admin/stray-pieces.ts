@@ -5,6 +5,7 @@
  */
 
 import type { MongoDatabase } from '../connection/database.ts'
+import { distinct } from '../connection/distinct.ts'
 import { PIECES, QUARANTINE, WAITING } from '../inbox/documents.ts'
 
 /** Pieces are written before their document, so a younger one may still get it. */
@@ -15,14 +16,14 @@ export async function removeStrayPieces(database: MongoDatabase): Promise<boolea
   const doing = 'removing stray pieces of messages'
   const pieces = database.collection(PIECES)
   const old = { storedAt: { $lte: new Date((await database.now()).getTime() - STRAY_AFTER_MS) } }
-  const ids = await database.run(doing, () => pieces.distinct<string>('_id', {}))
+  const ids = await database.run(doing, () => distinct(pieces, '_id'))
   if (ids.length === 0) return false
   const ownerOf = (id: string) => id.slice(0, id.lastIndexOf('.'))
   const owns = { 'pieces.id': { $in: ids.map(ownerOf) } }
   // An undo moves pieces from a waiting message to a quarantined one, so the two are read in this order.
   const owned = await database.run(doing, async () => [
-    ...(await database.collection(WAITING).distinct<string>('pieces.id', owns)),
-    ...(await database.collection(QUARANTINE).distinct<string>('pieces.id', owns)),
+    ...(await distinct(database.collection(WAITING), 'pieces.id', owns)),
+    ...(await distinct(database.collection(QUARANTINE), 'pieces.id', owns)),
   ])
   const strays = { _id: { $in: ids.filter((id) => !owned.includes(ownerOf(id))) } }
   await database.run(doing, () => pieces.deleteMany({ ...strays, ...old }))

@@ -12,10 +12,19 @@ import type { WorkFailure } from '../../../../contracts/store/operation.ts'
  * - `aborted`: the server had rolled the transaction back before: after an error, its time limit or a fail-over.
  * - `duplicate`: a unique index refused the write. This rolls a transaction back too.
  * - `privilege`: the user lacks a right, or was not authenticated.
+ * - `full`: Atlas blocks writes, because the cluster has used up its storage.
  * - `tooLarge`: a document or a transaction exceeds a limit of the server.
  * - `other`: any other error, also one that is not the driver's.
  */
-export type ErrorKind = 'connection' | 'conflict' | 'aborted' | 'duplicate' | 'privilege' | 'tooLarge' | 'other'
+export type ErrorKind =
+  | 'connection'
+  | 'conflict'
+  | 'aborted'
+  | 'duplicate'
+  | 'privilege'
+  | 'full'
+  | 'tooLarge'
+  | 'other'
 
 // https://www.mongodb.com/docs/manual/reference/error-codes/
 const BY_CODE: Readonly<Record<number, ErrorKind>> = {
@@ -35,6 +44,7 @@ const BY_CODE: Readonly<Record<number, ErrorKind>> = {
   262: 'connection', // ExceededTimeLimit
   290: 'aborted', // TransactionExceededLifetimeLimitSeconds
   388: 'tooLarge', // TransactionTooLargeForCache
+  8000: 'privilege', // AtlasError: a missing right, a wrong password, or a limit of the cluster's tier
   9001: 'connection', // SocketException
   10107: 'connection', // NotWritablePrimary
   10334: 'tooLarge', // BSONObjectTooLarge
@@ -46,21 +56,25 @@ const BY_CODE: Readonly<Record<number, ErrorKind>> = {
   13436: 'connection', // NotPrimaryOrSecondary
 }
 
+/** Atlas has this one code for all its own refusals, so only the text shows the cause. */
+export const ATLAS_ERROR = 8000
+
 const CONNECTION_NAMES =
   /^(Mongo(ose)?(Network|NetworkTimeout|ServerSelection|PoolCleared|PoolClosed|WaitQueueTimeout|WriteConcern|OperationTimeout|NotConnected|TopologyClosed|ServerClosed|ClientClosed)Error|PoolClearedOnNetworkError)$/
 
 export function classify(error: unknown): ErrorKind {
   if (!isDriverError(error)) return 'other'
   if (CONNECTION_NAMES.test(error.name)) return 'connection'
+  if (codeOf(error) === ATLAS_ERROR && error.message.includes('space quota')) return 'full'
   return BY_CODE[codeOf(error) ?? 0] ?? (hasLabel(error, 'TransientTransactionError') ? 'conflict' : 'other')
 }
 
-/** The kind of an error that a work threw. A transaction that the server has dropped counts as a lost connection. */
+/** The kind of an error that a work threw. A transaction that the server has dropped, or has no room for, counts as a lost connection. */
 export function failureOf(error: unknown): WorkFailure {
   // Our own errors, and those of many applications, wrap the driver's.
   const kind = classify(isDriverError(error) || !(error instanceof Error) ? error : error.cause)
   if (kind === 'conflict') return 'retry'
-  return kind === 'connection' || kind === 'aborted' ? 'connectionLost' : 'other'
+  return kind === 'connection' || kind === 'aborted' || kind === 'full' ? 'connectionLost' : 'other'
 }
 
 export function codeOf(error: unknown): number | undefined {
@@ -83,6 +97,7 @@ export function nameOf(error: unknown): string {
 
 interface DriverError {
   readonly name: string
+  readonly message: string
   readonly code?: unknown
   readonly codeName?: string
   readonly result?: { getWriteConcernError?(): { readonly code?: unknown } | undefined }

@@ -8,6 +8,7 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { backoffMs, bounded, pause } from '../../../../shared/waiting.ts'
 import type { Collection, DriverDb, MongoSession } from '../driver.ts'
 import { classify, hasLabel } from './classify.ts'
+import { ClusterTime } from './cluster-time.ts'
 import { placeOf, toOnceError, unavailable } from './errors.ts'
 import { Session } from './session.ts'
 
@@ -29,6 +30,7 @@ export const OWN_OPTIONS = {
 export class MongoDatabase {
   /** How long `run` and `transaction` wait. */
   readonly answerTimeoutMs: number
+  readonly clusterTime: ClusterTime = new ClusterTime(this)
   readonly #db: () => DriverDb | undefined
   readonly #check: (database: MongoDatabase) => Promise<void>
   readonly #collections: Map<string, Collection<unknown>> = new Map()

@@ -5,10 +5,13 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
-import { classify, nameOf } from './classify.ts'
+import { ATLAS_ERROR, classify, codeOf, nameOf } from './classify.ts'
 
 /** MongoDB stores documents of 16 MiB. The rest is left for our own fields and the command around them. */
 export const CONTENT_BYTES_MAX: number = 16 * 1024 * 1024 - 64 * 1024
+
+const GRANT =
+  'Check the credentials, and grant the role readWrite on this database. Behind mongos, `migrate` also needs clusterManager.'
 
 /** The error that a caller gets for one of our own calls: mapped to a code where one fits, else as it is. */
 export function toOnceError(error: unknown, doing: string, database: string): unknown {
@@ -26,7 +29,15 @@ export function toOnceError(error: unknown, doing: string, database: string): un
     case 'privilege':
       return new OnceError('SCHEMA_MISSING', `${placeOf(database)} refused the user while ${doing}: ${nameOf(error)}`, {
         cause: error,
-        hint: 'Check the credentials, and grant the role readWrite on this database. Behind mongos, `migrate` also needs clusterManager.',
+        hint:
+          codeOf(error) === ATLAS_ERROR
+            ? `${GRANT} Atlas also gives this code for a limit of its tier; see the cause.`
+            : GRANT,
+      })
+    case 'full':
+      return new OnceError('STORE_UNAVAILABLE', `${placeOf(database)} was over its space quota while ${doing}`, {
+        cause: error,
+        hint: 'Delete data, or give the cluster more storage in Atlas.',
       })
     case 'tooLarge':
       return new OnceError('OUTCOME_TOO_LARGE', `A limit of MongoDB was exceeded while ${doing}: ${nameOf(error)}`, {
@@ -41,6 +52,11 @@ export function toOnceError(error: unknown, doing: string, database: string): un
 
 export function unavailable(message: string, cause?: unknown): OnceError {
   return new OnceError('STORE_UNAVAILABLE', message, { cause })
+}
+
+export function mayBeStale(database: string): OnceError {
+  const message = `A shard of ${placeOf(database)} is silent, so the work may have missed recent writes. Its result was not stored`
+  return new OnceError('STORE_UNAVAILABLE', message, { hint: 'Retry with the same key.' })
 }
 
 export function refusedAcrossShards(cause: unknown): OnceError {

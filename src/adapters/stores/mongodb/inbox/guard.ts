@@ -46,12 +46,18 @@ export class InboxGuard implements MongoGuard<Verdicts, undefined> {
   readonly #options: InboxOpenOptions
   /** The claims of the messages that are new, by their keys and in their order. */
   readonly #claims: Map<string, WaitingClaim[]> = new Map()
+  #behind: readonly boolean[] = []
 
   constructor(parts: InboxParts, runs: readonly InboxRun[], options: InboxOpenOptions) {
     this.#parts = parts
     this.#runs = runs
     this.#options = options
     this.busy = runs.map(() => 'busy')
+  }
+
+  /** The snapshot must have the writes of every earlier message that no longer waits. */
+  async beforeSnapshot(): Promise<void> {
+    if (this.#runs.some((run) => run.stopKey !== undefined)) this.#behind = await this.#parts.holding.behind(this.#runs)
   }
 
   async ask(session: MongoSession): Promise<Verdicts> {
@@ -66,8 +72,7 @@ export class InboxGuard implements MongoGuard<Verdicts, undefined> {
 
   async #verdicts(session: MongoSession): Promise<Verdicts> {
     const runs = this.#runs
-    // Read before the snapshot is taken, which then has the writes of every earlier message that no longer waits.
-    const behind = runs.some((run) => run.stopKey !== undefined) ? await this.#parts.holding.behind(runs) : []
+    const behind = this.#behind
     if (this.#options.unmarked === true) {
       // Starts the transaction.
       await this.#parts.database.collection(MARKS).findOne({ _id: runs[0]?.mark.id }, { session })

@@ -9,6 +9,7 @@ import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.t
 import { sameBytes } from '../../../../shared/bytes.ts'
 import { failureOf } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
+import { distinct } from '../connection/distinct.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
 import { Session } from '../connection/session.ts'
@@ -132,11 +133,11 @@ export class MongoMarks {
     const marks = await database.collection(MARKS).find<DueMark>(filter, options).toArray()
     if (marks.length === 0) return { marks, needed: new Set() }
     const ids = { $in: marks.map((mark) => mark._id) }
-    const waiting = () => database.collection(WAITING).distinct<string>('_id', { _id: ids })
+    const waiting = () => distinct(database.collection(WAITING), '_id', { _id: ids })
     // A message that moves is in its new place before it leaves the old one, so one of the three reads finds it.
     const needed = [
       await waiting(),
-      await database.collection(QUARANTINE).distinct<string>('markId', { markId: ids }),
+      await distinct(database.collection(QUARANTINE), 'markId', { markId: ids }),
       await waiting(),
     ]
     return { marks, needed: new Set(needed.flat()) }

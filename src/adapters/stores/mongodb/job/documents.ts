@@ -10,7 +10,7 @@ import type { RefusedState } from '../../../../contracts/store/refused.ts'
 import type { EffectRow, StepRow } from '../../../../contracts/store/step-row.ts'
 import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
 import { OPERATIONS, type OperationDocument, type UnfinishedDocument } from '../operation/documents.ts'
-import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+import { type CollectionDeclaration, PREFIX, wherePresent } from '../schema/declaration.ts'
 
 export const STEP_FORMAT = 1
 export const UNACCOUNTED_FORMAT = 1
@@ -135,8 +135,8 @@ export const STEPS: CollectionDeclaration<StepDocument> = {
   shardKey: { operation: 'hashed' },
   indexes: [
     { name: 'position', key: { operation: 1, position: 1 } },
-    { name: 'providerKey', key: { 'effect.providerKey': 1 }, sparse: true },
-    { name: 'formerKeys', key: { 'effect.formerKeys': 1 }, sparse: true },
+    wherePresent('providerKey', 'effect.providerKey'),
+    wherePresent('formerKeys', 'effect.formerKeys'),
     {
       name: 'reference',
       key: { 'effect.referenceHash': 1, 'effect.firstAttemptAt': 1 },

@@ -7,7 +7,7 @@
 import type { JobPart } from '../../../../contracts/store/partial.ts'
 import type { RepairStore } from '../../../../contracts/store/repair.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
-import { inCallersTransaction } from '../transaction/callers.ts'
+import { inCallersTransaction, noteChange } from '../transaction/callers.ts'
 import type { TransactionHost } from '../transaction/transaction.ts'
 import { cancelIn } from './cancel.ts'
 import { MongoDueJobs } from './due.ts'
@@ -46,7 +46,10 @@ export function mongoJobs(host: TransactionHost): MongoJobs<MongoTx> {
   const resolution = new MongoResolution(records, unaccounted)
   const operator = new MongoJobOperator(records, leased)
   const inTx = <T>(tx: MongoTx, id: string, doing: string, act: (session: MongoSession) => Promise<T>) =>
-    inCallersTransaction(database, tx, doing, act, { id })
+    inCallersTransaction(database, tx, doing, act, { id }).then((answer) => {
+      if (answer !== 'notFound') noteChange(tx)
+      return answer
+    })
   return {
     controls: limits,
     async claim(job, leaseMs) {

@@ -7,6 +7,7 @@
 import { isOnceError } from '../../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import type { MongoDatabase } from '../connection/database.ts'
+import { mayBeStale } from '../connection/errors.ts'
 import type { MongoSession } from '../driver.ts'
 
 type Work<T> = (session: MongoSession) => Promise<T>
@@ -36,9 +37,15 @@ export async function unlessBusy<T>(
   }
 }
 
-/** The same for an operator or a webhook, which waits longer. */
+/** The same for an operator or a webhook, which waits longer, and whose subject another process may just have stored. */
 export function inAct<T>(database: MongoDatabase, doing: string, work: Work<T>): Promise<T | 'busy'> {
-  return unlessBusy(database, doing, work, ACT_TRIES)
+  const caughtUp: Work<T> = async (session) => {
+    const isCurrent = await database.clusterTime.catchUp(session)
+    const answer = await work(session)
+    if (!isCurrent && answer === 'notFound') throw mayBeStale(database.db.databaseName)
+    return answer
+  }
+  return unlessBusy(database, doing, caughtUp, ACT_TRIES)
 }
 
 export async function orUnresolved<T>(transaction: Promise<T>): Promise<T | 'unresolved'> {

@@ -9,7 +9,7 @@ import type { StoredFingerprint } from '../../../../fingerprint/stored.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver.ts'
-import { BY_ID, type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+import { BY_ID, type CollectionDeclaration, PREFIX, wherePresent } from '../schema/declaration.ts'
 
 export const OPERATION_FORMAT = 1
 
@@ -62,11 +62,17 @@ export interface FinishedDocument<Job = unknown> extends Stored<Job> {
 export const OPERATIONS: CollectionDeclaration<OperationDocument> = {
   name: `${PREFIX}operation`,
   indexes: [
-    { name: 'purge', key: { purgeAt: 1 }, sparse: true },
+    wherePresent('purge', 'purgeAt'),
     { name: 'scope', key: { scope: 1, 'job.createdAt': 1, finishedAt: 1 }, optional: 'scope' },
   ],
   shardKey: BY_ID,
 }
+
+/** Stages that read the index `purge` from its end. It takes no hint, because it has another name after an upgrade. */
+export const LAST_PURGED_FIRST: readonly Document[] = [
+  { $match: { purgeAt: { $exists: true } } },
+  { $sort: { purgeAt: -1 } },
+]
 
 /** An expression: whether the document holds its key. An expired record frees it at once. */
 export const HOLDS_KEY: Document = {

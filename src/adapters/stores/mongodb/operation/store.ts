@@ -26,7 +26,7 @@ import { backoffMs, bounded, pause } from '../../../../shared/waiting.ts'
 import { failureOf } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
-import { inCallersTransaction, sessionOf } from '../transaction/callers.ts'
+import { inCallersTransaction, noteChange, sessionOf } from '../transaction/callers.ts'
 import { handleBehind } from '../transaction/handle.ts'
 import { type MongoGuard, openTransaction, type TransactionHost } from '../transaction/transaction.ts'
 import { finishedFields, type LeasedParts, OPERATION_FORMAT, OPERATIONS } from './documents.ts'
@@ -100,6 +100,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
   }
 
   addIn(tx: MongoTx, rows: readonly OutboxRow[]): Promise<void> {
+    noteChange(tx)
     const add = (session: MongoSession) => this.#host.addRows(session, rows)
     return inCallersTransaction(this.#database, tx, 'adding messages', add, {})
   }

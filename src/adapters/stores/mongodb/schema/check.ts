@@ -26,6 +26,8 @@ export interface MigrationDocument {
 export const MIGRATION: CollectionDeclaration<MigrationDocument> = { name: `${PREFIX}migration`, indexes: [] }
 
 const NAMESPACE_NOT_FOUND = 26
+/** That of MongoDB 6.0, which brought `$or` in partial indexes, `$topN` and `$tsSecond`. */
+const WIRE_VERSION_MIN = 17
 
 export interface Deployment {
   /** Null before the first migration. */
@@ -40,7 +42,8 @@ export async function checkDeployment(
   database: MongoDatabase,
   collections: readonly CollectionDeclaration[],
 ): Promise<void> {
-  const { version } = await readDeployment(database, collections)
+  const { version, isSharded } = await readDeployment(database, collections)
+  database.clusterTime.isSharded = isSharded
   if (version === null) throw notMigrated(database, 'are missing')
   if (version < SCHEMA_VERSION) throw notMigrated(database, `have version ${version}, not ${SCHEMA_VERSION}`)
 }
@@ -59,7 +62,7 @@ export async function checkSchema(
   }
 }
 
-/** @throws {OnceError} For what no migration cures: a standalone server, a newer schema, a wrong shard key. */
+/** @throws {OnceError} For what no migration cures: an old or standalone server, a newer schema, a wrong shard key. */
 export async function readDeployment(
   database: MongoDatabase,
   collections: readonly CollectionDeclaration[],
@@ -70,6 +73,11 @@ export async function readDeployment(
   const hello = await database.answer('connecting', () =>
     withSessionCheck(db, (session) => db.command({ hello: 1 }, { readPreference: 'primary', session })),
   )
+  if (Number(hello['maxWireVersion']) < WIRE_VERSION_MIN) {
+    throw new OnceError('SCHEMA_MISSING', `${place} is too old: the store needs MongoDB 6.0 or newer`, {
+      hint: 'Upgrade the server, and raise its featureCompatibilityVersion.',
+    })
+  }
   const isSharded = hello['msg'] === 'isdbgrid'
   if (!isSharded && hello['setName'] === undefined) {
     throw new OnceError('SCHEMA_MISSING', `${place} is a standalone server, which has no transactions`, {
@@ -107,7 +115,15 @@ export function missingIndexes(
   return database.answer('reading the indexes', async () => {
     try {
       const found = await database.collection(collection).listIndexes().toArray()
-      return collection.indexes.filter(({ name }) => !found.some((index) => index.name === name))
+      const named = (name: string) => found.find((index) => index.name === name)
+      return collection.indexes.flatMap((index) => {
+        // Release 0.3.0 made sparse indexes, and its processes need them. So their successors get other names.
+        const successor = { ...index, name: `${index.name}_partial` }
+        if (named(successor.name) !== undefined) return []
+        const present = named(index.name)
+        if (present === undefined) return [index]
+        return present.sparse === true ? [successor] : []
+      })
     } catch (error) {
       if (codeOf(error) === NAMESPACE_NOT_FOUND) return undefined
       throw error

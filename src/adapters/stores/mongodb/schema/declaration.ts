@@ -34,13 +34,17 @@ export interface IndexDeclaration {
   readonly name: string
   readonly key: Readonly<Record<string, 1 | -1>>
   readonly unique?: true
-  readonly sparse?: true
   readonly partialFilterExpression?: Document
   /** Built only if `migrate` is asked for it. */
   readonly optional?: OptionalIndex
 }
 
 export const BY_ID = { _id: 'hashed' } as const
+
+/** Indexes the documents that have `field`. A sparse index would not do: the strict Stable API ignores it. */
+export function wherePresent(name: string, field: string): IndexDeclaration {
+  return { name, key: { [field]: 1 }, partialFilterExpression: { [field]: { $exists: true } } }
+}
 
 /** One declaration for each name. */
 export function merged(declarations: readonly CollectionDeclaration[]): CollectionDeclaration[] {

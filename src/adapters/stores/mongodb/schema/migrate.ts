@@ -9,6 +9,7 @@
 import { askedIndexes, type MigrateOptions, type MigrationReport } from '../../../../contracts/store/migration.ts'
 import { booleanOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
+import { adminCommand } from '../connection/admin-command.ts'
 import { codeOf } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { Document } from '../driver.ts'
@@ -64,8 +65,9 @@ export async function migrate(
 }
 
 async function send(database: MongoDatabase, command: Document, signal: AbortSignal | undefined): Promise<void> {
-  const db = isAdmin(command) ? database.db.client.db('admin') : database.db
-  const run = () => db.command({ ...command, writeConcern: { w: 'majority' } }, { readPreference: 'primary' })
+  const { db } = database
+  const durable = { ...command, writeConcern: { w: 'majority' } }
+  const run = () => (isAdmin(command) ? adminCommand(db, durable) : db.command(durable, { readPreference: 'primary' }))
   for (let tries = 1; ; tries += 1) {
     signal?.throwIfAborted()
     try {

@@ -43,6 +43,12 @@ export async function inCallersTransaction<T>(
   )
 }
 
+/** Notes that a job or a message of the work is in its transaction. The store's own records do not count. */
+export function noteChange(tx: unknown): void {
+  const handle = handleBehind(tx)
+  if (handle !== undefined) handle.writes.hasChanged = true
+}
+
 /** @throws {OnceError} NOT_A_TRANSACTION. */
 export async function sessionOf(tx: unknown): Promise<MongoSession> {
   const handle = handleBehind(tx)

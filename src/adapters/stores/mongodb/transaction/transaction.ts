@@ -20,7 +20,7 @@ import { usedLate } from '../../../../shared/used-late.ts'
 import { bounded } from '../../../../shared/waiting.ts'
 import { classify, failureOf, nameOf } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
-import { placeOf, toOnceError, unavailable } from '../connection/errors.ts'
+import { mayBeStale, placeOf, toOnceError, unavailable } from '../connection/errors.ts'
 import { Session } from '../connection/session.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
 import type { Contender, Party } from './contender.ts'
@@ -30,6 +30,8 @@ import { Handle } from './handle.ts'
 export interface MongoGuard<Verdict, Record> {
   /** For error messages: "while claiming the operation". */
   readonly doing: { readonly ask: string; readonly commit: string }
+  /** Reads without the session. The snapshot then has every write that this has seen. */
+  beforeSnapshot?(): Promise<void>
   /**
    * Sends at least one call in the session, because the first call of a transaction must not run beside another.
    *
@@ -83,6 +85,8 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
   #asking: Promise<Verdict> | undefined
   #verdict: Promise<Verdict> | undefined
   #ending: Promise<boolean> | undefined
+  /** Whether the snapshot has all that was confirmed before the work began. A restart keeps the session's time. */
+  #isCurrent: boolean | undefined
 
   constructor(host: TransactionHost, guard: MongoGuard<Verdict, Record>, contender: Contender) {
     const { database } = host
@@ -111,6 +115,11 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
 
   get mayBeKilled(): boolean {
     return this.#own.mayBeKilled
+  }
+
+  get staleRead(): Error | undefined {
+    if (this.#isCurrent !== false || this.#handle.uses === 0) return undefined
+    return mayBeStale(this.#host.database.db.databaseName)
   }
 
   ask(): Promise<Verdict> {
@@ -164,7 +173,11 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
     const { doing, busy } = this.#guard
     let isAllowed = false
     try {
-      const ask = (session: MongoSession) => this.#guard.ask(session)
+      const ask = async (session: MongoSession) => {
+        await this.#guard.beforeSnapshot?.()
+        this.#isCurrent ??= await database.clusterTime.catchUp(session)
+        return await this.#guard.ask(session)
+      }
       const verdict = await database.answer(doing.ask, () => (this.#asking = this.#own.whenListed(ask)))
       isAllowed = endByVerdict(verdict) === undefined
       if (isAllowed) this.#handle.open()
@@ -206,6 +219,8 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
     // The server may not have seen the call whose connection was lost, and would commit the rest without it.
     if (failureOf(this.#handle.failure) === 'connectionLost') throw this.#handle.failure
     if (this.#handle.isRolledBack) return 'endedByWork'
+    const { staleRead } = this
+    if (staleRead !== undefined && outbox.length === 0 && !this.#hasWritten()) throw staleRead
     const { database } = this.#host
     const refusal = await database.answer(this.#guard.doing.commit, async () => {
       await this.#contender.beforeCommit(this.#own.session)
@@ -214,6 +229,12 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
       return reason
     })
     return refusal ?? (await this.#own.commit())
+  }
+
+  /** A route refuses by its status. Other work can ignore an unknown order, so calls whose results we miss do not count for it. */
+  #hasWritten(): boolean {
+    const { writes } = this.#handle
+    return this.#contender.party.route === undefined ? writes.hasChanged : writes.mayHaveChangedSince(0)
   }
 
   #whyNotCommitted(error: unknown): unknown {

@@ -13,6 +13,8 @@ const COUNTS = ['insertedCount', 'modifiedCount', 'upsertedCount', 'deletedCount
 export class Writes {
   /** Includes writes that changed nothing, and commands that the store cannot see. */
   count = 0
+  /** Whether the result of a call has shown a change. */
+  hasChanged = false
   /** The positions of the writes that changed nothing. */
   readonly #empty: number[] = []
 
@@ -27,6 +29,7 @@ export class Writes {
     this.add()
     return answer.then((result) => {
       if (changedNothing(call, result as Document | null)) this.#empty.push(position)
+      else this.hasChanged = true
       return result
     })
   }

@@ -15,6 +15,7 @@ import type {
 import { HOLDING_FORMAT, type QuarantineDocument, type WaitingDocument } from '../../../documents/documents.ts'
 import { HeldMessages } from '../../../documents/messages.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
+import { distinct } from '../../connection/distinct.ts'
 import type { MongoSession } from '../../driver.ts'
 import {
   type FormerEntry,
@@ -138,7 +139,7 @@ export class MessageEraser {
     const marks = rows.filter(isWanted)
     if (marks.length === 0) return { messages: [], after }
     const ids = { _id: { $in: marks.map(({ _id }) => _id) } }
-    const waiting = await database.run(SEARCHING, () => database.collection(WAITING).distinct<string>('_id', ids))
+    const waiting = await database.run(SEARCHING, () => distinct(database.collection(WAITING), '_id', ids))
     const messages = marks.map(({ _id: row, messageId: id, result: content = '' }): StoredMessage => {
       const named = { row, id, messageId: id, orderingKey: undefined, isQuarantined: false }
       return { ...named, of: 'result', content, waits: waiting.includes(row) }

@@ -68,8 +68,8 @@ export function mongoJobPages(database: MongoDatabase): JobPages {
   }
 }
 
-function indexOf(range: JobRange): { filter: Document; hint: string; field: string } {
-  if (range === 'finished') return { filter: {}, hint: 'purge', field: 'purgeAt' }
+function indexOf(range: JobRange): { filter: Document; hint?: string; field: string } {
+  if (range === 'finished') return { filter: {}, field: 'purgeAt' }
   if (typeof range === 'string') return { filter: { state: range }, hint: 'unfinished', field: 'job.createdAt' }
   return {
     filter: { 'job.kind': range.kind, 'job.version': range.version, ...HAS_DUE_TIME },

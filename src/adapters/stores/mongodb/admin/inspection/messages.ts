@@ -5,6 +5,7 @@
  */
 
 import { HOLDING_FORMAT } from '../../../documents/documents.ts'
+import { distinct } from '../../connection/distinct.ts'
 import { literal } from '../../connection/expressions.ts'
 import type { Document } from '../../driver.ts'
 import { QUARANTINE, WAITING } from '../../inbox/documents.ts'
@@ -137,7 +138,7 @@ async function sharedByConsumers(look: Look): Promise<Document[]> {
   const consumers = await database.run('listing the consumers', async () => {
     const all = database.collection(WAITING)
     const count = await all.countDocuments({}, { hint: 'oldest', limit: rowsMax + 1 })
-    return count > rowsMax ? await all.distinct<string>('consumer', {}) : []
+    return count > rowsMax ? await distinct(all, 'consumer') : []
   })
   if (consumers.length === 0 || consumers.length > CONSUMERS_MAX) return []
   const share = { ...look, rowsMax: Math.max(1, Math.floor(rowsMax / consumers.length)) }

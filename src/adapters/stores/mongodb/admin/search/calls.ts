@@ -8,7 +8,7 @@ import type { CallFinder, CallRow, HashedPart } from '../../../../../contracts/s
 import type { MongoDatabase } from '../../connection/database.ts'
 import type { Document } from '../../driver.ts'
 import { HAS_FACTS, HAS_RESULT, STEPS, UNFINISHED } from '../../job/documents.ts'
-import { OPERATIONS } from '../../operation/documents.ts'
+import { LAST_PURGED_FIRST, OPERATIONS } from '../../operation/documents.ts'
 import { mongoFinder, reader } from './finder.ts'
 
 const PARTS = {
@@ -56,7 +56,7 @@ export function mongoCallFinder(database: MongoDatabase): CallFinder {
       const unfinished = [{ $match: { state: { $in: UNFINISHED } } }, { $sort: { state: -1, 'job.createdAt': -1 } }]
       const $in = [
         ...(await ids(OPERATIONS, [...unfinished, ...ofScope], 'unfinished')),
-        ...(await ids(OPERATIONS, [{ $sort: { purgeAt: -1 } }, ...ofScope], 'purge')),
+        ...(await ids(OPERATIONS, [...LAST_PURGED_FIRST, ...ofScope])),
       ]
       return await ids(STEPS, [{ $match: { operation: { $in }, type: 'effect' } }, { $group: { _id: '$operation' } }])
     },

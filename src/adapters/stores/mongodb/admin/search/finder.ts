@@ -8,7 +8,7 @@ import type { Finder, OperationRow } from '../../../../../contracts/store/finder
 import type { MongoDatabase } from '../../connection/database.ts'
 import type { Document } from '../../driver.ts'
 import { LATEST, STEPS, UNFINISHED } from '../../job/documents.ts'
-import { HOLDS_KEY, OPERATIONS } from '../../operation/documents.ts'
+import { HOLDS_KEY, LAST_PURGED_FIRST, OPERATIONS } from '../../operation/documents.ts'
 import { missingIndexes } from '../../schema/check.ts'
 import type { CollectionDeclaration } from '../../schema/declaration.ts'
 import { ROUTES } from '../documents.ts'
@@ -52,7 +52,7 @@ export function mongoFinder(database: MongoDatabase): Finder {
       if (!isWhole) {
         const unfinished = [{ $match: { state: { $in: UNFINISHED } } }, { $sort: { state: -1 } }, { $limit }]
         scopes.push(...(await values(OPERATIONS, 'scope', unfinished, 'unfinished')))
-        scopes.push(...(await values(OPERATIONS, 'scope', [{ $sort: { purgeAt: -1 } }, { $limit }], 'purge')))
+        scopes.push(...(await values(OPERATIONS, 'scope', [...LAST_PURGED_FIRST, { $limit }])))
       }
       return { values: [...new Set(scopes)].filter((scope) => scope !== ''), isWhole }
     },

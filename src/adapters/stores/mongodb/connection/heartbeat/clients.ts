@@ -17,7 +17,7 @@ const SECOND_ANSWER_MS = 4_000
 /** Writes that wait for a ticket of the server must not pile up in the second client. */
 export const WRITE_BOUND = { maxTimeMS: 3_000 } as const
 const SECOND_IDLE_MS = 30_000
-const OUTSIDE_STABLE_API = 323
+export const OUTSIDE_STABLE_API = 323
 
 /** The pool has room for the reads and for `killSessions` while writes wait. */
 const SECOND = { minPoolSize: 0, maxPoolSize: 8, serverSelectionTimeoutMS: SECOND_ANSWER_MS, socketTimeoutMS: 10_000 }
@@ -80,7 +80,7 @@ export class Clients {
   async #opened(): Promise<Client> {
     if (this.#isClosed) throw unavailable('The client is closed')
     this.#secondUsedMs = performance.now()
-    this.#second ??= copyOf(this.#first)
+    this.#second ??= copyOf(this.#first, SECOND)
       .connect()
       .catch((error: unknown) => {
         this.#second = undefined
@@ -101,7 +101,9 @@ export function isOpen(db: DriverDb | undefined): db is DriverDb {
   return (db?.client as Client | undefined)?.topology?.isConnected() === true
 }
 
-function copyOf(client: Client): Client {
+/** A client for the same servers and user, which is not strict. */
+export function copyOf(first: DriverDb['client'], options: Document): Client {
+  const client = first as Client
   const { credentials, serverApi, srvHost } = client.options
   const { username, password, source, mechanism, mechanismProperties } = credentials ?? {}
   const isCopied = (name: string) => TO_CONNECT.test(name) || (srvHost !== undefined && TO_RESOLVE.test(name))
@@ -112,6 +114,6 @@ function copyOf(client: Client): Client {
     authMechanism: mechanism,
     authMechanismProperties: mechanismProperties,
     serverApi: serverApi?.['version'],
-    ...SECOND,
+    ...options,
   })
 }
