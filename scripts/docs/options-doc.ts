@@ -14,6 +14,7 @@ import { LAMBDA_OPTIONS } from '../../src/adapters/brokers/sqs/lambda.ts'
 import { SNS_OPTIONS, SQS_OPTIONS, SQS_QUEUE_OPTIONS } from '../../src/adapters/brokers/sqs/options.ts'
 import { PROMETHEUS_OPTIONS } from '../../src/adapters/prometheus/options.ts'
 import { COSMOS_OPTIONS } from '../../src/adapters/stores/cosmos/options.ts'
+import { JOIN_MONGOOSE_OPTIONS } from '../../src/adapters/stores/mongodb/transaction/mongoose.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
 import { ONCE_OPTIONS } from '../../src/create-once.ts'
 import { COMPARE_OPTIONS } from '../../src/domain/admin/comparison/compare.ts'
@@ -52,6 +53,10 @@ const SECTIONS: readonly Section[] = [
     options: ['src/domain/retention/horizon.ts', 'HorizonOptions', HORIZON_OPTIONS],
   },
   { title: 'postgres', options: ['src/adapters/stores/postgres/options.ts', 'PostgresOptions', postgresOptions({})] },
+  {
+    title: 'joinMongoose',
+    options: ['src/adapters/stores/mongodb/transaction/mongoose.ts', 'JoinMongooseOptions', JOIN_MONGOOSE_OPTIONS],
+  },
   { title: 'cosmos', options: ['src/adapters/stores/cosmos/options.ts', 'CosmosOptions', COSMOS_OPTIONS] },
   {
     title: 'Routes',

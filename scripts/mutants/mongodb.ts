@@ -6,6 +6,8 @@ const MAJORITY = 'test/adapters/stores/mongodb/majority.release.test.ts'
 const FAULTS = 'test/adapters/stores/mongodb/faults.release.test.ts'
 const CONTENDED_ROUTES = 'test/adapters/stores/mongodb/contention/routes.release.test.ts'
 const CONTENDED_WORKS = 'test/adapters/stores/mongodb/contention/works.release.test.ts'
+const MONGOOSE = 'test/adapters/stores/mongodb/mongoose.release.test.ts'
+const UNAWAITED = 'test/adapters/stores/mongodb/unawaited.release.test.ts'
 const JOB_CASES = 'test/tools/conformance/mongodb-job.heavy.test.ts'
 
 export const mongodbMutants: readonly Mutant[] = [
@@ -51,6 +53,18 @@ export const mongodbMutants: readonly Mutant[] = [
       CONTENDED_ROUTES,
       'dropped only in a crowd',
     ],
+  }),
+  ...inFile(`${STORE}/transaction/unawaited.ts`, {
+    'mongodb-filter-takes-all-errors': [' || !isOfGuard(thrown)', '', UNAWAITED, 'own errors stay unhandled'],
+  }),
+  ...inFile(`${STORE}/transaction/mongoose-session.ts`, {
+    'mongodb-own-rollback-commits': [
+      'rollBackSince(open.writes, handle)',
+      'end()',
+      MONGOOSE,
+      'their rollback ends the whole',
+    ],
+    'mongodb-half-transaction-commits': ['return isHalf ?', 'return false ?', MONGOOSE, 'and ends late'],
   }),
   ...inFile(`${STORE}/outbox/calls.ts`, {
     'mongodb-relay-without-majority': ["level: 'snapshot'", "level: 'local'", MAJORITY, 'the relay does not read'],

@@ -59,6 +59,7 @@ const OF_LIBRARIES = [
 
 const OF_MONGODB = [
   ...below('adapters/stores/mongodb', 'mongoose.', 'transaction.', 'hot-document.', 'faults.'),
+  ...below('adapters/stores/mongodb', 'same-as-plain/mongoose.', 'unawaited.'),
   ...below('adapters/stores/mongodb', 'admin/conformance.', 'changed-libraries.', 'inbox-conformance.'),
   ...below('tools/conformance', 'mongodb-job.', 'mongodb-operation.', 'mongodb-outbox.'),
 ]

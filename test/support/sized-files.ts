@@ -2,6 +2,7 @@
 export const THREE_SIZES: readonly string[] = [
   'adapters/stores/postgres/guarded/same-as-plain',
   'adapters/stores/postgres-js/same-as-plain',
+  'adapters/stores/mongodb/same-as-plain/mongoose.heavy',
   'adapters/stores/postgres/isolation.heavy',
   'tools/conformance/postgres-js',
   'domain/admin/nothing-is-left',

@@ -23,6 +23,8 @@ export interface GuardedTransaction<Tx, Verdict, Record> {
   readonly staleRead?: Error | undefined
   /** Whether a statement of the work has failed because the connection was lost, whatever error the work made of that. */
   readonly hasMetLoss?: boolean
+  /** @internal The hint for `endedByWork`. Default: the advice for SQL. */
+  readonly endedByWorkHint?: string
   /** @internal Whether another process may have taken this one for dead, and rolled the transaction back. */
   readonly mayBeKilled?: boolean
   /** Sends the question unless it has been sent, and returns the verdict. Rejects if the store cannot answer. */

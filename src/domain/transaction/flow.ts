@@ -227,7 +227,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
           (conflictFactsOf(this.#transaction.conflict) && this.#conflict(undefined)) ?? { kind, error: undefined },
         )
       case 'endedByWork':
-        return this.#end(endedByWork())
+        return this.#end(endedByWork(this.#transaction.endedByWorkHint))
       case 'exists':
       case 'fenced':
         return this.#end({ kind })
@@ -393,8 +393,10 @@ function leftOpen(limit: string): OnceError {
   return new OnceError('TOO_BUSY', message, { cause, hint: 'End it before the work returns.' })
 }
 
-function endedByWork(): End<never, never> {
-  const error = new OnceError('NOT_A_TRANSACTION', 'The work ended its transaction itself, with COMMIT or ROLLBACK')
+function endedByWork(hint?: string): End<never, never> {
+  const error = new OnceError('NOT_A_TRANSACTION', 'The work ended its transaction itself, with COMMIT or ROLLBACK', {
+    hint,
+  })
   return { kind: 'endedByWork', error }
 }
 

@@ -33,6 +33,8 @@ interface Running {
   isRefusal?: boolean
   /** Set when the work has thrown or was rolled back. */
   isUndone?: boolean
+  /** The error that has left the work. */
+  thrown?: unknown
   /** Calls of `currentOutbox().add`. */
   added?: number
   /** Set by `startIn`. A webhook route then answers 202. */
@@ -70,6 +72,7 @@ class Work implements Running {
   readonly origin: Origin | undefined
   joined: Joined | undefined
   isUndone = false
+  thrown: unknown
   added = 0
   jobs: Link[] | undefined
   messageId: string | undefined
@@ -233,6 +236,7 @@ export function startWork<T>(
   const fail = (error: unknown) => {
     own.open = false
     own.isUndone = true
+    own.thrown = error
     failed(error as Error)
   }
   try {

@@ -13,7 +13,7 @@ import { type MongoStore, storeOn } from './store.ts'
 export { outside } from '../../../domain/transaction/outside.ts'
 export type { MongoDb, MongooseConnection, MongoSession, MongoTx } from './driver.ts'
 export type { MongoStore } from './store.ts'
-export { joinMongoose } from './transaction/mongoose.ts'
+export { type JoinMongooseOptions, joinMongoose } from './transaction/mongoose.ts'
 
 export interface MongoOptions {
   /** How long to wait for the answer to a call of this package, milliseconds. Default 10_000; 100 to 300_000. */

@@ -1,16 +1,14 @@
 import { randomUUID } from 'node:crypto'
-import { once as eventOf } from 'node:events'
-import type { AddressInfo } from 'node:net'
-import express, { type RequestHandler } from 'express'
 import { Connection, Mongoose, version } from 'mongoose'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { idempotency, onceOf, webhook } from '../../../../src/adapters/frameworks/express/index.ts'
+import { onceOf, webhook } from '../../../../src/adapters/frameworks/express/index.ts'
 import { joinMongoose, mongodb, outside } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { github } from '../../../../src/adapters/webhooks/index.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { Latch } from '../../../support/http/latch.ts'
 import { githubPost, SECRET } from '../../../support/http/signers.ts'
 import { reusedDatabase, sharedMongo } from '../../../support/mongodb.ts'
+import { guardedRoutes } from '../../../support/scenes/guarded-routes.ts'
 import { ORDER } from '../../../support/scenes/mongodb-shop.ts'
 
 const FAILURE = new Error('the work fails')
@@ -34,19 +32,7 @@ async function application() {
   onTestFinished(() => mongoose.disconnect())
   await Promise.all([checking, Stock.init(), Order.init()])
   const tea = await Stock.create({ sku: 'tea', sold: 0 })
-  const app = express()
-  const server = app.listen(0, '127.0.0.1')
-  await eventOf(server, 'listening')
-  onTestFinished(() => server.close().closeAllConnections())
-  const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  function route(handler: RequestHandler) {
-    const path = `/${randomUUID()}`
-    app.post(path, idempotency(once, { scope: () => 'shop', required: false, timeoutMs: 60_000 }), handler)
-    return async (key: string | null = randomUUID()) => {
-      const response = await fetch(address + path, { method: 'POST', headers: key ? { 'idempotency-key': key } : {} })
-      return { status: response.status, body: await response.text() }
-    }
-  }
+  const { app, address, route } = await guardedRoutes(once)
   const notes = async () => (await db.collection('orders').find().sort('note').toArray()).map((one) => one['note'])
   return { url, db, mongoose, once, warnings, Stock, Order, tea, app, address, route, notes }
 }
@@ -276,6 +262,100 @@ describe.skipIf(sharedMongo === undefined)('Express with Mongoose', () => {
     await write(false)
     expect(warnings['nothing-written']).toContain('joinMongoose(mongoose)')
   })
+
+  test('reads do not silence nothing-written, and a write that matches nothing does', async () => {
+    const { Stock, route, warnings } = await application()
+    await route(async (_, res) => res.json(await Stock.updateOne({ sku: 'jam' }, { sold: 1 })))()
+    expect(warnings).toEqual({})
+    await route(async (_, res) =>
+      res.json([await Stock.findOne(), await Stock.find().cursor().next(), await Stock.aggregate().match({})]),
+    )()
+    expect(Object.keys(warnings)).toEqual(['nothing-written'])
+  })
+
+  test.for(['getClient', 'db'])('a write through %s gets a warning, also beside a joined write', async (way) => {
+    const { mongoose, once, Order, Stock, warnings } = await application()
+    const { connection } = mongoose
+    const write = async () => {
+      if (way === 'db') await connection.db?.collection('orders').insertOne({})
+      else await connection.getClient().withSession(async (session) => void (await Order.create([{}], { session })))
+    }
+    await once.transaction(ORDER, async () => {
+      await Stock.insertMany([{ sku: 'jam' }])
+      await outside(write)
+      expect(warnings).toEqual({})
+      await write()
+    })
+    expect(warnings['pool-beside-transaction']).toContain('A write to orders')
+  })
+
+  test('a success after the rollback of a conflict becomes 503, and a loop that retries ends', async () => {
+    const { mongoose, Stock, route } = await application()
+    let tries = 0
+    const post = route(async (_, res) => {
+      const session = await mongoose.startSession()
+      await Stock.distinct('sold')
+      await outside(() => Stock.updateOne({}, { sold: 1 }))
+      for (let isTransient = true; isTransient && tries < 9; tries += 1) {
+        const selling = session.withTransaction(() => Stock.updateOne({}, { sold: 2 }, { session }).exec())
+        isTransient = await selling.then(
+          () => false,
+          (error: { code: unknown }) => error.code === 112,
+        )
+      }
+      res.end()
+    })
+    expect([(await post()).status, tries]).toEqual([503, 2])
+  })
+
+  test('the commit waits for a rollback that follows the response, and warns of a transaction that stays open', async () => {
+    const { mongoose, Order, route, notes, warnings } = await application()
+    const post = (note: string) =>
+      route(async (_, res) => {
+        const session = await mongoose.startSession()
+        session.startTransaction()
+        await Order.create([{ note }], { session })
+        res.end()
+        if (note === 'aborted') setImmediate(() => void session.endSession())
+      })()
+    expect([(await post('aborted')).status, await notes()]).toEqual([500, []])
+    expect(Object.values(warnings).join()).toContain('MongoDB has no savepoints')
+    expect([(await post('open')).status, await notes()]).toEqual([200, ['open']])
+    expect(warnings).toHaveProperty('transaction-left-open')
+  })
+
+  test.each([
+    [201, 'after', ['a', 'b']],
+    [400, 'after', ['a', 'b']],
+    [400, 'before', []],
+    [500, 'after', []],
+  ])(
+    'with the response %i, an own transaction that starts %s it and ends late leaves %j',
+    async (status, when, left) => {
+      const { mongoose, Order, route, notes } = await application()
+      const latch = new Latch()
+      let late: Promise<unknown> | undefined
+      const post = route(async (_, res) => {
+        const session = await mongoose.startSession()
+        const begin = async () => {
+          session.startTransaction()
+          await Order.create([{ note: 'a' }], { session })
+        }
+        const finish = async () => {
+          if (when === 'after') await begin()
+          await Order.insertMany([{ note: 'b' }], { session })
+          await session.commitTransaction()
+        }
+        if (when === 'before') await begin()
+        late = latch.wait().then(finish).catch(String)
+        res.status(status).end()
+      })
+      await post()
+      latch.open()
+      await late
+      expect(await notes()).toEqual(left)
+    },
+  )
 
   test('a webhook that is delivered twice writes once', async () => {
     const { app, address, once, Order, notes } = await application()

@@ -5,6 +5,7 @@
  */
 
 import type { MongoSession } from '../driver.ts'
+import { markIfOfGuard } from './unawaited.ts'
 
 /** One call of the work on a collection. */
 export interface Call {
@@ -69,7 +70,11 @@ export function boundCollection(collection: object, binding: Binding): object {
           throw new TypeError(`${method} cannot run in a transaction of MongoDB; call it on db.collection()`)
         }
         const call = { database, collection: collectionName, method, given, at, apply }
-        if (CALLS.has(member)) return binding.send(call)
+        if (CALLS.has(member)) {
+          return binding.send(call).catch((error: unknown) => {
+            throw markIfOfGuard(error, `${collectionName}.${method}`)
+          })
+        }
         binding.assertOpen()
         return binding.build(call)
       }

@@ -9,6 +9,7 @@ import { hasLabel } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
 import { handleBehind, type Repeat } from './handle.ts'
+import { markIfOfGuard } from './unawaited.ts'
 
 /**
  * Like `database.run`, but a transient error of the driver is thrown as it is, so that `withTransaction` tries again. After
@@ -37,10 +38,10 @@ export async function inCallersTransaction<T>(
   if (handle === undefined) return await run(session)
   handle.writes.add()
   const given = repeat?.id === undefined ? [] : [{ id: repeat.id }]
-  return await handle.own(
-    run,
-    repeat && { ...repeat, call: { database: '', collection: '', method: doing, given, at: 1 } },
-  )
+  const call = { database: '', collection: '', method: doing, given, at: 1 }
+  return await handle.own(run, repeat && { ...repeat, call }).catch((error: unknown) => {
+    throw markIfOfGuard(error, doing)
+  })
 }
 
 /** Notes that a job or a message of the work is in its transaction. The store's own records do not count. */
@@ -52,7 +53,9 @@ export function noteChange(tx: unknown): void {
 /** @throws {OnceError} NOT_A_TRANSACTION. */
 export async function sessionOf(tx: unknown): Promise<MongoSession> {
   const handle = handleBehind(tx)
-  await handle?.opened()
+  await handle?.opened().catch((error: unknown) => {
+    throw markIfOfGuard(error, 'start or once.in')
+  })
   // While a call waits for a document, the driver's session is between two transactions.
   if (handle !== undefined) return handle.lent
   const session = tx as Partial<MongoSession> | null | undefined

@@ -90,15 +90,14 @@ export class Handle {
 
   /** The session for the work and its libraries. */
   get lent(): MongoSession {
-    this.#lent ??= this.lend()
+    this.#lent ??= this.adopt(lentSession(this.#session, this))
     return this.#lent
   }
 
-  /** Another view of the session, for a transaction that the work starts. */
-  lend(): MongoSession {
-    const lent = lentSession(this.#session, this)
-    handles.set(lent, this)
-    return lent
+  /** Lets this session stand for the transaction, as in `once.in(session)`. */
+  adopt(session: MongoSession): MongoSession {
+    handles.set(session, this)
+    return session
   }
 
   open(): void {

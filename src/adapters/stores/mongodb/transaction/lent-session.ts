@@ -76,9 +76,6 @@ export function lentSession(session: MongoSession & Internals, lender: Lender, m
       if (member === 'serverSession' && mayWrite) lender.writes.add()
       return own[member] ?? (Reflect.get(target, member) as unknown)
     },
-    // Mongoose keeps the documents of one transaction under a symbol of its session.
-    set: (target, member, value) => Reflect.set(typeof member === 'symbol' ? own : target, member, value),
-    deleteProperty: (target, member) => Reflect.deleteProperty(typeof member === 'symbol' ? own : target, member),
   })
   return lent
 }

@@ -77,6 +77,8 @@ export async function openTransaction<Verdict extends AnyVerdict, Record>(
 
 class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTransaction<MongoTx, Verdict, Record> {
   readonly tx: MongoTx
+  readonly endedByWorkHint: string =
+    'MongoDB has no savepoints, so abortTransaction() after a write undoes the whole work. Respond with an error after it, or check before you write.'
   readonly #host: TransactionHost
   readonly #guard: MongoGuard<Verdict, Record>
   readonly #own: Session

@@ -1,0 +1,132 @@
+/**
+ * Calls of Mongoose in a work: sent in its transaction, sent after its end, or refused by name.
+ *
+ * @module
+ */
+
+import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/running.ts'
+import { OnceError } from '../../../../shared/errors.ts'
+import { nextTurn } from '../../../../shared/timer.ts'
+import { classify, codeOf, failureOf, nameOf } from '../connection/classify.ts'
+import type { CallOptions } from '../driver.ts'
+import { BUILDERS, type Call, type Method, withSession } from './bound-collection.ts'
+import { type Handle, handleBehind } from './handle.ts'
+import { markIfOfGuard } from './unawaited.ts'
+import { isWrite } from './writes.ts'
+
+export interface Joined {
+  readonly work: WorkInTransaction
+  readonly handle: Handle
+}
+
+/** A transaction has its own. Mongoose leaves out those of the schema only if it sees the session. */
+const CONCERNS = ['readConcern', 'writeConcern', 'w', 'j', 'wtimeout']
+/** The methods of cursors and bulk builders that send commands. Iterators and streams call `next`. */
+const SENDERS = ['toArray', 'next', 'tryNext', 'hasNext', 'explain', 'execute']
+const NOT_SUPPORTED_IN_TRANSACTION = 263
+
+/** The work around the caller, if its transaction is on this client. */
+export function joinedOn(client: unknown): Joined | undefined {
+  const work = workInTransaction()
+  const handle = handleBehind(work?.tx)
+  return work !== undefined && handle !== undefined && handle.client === client ? { work, handle } : undefined
+}
+
+export function sendJoined(joined: Joined, asked: Call): unknown {
+  const call = joined.handle.isClosed ? forLater(joined, asked) : forTransaction(asked)
+  const fail = (error: unknown): never => {
+    const name = `${call.collection || 'connection'}.${call.method}`
+    throw markIfOfGuard(refusalFor(error, name, joined.handle) ?? error, name)
+  }
+  return BUILDERS.has(call.method) ? build(joined, call, fail) : send(joined, call).catch(fail)
+}
+
+function forTransaction(call: Call): Call {
+  const given = [...call.given]
+  const options = Object.entries(given[call.at] ?? {}).filter(([name]) => !CONCERNS.includes(name))
+  // The driver refuses a query if it, its schema or the client prefers another member.
+  given[call.at] = { ...Object.fromEntries(options), readPreference: 'primary' }
+  return { ...call, given }
+}
+
+/** A late call keeps its session only for a transaction of the application. */
+function forLater({ handle }: Joined, call: Call): Call {
+  const session = (call.given[call.at] as CallOptions | undefined)?.session
+  if (session !== handle.lent && session?.inTransaction() === true) return call
+  return { ...call, given: withSession(call.given, call.at, undefined) }
+}
+
+function send(joined: Joined, call: Call): Promise<unknown> {
+  const { handle } = joined
+  if (handle.isClosed) return awaitEnd(joined, call).then(() => call.apply(call.given))
+  if (call.collection !== '') return handle.send(call)
+  // The `bulkWrite` of a connection makes ids and runs validators, so it cannot be repeated.
+  handle.writes.add()
+  return handle.call(async (session) => await call.apply(withSession(call.given, call.at, session)))
+}
+
+function build(joined: Joined, call: Call, fail: (error: unknown) => never): unknown {
+  const { handle } = joined
+  const isLate = handle.isClosed
+  const made = (isLate ? call.apply(call.given) : handle.build(call)) as Record<string, Method | undefined>
+  // Mongoose reads a cursor with `toArray`, a moment after it has made it.
+  if (!isLate) void handle.awaitAtEnd(nextTurn())
+  /** The driver's methods call each other, and the handle must see their errors as they are. */
+  let isSending = false
+  for (const name of SENDERS) {
+    const plain = made[name]
+    if (plain === undefined) continue
+    made[name] = async (...given) => {
+      const run = async () => await Reflect.apply(plain, made, given)
+      if (isSending) return await run()
+      isSending = true
+      try {
+        if (isLate) await awaitEnd(joined, call)
+        return await (!isLate && name === 'execute' ? handle.call(run) : run())
+      } catch (error) {
+        // The server refuses `explain` without ending the transaction.
+        if (!isLate && name !== 'explain') handle.failed(error)
+        return fail(error)
+      } finally {
+        // The handle may read the cursor again, after a conflict.
+        isSending = name === 'toArray'
+      }
+    }
+  }
+  return made
+}
+
+/** The server's own errors do not say that the guard has started the transaction, or how to leave it. */
+function refusalFor(cause: unknown, name: string, { failure }: Handle): OnceError | undefined {
+  if (codeOf(cause) === NOT_SUPPORTED_IN_TRANSACTION) {
+    return new OnceError('NOT_A_TRANSACTION', `MongoDB does not allow this ${name} in the guarded transaction`, {
+      cause,
+      hint: 'Use outside() for writes to capped and time-series collections, $unionWith, $merge, $out and explain.',
+    })
+  }
+  if (classify(cause) !== 'aborted' || failure === undefined || failureOf(failure) !== 'other') return undefined
+  const message = `${name} came after a call that failed with ${nameOf(failure)}, so MongoDB had rolled everything back`
+  const hint = 'Avoid that error: read first, or use an upsert. Use outside() for a call that must follow it.'
+  return new OnceError('NOT_A_TRANSACTION', message, { cause: failure, hint })
+}
+
+async function awaitEnd(joined: Joined, call: Call): Promise<void> {
+  if (!isWrite(call)) return await joined.handle.ended()
+  await admitLate(joined)
+  joined.work.reportLateWrite?.()
+}
+
+/**
+ * Waits for the end of the transaction. If it was not committed, its retry sends the call again, so that must not commit by
+ * itself. A route that has refused its request is the exception: its late writes are usually a log of the refusal.
+ */
+async function admitLate({ work, handle }: Joined): Promise<void> {
+  await handle.ended()
+  const isRefusal = work.allowsLateQueries === true && !handle.isCutOff && failureOf(handle.failure) === 'other'
+  if (handle.isCommitted || isRefusal) return
+  throw new OnceError(
+    'NOT_A_TRANSACTION',
+    'A write was not sent: the request, message or step that started it has failed or was cut off, and a retry would repeat it',
+    { hint: 'Await all writes, for instance with Promise.allSettled(). Start independent tasks with outside().' },
+  )
+}

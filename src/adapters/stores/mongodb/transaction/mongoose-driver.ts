@@ -1,0 +1,58 @@
+/**
+ * The driver below Mongoose: calls that pass no joined model, such as those on `connection.db`.
+ *
+ * They join if the work has started their session (./mongoose-session.ts). Other writes commit by themselves, and get a warning.
+ *
+ * @module
+ */
+
+import type { CallOptions, MongoSession } from '../driver.ts'
+import { PREFIX } from '../schema/declaration.ts'
+import { BUILDERS, CALLS, type Method } from './bound-collection.ts'
+import { joinedOn, sendJoined } from './mongoose-calls.ts'
+import { starters } from './mongoose-session.ts'
+import { isWrite } from './writes.ts'
+
+export type DriverClasses = Record<'Collection' | 'Db' | 'MongoClient', { readonly prototype: object }>
+
+/** Only a collection has the names. */
+interface Receiver {
+  readonly client?: unknown
+  readonly dbName?: string
+  readonly collectionName?: string
+}
+
+export function watchDriver({ Collection, Db, MongoClient }: DriverClasses): void {
+  for (const [name, at] of [...CALLS, ...BUILDERS]) watch(Collection.prototype, String(name), at)
+  watch(Db.prototype, 'command', 1)
+  watch(MongoClient.prototype, 'bulkWrite', 1)
+}
+
+function watch(prototype: object, method: string, at: number): void {
+  const plain = Reflect.get(prototype, method) as Method | undefined
+  if (plain === undefined) return
+  Reflect.set(prototype, method, function (this: Receiver, ...given: unknown[]) {
+    const apply = (all: readonly unknown[]) => Reflect.apply(plain, this, all)
+    const { client, dbName: database = '', collectionName: collection = '' } = this
+    const session = (given[at] as CallOptions | undefined)?.session
+    const starter = session == null ? undefined : starters.get(session)
+    if (starter?.handle.isCommitted === false)
+      return sendJoined(starter, { database, collection, method, given, at, apply })
+    if (collection !== '' && !collection.startsWith(PREFIX) && isWrite({ method, given }))
+      warnIfBeside(client, collection, session)
+    return apply(given)
+  })
+}
+
+function warnIfBeside(client: unknown, collection: string, session: MongoSession | undefined): void {
+  const joined = joinedOn(client)
+  if (joined === undefined || joined.handle.isClosed) return
+  // The store has several views of its session, which share this member.
+  if (session != null && Reflect.get(session, 'transaction') === Reflect.get(joined.handle.lent, 'transaction')) return
+  joined.work.origin?.reporter.report(
+    'pool-beside-transaction',
+    `A write to ${collection} went through connection.db or a session from elsewhere, so it is not part of the guarded transaction and a retry repeats it: ` +
+      'use a model or connection.collection(), call mongoose.startSession() inside the handler, or use outside() if this is intended',
+    collection,
+  )
+}
