@@ -3,35 +3,53 @@ import { randomUUID } from 'node:crypto'
 import { once as eventOf } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import express from 'express'
-import type { Db } from 'mongodb'
+import type { Collection, Db } from 'mongodb'
 import { expect, onTestFinished } from 'vitest'
 import { idempotency, onceOf } from '../../../src/adapters/frameworks/express/index.ts'
 import { type MongoOptions, mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
-import { createOnce } from '../../../src/index.ts'
+import { createOnce, type Once } from '../../../src/index.ts'
 import { sharedMongo } from '../mongodb.ts'
 import { mongoShop, type ShopTx } from './mongodb-shop.ts'
 
 export type Checkout = (tx: ShopTx, customer: number) => Promise<unknown>
-export type Stall = Awaited<ReturnType<typeof openStall>>
+type Post = (customer?: number, signal?: AbortSignal | null) => Promise<number>
+
+export interface Stall {
+  readonly once: Once<ShopTx>
+  /** Returns a function that posts, and returns the status. */
+  readonly route: (checkout: Checkout, name?: string) => Post
+  readonly warning: (code: string) => string | undefined
+  readonly errors: readonly unknown[]
+}
+
+export interface Market {
+  readonly db: Db
+  /** The names of the commands in transactions. */
+  readonly commands: readonly string[]
+  readonly stall: (options?: MongoOptions) => Promise<Stall>
+  readonly sold: (id: number) => Promise<number | undefined>
+  /** Resolves after so many rollbacks, with which waits begin. */
+  readonly waiting: (count: number) => Promise<void>
+}
 
 export const PATIENT = { timeout: 60_000 }
 export const SELL = { $inc: { sold: 1 } }
-export const range = (length: number) => Array.from({ length }, (_, index) => index)
-export const products = (on: Pick<Db, 'collection'>) => on.collection<{ _id: number; sold: number }>('products')
+export const range = (length: number): number[] => Array.from({ length }, (_, index) => index)
+export const products = (on: Pick<Db, 'collection'>): Collection<{ _id: number; sold: number }> =>
+  on.collection('products')
 
 /** Three ways to sell a product: the handler sees nothing of it, sees it in the write, or reads it first. */
-export const sell = (tx: ShopTx, _id: number) => products(tx).updateOne({ _id }, SELL)
-export const take = (tx: ShopTx, _id: number) => products(tx).findOneAndUpdate({ _id }, SELL)
+export const sell = (tx: ShopTx, _id: number): Promise<unknown> => products(tx).updateOne({ _id }, SELL)
+export const take = (tx: ShopTx, _id: number): Promise<unknown> => products(tx).findOneAndUpdate({ _id }, SELL)
 export async function save(tx: ShopTx, _id: number): Promise<void> {
   const product = await products(tx).findOne({ _id })
   await products(tx).updateOne({ _id }, { $set: { sold: Number(product?.sold) + 1 } })
 }
 
-export async function mongoMarket(url = sharedMongo) {
+export async function mongoMarket(url: string | undefined = sharedMongo): Promise<Market> {
   const { db, client } = await mongoShop(url, { monitorCommands: true })
   const all = range(8).map((_id) => ({ _id, sold: 0 }))
   await products(db).insertMany(all, { writeConcern: { w: 'majority' } })
-  /** The names of the commands in transactions. */
   const commands: string[] = []
   client.on('commandStarted', ({ commandName, command }) => 'autocommit' in command && commands.push(commandName))
   const rollbacks = () => commands.filter((name) => name === 'abortTransaction').length
@@ -40,12 +58,11 @@ export async function mongoMarket(url = sharedMongo) {
     commands,
     stall: (options?: MongoOptions) => openStall(db, options),
     sold: async (_id: number) => (await products(db).findOne({ _id }))?.sold,
-    /** A wait begins with a rollback. */
     waiting: (count: number) => expect.poll(rollbacks, PATIENT).toBeGreaterThanOrEqual(count),
   }
 }
 
-async function openStall(db: Db, options?: MongoOptions) {
+async function openStall(db: Db, options?: MongoOptions): Promise<Stall> {
   const warnings: { code: string; message: string }[] = []
   const errors: unknown[] = []
   const store = mongodb(db, { answerTimeoutMs: 60_000, deadAfterMs: 60_000, ...options })
@@ -57,7 +74,6 @@ async function openStall(db: Db, options?: MongoOptions) {
     server.close().closeAllConnections()
     await once.close()
   })
-  /** Returns a function that posts, and returns the status. */
   function route(checkout: Checkout, name = 'orders') {
     const guard = idempotency(once, { scope: () => 'shop', timeoutMs: 60_000, onError: (error) => errors.push(error) })
     app.post(`/${name}`, guard, (req, res) =>
