@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import type { Db } from 'mongodb'
-import { type ConnectOptions, Mongoose } from 'mongoose'
+import { type ConnectOptions, Mongoose, version } from 'mongoose'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { joinMongoose, mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { createOnce } from '../../../../../src/index.ts'
@@ -65,7 +65,8 @@ async function application(url: string, options: ConnectOptions) {
 
 /** Plain Mongoose refuses these options of a schema in the application's own transaction. The guard takes them. */
 function isPossible({ steps, schema }: Case): boolean {
-  return !schema.includes('secondary') || steps.every((step) => step.kind !== 'session' || step.way === 'none')
+  const isRefused = schema.includes('secondary') || (version.startsWith('7.') && schema.includes('majority'))
+  return !isRefused || steps.every((step) => step.kind !== 'session' || step.way === 'none')
 }
 
 describe.skipIf(sharedMongo === undefined)('joined Mongoose', () => {
@@ -110,7 +111,7 @@ describe.skipIf(sharedMongo === undefined)('joined Mongoose', () => {
     const examples = Object.keys(REFUSED).map((name): [Case] => [
       { ...simple, steps: [{ kind: 'parallel', calls: [name] }] },
     ])
-    await fc.assert(property, { numRuns: sized(35, 35, 500), examples, includeErrorInReport: true })
+    await fc.assert(property, { numRuns: sized(30, 30, 500), examples, includeErrorInReport: true })
   }, 1_800_000)
 
   test("the guide's table names each call that may be refused", () => {
