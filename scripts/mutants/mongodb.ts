@@ -8,6 +8,8 @@ const CONTENDED_ROUTES = 'test/adapters/stores/mongodb/contention/routes.release
 const CONTENDED_WORKS = 'test/adapters/stores/mongodb/contention/works.release.test.ts'
 const MONGOOSE = 'test/adapters/stores/mongodb/mongoose.release.test.ts'
 const UNAWAITED = 'test/adapters/stores/mongodb/unawaited.release.test.ts'
+const LIVING = 'test/adapters/stores/mongodb/heartbeat/living.release.test.ts'
+const SESSIONS = 'test/adapters/stores/mongodb/heartbeat/sessions.release.test.ts'
 const JOB_CASES = 'test/tools/conformance/mongodb-job.heavy.test.ts'
 
 export const mongodbMutants: readonly Mutant[] = [
@@ -65,6 +67,20 @@ export const mongodbMutants: readonly Mutant[] = [
       'their rollback ends the whole',
     ],
     'mongodb-half-transaction-commits': ['return isHalf ?', 'return false ?', MONGOOSE, 'and ends late'],
+  }),
+  ...inFile(`${STORE}/connection/heartbeat/watch.ts`, {
+    'mongodb-kills-empty-list': ['killSessions.length > 0', 'dead.length > 0', SESSIONS, 'lists none'],
+  }),
+  ...inFile(`${STORE}/connection/heartbeat/documents.ts`, {
+    'mongodb-limit-not-raised': [
+      'Math.max(one.deadAfterMs, raisedMs)',
+      'one.deadAfterMs',
+      LIVING,
+      'blocks its event loop',
+    ],
+  }),
+  ...inFile(`${STORE}/connection/heartbeat/heartbeat.ts`, {
+    'mongodb-killed-call-is-final': ['this.#lapses += 1', 'this.#lapses += 0', LIVING, 'stores no refusal'],
   }),
   ...inFile(`${STORE}/outbox/calls.ts`, {
     'mongodb-relay-without-majority': ["level: 'snapshot'", "level: 'local'", MAJORITY, 'the relay does not read'],

@@ -108,6 +108,11 @@ export async function runningOperations(url: string): Promise<string> {
   }
 }
 
+/** Whether a command that a test has seen comes from the heartbeat, which sends at any time. */
+export function isOfHeartbeat(command: Document): boolean {
+  return Object.values(command)[0] === HEARTBEATS
+}
+
 /** The names of our collections that hold data of processes. */
 export async function ownCollections(db: Db): Promise<string[]> {
   const all = await db.listCollections({}, { nameOnly: true }).toArray()

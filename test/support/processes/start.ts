@@ -11,6 +11,8 @@ export interface Started<Given extends Calls<Given>> {
   ask<Name extends keyof Given>(name: Name, ...values: Parameters<Given[Name]>): Promise<unknown>
   /** With SIGKILL. The end of the test does it too. */
   kill(): Promise<void>
+  /** The exit code and the signal. */
+  readonly exited: Promise<unknown[]>
 }
 
 export async function startProgram<Given extends Calls<Given>>(
@@ -29,6 +31,7 @@ export async function startProgram<Given extends Calls<Given>>(
   await answer()
   return {
     kill,
+    exited,
     ask(...call) {
       child.send(call)
       return answer()

@@ -15,7 +15,9 @@ describe.skipIf(installedServer('mongodb') === undefined)('doctor on MongoDB', (
   test('passes a healthy database, and finds missing rights, a dropped index and commits without the journal', async () => {
     const { url, db, client } = await freshDatabase(mongo.url)
     const { out } = await doctor(url)
-    expect(out).toContain('Passed: connection, schema, durability, rights, heartbeats, purge, clocks.\nNot checked: transactions.')
+    expect(out).toContain(
+      'Passed: connection, schema, durability, rights, heartbeats, purge, clocks.\nNot checked: transactions.',
+    )
 
     // The server lets everyone in, but it shows the rights of a user who has logged in.
     for (const role of ['read', 'readWrite']) await db.command({ createUser: role, pwd: 'secret', roles: [role] })

@@ -74,7 +74,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('faults of MongoDB', (
     expect(await orders()).toBe(1)
   })
 
-  test("a killed process holds its key until the server's limit, and then the retry writes once", async () => {
+  test('the retry of a killed process gets its key, and writes once', async () => {
     const { url, once, orders } = await mongoShop(server.url)
     const program = `
       import { MongoClient } from 'mongodb'
@@ -86,7 +86,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('faults of MongoDB', (
         process.kill(process.pid, 'SIGKILL')
       })`
     const primary = await server.primary()
-    await primary.admin({ setParameter: 1, transactionLifetimeLimitSeconds: 5 })
+    await primary.admin({ setParameter: 1, transactionLifetimeLimitSeconds: 600 })
     const child = spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', program, url], {
       stdio: 'inherit',
     })

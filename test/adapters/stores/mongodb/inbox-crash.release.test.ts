@@ -8,7 +8,7 @@ import { markId } from '../../../../src/domain/inbox/message/identity.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { deliveryOf, markOf } from '../../../../tools/conformance/store/inbox-setup.ts'
 import { eventually } from '../../../support/eventually.ts'
-import { freshDatabase } from '../../../support/mongodb.ts'
+import { freshDatabase, isOfHeartbeat } from '../../../support/mongodb.ts'
 import { programOf } from '../../../support/processes/program.ts'
 import { consume } from '../../../support/scenes/consume.ts'
 import { installedServer } from '../../../support/services/installed.ts'
@@ -33,7 +33,7 @@ withMongo(
         const client = new MongoClient(url, { monitorCommands: true })
         onTestFinished(() => client.close())
         const commands: string[] = []
-        client.on('commandStarted', ({ commandName }) => commands.push(commandName))
+        client.on('commandStarted', ({ commandName, command }) => isOfHeartbeat(command) || commands.push(commandName))
         const run = await consume(createOnce({ store: mongodb(client.db()), quiet: true }), {
           name,
           ...options,

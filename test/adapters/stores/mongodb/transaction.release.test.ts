@@ -5,7 +5,7 @@ import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { OPERATIONS } from '../../../../src/adapters/stores/mongodb/operation/documents.ts'
 import { createOnce, rejected } from '../../../../src/index.ts'
 import { Latch } from '../../../support/http/latch.ts'
-import { advance, sharedMongo, sharedShards } from '../../../support/mongodb.ts'
+import { advance, isOfHeartbeat, sharedMongo, sharedShards } from '../../../support/mongodb.ts'
 import { mongoShop, ORDER, onceOn, placeOrder, type ShopTx } from '../../../support/scenes/mongodb-shop.ts'
 
 /** It cannot pass on our error for a late command, and fails with one of its own. */
@@ -200,9 +200,9 @@ describe.skipIf(sharedMongo === undefined)('records', () => {
     const { client, once } = await mongoShop(sharedMongo, { ...options, monitorCommands: true })
     await once.transaction({ ...ORDER, key: randomUUID() }, () => 'after the check of the deployment')
     const sent: unknown[] = []
-    client.on('commandStarted', ({ commandName, command }) =>
-      sent.push([commandName, command['readConcern']?.level, command['writeConcern']?.w]),
-    )
+    client.on('commandStarted', ({ commandName, command }) => {
+      if (!isOfHeartbeat(command)) sent.push([commandName, command['readConcern']?.level, command['writeConcern']?.w])
+    })
     const work = async ({ tx }: { tx: ShopTx }) => (await tx.collection('stock').findOne())?.['sku']
     await once.transaction(ORDER, work)
     expect(sent.splice(0)).toEqual([

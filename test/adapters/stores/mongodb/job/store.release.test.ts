@@ -22,6 +22,7 @@ import {
 } from '../../../../../tools/conformance/store/job-setup.ts'
 import { openOn } from '../../../../support/harnesses/mongodb.ts'
 import {
+  isOfHeartbeat,
   openDatabase,
   ownCollections,
   sharedMongo,
@@ -205,6 +206,7 @@ describe.skipIf(sharedMongo === undefined).each([
     }
     const reads: CommandStartedEvent['command'][] = []
     const listen = ({ commandName, command }: CommandStartedEvent) => {
+      if (isOfHeartbeat(command)) return
       if (commandName === 'find' || commandName === 'aggregate') reads.push(command)
     }
     database.client.on('commandStarted', listen)

@@ -31,7 +31,10 @@ export function heartbeatOf(db: DriverDb, settings?: HeartbeatSettings): Heartbe
  * Returns `source`, which now also starts the heartbeat. A timer does so without any call of the store, because after a
  * restart the requests that wait for a dead transaction may all be unguarded.
  */
-export function withHeartbeat(source: () => DriverDb | undefined, settings: HeartbeatSettings): () => DriverDb | undefined {
+export function withHeartbeat(
+  source: () => DriverDb | undefined,
+  settings: HeartbeatSettings,
+): () => DriverDb | undefined {
   const starting = () => {
     const db = source()
     if (!isOpen(db)) return db

@@ -38,7 +38,8 @@ export class Sessions {
     this.#client = client
     const fits = 'sessionPool' in sample && 'explicit' in sample && sample.serverSession !== undefined
     this.#ServerSession = fits ? (sample.serverSession.constructor as new () => ServerSession) : undefined
-    if (!fits) reportChangedLibrary("MongoDB's driver has changed its pool of sessions, so a dead process keeps its documents")
+    if (!fits)
+      reportChangedLibrary("MongoDB's driver has changed its pool of sessions, so a dead process keeps its documents")
   }
 
   get hasOpen(): boolean {

@@ -39,7 +39,9 @@ export class Watch {
 
   /** @param isBeating - Whether the server stores the beats of this process. */
   async look(isBeating: boolean, reporter: Reporter | undefined): Promise<void> {
-    const overdue = (await this.#read()).filter(({ looks, silentMs, limitMs }) => looks >= LOOKS_MIN && silentMs > limitMs)
+    const overdue = (await this.#read()).filter(
+      ({ looks, silentMs, limitMs }) => looks >= LOOKS_MIN && silentMs > limitMs,
+    )
     const isStale = ({ silentMs, limitMs }: Suspect) => silentMs > limitMs + SILENCE_MS_MAX
     const due = overdue.filter((one) => one.endedAtLook === undefined && !isStale(one))
     const dead = await this.#deadAmong(due, isBeating)
