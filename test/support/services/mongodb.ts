@@ -30,6 +30,8 @@ export interface MongoDeployment {
   readonly members: readonly MongoMember[]
   /** Waits until a living member takes writes. */
   primary(): Promise<MongoMember>
+  /** Starts another mongos of a sharded deployment, and returns its address. */
+  addRouter(): Promise<string>
   stop(): Promise<void>
 }
 
@@ -79,7 +81,14 @@ export async function startMongo(
     await primaryOf(members)
     return members
   }
-  const deployment = (url: string, members: Server[]) => ({ url, members, primary: () => primaryOf(members), stop })
+  const startRouter = (config: Server[]) => start('mongos', `--configdb=config/${hostsOf(config)}`)
+  const deployment = (url: string, members: Server[], config: Server[] = []) => ({
+    url,
+    members,
+    primary: () => primaryOf(members),
+    addRouter: async () => `mongodb://${hostsOf([await startRouter(config)])}/`,
+    stop,
+  })
   try {
     if (shape === 'standalone') {
       const server = await start('mongod', ...settings)
@@ -94,9 +103,9 @@ export async function startMongo(
       set('shard0', 1, '--shardsvr'),
       set('shard1', 1, '--shardsvr'),
     ])
-    const router = await start('mongos', `--configdb=config/${hostsOf(config)}`)
+    const router = await startRouter(config)
     for (const [index, shard] of shards.entries()) await router.admin({ addShard: `shard${index}/${hostsOf(shard)}` })
-    return deployment(`mongodb://${hostsOf([router])}/`, shards.flat())
+    return deployment(`mongodb://${hostsOf([router])}/`, shards.flat(), config)
   } catch (error) {
     await stop()
     throw error
