@@ -7,7 +7,8 @@ export const SCHEMA_OPTIONS = {
   readConcern: { readConcern: { level: 'local' } },
   secondary: { read: 'secondaryPreferred' },
   optimistic: { optimisticConcurrency: true },
-  timestamps: { timestamps: { currentTime: (): Date => new Date(0) } },
+  // The `bulkWrite` of Mongoose 7 takes `updatedAt` from the real clock.
+  timestamps: { timestamps: { updatedAt: false, currentTime: (): Date => new Date(0) } },
   collation: { collation: { locale: 'en', strength: 2 } },
   versionKey: { versionKey: 'version' },
   unbuffered: { bufferCommands: false },
