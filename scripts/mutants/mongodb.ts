@@ -10,9 +10,27 @@ const MONGOOSE = 'test/adapters/stores/mongodb/mongoose.release.test.ts'
 const UNAWAITED = 'test/adapters/stores/mongodb/unawaited.release.test.ts'
 const LIVING = 'test/adapters/stores/mongodb/heartbeat/living.release.test.ts'
 const SESSIONS = 'test/adapters/stores/mongodb/heartbeat/sessions.release.test.ts'
+const ROUTERS = 'test/adapters/stores/mongodb/cluster-time.release.test.ts'
 const JOB_CASES = 'test/tools/conformance/mongodb-job.heavy.test.ts'
 
 export const mongodbMutants: readonly Mutant[] = [
+  ...inFile(`${STORE}/connection/cluster-time.ts`, {
+    'mongodb-time-stays-at-one-router': [
+      'gossiping.advanceClusterTime(answer.time)',
+      '',
+      ROUTERS,
+      'every kind of handler',
+    ],
+    'mongodb-silent-shard-ignored': ['return false', 'return true', ROUTERS, 'stores nothing if it misses its order'],
+  }),
+  ...inFile(`${STORE}/schema/check.ts`, {
+    'mongodb-sparse-index-suffices': [
+      'present.sparse === true',
+      'false',
+      'test/adapters/stores/mongodb/atlas.release.test.ts',
+      'the sparse indexes',
+    ],
+  }),
   ...inFile(`${STORE}/transaction/transaction.ts`, {
     'mongodb-verdict-without-majority': [
       "(await this.#own.commit()) === 'unresolved'",
