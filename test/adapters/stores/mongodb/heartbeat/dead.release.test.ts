@@ -1,3 +1,4 @@
+import type { ObjectId } from 'mongodb'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../../../../support/eventually.ts'
 import { failCommand, openDatabase } from '../../../../support/mongodb.ts'
@@ -15,17 +16,20 @@ import { installedServer } from '../../../../support/services/installed.ts'
 import { type MongoDeployment, startMongo } from '../../../../support/services/mongodb.ts'
 import { doctor } from '../../../../tools/cli/doctor.ts'
 
+/** Waiting writers take turns with the tickets, so only a long queue delays a beat for seconds. */
+const WRITERS = 400
+
 describe.skipIf(installedServer('mongodb') === undefined)('a dead process on MongoDB', () => {
   let server: MongoDeployment
   beforeAll(async () => {
-    const tickets = { storageEngineConcurrentWriteTransactions: 8 }
+    const tickets = { storageEngineConcurrentWriteTransactions: 5 }
     server = await startMongo('one', { ...NO_SWEEP, ...tickets })
   })
   afterAll(() => server.stop())
 
   /** The process of a test has no store on this database, apart from its watchers. */
   async function unwatched() {
-    const { db, url, client } = await openDatabase(server.url)
+    const { db, url, client } = await openDatabase(server.url, { maxPoolSize: WRITERS })
     const first = await watcherAt(url)
     await first.once.migrate()
     await first.db.client.close()
@@ -46,12 +50,14 @@ describe.skipIf(installedServer('mongodb') === undefined)('a dead process on Mon
 
   test('is ended while waiting writes hold all tickets, and three living processes commit', async () => {
     const shop = await unwatched()
-    const start = () => holderAt(shop.url, 5_000)
+    const stock = shop.db.collection('stock')
+    const [_id] = (await stock.distinct('_id')) as [ObjectId]
+    const start = () => holderAt(shop.url, 8_000)
     const [dead, ...living] = await Promise.all([start(), start(), start(), start()])
     await Promise.all(living.map((holder, index) => holder.ask('hold', `jam-${index}`)))
     await dead.ask('hold', 'tea')
     await dead.kill()
-    await Promise.all(Array.from({ length: 40 }, () => viewTea(shop)))
+    await Promise.all(Array.from({ length: WRITERS }, () => stock.updateOne({ _id }, { $inc: { views: 1 } })))
     expect(await Promise.all(living.map((holder) => holder.ask('release')))).toEqual(['stored', 'stored', 'stored'])
   })
 

@@ -14,13 +14,13 @@ import { unavailable } from '../errors.ts'
 
 const FIRST_ANSWER_MS = 500
 const SECOND_ANSWER_MS = 4_000
-/** Writes that wait for a ticket of the server must not pile up in the second client. */
-export const WRITE_BOUND = { maxTimeMS: 3_000 } as const
+/** Writes that wait for a ticket must not pile up. But a beat outlasts its `send`, so that the server always shows one waiting. */
+export const WRITE_BOUND = { maxTimeMS: 10_000 } as const
 const SECOND_IDLE_MS = 30_000
 export const OUTSIDE_STABLE_API = 323
 
 /** The pool has room for the reads and for `killSessions` while writes wait. */
-const SECOND = { minPoolSize: 0, maxPoolSize: 8, serverSelectionTimeoutMS: SECOND_ANSWER_MS, socketTimeoutMS: 10_000 }
+const SECOND = { minPoolSize: 0, maxPoolSize: 16, serverSelectionTimeoutMS: SECOND_ANSWER_MS, socketTimeoutMS: 15_000 }
 /** The options of a client that decide where it connects, and which server it trusts. */
 const TO_CONNECT =
   /^(tls|proxy|autoSelectFamily)|^(ca|cert|crl|key|pfx|passphrase|ciphers|secureContext|secureProtocol|servername|checkServerIdentity|rejectUnauthorized|family|lookup|localAddress|directConnection|replicaSet|appName)$/
