@@ -70,6 +70,7 @@ describe.skipIf(installedServer('mongodb') === undefined)("Atlas's defaults", ()
     await (await store.contents?.())?.audit({
       act: 'message.read',
       subjects: ['m-1'],
+      detail: '{}',
       actor: undefined,
       reason: 'ticket 7',
     })

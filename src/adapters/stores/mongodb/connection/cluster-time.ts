@@ -46,7 +46,8 @@ export class ClusterTime {
   async catchUp(session: MongoSession): Promise<boolean> {
     if (!this.isSharded) return true
     const { db, answerTimeoutMs } = this.#source
-    this.#next ??= this.#last = detached(() => this.#last.then(() => this.#ask(db)))
+    this.#next ??= detached(() => this.#last.then(() => this.#ask(db)))
+    this.#last = this.#next
     // The caller's time limit also covers its first call.
     const waited = await bounded(this.#next, Math.min(this.#isSilent ? SILENT_WAIT_MS : WAIT_MS, answerTimeoutMs / 2))
     const answer = waited.kind === 'done' ? waited.value : NO_ANSWER
