@@ -34,7 +34,7 @@ export class Session {
     this.#boundMs = boundMs
     this.#heartbeat = heartbeatOf(db)
     const { session, listing } = this.#heartbeat.startSession()
-    this.#own = session
+    this.#own = withSharedRollback(session)
     this.#listing = listing
     this.#lapsesBefore = this.#heartbeat.lapses()
     this.#start()
@@ -112,4 +112,17 @@ export class Session {
       readPreference: 'primary',
     })
   }
+}
+
+/** `client.close()` rolls back too. In the driver 5, the second of two concurrent rollbacks ends the process. */
+function withSharedRollback(session: MongoSession): MongoSession {
+  const abort = session.abortTransaction.bind(session)
+  let aborting: Promise<unknown> | undefined
+  session.abortTransaction = (...given) => {
+    aborting ??= abort(...given).finally(() => {
+      aborting = undefined
+    })
+    return aborting
+  }
+  return session
 }

@@ -9,6 +9,7 @@ import { hasLabel } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
 import { handleBehind, type Repeat } from './handle.ts'
+import { refusalFor } from './refusals.ts'
 import { markIfOfGuard } from './unawaited.ts'
 
 /**
@@ -40,7 +41,7 @@ export async function inCallersTransaction<T>(
   const given = repeat?.id === undefined ? [] : [{ id: repeat.id }]
   const call = { database: '', collection: '', method: doing, given, at: 1 }
   return await handle.own(run, repeat && { ...repeat, call }).catch((error: unknown) => {
-    throw markIfOfGuard(error, doing)
+    throw markIfOfGuard(refusalFor(error, doing, handle.failure) ?? error, doing)
   })
 }
 

@@ -7,10 +7,11 @@
 import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/running.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { nextTurn } from '../../../../shared/timer.ts'
-import { classify, codeOf, failureOf, nameOf } from '../connection/classify.ts'
+import { failureOf } from '../connection/classify.ts'
 import type { CallOptions } from '../driver.ts'
 import { BUILDERS, type Call, type Method, withSession } from './bound-collection.ts'
 import { type Handle, handleBehind } from './handle.ts'
+import { refusalFor } from './refusals.ts'
 import { markIfOfGuard } from './unawaited.ts'
 import { isWrite } from './writes.ts'
 
@@ -23,7 +24,6 @@ export interface Joined {
 const CONCERNS = ['readConcern', 'writeConcern', 'w', 'j', 'wtimeout']
 /** The methods of cursors and bulk builders that send commands. Iterators and streams call `next`. */
 const SENDERS = ['toArray', 'next', 'tryNext', 'hasNext', 'explain', 'execute']
-const NOT_SUPPORTED_IN_TRANSACTION = 263
 
 /** The work around the caller, if its transaction is on this client. */
 export function joinedOn(client: unknown): Joined | undefined {
@@ -36,7 +36,7 @@ export function sendJoined(joined: Joined, asked: Call): unknown {
   const call = joined.handle.isClosed ? forLater(joined, asked) : forTransaction(asked)
   const fail = (error: unknown): never => {
     const name = `${call.collection || 'connection'}.${call.method}`
-    throw markIfOfGuard(refusalFor(error, name, joined.handle) ?? error, name)
+    throw markIfOfGuard(refusalFor(error, name, joined.handle.failure) ?? error, name)
   }
   return BUILDERS.has(call.method) ? build(joined, call, fail) : send(joined, call).catch(fail)
 }
@@ -94,20 +94,6 @@ function build(joined: Joined, call: Call, fail: (error: unknown) => never): unk
     }
   }
   return made
-}
-
-/** The server's own errors do not say that the guard has started the transaction, or how to leave it. */
-function refusalFor(cause: unknown, name: string, { failure }: Handle): OnceError | undefined {
-  if (codeOf(cause) === NOT_SUPPORTED_IN_TRANSACTION) {
-    return new OnceError('NOT_A_TRANSACTION', `MongoDB does not allow this ${name} in the guarded transaction`, {
-      cause,
-      hint: 'Use outside() for writes to capped and time-series collections, $unionWith, $merge, $out and explain.',
-    })
-  }
-  if (classify(cause) !== 'aborted' || failure === undefined || failureOf(failure) !== 'other') return undefined
-  const message = `${name} came after a call that failed with ${nameOf(failure)}, so MongoDB had rolled everything back`
-  const hint = 'Avoid that error: read first, or use an upsert. Use outside() for a call that must follow it.'
-  return new OnceError('NOT_A_TRANSACTION', message, { cause: failure, hint })
 }
 
 async function awaitEnd(joined: Joined, call: Call): Promise<void> {

@@ -109,7 +109,7 @@ describe.skipIf(sharedMongo === undefined)('joined Mongoose', () => {
     })
     const simple = { schema: [], global: [], hooks: [], entry: 'route', client: 'usual', throws: false } as const
     const examples = Object.keys(REFUSED).map((name): [Case] => [
-      { ...simple, steps: [{ kind: 'parallel', calls: [name] }] },
+      { ...simple, steps: [{ kind: 'parallel', calls: [name] }, { kind: 'start' }] },
     ])
     await fc.assert(property, { numRuns: sized(30, 30, 500), examples, includeErrorInReport: true })
   }, 1_800_000)
