@@ -6,18 +6,21 @@ export interface CallersOptions {
   readonly ports: readonly number[]
   readonly history: History
   readonly random: () => number
-  /** Monotonic: when a caller gives its key up, which is a violation. */
-  readonly giveUpAt: () => number
+  /** Whether the run has stopped waiting for unfinished work. */
+  readonly givesUp: () => boolean
 }
 
 const ROUTES: readonly Route[] = ['order', 'order', 'charge', 'job']
 /** A caller does not wait for ever for a process that is stopped. */
 const ANSWER_MS = 6_000
+const SERVED_WITHIN_MS = 30_000
 
 export class Callers {
   readonly #options: CallersOptions
   /** Every key with the payload it was asked with first. */
   readonly keys: { readonly key: string; readonly route: Route; readonly payload: string }[] = []
+  /** How many final answers came. */
+  answers = 0
   #calls = 0
 
   constructor(options: CallersOptions) {
@@ -41,9 +44,26 @@ export class Callers {
     }
   }
 
+  /** Waits for the next final answer, but not for ever. */
+  async served(): Promise<void> {
+    const [before, giveUpAt] = [this.answers, performance.now() + SERVED_WITHIN_MS]
+    while (this.answers === before && performance.now() < giveUpAt) await pause(100)
+  }
+
+  /** Repeats every request, as a late retry: no answer may change. */
+  async repeatAll(callers: number): Promise<void> {
+    const repeats = [...this.keys]
+    const repeat = async () => {
+      for (let one = repeats.pop(); one !== undefined && !this.#options.givesUp(); one = repeats.pop()) {
+        await this.ask(one.key, one.route, one.payload)
+      }
+    }
+    await Promise.all(Array.from({ length: callers }, repeat))
+  }
+
   /** Asks until it is decided. */
   async ask(key: string, route: Route, payload: string): Promise<void> {
-    const { history, random, ports, giveUpAt } = this.#options
+    const { history, random, ports, givesUp } = this.#options
     for (;;) {
       const call = (this.#calls += 1)
       const port = ports[Math.floor(random() * ports.length)] as number
@@ -53,7 +73,8 @@ export class Callers {
         status === undefined ? 'open' : outcome !== undefined ? 'outcome' : status === 422 ? 'mismatch' : 'open'
       const answer = { kind: 'answered', at: performance.now(), call, result, status } as const
       history.add(outcome === undefined ? answer : { ...answer, outcome })
-      if (result !== 'open' || performance.now() > giveUpAt()) return
+      if (result !== 'open') this.answers += 1
+      if (result !== 'open' || givesUp()) return
       await pause(50 + random() * 150)
     }
   }

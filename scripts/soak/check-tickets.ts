@@ -7,14 +7,16 @@ import type { Note } from './stores/application.ts'
 import type { AskedTicket } from './tickets.ts'
 
 export interface TicketFacts {
-  /** `outcome`: `succeeded`, or the code of the rejection. */
-  readonly tickets: readonly (AskedTicket & { readonly outcome: string | undefined })[]
+  /** `outcome`: `succeeded`, or the code of the rejection. `waits`: its job is stored and unfinished. */
+  readonly tickets: readonly (AskedTicket & { readonly outcome: string | undefined; readonly waits?: boolean })[]
   /** How often the provider has applied each reference. */
   readonly effects: ReadonlyMap<string, number>
   /** Oldest first. */
   readonly notes: readonly Note[]
   /** The last number that was committed for each ordering key. */
   readonly committed: ReadonlyMap<string, number>
+  /** The store or the broker still has messages. */
+  readonly messagesWait: boolean
   /** Jobs whose worker was lost while they were claimed ahead; undefined if the store never claims ahead. */
   readonly lostAhead: number | undefined
 }
@@ -34,7 +36,11 @@ function checkTicket(
   { effects }: TicketFacts,
 ): readonly string[] {
   const { key, payload, cancel, outcome } = ticket
-  if (outcome === undefined) return [`I12: ticket ${key} has no outcome`]
+  const [charges = 0, refunds = 0] = [effects.get(key), effects.get(refundOf(key))]
+  if (charges > 1 || refunds > 1) return [`I10: ticket ${key} has ${charges} charges and ${refunds} refunds`]
+  if (ticket.isGivenUp) return [`I12: the start or the cancel of ticket ${key} got no answer`]
+  if (ticket.waits) return [`I12: ticket ${key} has no outcome`]
+  if (outcome === undefined) return [`I2: ticket ${key} was started and is not there`]
   const found: string[] = []
   const own = payload.end === 'soldOut' ? 'SOLD_OUT' : 'succeeded'
   // A job that compensates already keeps its own rejection.
@@ -43,7 +49,6 @@ function checkTicket(
   if (cancel === 'notFound' || !allowed.includes(outcome)) {
     found.push(`I3: ticket ${key} is ${outcome}, and the answer to its cancel was ${cancel ?? 'never asked for'}`)
   }
-  const [charges = 0, refunds = 0] = [effects.get(key), effects.get(refundOf(key))]
   const isSold = outcome === 'succeeded'
   // Only a cancel may end a ticket before one of its steps.
   const mayLack = outcome === 'CANCELLED'
@@ -58,7 +63,7 @@ function checkTicket(
   return found
 }
 
-function checkEvents({ notes, committed }: TicketFacts): readonly string[] {
+function checkEvents({ notes, committed, messagesWait }: TicketFacts): readonly string[] {
   const found: string[] = []
   const last = new Map<string, number>()
   for (const { key, event } of notes) {
@@ -69,7 +74,9 @@ function checkEvents({ notes, committed }: TicketFacts): readonly string[] {
   }
   for (const key of new Set([...committed.keys(), ...last.keys()])) {
     const [applied = 0, made = 0] = [last.get(key), committed.get(key)]
-    if (applied !== made) found.push(`I9: the listener ended at ${key}#${applied}, and #${made} was committed`)
+    const guarantee = messagesWait && applied < made ? 'I12' : 'I9'
+    if (applied !== made)
+      found.push(`${guarantee}: the listener ended at ${key}#${applied}, and #${made} was committed`)
   }
   return found
 }

@@ -18,6 +18,10 @@ export interface Facts {
   readonly effects: ReadonlyMap<string, number>
   /** Operations and messages that wait although nothing is left to wait for. */
   readonly stuck: readonly string[]
+  /** Whether the job of this key is stored and unfinished. */
+  readonly jobWaits: (key: string) => boolean
+  /** The store or the broker still has messages, so a missing message may yet arrive. */
+  readonly messagesWait: boolean
   /** The last number that was committed for each ordering key; they count from 1. */
   readonly committed: ReadonlyMap<string, number>
   /** Messages as they came off the broker, in order. */
@@ -33,7 +37,7 @@ interface Call {
   readonly answer: Answered | undefined
 }
 
-/** Violations, each with the guarantee that it breaks. */
+/** Findings, each with the guarantee that it breaks. Work that may yet be done breaks only I12. */
 export function check(history: readonly Entry[], facts: Facts): readonly string[] {
   const calls = new Map<string, Call[]>()
   const answers = new Map<number, Answered>()
@@ -52,7 +56,7 @@ export function check(history: readonly Entry[], facts: Facts): readonly string[
   ]
 }
 
-function checkKey(key: string, calls: readonly Call[], { rows, effects }: Facts): readonly string[] {
+function checkKey(key: string, calls: readonly Call[], { rows, effects, jobWaits }: Facts): readonly string[] {
   const found: string[] = []
   const route = calls[0]?.asked.route as Route
   const decided = calls.filter(({ answer }) => answer?.result === 'outcome')
@@ -61,9 +65,11 @@ function checkKey(key: string, calls: readonly Call[], { rows, effects }: Facts)
   if (outcomes.length > 1) found.push(`I3: ${key} was answered in two ways: ${outcomes.join(' and ')}`)
   if (decided.length === 0) found.push(`I12: ${key} has no outcome`)
   if (there.length > 1) found.push(`I1: ${key} took effect ${there.length} times`)
-  if (decided.length > 0 && there.length === 0) found.push(`I2: ${key} was acknowledged and is not there`)
+  // An unfinished job is among `stuck`. Its booking may be missing, and no outcome names it yet.
+  const isDone = decided.length > 0 && !jobWaits(key)
+  if (isDone && there.length === 0) found.push(`I2: ${key} was acknowledged and is not there`)
   const [outcome] = outcomes
-  if (outcome !== undefined && there.length === 1 && there[0] !== outcome) {
+  if (isDone && there.length === 1 && there[0] !== outcome) {
     found.push(`I3: ${key} was answered ${outcome}, and ${there[0]} is there`)
   }
   found.push(...checkPayloads(key, calls, decided))
@@ -92,7 +98,7 @@ function checkPayloads(key: string, calls: readonly Call[], decided: readonly Ca
   return found
 }
 
-function checkMessages({ arrivals, projected, committed, appliesInOrder }: Facts): readonly string[] {
+function checkMessages({ arrivals, projected, committed, appliesInOrder, messagesWait }: Facts): readonly string[] {
   const timeless = arrivals.map((arrival) => ({ ...arrival, atMs: 0 }))
   const published = judge(timeless, committed, [0], 0)
   const applied = judge(
@@ -104,11 +110,13 @@ function checkMessages({ arrivals, projected, committed, appliesInOrder }: Facts
   const times = new Map<string, number>()
   for (const { key, n } of projected) times.set(`${key}#${n}`, (times.get(`${key}#${n}`) ?? 0) + 1)
   return [
-    ...published.skipped.map((name) => `I7: ${name} was committed and never published`),
+    ...(messagesWait ? [] : published.skipped).map((name) => `I7: ${name} was committed and never published`),
     ...published.invented.map((name) => `I6: ${name} was published and never committed`),
     ...published.outOfOrder.map((name) => `I8: ${name} was published after a later one of its key`),
     ...(appliesInOrder ? applied.outOfOrder : []).map((name) => `I8: ${name} was applied after a later one of its key`),
-    ...applied.skipped.map((name) => `I9: ${name} was never applied`),
+    ...applied.skipped.map((name) =>
+      messagesWait ? `I12: ${name} is not applied yet` : `I9: ${name} was never applied`,
+    ),
     ...applied.invented.map((name) => `I9: ${name} was applied and never committed`),
     ...[...times].filter(([, count]) => count > 1).map(([name, count]) => `I9: ${name} was applied ${count} times`),
   ]

@@ -3,9 +3,12 @@
  *
  * Environment: ROLE, PORT (api), DATABASE_URL, BROKER_ADDRESS, PROVIDER (an `At` as JSON), CLOCK_AHEAD_MS (the error of its
  * clock, on which nothing may depend). Leases are one to two seconds, so that the work of a dead process is taken over
- * within the run.
+ * within the run. A line on standard input names a signal, which the process sends itself when it next holds the hot document.
  */
+import { writeSync } from 'node:fs'
 import http from 'node:http'
+import { createInterface } from 'node:readline'
+import { setImmediate } from 'node:timers/promises'
 import { idempotency, type NodeListener } from '../../src/adapters/frameworks/node/index.ts'
 import { pause } from '../../src/shared/waiting.ts'
 import { type At, type Charge, LEASE_MS } from '../../test/support/scenes/charge.ts'
@@ -20,7 +23,7 @@ const env = process.env
 putClockForward(Number(env['CLOCK_AHEAD_MS'] ?? 0))
 const at = JSON.parse(env['PROVIDER'] ?? '{}') as At
 const address = env['BROKER_ADDRESS'] ?? ''
-const application = applicationAt(env['DATABASE_URL'] ?? '', env['ROLE'] ?? '')
+const application = applicationAt(env['DATABASE_URL'] ?? '', env['ROLE'] ?? '', whileHolding)
 const { once } = application
 /** Here deaths are the rule, not a sign of a message that kills. */
 const PATIENT = { leaseMs: LEASE_MS, claimsMax: 1_000, failuresMax: 1_000 }
@@ -39,8 +42,10 @@ const deadly = once.define(DEADLY.kind, {
   handler: () => process.kill(process.pid, 'SIGKILL'),
 })
 
-// The parent has gone.
-process.stdin.resume().on('end', () => process.exit(0))
+const signals: string[] = []
+const parent = createInterface(process.stdin)
+parent.on('line', (signal) => signals.push(signal))
+parent.on('close', () => process.exit(0))
 
 switch (env['ROLE'] ?? '') {
   case 'api':
@@ -81,6 +86,16 @@ switch (env['ROLE'] ?? '') {
     throw new Error(`no such role: ${env['ROLE']}`)
 }
 process.stdout.write('ready\n')
+
+async function whileHolding(): Promise<void> {
+  const signal = signals.pop()
+  if (signal === undefined) return
+  // This pause exceeds `settleAfterMs`, so a call that left after it could charge twice. From this phase of the event
+  // loop the process continues with its timers, which abort such calls.
+  await setImmediate()
+  writeSync(process.stdout.fd, 'holds\n')
+  process.kill(process.pid, signal)
+}
 
 function listen(): Promise<unknown> {
   const relay = { leaseMs: 1_500, publishTimeoutMs: 500, pollMs: 200, backoff: { minMs: 50, maxMs: 500 } }

@@ -17,7 +17,7 @@ export async function factsOf(
   server: StoreServer,
   { orders, bookings, counters, projected }: Stored,
   provider: Pick<FakeProvider, 'effects'>,
-  arrivals: Facts['arrivals'],
+  { arrivals, brokerMayHold }: Pick<Facts, 'arrivals'> & { readonly brokerMayHold: boolean },
 ): Promise<Facts> {
   const rows = new Map<string, string[]>()
   const add = (ref: string, outcome: string) => rows.set(ref, [...(rows.get(ref) ?? []), outcome])
@@ -29,16 +29,32 @@ export async function factsOf(
     if (reference !== undefined) effects.set(reference, (effects.get(reference) ?? 0) + 1)
   }
   const committed = new Map(counters.map(({ key, n }) => [key, n]))
-  return { rows, effects, stuck: await server.left(), committed, arrivals, projected }
+  const stuck = await server.left()
+  const messagesWait = brokerMayHold || stuck.some((line) => line.startsWith('message '))
+  const jobWaits = (key: string) => isAmong(stuck, identify(SCOPE, key).id)
+  return { rows, effects, stuck, committed, arrivals, projected, messagesWait, jobWaits }
 }
 
-export function ticketsOf(asked: readonly AskedTicket[], stored: Stored, { effects, committed }: Facts): TicketFacts {
+function isAmong(stuck: readonly string[], id: string): boolean {
+  return stuck.some((line) => line.startsWith(`operation ${id} `))
+}
+
+export function ticketsOf(
+  asked: readonly AskedTicket[],
+  stored: Stored,
+  { effects, committed, stuck, messagesWait }: Facts,
+): TicketFacts {
   const outcomes = new Map(stored.outcomes.map((one) => [one.id, one]))
   const tickets = asked.map((ticket) => {
-    const found = outcomes.get(identify(TICKET, ticket.key).id)
-    return { ...ticket, outcome: found?.state === 'rejected' ? String(JSON.parse(found.outcome).code) : found?.state }
+    const { id } = identify(TICKET, ticket.key)
+    const found = outcomes.get(id)
+    return {
+      ...ticket,
+      waits: isAmong(stuck, id),
+      outcome: found?.state === 'rejected' ? String(JSON.parse(found.outcome).code) : found?.state,
+    }
   })
-  return { tickets, effects, committed, notes: stored.notes, lostAhead: stored.lostAhead }
+  return { tickets, effects, committed, messagesWait, notes: stored.notes, lostAhead: stored.lostAhead }
 }
 
 /** @param from - The database's clock before anything was stored. */

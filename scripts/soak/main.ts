@@ -7,7 +7,9 @@
  * moments are the machine's · `--mutant ID` breaks the processes as `npm run mutants` does: then violations are due.
  * `--broker rabbitmq|kafka|sqs|service-bus` default rabbitmq; `npm run test:servers` installs Kafka and moto.
  * `--store postgres|mongodb` default postgres; MongoDB has three members, and `npm run test:servers` installs it.
- * The last line is `soak: 300 kills, 0 violations, seed 123`; the exit code is 1 with any violation.
+ * `--wait-seconds N` default 600; the longest wait for unfinished work after the last kill.
+ * The last line is `soak: 300 kills, 0 violations, seed 123`. The exit code is 1 with any violation, and 3 if the only
+ * findings are work that was not finished.
  */
 import { randomInt } from 'node:crypto'
 import { mkdirSync } from 'node:fs'
@@ -24,21 +26,22 @@ import { Tree } from '../mutants/tree.ts'
 import { BROKERS } from './brokers/all.ts'
 import { Callers } from './callers.ts'
 import { check } from './check.ts'
+import { checkHot } from './check-hot.ts'
 import { checkKept } from './check-kept.ts'
 import { checkTickets, pathsOf } from './check-tickets.ts'
 import { factsOf, keptOf, ticketsOf } from './facts.ts'
+import { Faults } from './faults.ts'
 import { History } from './history.ts'
 import { DEADLY, SCOPE, TICKET } from './names.ts'
 import { operate } from './operator.ts'
+import { Patience } from './patience.ts'
 import { Slot } from './processes.ts'
 import { STORES } from './stores/all.ts'
 import { Buyers, type Ticket } from './tickets.ts'
+import { verdictOf } from './verdict.ts'
 
 const CALLERS = 6
-/** Mean pause between disturbances, milliseconds. */
-const BETWEEN_MS = 800
-/** After the last disturbance: how long callers keep asking, and how long the rest may make no progress. Milliseconds. */
-const SETTLE_MS = 60_000
+const LOOK_MS = 1_000
 const FOLDER = '.tmp/soak'
 /** How often the operator redrives the job that kills its process. */
 const ACTS = 3
@@ -58,12 +61,18 @@ const { values: asked } = parseArgs({
     mutant: { type: 'string' },
     broker: { type: 'string', default: 'rabbitmq' },
     store: { type: 'string', default: 'postgres' },
+    'wait-seconds': { type: 'string', default: '600' },
   },
 })
 const kills = Number(asked.kills)
 const seed = Number(asked.seed ?? randomInt(1, 1_000_000))
 if (!Number.isInteger(kills) || kills < 1 || kills > 100_000 || !Number.isSafeInteger(seed)) {
   console.error('--kills takes 1 to 100000, --seed a whole number')
+  process.exit(2)
+}
+const waitMsMax = Number(asked['wait-seconds']) * 1_000
+if (!(waitMsMax >= 0)) {
+  console.error('--wait-seconds takes 0 or more')
   process.exit(2)
 }
 const loadBroker = BROKERS.get(asked.broker)
@@ -91,28 +100,26 @@ const [server, broker, provider] = await Promise.all([
   }),
 ])
 const slots: Slot[] = []
-let violations: readonly string[] = []
+const patience = new Patience(() => performance.now())
+const givesUp = () => patience.state !== 'waiting'
+let findings: readonly string[] | undefined
 let done = 0
-let failure: unknown
 try {
-  violations = await soak()
+  findings = await soak()
 } catch (error) {
   // Printed at once, because the following steps may wait for the part that failed.
-  failure = error
   console.error(error)
 } finally {
-  for (const slot of slots) slot.end()
+  await Promise.all(slots.map((slot) => slot.end()))
   await history.close()
   await Promise.all([server.stop(), broker.stop(), provider.stop()])
 }
-for (const guarantee of new Set(violations.map((one) => one.split(':')[0]))) {
-  console.log(`${violations.filter((one) => one.startsWith(`${guarantee}:`)).length} times ${guarantee}`)
-}
-for (const violation of violations.slice(0, 50)) console.log(`VIOLATION ${violation}`)
-if (violations.length > 0) console.log(`history: ${historyFile}; to repeat: ${again}`)
-console.log(`soak: ${done} kills, ${violations.length} violations, seed ${seed}`)
+const { lines, summary, exitCode } = verdictOf(findings)
+for (const line of lines) console.log(line)
+if (exitCode !== 0) console.log(`history: ${historyFile}; to repeat: ${again}`)
+console.log(`soak: ${done} kills, ${summary}, seed ${seed}`)
 // No open handle may keep a finished run alive.
-process.exit(violations.length > 0 || done < kills || failure !== undefined ? 1 : 0)
+process.exit(exitCode)
 
 async function soak(): Promise<readonly string[]> {
   await server.prepare()
@@ -128,90 +135,85 @@ async function soak(): Promise<readonly string[]> {
   for (const role of ['worker', 'worker', 'relay', 'relay', 'consumer', 'consumer', 'purge']) add(role)
   const deadly = server.once.define(DEADLY.kind, { claimsMax: DEADLY.claimsMax, handler: () => {} })
   await deadly.start({ scope: SCOPE, key: DEADLY.key, payload: null })
-  let giveUpAt = Number.POSITIVE_INFINITY
   let stopped = false
-  const callers = new Callers({ ports, history, random: seededRandom(seed), giveUpAt: () => giveUpAt })
-  const hasEnough = () => stopped && callers.keys.length >= kills * OPERATIONS_PER_KILL_MIN
+  const callers = new Callers({ ports, history, random: seededRandom(seed), givesUp })
+  const hasEnough = () => givesUp() || (stopped && callers.keys.length >= kills * OPERATIONS_PER_KILL_MIN)
   const load = Promise.all(Array.from({ length: CALLERS }, (_, n) => callers.run(`c${n}`, hasEnough)))
   const operating = operate(server, history, { acts: ACTS, stopped: () => stopped })
   const kind = server.once.define(TICKET, { handler: (_op, _ticket: Ticket) => {} })
-  const buyers = new Buyers({ kind, provider, random: seededRandom(seed + 2), giveUpAt: () => giveUpAt })
-  await pause(2_000)
-  await disturb(buyers)
+  const buyers = new Buyers({ kind, provider, random: seededRandom(seed + 2), givesUp })
+  const onFault = (what: string): void => {
+    done += 1
+    buyers.buy(done)
+    history.add({ kind: 'disturbed', at: performance.now(), what })
+    if (done % 25 === 0) console.log(`${done}/${kills} kills, ${Math.round(performance.now() / 1000)} s`)
+  }
+  const faults = new Faults({ server, slots, random: seededRandom(seed + 1), onFault, served: () => callers.served() })
+  await Promise.all(slots.map((slot) => slot.ready()))
+  await callers.served()
+  const ofFaults = await faults.run(kills).catch((error: unknown) => {
+    // A member that starts too slowly ends the faults. The work up to here can still be judged.
+    console.error(error)
+    return [`not reached: the faults after number ${done}`]
+  })
+  console.log(faults.summary())
   stopped = true
   await operating
-  giveUpAt = performance.now() + SETTLE_MS
-  await load
-  console.log(`${callers.keys.length} operations were asked for; each is now repeated`)
-  // Every request is repeated once more, as a late retry: no answer may change.
-  const repeats = [...callers.keys]
-  await Promise.all(
-    Array.from({ length: CALLERS }, async () => {
-      for (let one = repeats.pop(); one !== undefined; one = repeats.pop()) {
-        await callers.ask(one.key, one.route, one.payload)
-      }
-    }),
-  )
-  const settles = async (): Promise<boolean> => {
-    await buyers.ended()
-    for (let fewest = Number.POSITIVE_INFINITY; ; await pause(500)) {
-      const left = await server.left()
-      if (left.length < fewest) giveUpAt = performance.now() + SETTLE_MS
-      fewest = Math.min(fewest, left.length)
-      if (left.length === 0 || performance.now() > giveUpAt) return left.length === 0
-    }
-  }
-  for (let more = 1; (await settles()) && kills >= ALL_PATHS_KILLS && more <= MORE_BURSTS_MAX; more += 1) {
+  patience.begin(waitMsMax)
+  const repeated = load.then(() => callers.repeatAll(CALLERS))
+  const settled = () => settles(Promise.all([repeated, buyers.ended()]), callers)
+  for (let more = 1; (await settled()) && kills >= ALL_PATHS_KILLS && more <= MORE_BURSTS_MAX; more += 1) {
     if ((await server.stored()).lostAhead !== 0) break
     buyers.burst(`m${more}`, true)
   }
-  if (broker.backlog !== undefined && (await server.left()).length > 0) console.log(await broker.backlog())
-  // Lets the last messages arrive from the broker.
-  await pause(500)
+  console.log(`${callers.keys.length} operations were asked for`)
+  const ofWait = givesUp() ? [`I12: the run is ${patience.state}`] : []
+  return [...ofFaults, ...ofWait, ...(await judge(buyers, from))]
+}
+
+/** Waits until `asking` has ended and no work is left. False if the run gives up first. */
+async function settles(asking: Promise<unknown>, callers: Callers): Promise<boolean> {
+  let hasEnded = false
+  void asking.then(() => (hasEnded = true))
+  for (let emptyLooks = 0; !givesUp(); await pause(LOOK_MS)) {
+    // On a busy machine MongoDB holds elections without a kill.
+    const left = await server.left().catch(() => undefined)
+    if (left !== undefined) patience.see(left, callers.answers)
+    // A look is several reads, so it can miss work that moves between them.
+    emptyLooks = hasEnded && left?.length === 0 ? emptyLooks + 1 : 0
+    if (emptyLooks === 2) return true
+  }
+  await asking
+  return false
+}
+
+/** @param from - The database's clock before anything was stored. */
+async function judge(buyers: Buyers, from: number): Promise<readonly string[]> {
+  const { state } = patience
+  if (state !== 'waiting' && broker.backlog !== undefined) console.log(await broker.backlog())
+  // The facts are read one after the other, and would contradict each other if work went on.
+  await Promise.all(slots.map((slot) => slot.end()))
+  // Lets the last commits end, and the last messages arrive from the broker.
+  await pause(state === 'waiting' ? 500 : 5_000)
   const arrivals = (await broker.arrivals()).filter((one) => one.key !== undefined)
   const stored = await server.stored()
-  const facts = await factsOf(server, stored, provider, arrivals)
+  const brokerMayHold = state !== 'waiting' && ((await broker.holdsMessages?.()) ?? state === 'out of time')
+  const facts = await factsOf(server, stored, provider, { arrivals, brokerMayHold })
   const kept = await keptOf(server, stored, provider, history.entries, from)
   console.log(`${arrivals.length} messages of orders reached the broker, and ${facts.projected.length} were applied`)
   const { appliesInOrder } = broker
   const tickets = ticketsOf(buyers.asked, stored, facts)
   const paths = Object.entries(pathsOf(tickets))
   console.log(paths.map(([path, count]) => `${count} ${path}`).join(', '))
+  const hot = await server.hot?.facts()
+  if (hot !== undefined) console.log(`${hot.sold} sales on the hot document`)
   return [
+    ...(hot === undefined ? [] : checkHot(hot)),
     ...check(history.entries, { ...facts, appliesInOrder }),
     ...checkKept(history.entries, kept),
     ...checkTickets(tickets),
     ...paths.filter(([, count]) => count === 0 && kills >= ALL_PATHS_KILLS).map(([path]) => `not reached: ${path}`),
   ]
-}
-
-/** Kills and stops, one after the other. */
-async function disturb(buyers: Buyers): Promise<void> {
-  const random = seededRandom(seed + 1)
-  const frozen: Promise<void>[] = []
-  while (done < kills) {
-    await pause(BETWEEN_MS * (0.3 + random() * 1.4))
-    await server.revive()
-    const draw = random()
-    const slot = slots[Math.floor(random() * slots.length)] as Slot
-    let what: string
-    if (draw < 0.06) {
-      what = await server.killPart(random)
-    } else if (draw < 0.09) {
-      what = await server.killAll()
-    } else {
-      if (!slot.isUp || slot.stopped) continue
-      what = draw < 0.3 ? `SIGSTOP of a ${slot.name} beyond its lease` : `SIGKILL of a ${slot.name}`
-      if (draw < 0.3) frozen.push(slot.freeze())
-      else slot.kill()
-    }
-    done += 1
-    buyers.buy(done)
-    history.add({ kind: 'disturbed', at: performance.now(), what })
-    if (done % 25 === 0) console.log(`${done}/${kills} kills, ${Math.round(performance.now() / 1000)} s`)
-  }
-  await Promise.all(frozen)
-  await server.revive()
 }
 
 /** The processes start from one bundle, which takes a tenth of the time of compiling at each start. */

@@ -10,6 +10,8 @@ export const TOPIC = 'order.created.v1'
 export const SCOPE: readonly string[] = ['soak']
 /** How many ordering keys orders have. */
 export const KEYS_OF_ORDERS = 20
+/** The filter of the hot document, which routes, steps and the listener write on MongoDB. */
+export const HOT = { sku: 'hot' } as const
 /** How long a broker waits for a silent consumer: the session of a group, a visibility timeout or a lock. */
 export const BROKER_LEASE_MS = 2_000
 

@@ -1,9 +1,12 @@
 /** Processes: kept running, killed and stopped. */
 import { type ChildProcess, spawn } from 'node:child_process'
-import { pause } from '../../src/shared/waiting.ts'
+import { createInterface, type Interface } from 'node:readline'
+import { bounded, pause } from '../../src/shared/waiting.ts'
 
-/** Longer than any lease of the soak. */
+/** Longer than the leases of relays and consumers, and often than the rest of a job's lease. */
 const STOPPED_MS = 2_500
+const READY_WITHIN_MS = 60_000
+const HOLDS_WITHIN_MS = 10_000
 
 /** Keeps one process running: a killed process gets a successor. */
 export class Slot {
@@ -11,6 +14,9 @@ export class Slot {
   readonly #script: string
   readonly #env: Readonly<Record<string, string>>
   #child: ChildProcess | undefined
+  #lines: Interface | undefined
+  #ready: Promise<unknown> = Promise.resolve()
+  #closed: Promise<unknown> = Promise.resolve()
   #ended = false
   stopped = false
 
@@ -24,6 +30,18 @@ export class Slot {
   /** Whether it can be killed. */
   get isUp(): boolean {
     return this.#child !== undefined && this.#child.exitCode === null && this.#child.signalCode === null
+  }
+
+  async ready(): Promise<void> {
+    await bounded(this.#ready, READY_WITHIN_MS)
+  }
+
+  /** Makes the process signal itself after its next write to the hot document. After false it still may, so kill it. */
+  async signalWhileHolding(signal: 'SIGKILL' | 'SIGSTOP'): Promise<boolean> {
+    await this.ready()
+    this.#child?.stdin?.write(`${signal}\n`)
+    const holds = await bounded(this.#prints('holds'), HOLDS_WITHIN_MS)
+    return holds.kind === 'done' && holds.value
   }
 
   kill(): void {
@@ -40,17 +58,30 @@ export class Slot {
     this.stopped = false
   }
 
-  end(): void {
+  async end(): Promise<void> {
     this.#ended = true
     this.kill()
+    await this.#closed
+  }
+
+  /** False if the current process ends without printing the word. */
+  #prints(word: string): Promise<boolean> {
+    return new Promise((resolve) => {
+      this.#lines?.on('line', (line) => line === word && resolve(true))
+      void this.#closed.then(() => resolve(false))
+    })
   }
 
   #start(): void {
     const child = spawn(process.execPath, ['--enable-source-maps', this.#script], {
       env: { ...process.env, ...this.#env },
-      stdio: ['pipe', 'ignore', 'inherit'],
+      stdio: ['pipe', 'pipe', 'inherit'],
     })
     this.#child = child
+    this.#lines = createInterface(child.stdout)
+    this.#closed = new Promise((resolve) => child.once('close', resolve))
+    this.#ready = this.#prints('ready')
+    child.stdin.on('error', () => {})
     child.on('error', () => {})
     child.once('exit', () => {
       if (!this.#ended) setTimeout(() => this.#ended || this.#start(), 100)

@@ -19,6 +19,8 @@ export interface AskedTicket {
   readonly payload: Ticket
   /** The answer to its cancel. */
   cancel?: CancelAnswer
+  /** Its start or its cancel had no answer when the run stopped waiting. */
+  isGivenUp?: boolean
 }
 
 /** A cancel revokes the lease at once, so a stopped worker may still send its call when it continues. Milliseconds. */
@@ -59,8 +61,8 @@ interface BuyersOptions {
   readonly kind: Pick<FullKind<unknown, Ticket, unknown>, 'startMany' | 'cancel'>
   readonly provider: Pick<FakeProvider, 'count'>
   readonly random: () => number
-  /** Monotonic: after it no call is repeated. */
-  readonly giveUpAt: () => number
+  /** Whether the run has stopped waiting for unfinished work. */
+  readonly givesUp: () => boolean
 }
 
 /** The side of the callers. */
@@ -100,7 +102,7 @@ export class Buyers {
     const { kind, provider, random } = this.#options
     const asked = tickets.map((payload, n): AskedTicket => ({ key: `${name}-${n}`, payload }))
     this.asked.push(...asked)
-    const started = this.#until(() =>
+    const started = this.#until(asked, () =>
       kind.startMany(asked.map(({ key, payload }) => ({ scope: TICKET, key, payload }))),
     )
     this.#running.push(started)
@@ -110,18 +112,21 @@ export class Buyers {
       const afterMs = random() ** (payload.end === 'waits' ? 1 : 4) * CANCEL_WITHIN_MS
       const cancel = async () => {
         await started
-        if (afterCharge) await this.#until(async () => provider.count(key) > 0)
+        if (afterCharge) await this.#until([], async () => provider.count(key) > 0)
         await pause(afterMs)
-        await this.#until(async () => (one.cancel = await kind.cancel({ scope: TICKET, key })) !== 'busy')
+        await this.#until([one], async () => (one.cancel = await kind.cancel({ scope: TICKET, key })) !== 'busy')
       }
       this.#running.push(cancel())
     }
   }
 
   /** Repeats a call that returns false or fails, as it does while the database is away. */
-  async #until(call: () => Promise<unknown>): Promise<void> {
+  async #until(tickets: readonly AskedTicket[], call: () => Promise<unknown>): Promise<void> {
     while ((await call().catch(() => pause(200).then(() => false))) === false) {
-      if (performance.now() > this.#options.giveUpAt()) return
+      if (this.#options.givesUp()) {
+        for (const ticket of tickets) ticket.isGivenUp = true
+        return
+      }
       await pause(10)
     }
   }

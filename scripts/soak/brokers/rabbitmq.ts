@@ -38,6 +38,7 @@ export async function startServer(): Promise<BrokerServer> {
     appliesInOrder: false,
     arrivals: async () => arrivals,
     backlog: () => rabbit.ctl('list_queues', 'name', 'messages_ready', 'messages_unacknowledged', 'consumers'),
+    holdsMessages: async () => (await channel.checkQueue(PROJECTION)).messageCount > 0,
     stop: () => rabbit.stop(),
   }
 }

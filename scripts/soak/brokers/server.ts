@@ -13,5 +13,7 @@ export interface BrokerServer {
   arrivals(): Promise<readonly Arrival[]>
   /** Printed if work is left. */
   backlog?(): Promise<string>
+  /** Whether messages wait for the consumers, after these have ended. */
+  holdsMessages?(): Promise<boolean>
   stop(): Promise<void>
 }

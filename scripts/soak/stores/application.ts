@@ -12,6 +12,13 @@ export interface Note {
   readonly event?: { readonly n: number; readonly attempt: number; readonly among: number }
 }
 
+/** @param whileHolding - Awaited after each write to the hot document, if the store has one. */
+export type ApplicationAt<Tx = pg.PoolClient> = (
+  url: string,
+  role: string,
+  whileHolding: () => Promise<void>,
+) => Application<Tx>
+
 export interface Application<Tx = pg.PoolClient> {
   readonly once: Once<Tx>
   /** Stores an order, and counts it under one of the ordering keys. */

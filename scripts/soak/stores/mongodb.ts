@@ -1,5 +1,5 @@
 /** MongoDB: a replica set of three members, of which the primary or all are killed. */
-import { type Db, type Document, MongoClient } from 'mongodb'
+import { type Db, type Document, MongoClient, type Timestamp } from 'mongodb'
 import { MARKS, QUARANTINE, WAITING } from '../../../src/adapters/stores/mongodb/inbox/documents.ts'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { STEPS } from '../../../src/adapters/stores/mongodb/job/documents.ts'
@@ -7,16 +7,16 @@ import { OPERATIONS } from '../../../src/adapters/stores/mongodb/operation/docum
 import { MESSAGES } from '../../../src/adapters/stores/mongodb/outbox/documents.ts'
 import { AUDIT } from '../../../src/adapters/stores/mongodb/schema/audit.ts'
 import { createOnce } from '../../../src/index.ts'
+import { eventually } from '../../../test/support/eventually.ts'
 import { type MongoMember, startMongo } from '../../../test/support/services/mongodb.ts'
-import { DEADLY, KEYS_OF_ORDERS, PROJECTION } from '../names.ts'
-import type { Stored, StoreServer } from './server.ts'
+import { DEADLY, HOT, KEYS_OF_ORDERS, PROJECTION } from '../names.ts'
+import type { HotDocument, Stored, StoreServer } from './server.ts'
 
-/** By default a killed process holds its documents for a minute, in which the soak would kill dozens more. */
-const PARAMETERS = { transactionLifetimeLimitSeconds: 5 }
+const CHECKPOINT_WITHIN_MS = 180_000
 const FINISHED = ['succeeded', 'rejected']
 
 export async function startServer(): Promise<StoreServer> {
-  const deployment = await startMongo('three', PARAMETERS)
+  const deployment = await startMongo('three')
   const url = deployment.url.replace('/?', '/soak?')
   const client = new MongoClient(url, { readConcernLevel: 'majority', heartbeatFrequencyMS: 1_000 })
   const db = client.db()
@@ -31,14 +31,17 @@ export async function startServer(): Promise<StoreServer> {
   return {
     url,
     once,
+    hot: hotDocumentIn(db),
     async prepare() {
       await once.migrate()
       for (const name of ['orders', 'bookings', 'projection', 'notes']) await db.createCollection(name)
       await db
         .collection('counter')
         .insertMany(Array.from({ length: KEYS_OF_ORDERS }, (_, n) => ({ key: `k${n}`, n: 0 })))
+      await db.collection('stock').insertOne({ ...HOT, sold: 0 })
       // Without a checkpoint, a restarted member would make every collection and index again from its log.
-      await Promise.all(deployment.members.map((member) => member.admin({ fsync: 1 })))
+      const { lastWrite } = await db.command({ hello: 1 })
+      await Promise.all(deployment.members.map((member) => checkpoint(member, lastWrite.opTime.ts)))
     },
     clock: async () => Number((await db.command({ hello: 1 }))['localTime']),
     async deadly() {
@@ -59,6 +62,35 @@ export async function startServer(): Promise<StoreServer> {
     async stop() {
       await client.close()
       await deployment.stop()
+    },
+  }
+}
+
+/** A checkpoint has only the writes that the member has applied and knows a majority to have, so the first may be too early. */
+function checkpoint(member: MongoMember, write: Timestamp): Promise<void> {
+  const hasWrite = async (): Promise<boolean> => {
+    await member.admin({ fsync: 1 })
+    return write.lessThanOrEqual((await member.admin({ replSetGetStatus: 1 }))['lastStableRecoveryTimestamp'])
+  }
+  return eventually('a checkpoint has the migration', hasWrite, CHECKPOINT_WITHIN_MS)
+}
+
+function hotDocumentIn(db: Db): HotDocument {
+  // A write outside of a transaction waits for the transaction that holds the document.
+  const view = () =>
+    db.collection('stock').updateOne(HOT, { $inc: { views: 1 } }, { maxTimeMS: 500, writeConcern: { w: 1 } })
+  return {
+    isFree: () =>
+      view().then(
+        () => true,
+        () => false,
+      ),
+    async facts() {
+      const rows = await Promise.all(
+        ['orders', 'bookings', 'notes'].map((name) => all(db, name, { sale: { $exists: true } })),
+      )
+      const [stock] = await all(db, 'stock', HOT)
+      return { sold: stock?.['sold'], sales: rows.flat().map(({ sale }) => sale) }
     },
   }
 }
@@ -86,7 +118,9 @@ async function leftIn(db: Db): Promise<readonly string[]> {
     ...(await all(db, QUARANTINE.name)).map(
       ({ messageId, reason }) => `message ${messageId} is quarantined at the consumer: ${reason}`,
     ),
-    ...counters.filter(({ key, n }) => n !== appliedOf(key)).map(({ key }) => `messages of ${key} are not applied`),
+    ...counters
+      .filter(({ key, n }) => n !== appliedOf(key))
+      .map(({ key, n }) => `${n - appliedOf(key)} messages of ${key} are not applied`),
   ]
 }
 

@@ -4,9 +4,9 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { chargeAndBook } from '../../../test/support/scenes/charge.ts'
 import { KEYS_OF_ORDERS } from '../names.ts'
-import type { Application } from './application.ts'
+import type { ApplicationAt } from './application.ts'
 
-export function applicationAt(url: string, role: string): Application {
+export const applicationAt: ApplicationAt = (url, role) => {
   const pool = new pg.Pool({
     connectionString: url,
     pipeline: true,

@@ -29,8 +29,9 @@ const LEFT = `
   union all select 'message ' || message_id || ' waits at the consumer: ' || reason from effectively_once.inbox_waiting
   union all select 'message ' || coalesce(message_id, '?') || ' is quarantined at the consumer: ' || reason
     from effectively_once.inbox_quarantine
-  union all select 'messages of ' || c.key || ' are not applied' from counter c
-    where c.n <> (select count(distinct p.n) from projection p where p.key = c.key)`
+  union all select (c.n - applied) || ' messages of ' || c.key || ' are not applied'
+    from counter c, lateral (select count(distinct p.n) as applied from projection p where p.key = c.key) a
+    where c.n <> applied`
 
 /** A claim that is not counted, and that no owner has given back, was made ahead. */
 const LOST_AHEAD = `

@@ -1,6 +1,7 @@
 /** A store as the soak starts, kills and reads it. */
 import type { Once } from '../../../src/index.ts'
 import type { Facts } from '../check.ts'
+import type { HotFacts } from '../check-hot.ts'
 import type { KeptEffect, KeptFacts } from '../check-kept.ts'
 import type { TicketFacts } from '../check-tickets.ts'
 
@@ -32,17 +33,28 @@ export interface Stored
   readonly unmarked: readonly string[]
 }
 
+export interface HotDocument {
+  /** False if a transaction holds it, or the database is away. */
+  isFree(): Promise<boolean>
+  facts(): Promise<HotFacts>
+}
+
 export interface StoreServer {
   /** The processes get it as DATABASE_URL. */
   readonly url: string
   readonly once: Pick<Once<unknown>, 'admin' | 'define'>
+  /** Only on MongoDB, where a transaction outlives its process. */
+  readonly hot?: HotDocument
   /** Migrates, and makes the application's tables. */
   prepare(): Promise<void>
   /** The database's clock, milliseconds. */
   clock(): Promise<number>
   /** The job that kills its process. */
   deadly(): Promise<{ readonly state: string; readonly claims: number } | undefined>
-  /** Unfinished work: operations without an outcome, and messages that are not published, not applied, or set aside. */
+  /**
+   * Unfinished work: operations without an outcome, and messages that are not published, not applied, or set aside.
+   * The line of a stored operation begins with `operation ID`, and that of a stored message with `message`.
+   */
   left(): Promise<readonly string[]>
   stored(): Promise<Stored>
   /** Each of these two returns its name for the history. */

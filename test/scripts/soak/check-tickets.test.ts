@@ -6,7 +6,14 @@ import type { CancelAnswer } from '../../../src/index.ts'
 
 const PAID: Ticket = { pays: 'keyed', takesSeat: true }
 const SOLD_OUT: Ticket = { ...PAID, end: 'soldOut' }
-const NOTHING: TicketFacts = { tickets: [], effects: new Map(), notes: [], committed: new Map(), lostAhead: 0 }
+const NOTHING: TicketFacts = {
+  tickets: [],
+  effects: new Map(),
+  notes: [],
+  committed: new Map(),
+  messagesWait: false,
+  lostAhead: 0,
+}
 
 /** @param done - Calls and steps that took effect. */
 function ticket(payload: Ticket, outcome: string | undefined, done: string, cancel?: CancelAnswer): TicketFacts {
@@ -40,7 +47,13 @@ test.each<readonly [string, TicketFacts]>([
 })
 
 test.each<readonly [string, string, TicketFacts]>([
-  ['I12', 'a ticket without an outcome', ticket(PAID, undefined, 'charge')],
+  [
+    'I12',
+    'an unfinished ticket',
+    { ...NOTHING, tickets: [{ key: 'a', payload: PAID, outcome: undefined, waits: true }] },
+  ],
+  ['I12', 'a last event that still waits', { ...events(1, 2), messagesWait: true }],
+  ['I2', 'a ticket that is gone', ticket(PAID, undefined, 'charge')],
   ['I3', 'a sale after an accepted cancel', ticket(PAID, 'succeeded', 'charge taken', 'cancelling')],
   ['I3', 'a cancel that was called too late and took effect', ticket(PAID, 'CANCELLED', '', 'decided')],
   ['I3', 'a cancel that did not find its job', ticket(PAID, 'succeeded', 'charge taken', 'notFound')],

@@ -28,6 +28,8 @@ const facts = (more: Partial<Facts> = {}): Facts => ({
   rows: new Map([['a', ['1']]]),
   effects: new Map(),
   stuck: [],
+  jobWaits: () => false,
+  messagesWait: false,
   committed: new Map(),
   arrivals: [],
   projected: [],
@@ -57,6 +59,18 @@ describe('nothing is wrong with', () => {
   ])('%s', (_what, history, found) => {
     expect(check(history, found)).toEqual([])
   })
+})
+
+test.each<readonly [string, string, Partial<Facts>]>([
+  ['a job without its booking', 'I12', { rows: new Map() }],
+  ['a job between its booking and its outcome', 'I12', { rows: new Map([['a', ['charge-1']]]) }],
+  ['a message on its way', 'I12', { committed: new Map([['k', 1]]) }],
+  ['a double charge', 'I10 I12', { effects: new Map([['a', 2]]) }],
+  ['a job that is gone', 'I2 I12', { rows: new Map(), jobWaits: () => false }],
+])('while work is left, %s breaks %s', (_what, guarantees, more) => {
+  const left = { stuck: ['message 1 is not published'], jobWaits: () => true, messagesWait: true }
+  const found = check(outcome('a', '1', { route: 'job' }), facts({ ...left, effects: new Map([['a', 1]]), ...more }))
+  expect([...new Set(found.map((one) => one.split(':')[0]))].join(' ')).toBe(guarantees)
 })
 
 describe('it sees', () => {
