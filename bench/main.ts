@@ -55,6 +55,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
 
 /** Loaded on request, so that the other suites run without MongoDB's driver in their process. */
 const MONGODB_SUITES: Readonly<Record<string, Suite>> = {
+  distance: async (options) => (await import('./mongodb/distance.ts')).distanceSuite(options),
   guard: async (options) => (await import('./mongodb/guard.ts')).guardSuite(options),
   relay: async (options) => (await import('./mongodb/messages.ts')).relaySuite(options),
   inbox: async (options) => (await import('./mongodb/messages.ts')).inboxSuite(options),
@@ -83,7 +84,10 @@ const program: Command = new Command('bench')
   .option('--only <name>', 'only the result of this name')
   .addOption(new Option('--broker <name>', 'of relay and inbox; default rabbitmq').choices(['rabbitmq', 'kafka']))
   .addOption(
-    new Option('--store <name>', 'of guard, relay and inbox; default postgres').choices(['postgres', 'mongodb']),
+    new Option('--store <name>', 'of distance, guard, relay and inbox; default postgres').choices([
+      'postgres',
+      'mongodb',
+    ]),
   )
   .option('--strict', 'exit 1 when a goal is missed', false)
   .action(async (names: string[], flags: Flags) => {

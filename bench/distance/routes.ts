@@ -9,7 +9,6 @@ import { once as event } from 'node:events'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import express, { type RequestHandler } from 'express'
-import type pg from 'pg'
 import type * as ExpressDoor from '../../src/adapters/frameworks/express/index.ts'
 import type { Once } from '../../src/index.ts'
 import { DIST } from '../subject.ts'
@@ -27,7 +26,7 @@ export interface Routes {
   close(): void
 }
 
-export async function startRoutes(once: Once<pg.PoolClient>): Promise<Routes> {
+export async function startRoutes<Tx>(once: Once<Tx>): Promise<Routes> {
   const app = express().use(express.json())
   const server = http.createServer(app).listen(0, '127.0.0.1')
   await event(server, 'listening')

@@ -12,7 +12,8 @@ import { type CpuMeter, programCpu } from '../cpu.ts'
 import { core, DIST } from '../subject.ts'
 import type { SuiteResult } from '../suite.ts'
 
-const { mongodb } = (await import(new URL('stores/mongodb/index.js', DIST).href)) as typeof Door
+/** `effectively-once/mongodb` */
+export const door: typeof Door = (await import(new URL('stores/mongodb/index.js', DIST).href)) as typeof Door
 
 /** The figures are about work, not about a starved cache. */
 const CACHE = { setParameter: 1, wiredTigerEngineRuntimeConfig: 'cache_size=2G' }
@@ -20,6 +21,7 @@ const CACHE = { setParameter: 1, wiredTigerEngineRuntimeConfig: 'cache_size=2G' 
 const CONCERNS = { readConcern: { level: 'snapshot' }, writeConcern: { w: 'majority' } } as const
 
 export interface BenchMongo {
+  readonly url: string
   readonly client: MongoClient
   /** CPU of this process, and of all mongod and mongos. */
   readonly cpu: CpuMeter
@@ -43,7 +45,12 @@ export async function withMongo(
     await everywhere(CACHE)
     const { version } = await client.db('admin').command({ buildInfo: 1 })
     const { config } = await (await deployment.primary()).admin({ replSetGetConfig: 1 })
-    const { results, versions } = await measure({ client, cpu: { read }, settle: () => everywhere({ fsync: 1 }) })
+    const { results, versions } = await measure({
+      url: deployment.url,
+      client,
+      cpu: { read },
+      settle: () => everywhere({ fsync: 1 }),
+    })
     return { durable: config.writeConcernMajorityJournalDefault, versions: { ...versions, mongodb: version }, results }
   } finally {
     await client.close()
@@ -53,7 +60,7 @@ export async function withMongo(
 
 /** The package on a migrated database with the collection `orders`. */
 export async function shopOn(db: Db): Promise<Shop> {
-  const once = core.createOnce({ store: mongodb(db, { answerTimeoutMs: 60_000 }) })
+  const once = core.createOnce({ store: door.mongodb(db, { answerTimeoutMs: 60_000 }) })
   await once.migrate()
   return { db, once, orders: await db.createCollection('orders') }
 }
