@@ -66,7 +66,7 @@ describe.skipIf(installedServer('mongodb') === undefined)("Atlas's defaults", ()
       { scope: 'shop', messages: { header: 'customer', value: 'c-42' } },
       { actor: 'bob', reason: 'ticket 7' },
     )
-    for (const { name, run } of (await store.checks?.()) ?? []) expect([name, await run()]).toEqual([name, []])
+    for (const check of (await store.checks?.()) ?? []) expect(await check.run(), check.name).toEqual([])
     await (await store.contents?.())?.audit({
       act: 'message.read',
       subjects: ['m-1'],

@@ -6,7 +6,7 @@ import { type Database, migratedDatabase } from '../../../support/database.ts'
 import { columnsWith } from '../../../support/dump.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { migratedPglite } from '../../../support/migrated-pglite.ts'
-import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
+import { openDatabase, STRICT, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { codeOf } from '../../../support/released-code.ts'
 import { onPostgres } from '../../../support/scenes/list.ts'
 import { ACT, ENCRYPTION, Failing, failingCases, HERE, MARKER, mailBug, taxBug } from './failing.cases.ts'
@@ -59,7 +59,7 @@ describe('PGlite', () => {
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   let database: TestDatabase
   beforeAll(async () => {
-    database = await openDatabase(sharedMongo)
+    database = await openDatabase(sharedMongo, STRICT)
     await mongodb(database.db).migrate()
   })
   afterAll(() => database.close())

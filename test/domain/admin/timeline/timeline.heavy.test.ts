@@ -22,7 +22,7 @@ import {
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../../../support/database.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
-import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
+import { openDatabase, STRICT, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { onPostgres, UNTIL } from '../../../support/scenes/list.ts'
 import { ENCRYPTED } from '../../../support/scenes/mongodb-charge.ts'
 
@@ -255,7 +255,7 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   let database: TestDatabase
   const open = () => mongodb(database.db, { answerTimeoutMs: 60_000 }) as unknown as Store<unknown>
   beforeAll(async () => {
-    database = await openDatabase(sharedMongo)
+    database = await openDatabase(sharedMongo, STRICT)
     await createOnce({ store: open() }).migrate()
   })
   afterAll(() => database.close())
