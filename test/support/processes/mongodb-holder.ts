@@ -46,6 +46,7 @@ const calls = {
       return slow.catch(() => rejected('sold out'))
     })
   },
+  pause: async () => void setImmediate(() => process.kill(process.pid, 'SIGSTOP')),
   async release() {
     latch.open()
     return await held

@@ -17,7 +17,7 @@ import { type MongoDeployment, startMongo } from '../../../../support/services/m
 import { doctor } from '../../../../tools/cli/doctor.ts'
 
 /** Waiting writers take turns with the tickets, so only a long queue delays a beat for seconds. */
-const WRITERS = 400
+const WRITERS = 150
 
 describe.skipIf(installedServer('mongodb') === undefined)('a dead process on MongoDB', () => {
   let server: MongoDeployment

@@ -40,7 +40,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('a living process on M
     await holder.ask('holdInCall')
     const slow = [{ $currentOp: {} }, { $match: { 'command.find': 'stock' } }]
     await eventually('the call runs', () => shop.client.db('admin').aggregate(slow).hasNext())
-    process.kill(pid, 'SIGSTOP')
+    await holder.ask('pause')
     expect(await viewTea(shop)).toBe(0)
     process.kill(pid, 'SIGCONT')
     expect(await holder.ask('release')).toBe('STORE_UNAVAILABLE')

@@ -17,8 +17,9 @@ import type { DriverDb, MongoSession } from '../../driver.ts'
 import { literals, NOW } from '../expressions.ts'
 import { Clients, isOpen, WRITE_BOUND } from './clients.ts'
 import { BEAT_MS, HEARTBEAT_FORMAT, heartbeats, raiseLimit, type SessionId, SILENCE_MS_MAX } from './documents.ts'
+import { wasPausedSince, watchPauses } from './pauses.ts'
 import { Sessions } from './sessions.ts'
-import { warnOfBlock, warnOfFailure } from './trouble.ts'
+import { mayPass, warnOfBlock, warnOfFailure } from './trouble.ts'
 import { Watch } from './watch.ts'
 
 const SHRINK_TICKS = 60
@@ -51,8 +52,8 @@ export class Heartbeat {
   /** When the last stored beat was sent. Undefined without a document, and after a lapse. */
   #heardMs: number | undefined
   #awake: { readonly atMs: number; readonly activeMs: number } = clocks()
-  /** A raised limit that is not stored yet. */
-  #raisingMs = 0
+  /** The longest block of the event loop for which no raised limit is stored yet. */
+  #block: { readonly sinceMs: number; readonly blockedMs: number } | undefined
 
   constructor(db: DriverDb, settings: HeartbeatSettings) {
     this.#db = db
@@ -64,6 +65,7 @@ export class Heartbeat {
     const end = sentinel.endSession.bind(sentinel)
     sentinel.endSession = () => this.#stop().then(end)
     this.#sessions = new Sessions(db.client, sentinel)
+    detached(watchPauses)
     this.#timer = detached(() => setInterval(() => this.#tick(), BEAT_MS).unref())
   }
 
@@ -72,7 +74,7 @@ export class Heartbeat {
     this.#notice()
     if (this.#sessions.refill()) void this.#beat()
     const session = this.#sessions.start()
-    const isListed = this.#listed.has(session.id) && this.#raisingMs === 0
+    const isListed = this.#listed.has(session.id) && this.#block === undefined
     return { session, listing: isListed ? undefined : bounded(this.#beat(), LISTING_MS) }
   }
 
@@ -103,7 +105,7 @@ export class Heartbeat {
 
   /** Notices the silence of this process. Code that has blocked the event loop goes on before the next tick. */
   #notice(): void {
-    const { deadAfterMs, reporter } = this.#settings
+    const { deadAfterMs } = this.#settings
     const nowMs = performance.now()
     const silentMs = nowMs - (this.#heardMs ?? nowMs)
     if (silentMs > Math.max(deadAfterMs, this.#watch.raisedMs)) {
@@ -120,8 +122,7 @@ export class Heartbeat {
     // A process that was frozen while it waited was not active, and its retry needs no higher limit.
     const blockedMs = this.#awake.activeMs - before.activeMs
     if (blockedMs < deadAfterMs / 2 || !this.#sessions.hasOpen) return
-    this.#raisingMs = Math.max(this.#raisingMs, Math.min(blockedMs + deadAfterMs, SILENCE_MS_MAX))
-    warnOfBlock(reporter, blockedMs, this.#raisingMs)
+    if (blockedMs > (this.#block?.blockedMs ?? 0)) this.#block = { sinceMs: before.atMs, blockedMs }
     void this.#beat()
   }
 
@@ -142,11 +143,21 @@ export class Heartbeat {
   }
 
   async #raise(): Promise<void> {
-    const limitMs = this.#raisingMs
-    if (limitMs === 0) return
-    await this.#clients.send((db) => raiseLimit(db, limitMs, WRITE_BOUND))
-    this.#watch.raisedMs = Math.max(this.#watch.raisedMs, limitMs)
-    if (this.#raisingMs === limitMs) this.#raisingMs = 0
+    const block = this.#block
+    if (block === undefined) return
+    if (!(await wasPausedSince(block.sinceMs))) {
+      const { deadAfterMs, reporter } = this.#settings
+      const limitMs = Math.min(block.blockedMs + deadAfterMs, SILENCE_MS_MAX)
+      warnOfBlock(reporter, block.blockedMs, limitMs)
+      await this.#clients
+        .send((db) => raiseLimit(db, limitMs, WRITE_BOUND))
+        .catch((error: unknown) => {
+          // The next beat tries again, unless the server refuses the collection.
+          if (mayPass(error)) throw error
+        })
+      this.#watch.raisedMs = Math.max(this.#watch.raisedMs, limitMs)
+    }
+    if (this.#block === block) this.#block = undefined
   }
 
   async #write(sessions: readonly SessionId[]): Promise<void> {
