@@ -19,7 +19,7 @@ export const AFTER_CONFLICT = { hint: 'Concurrent transactions used the same dat
 export interface ConflictFacts {
   /** For a route's warning: the call, and another way to write it. */
   readonly advice: string | undefined
-  /** Set if the store has refused to let the work wait. */
+  /** Set if the store has refused to let the work wait any longer. */
   readonly overload: OnceError | undefined
   /** Waits until the next try has its turn, which must then open at once. False if the store could not wait. */
   beforeRetry(isOver: () => boolean): Promise<boolean>

@@ -27,7 +27,7 @@ export function longWait(call: Sent | undefined, afterMs: number): string {
 }
 
 export function documentOverloaded(call: Sent | undefined): OnceError {
-  const message = `Too many transactions wait for the document of ${named(call)}, so this one was rolled back`
+  const message = `Other transactions kept the document of ${named(call)} busy, so this one was rolled back`
   return new OnceError('TOO_BUSY', message, { hint: RELIEVE })
 }
 

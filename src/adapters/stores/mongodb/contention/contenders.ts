@@ -96,7 +96,7 @@ class MongoContender implements Contender {
       this.#warnIfLong()
       return isOver?.() === true
     })
-    if (entry === 'shed') this.overload = documentOverloaded(this.#call)
+    if (entry === 'shed' || isOver?.() === true) this.overload = documentOverloaded(this.#call)
   }
 
   async beforeRetry(isOver: () => boolean): Promise<boolean> {

@@ -74,9 +74,8 @@ describe.skipIf(sharedMongo === undefined)('works that can run again, and want t
     const stall = await (await mongoMarket()).stall()
     const release = await hold(stall)
     const work: Work = ({ tx }) => save(tx, 1).then(() => save(tx, 0))
-    for (const options of [{ attemptsMax: 1 }, { timeoutMs: 300 }]) {
-      await expect(stall.once.transaction(order(), work, options)).rejects.toThrow()
-    }
+    await expect(stall.once.transaction(order(), work, { attemptsMax: 1 })).rejects.toMatchObject({ code: 112 })
+    await expect(stall.once.transaction(order(), work, { timeoutMs: 300 })).rejects.toMatchObject({ code: 'TOO_BUSY' })
     await release()
     expect(await stall.once.transaction(order(), work)).toMatchObject({ replayed: false })
   })
