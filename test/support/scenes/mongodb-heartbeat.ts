@@ -21,9 +21,9 @@ export function holderAt(url: string, deadAfterMs = 3_000, client: MongoClientOp
 }
 
 /** Returns the id of the dead process. */
-export async function dieWithTea(url: string): Promise<unknown> {
+export async function dieWithTea(url: string): Promise<number> {
   const holder = await holderAt(url)
-  const pid = await holder.ask('pid')
+  const pid = Number(await holder.ask('pid'))
   await holder.ask('hold', 'tea')
   await holder.kill()
   return pid
