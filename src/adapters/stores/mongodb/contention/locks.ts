@@ -16,7 +16,7 @@ import { type Entry, Queue, type Wait } from './queue.ts'
 import { insertClaims } from './turns.ts'
 
 /** Only the first of a queue polls. */
-export const POLL = { minMs: 2, maxMs: 50 } as const
+const POLL = { minMs: 2, maxMs: 50 }
 /** A queue that never empties pauses once in so long, so that the poll of another process finds the document free. */
 const STREAK_MS = 300
 const YIELD_MS = 30
@@ -48,6 +48,10 @@ export class Locks {
 
   get hasPublished(): boolean {
     return this.#published.size > 0
+  }
+
+  holds(name: string): boolean {
+    return this.#held.has(name)
   }
 
   isBusy(name: string): boolean {

@@ -9,15 +9,20 @@ import { Wake } from '../../../../shared/wake.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { Party } from '../transaction/contender.ts'
 import type { Habits } from './habits.ts'
-import { Locks, type LockTable, POLL, type WaitEnd } from './locks.ts'
+import { Locks, type LockTable, type WaitEnd } from './locks.ts'
 import type { Entry, Queue, Wait } from './queue.ts'
 
+/** Longer than the poll for a lock, because each try repeats the transaction. */
+const AGAIN = { minMs: 2, maxMs: 128 }
+/** The first of a queue has met another process, which probably has a queue too. */
+const AGAIN_AS_FIRST = { minMs: 32, maxMs: 128 }
 /** One lock for all routes that have lost requests, because they may have lost them to each other. */
 const SINGLE = ['single']
 /** The queue of works whose conflict was in a call that the store does not see. */
 const UNSEEN = ['unseen']
-/** These two queues mix unrelated works, so a waiter goes on without its lock after this time. */
+/** A request may want no busy document at all, so it begins after this time. If it then conflicts, it waits again. */
 const SINGLE_WAIT_MS = 5_000
+/** The works before it may want other documents, so a work tries again after this time. */
 const UNSEEN_WAIT_MS = 3_000
 
 /** What the works of one store share. */
@@ -45,6 +50,7 @@ export class Waits {
   readonly #wake: Wake = new Wake()
   /** Apart from `locks`, which a deadlock releases. */
   #single: Locks | undefined
+  #isSingle = false
   #hasSeat = false
   #pauses = 0
 
@@ -58,7 +64,7 @@ export class Waits {
   async admit(): Promise<boolean> {
     const { seats } = this.#arena
     const wait = within(this.#party.limitMs, { party: this.#party, wake: this.#wake, isOver: () => false })
-    if (this.#takesSingle()) await this.#runSingly(wait)
+    if (this.#takesSingle()) await this.#runSingly(within(SINGLE_WAIT_MS, wait))
     this.#hasSeat = seats.tryEnter() || (await seats.enter(wait)) === 'entered'
     return this.#hasSeat
   }
@@ -67,12 +73,7 @@ export class Waits {
   async afterConflict(wanted: Wanted | undefined, isOver: () => boolean): Promise<Entry> {
     this.#leaveSeat()
     const wait = { party: this.#party, wake: this.#wake, isOver: () => this.isEnded || isOver() }
-    // The document is held outside of this process's queues.
-    if (!(wanted?.names ?? UNSEEN).some((name) => this.locks.isBusy(name))) {
-      for (const name of wanted?.names ?? UNSEEN) this.locks.hold(name)
-      this.#pauses += 1
-      await pause(backoffMs(this.#pauses, POLL))
-    }
+    if (!(wanted?.names ?? UNSEEN).some((name) => this.locks.isBusy(name))) await this.#pause(wanted)
     for (;;) {
       const end = await (wanted === undefined ? this.#queueUnseen(wait) : this.#take(wanted, wait))
       if (end === 'deadlock' && this.locks.hasPublished) {
@@ -97,6 +98,15 @@ export class Waits {
     void this.locks.release().then(() => this.#single?.release())
   }
 
+  /** The other writer is in no queue of this process. */
+  #pause({ names, isNeeded }: Wanted = { names: UNSEEN }): Promise<void> {
+    const { locks } = this
+    const wasFirst = isNeeded === undefined && !locks.hasPublished && names.some((name) => locks.holds(name))
+    for (const name of names) locks.hold(name)
+    this.#pauses += 1
+    return pause(backoffMs(this.#pauses, wasFirst ? AGAIN_AS_FIRST : AGAIN))
+  }
+
   async #take(wanted: Wanted, wait: Wait): Promise<WaitEnd> {
     const { names, isNeeded } = wanted
     const end = await this.locks.queueFor(names, wait)
@@ -104,8 +114,8 @@ export class Waits {
     // Otherwise the requests that were already waiting would go from one deadlock to the next.
     if (!this.locks.hasPublished && this.#takesSingle()) {
       await this.locks.release()
-      await this.#runSingly(wait)
-      return await this.#take(wanted, wait)
+      const entry = await this.#runSingly(wait)
+      return entry === 'entered' ? await this.#take(wanted, wait) : entry
     }
     if (isNeeded?.() === true) return await this.locks.pollFor(names, wait)
     if (isNeeded !== undefined) this.locks.drop(names)
@@ -120,13 +130,16 @@ export class Waits {
 
   #takesSingle(): boolean {
     const { route } = this.#party
-    return route !== undefined && this.#single === undefined && this.#arena.habits.takeSingle(route)
+    if (route === undefined || this.#isSingle) return false
+    return this.#single !== undefined || this.#arena.habits.takeSingle(route)
   }
 
-  async #runSingly(whole: Wait): Promise<void> {
-    const wait = within(SINGLE_WAIT_MS, whole)
-    const single = (this.#single = new Locks(this.#arena.database, this.#arena.table))
-    if ((await single.queueFor(SINGLE, wait)) === 'entered') await single.pollFor(SINGLE, wait)
+  async #runSingly(wait: Wait): Promise<WaitEnd> {
+    const single = (this.#single ??= new Locks(this.#arena.database, this.#arena.table))
+    const queued = await single.queueFor(SINGLE, wait)
+    const end = queued === 'entered' ? await single.pollFor(SINGLE, wait) : queued
+    this.#isSingle = end === 'entered'
+    return end
   }
 
   #leaveSeat(): void {
