@@ -7,7 +7,7 @@ import type { Collection, Db } from 'mongodb'
 import { expect, onTestFinished } from 'vitest'
 import { idempotency, onceOf } from '../../../src/adapters/frameworks/express/index.ts'
 import { type MongoOptions, mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { sharedMongo } from '../mongodb.ts'
 import { mongoShop, type ShopTx } from './mongodb-shop.ts'
 
@@ -15,7 +15,7 @@ export type Checkout = (tx: ShopTx, customer: number) => Promise<unknown>
 type Post = (customer?: number, signal?: AbortSignal | null) => Promise<number>
 
 export interface Stall {
-  readonly once: Once<ShopTx>
+  readonly once: LiveOnce<ShopTx>
   /** Returns a function that posts, and returns the status. */
   readonly route: (checkout: Checkout, name?: string) => Post
   readonly warning: (code: string) => string | undefined
