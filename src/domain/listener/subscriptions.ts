@@ -51,13 +51,18 @@ export async function subscribe<Tx>(
   broker: boolean | undefined,
   brokerTopics?: readonly string[],
 ): Promise<void> {
+  const changeOf = (stored: Subscriptions | undefined) => {
+    const next = merged(readable(stored ?? NONE), own, broker, brokerTopics)
+    return JSON.stringify(next) === JSON.stringify(stored) ? undefined : next
+  }
+  // A restart changes nothing, and must not depend on a lock that a killed process may still hold.
+  if (changeOf((await readSubscriptions(engine)).stored) === undefined) return
   try {
     // Handlers that hold all transactions may be waiting for `once.listen`.
     const forOwnWork = { ...engine, isOwnWork: true }
-    await runChunk<Tx, Subscriptions>(forOwnWork, { ...STREAM, whenInProgress: 'wait' }, ({ position }) => {
-      const next = merged(readable(position ?? NONE), own, broker, brokerTopics)
-      return JSON.stringify(next) === JSON.stringify(position) ? undefined : next
-    })
+    await runChunk<Tx, Subscriptions>(forOwnWork, { ...STREAM, whenInProgress: 'wait' }, ({ position }) =>
+      changeOf(position),
+    )
   } catch (cause) {
     if (!isOnceError(cause, 'OUTCOME_TOO_LARGE')) throw cause
     throw new TypeError('once.listen: the names and topics of all listeners exceed 64 KiB; use fewer', { cause })

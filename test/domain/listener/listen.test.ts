@@ -6,6 +6,7 @@ import type { Store } from '../../../src/contracts/store/store.ts'
 import { createOnce, currentOutbox, type JobMessage } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../../support/eventually.ts'
+import { Latch } from '../../support/http/latch.ts'
 import { advance } from '../../support/tables.ts'
 import { Booking, isTaken } from '../job/step/failures.cases.ts'
 import { scene, writes } from './scene.ts'
@@ -222,6 +223,18 @@ describe('deployments', () => {
     await listen({ mail: { topics: ['placed'], job: once.define('receipt', { version: 2, handler() {} }) } })
     await warned('listener-absent')
     expect(warnings[0]?.message).toContain('"receipt" of version 1')
+  })
+
+  test('a restart does not wait for a process that stands still while it subscribes', async () => {
+    await (await listen(on('stock', 'placed'))).stop()
+    const latch = new Latch()
+    const standing = once.chunk({ scope: 'effectively-once', name: 'listeners' }, () => latch.wait())
+    await latch.reached
+    const listeners = await listen(on('stock', 'placed')).finally(() => latch.open())
+    await standing
+    await add('placed', [1])
+    await listeners.drain()
+    expect(await seen('stock')).toEqual([1])
   })
 
   test('an old process that restarts keeps the messages of a new listener and a new topic', async () => {
