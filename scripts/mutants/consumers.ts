@@ -12,8 +12,8 @@ export const consumerMutants: readonly Mutant[] = [
     'restart-in-a-pause-takes-deliveries': [
       'startsPaused: this.#isPaused',
       'startsPaused: false',
-      PAUSE,
-      'memory restarts during a pause',
+      'test/adapters/brokers/starts-paused.heavy.test.ts',
+      'RabbitMQ: a restart during a pause',
     ],
   }),
   ...inFile('src/domain/inbox/takeovers.ts', {
