@@ -110,7 +110,7 @@ export default {
       },
       to: {
         path: '^src/adapters/(stores|brokers|frameworks|runners)/',
-        pathNot: '^src/adapters/$1/($2|delivery|documents|kit)/',
+        pathNot: '^src/adapters/$1/($2|delivery|documents|kit|waiting)/',
       },
     },
     {

@@ -8,6 +8,7 @@
 export interface ObjectIdLike {
   readonly _bsontype: 'ObjectId'
   toHexString(): string
+  toString(): string
 }
 
 /** Parsed JSON can have the tag, but not the method. */

@@ -32,7 +32,19 @@ function attempt(sku: string, then: (tx: ShopTx) => unknown): Promise<string> {
     )
 }
 
-const calls = {
+export type Holder = {
+  pid(): Promise<number>
+  warnings(): Promise<string[]>
+  hold(sku: string): Promise<void>
+  holdInCall(): Promise<void>
+  pause(): Promise<void>
+  release(): Promise<string | undefined>
+  block(ms: number): Promise<string>
+  blockInJob(ms: number): Promise<void>
+  close(): Promise<void>
+}
+
+const calls: Holder = {
   pid: async () => process.pid,
   warnings: async () => warnings,
   async hold(sku: string) {
@@ -67,5 +79,4 @@ const calls = {
     process.channel?.unref()
   },
 }
-export type Holder = typeof calls
 answerCalls(calls)

@@ -8,8 +8,8 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { classify, codeOf } from '../connection/classify.ts'
 import { type MongoDatabase, OWN_OPTIONS } from '../connection/database.ts'
 import { placeOf } from '../connection/errors.ts'
+import { withSessionCheck } from '../connection/session-check.ts'
 import { type Document, VERSIONS } from '../driver.ts'
-import { withSessionCheck } from '../transaction/session-check.ts'
 import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './declaration.ts'
 
 /** Raise it with each new collection or index. */

@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { Internals } from '../connection/session-check.ts'
 import type { MongoSession } from '../driver.ts'
 import type { Writes } from './writes.ts'
 
@@ -19,13 +20,6 @@ export interface Lender {
   beforeSend(): void
   failed(error: unknown): void
   failedTransiently(isLoss: boolean): void
-}
-
-/** Members of the driver's session that its types hide. */
-export interface Internals {
-  readonly serverSession?: { readonly isDirty?: boolean }
-  readonly client?: { readonly options?: { readonly metadata?: { readonly driver?: { readonly version?: string } } } }
-  unpin?(options?: object): void
 }
 
 /** @param mayWrite - False for the session of a cursor that only reads. A session does not see the commands that are sent in it. */

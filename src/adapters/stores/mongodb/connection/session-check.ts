@@ -1,12 +1,18 @@
 /**
- * Session check: whether the driver still uses the private members by which ./lent-session.ts learns of commands and conflicts.
+ * Session check: whether the driver still uses the private members by which ../transaction/lent-session.ts learns of commands and conflicts.
  *
  * @module
  */
 
 import { reportChangedLibrary } from '../../../../shared/changed-libraries.ts'
 import type { DriverDb, MongoSession } from '../driver.ts'
-import type { Internals } from './lent-session.ts'
+
+/** Members of the driver's session that its types hide. */
+export interface Internals {
+  readonly serverSession?: { readonly isDirty?: boolean }
+  readonly client?: { readonly options?: { readonly metadata?: { readonly driver?: { readonly version?: string } } } }
+  unpin?(options?: object): void
+}
 
 /** Runs one command in a session that notes the members which the driver reads. */
 export async function withSessionCheck<T>(db: DriverDb, send: (session: MongoSession) => Promise<T>): Promise<T> {
