@@ -11,6 +11,7 @@ import { classify, isDriverError } from '../connection/classify.ts'
 import type { Document, DriverDb, MongoSession, MongoTx } from '../driver.ts'
 import { boundCollection, type Call, withSession } from './bound-collection.ts'
 import type { Contender, Sent } from './contender.ts'
+import { warnOfIdsAsText } from './ids-as-text.ts'
 import { type Copy, JOURNAL_CALLS_MAX, Journal, type Send } from './journal.ts'
 import { lentSession } from './lent-session.ts'
 import { isWrite, Writes } from './writes.ts'
@@ -43,7 +44,7 @@ interface Cursor {
 
 export class Handle {
   readonly tx: MongoTx
-  readonly client: object
+  readonly client: DriverDb['client']
   readonly writes: Writes = new Writes()
   /** Grows with each call that the work sends in the transaction. */
   uses = 0
@@ -171,6 +172,7 @@ export class Handle {
 
   /** Sends one call of the work. After a conflict it waits, and goes on in a fresh transaction if the journal allows that. */
   send(call: Call): Promise<unknown> {
+    warnOfIdsAsText(this.client, call)
     const send: Send = (given, session) => call.apply(withSession(given, call.at, session)) as Promise<unknown>
     const answer = this.#inOrder(() => this.#repeating(call, send, this.#journal.copy(call.given, call.at)))
     return this.writes.watch(call, answer)
@@ -178,6 +180,7 @@ export class Handle {
 
   /** Makes a cursor or a bulk operation. Only a cursor that is read with `toArray` can be repeated. */
   build(call: Call): unknown {
+    warnOfIdsAsText(this.client, call)
     if (isWrite(call)) this.writes.add()
     const lent = lentSession(this.#session, this, isWrite(call))
     let isInOrder = false
