@@ -289,6 +289,27 @@ describe.skipIf(sharedMongo === undefined)('Express with Mongoose', () => {
     expect(warnings['pool-beside-transaction']).toContain('A write to orders')
   })
 
+  test.for(['connection', 'client'])(
+    'a write through a second %s gets a warning, and a read gets none',
+    async (way) => {
+      const { url, mongoose, once, Order, Stock, warnings } = await application()
+      const second = await mongoose.createConnection(url).asPromise()
+      const Second = second.model('Order', Order.schema)
+      const client = new mongoose.mongo.MongoClient(url)
+      onTestFinished(() => client.close())
+      const write = async () =>
+        void (await (way === 'connection' ? Second.create({}) : client.db().collection('orders').insertOne({})))
+      await once.transaction(ORDER, async () => {
+        await Stock.insertMany([{ sku: 'jam' }])
+        await Second.findOne()
+        await outside(write)
+        expect(warnings).toEqual({})
+        await write()
+      })
+      expect(warnings['pool-beside-transaction']).toContain('A write to orders went through a second client')
+    },
+  )
+
   test('a success after the rollback of a conflict becomes 503, and a loop that retries ends', async () => {
     const { mongoose, Stock, route } = await application()
     let tries = 0
