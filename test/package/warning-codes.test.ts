@@ -10,7 +10,7 @@ const CHOSEN =
   /(?:\.trouble|#refuse)\(\s*[^\n]* \? [^\n]*|const \[?code\b[^\n]*(?:\n\s+[?:][^\n]*)*|CODES\b[^=\n]*= \{[^}]*/g
 
 /** The findings of `doctor` and the objections to a proof have codes too, which are not warnings. */
-const OTHER_CODES = /\/(checks|findings|evidence\/(call|done-calls|same-fields|same-id))\.ts$/
+const OTHER_CODES = /\/(checks|findings|idle-transactions|evidence\/(call|done-calls|same-fields|same-id))\.ts$/
 
 const captured = (text: string, pattern: RegExp) => [...text.matchAll(pattern)].map((match) => match[1] ?? match[0])
 

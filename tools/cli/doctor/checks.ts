@@ -29,12 +29,15 @@ export async function checksOf(once: Once<unknown>, hasProgram: boolean): Promis
     { name: 'durability and rights', run: async () => ({ unchecked: `The store ${store.name} has no such checks.` }) },
   ]
   const hasClock = !parts.missing.includes('progress')
+  const own = (await store.checks?.()) ?? ofAnyStore
   return [
-    ...((await store.checks?.()) ?? ofAnyStore),
+    ...own,
     ...(outboxLimits.readBy === 'debezium'
       ? [{ name: 'Debezium', needs: 'schema', run: () => capture(store, outboxLimits.slot) }]
       : []),
-    { name: 'transactions', needs: 'schema', run: () => transactions(once, store) },
+    ...(own.some(({ name }) => name === 'transactions')
+      ? []
+      : [{ name: 'transactions', needs: 'schema', run: () => transactions(once, store) }]),
     { name: 'purge', needs: 'schema', run: () => purge(store) },
     {
       name: 'clocks',
@@ -65,7 +68,7 @@ async function capture(store: Store<unknown>, slot: string | undefined): ReturnT
 }
 
 async function transactions(once: Once<unknown>, store: Store<unknown>): ReturnType<Check['run']> {
-  if (store.name === 'mongodb' || store.inspector === undefined) return { unchecked: 'This store does not show them.' }
+  if (store.inspector === undefined) return { unchecked: 'This store does not show them.' }
   const { standstills } = await once.admin.standstills({ of: 'transactions' })
   return standstills.flatMap(({ state, name, oldestMs, first }): Finding[] => {
     const consequence = HELD[state]

@@ -12,6 +12,7 @@ import type { Document } from '../driver.ts'
 import { checkSchema } from '../schema/check.ts'
 import type { CollectionDeclaration } from '../schema/declaration.ts'
 import { deadTransactions } from './dead-transactions.ts'
+import { idleTransactions } from './idle-transactions.ts'
 
 interface Privilege {
   readonly resource: { readonly db?: string; readonly collection?: string; readonly anyResource?: boolean }
@@ -32,11 +33,15 @@ export function mongoChecks(database: MongoDatabase, collections: readonly Colle
     return await database.answer('checking the deployment', () => adminCommand(db, command))
   }
 
+  const askIfAllowed = (command: Document) =>
+    ask(command).catch((error: unknown) => {
+      if (isOnceError(error, 'STORE_UNAVAILABLE')) throw error
+      return undefined
+    })
+
   /** The store writes with `w: 'majority'`, which waits for the journal unless the replica set says otherwise. */
   const durability: Check['run'] = async () => {
-    const answer = await ask({ replSetGetConfig: 1 }).catch((error: unknown) => {
-      if (isOnceError(error, 'STORE_UNAVAILABLE')) throw error
-    })
+    const answer = await askIfAllowed({ replSetGetConfig: 1 })
     if (answer === undefined)
       return { unchecked: 'It needs the role clusterMonitor, and a replica set without mongos.' }
     if ((answer['config'] as Document)['writeConcernMajorityJournalDefault'] !== false) return []
@@ -82,5 +87,6 @@ export function mongoChecks(database: MongoDatabase, collections: readonly Colle
     { name: 'durability', needs: 'connection', run: durability },
     { name: 'rights', needs: 'schema', run: rights },
     { name: 'heartbeats', needs: 'rights', run: () => deadTransactions(database) },
+    { name: 'transactions', needs: 'connection', run: () => idleTransactions(askIfAllowed) },
   ]
 }

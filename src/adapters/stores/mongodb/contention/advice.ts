@@ -23,7 +23,7 @@ export function whyLost(waited: Sent | undefined, changed: Sent | undefined, was
 }
 
 export function longWait(call: Sent | undefined, afterMs: number): string {
-  return `${named(call)} has waited ${afterMs} ms for a document that other transactions use. ${RELIEVE}`
+  return `${named(call)} has waited ${afterMs} ms for a document that other transactions use. ${RELIEVE} If an idle transaction holds it, \`effectively-once doctor\` names its session.`
 }
 
 export function documentOverloaded(call: Sent | undefined): OnceError {
