@@ -23,6 +23,9 @@ export const mongodbMutants: readonly Mutant[] = [
     ],
     'mongodb-silent-shard-ignored': ['return false', 'return true', ROUTERS, 'stores nothing if it misses its order'],
   }),
+  ...inFile(`${STORE}/transaction/misses.ts`, {
+    'mongodb-missed-order-is-final': ['options)) !== null', 'options)) === undefined', ROUTERS, 'work that logs'],
+  }),
   ...inFile(`${STORE}/schema/check.ts`, {
     'mongodb-sparse-index-suffices': [
       'present.sparse === true',

@@ -124,6 +124,51 @@ describe.skipIf(installedServer('mongodb') === undefined)('two routers of MongoD
     for (const kind of KINDS) expect([kind, await kinds[kind](randomUUID())]).toEqual([kind, 503])
   })
 
+  test.each<[string, Pay]>([
+    ['updateOne', update],
+    ['findOne', async (tx, _id) => (await tx.collection<Order>('orders').findOne({ _id })) !== null && update(tx, _id)],
+    [
+      'find',
+      async (tx, _id) => (await tx.collection<Order>('orders').find({ _id }).toArray()).length > 0 && update(tx, _id),
+    ],
+  ])(
+    'beside a silent shard work that logs and then misses an order with %s commits only if there is none',
+    async (_, pay) => {
+      await both.db.createCollection('log')
+      const unseen = new Set<string>()
+      const { kinds } = shop(async (tx, id) => {
+        await tx.collection('log').insertOne({ id })
+        // For the store, this is the same as an earlier write that the snapshot lacks.
+        if (unseen.delete(id)) await place(id)
+        await pay(tx, id)
+        return true
+      })
+      await silence()
+      // An old snapshot can lack the lease of a step, which then fails before its callback.
+      for (const kind of KINDS.filter((one) => one !== 'step')) {
+        const [unknown, missed] = [randomUUID(), randomUUID()]
+        unseen.add(missed)
+        expect([kind, await kinds[kind](unknown), await kinds[kind](missed)]).toEqual([kind, 200, 503])
+        expect(await both.db.collection('log').countDocuments({ id: missed })).toBe(0)
+        await eventually('the retry succeeds', async () => (await kinds[kind](missed)) === 200)
+        expect(await paid(missed)).toBe(1)
+      }
+    },
+  )
+
+  test('doctor names an idle transaction once, although it is open on both shards', async () => {
+    const spread = first.db.collection('spread')
+    await first.client.db('admin').command({ shardCollection: spread.namespace, key: { _id: 'hashed' } })
+    const session = first.client.startSession()
+    onTestFinished(() => session.endSession())
+    session.startTransaction()
+    await spread.updateMany({}, PAID, { session })
+    const check = (await mongodb(both.db).checks?.())?.find(({ name }) => name === 'transactions')
+    await expect
+      .poll(() => check?.run(), { timeout: 45_000, interval: 1_000 })
+      .toEqual([expect.objectContaining({ fact: expect.stringContaining(String(session.id?.id.toUUID())) })])
+  }, 90_000)
+
   test('a listener keeps an event whose order it misses beside a silent shard, and uses up no attempt', async () => {
     const { once, named } = shop()
     const id = randomUUID()

@@ -62,7 +62,7 @@ export class ClusterTime {
     this.reporter?.trouble(
       'shard-silent',
       `Not every shard of ${place} answers listDatabases (${answer.cause}), so handlers may miss recent writes. ` +
-        'Work that refuses or writes nothing fails with STORE_UNAVAILABLE (503), and is not stored. Check the shards',
+        'Work that refuses, writes nothing or misses a document fails with STORE_UNAVAILABLE (503), and is not stored. Check the shards',
     )
     return false
   }

@@ -25,6 +25,8 @@ export interface Handled {
   ask(): Promise<unknown>
   /** Starts the transaction again after a conflict. False if it cannot, or if the verdict is now a refusal. */
   restart(): Promise<boolean>
+  /** Gets the result of a call before the work does. Never rejects. */
+  answered(call: Sent, result: unknown): Promise<void>
 }
 
 /** Makes a call of the store repeatable. It must change nothing but the transaction. */
@@ -286,6 +288,7 @@ export class Handle {
       try {
         const result = await send(call.given, this.#session)
         this.#journal.add(send, copy, result)
+        await this.#transaction.answered(call, result)
         return result
       } catch (error) {
         if (!(await this.#restart(error))) throw error

@@ -24,7 +24,8 @@ import { mayBeStale, placeOf, toOnceError, unavailable } from '../connection/err
 import { Session } from '../connection/session.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
 import type { Contender, Party } from './contender.ts'
-import { Handle } from './handle.ts'
+import { Handle, type Handled } from './handle.ts'
+import { hasMissed } from './misses.ts'
 
 /** The question and the record of one kind. Its methods pass `{ session }` to each call, and throw the driver's errors. */
 export interface MongoGuard<Verdict, Record> {
@@ -89,6 +90,7 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
   #ending: Promise<boolean> | undefined
   /** Whether the snapshot has all that was confirmed before the work began. A restart keeps the session's time. */
   #isCurrent: boolean | undefined
+  #hasMissed = false
 
   constructor(host: TransactionHost, guard: MongoGuard<Verdict, Record>, contender: Contender) {
     const { database } = host
@@ -96,7 +98,13 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
     this.#guard = guard
     this.#contender = contender
     this.#own = new Session(database.db, database.answerTimeoutMs)
-    const handled = { ask: () => this.ask(), restart: () => this.#restart().catch(() => false) }
+    const handled: Handled = {
+      ask: () => this.ask(),
+      restart: () => this.#restart().catch(() => false),
+      answered: async (call, result) => {
+        if (this.#isCurrent === false) this.#hasMissed ||= await hasMissed(database, call, result)
+      },
+    }
     this.#handle = new Handle(database.db, this.#own.session, handled, contender)
     this.tx = this.#handle.tx
   }
@@ -222,7 +230,7 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
     if (failureOf(this.#handle.failure) === 'connectionLost') throw this.#handle.failure
     if (this.#handle.isRolledBack) return 'endedByWork'
     const { staleRead } = this
-    if (staleRead !== undefined && outbox.length === 0 && !this.#hasWritten()) throw staleRead
+    if (staleRead !== undefined && (this.#hasMissed || (outbox.length === 0 && !this.#hasWritten()))) throw staleRead
     const { database } = this.#host
     const refusal = await database.answer(this.#guard.doing.commit, async () => {
       await this.#contender.beforeCommit(this.#own.session)
