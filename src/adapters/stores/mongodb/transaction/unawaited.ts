@@ -35,7 +35,7 @@ const OWN_CODES: readonly unknown[] = ['NOT_A_TRANSACTION', 'STORE_UNAVAILABLE',
 
 const filter = /* @__PURE__ */ processWide('mongodb rejection filter', (): Filter => ({}))
 
-/** A process has one filter, so one `false` turns it off for good. */
+/** All calls of `joinMongoose` share the wrapper of `process.emit`, so a call with `filterRejections: false` turns it off for the process. */
 export function allowFilter(isAllowed: boolean): void {
   filter.isOn = isAllowed && filter.isOn !== false
 }
