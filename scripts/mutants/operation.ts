@@ -320,7 +320,7 @@ export const operationMutants: readonly Mutant[] = [
       'calls a method that was replaced',
     ],
   }),
-  ...inFile('src/domain/transaction/flow.ts', {
+  ...inFile('src/domain/transaction/ends.ts', {
     'lost-connection-blames-the-work': [
       "rollback()) === 'lost'",
       'rollback()) === null',
@@ -333,6 +333,8 @@ export const operationMutants: readonly Mutant[] = [
       'test/domain/transaction/ends.test.ts',
       'R13: a conflict that the work turns into an error of its own',
     ],
+  }),
+  ...inFile('src/domain/transaction/flow.ts', {
     'swallowed-conflict-is-final': [
       'if (this.#transaction.conflict !== undefined) return this.#fail(this.#transaction.conflict)',
       '',

@@ -5,51 +5,24 @@
  * from the `End` whether to try again. The flow itself tries once.
  *
  * The five numbered steps call each other instead of awaiting each other, because on Node.js 20 AsyncLocalStorage runs a
- * hook for every promise. The rare paths below them are ordinary async functions.
+ * hook for every promise. The rare paths (./ends.ts) are ordinary async functions.
  *
  * @module
  */
 
-import type { WorkFailure } from '../../contracts/store/operation.ts'
 import type { OutboxRow } from '../../contracts/store/outbox.ts'
 import type { StoreTraits } from '../../contracts/store/traits.ts'
-import {
-  type AnyVerdict,
-  type CommitEnd,
-  endByVerdict,
-  type GuardedTransaction,
-} from '../../contracts/store/transaction.ts'
-import { wordsOf } from '../../shared/cause.ts'
+import { type AnyVerdict, type CommitEnd, type GuardedTransaction } from '../../contracts/store/transaction.ts'
 import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
-import { conflictFactsOf, withConflictFacts } from './contention.ts'
+import { conflictFactsOf } from './contention.ts'
 import { type LiveWorkContext, TransactionContext } from './context.ts'
+import { type End, endedByWork, type FailureJudge, leftOpen, Reasons, refusalBy, type WorkKind } from './ends.ts'
 import type { Origin } from './joined.ts'
 import { storedLinks } from './links.ts'
 import { startWork, type WorkInTransaction } from './running.ts'
-
-// ARCHITECTURE.md has the table of ends, with each kind's reaction.
-/** How a transaction ended. */
-export type End<Verdict, Record> =
-  | { readonly kind: 'committed'; readonly record: Record; readonly outputs: number }
-  /** The answer to COMMIT was lost, so it may have taken place. After each end below, we have committed nothing. */
-  | { readonly kind: 'unresolved'; readonly record: Record }
-  /** The verdict was against the work. */
-  | { readonly kind: 'refused'; readonly verdict: Verdict }
-  /** Another transaction wrote the record first. */
-  | { readonly kind: 'exists' }
-  /** The lease was lost. */
-  | { readonly kind: 'fenced' }
-  /** The guard chose to roll back a work that had returned. */
-  | { readonly kind: 'discarded' }
-  /** Deadlock or serialization failure. `error` is undefined if it happened at the commit. */
-  | { readonly kind: 'conflict'; readonly error: unknown }
-  | { readonly kind: 'connectionLost' | 'timedOut' | 'stopped' | 'endedByWork'; readonly error: Error }
-  /** The work threw, or its result cannot be recorded. */
-  | { readonly kind: 'failed'; readonly error: unknown }
-  | { readonly kind: 'storeFailed'; readonly error: unknown; readonly during: 'open' | 'ask' | 'commit' }
 
 /** The part that differs by kind. `T` is the store's transaction. */
 export interface Guard<
@@ -80,17 +53,12 @@ export interface FlowOptions {
   /** Ask before any of the user's code runs. Costs one round trip. */
   readonly eager: boolean
   readonly timeoutMs: number
-  /**
-   * - `callback`: its caller gets its errors, so an error of its own stands, unless one of its statements met a lost connection.
-   * - `route`: its failure becomes a response, which may only be sent if the verdict allows the work.
-   * - `consumer`: its failures are counted against the message.
-   */
-  readonly workKind: 'callback' | 'route' | 'consumer'
+  readonly workKind: WorkKind
 }
 
 /** The parts of the engine or the consumer that the flow needs. */
 export interface FlowHost {
-  readonly store: { failureOf(error: unknown): WorkFailure }
+  readonly store: FailureJudge
   readonly outbox: OutboxLimits
   readonly traits?: StoreTraits | undefined
   /** Without it, no call joins the work. */
@@ -150,6 +118,11 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     this.#context = new TransactionContext(transaction, this.#outbox.outbox, guard.id)
   }
 
+  /** Made at each use, so that a transaction that commits allocates none. */
+  get #reasons(): Reasons<V, R> {
+    return new Reasons(this.#host.store, this.#transaction, this.#options.workKind)
+  }
+
   /** 2. Ask now, or let the question travel with the work's first statement. */
   ask(): void {
     this.#guard.stop?.listen(this.#stop)
@@ -160,7 +133,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
         const refusal = refusalBy(verdict)
         return refusal === undefined ? this.#work(verdict) : this.#rollBack(refusal)
       },
-      (error: unknown) => this.#rollBack(this.#storeFailure(error, 'ask')),
+      (error: unknown) => this.#rollBack(this.#reasons.storeFailure(error, 'ask')),
     )
   }
 
@@ -187,7 +160,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     if (this.#transaction.conflict !== undefined) return this.#fail(this.#transaction.conflict)
     try {
       const record = this.#guard.record(value)
-      if (record === DISCARD) return this.#rollBack(this.#whyDiscarded())
+      if (record === DISCARD) return this.#rollBack(this.#reasons.whyDiscarded())
       const joined = this.#running?.joined
       if (joined === undefined || joined.postponed.length === 0) return this.#write(record)
       joined
@@ -208,7 +181,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     this.#phase = 'committing'
     committing.then(
       (kind) => this.#afterCommit(kind, record, rows),
-      (error: unknown) => this.#rollBack(this.#whyNotCommitted(error)),
+      (error: unknown) => this.#rollBack(this.#reasons.whyNotCommitted(error)),
     )
   }
 
@@ -224,7 +197,10 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
       case 'conflict':
         // The store may know of a conflict in a call that the work had not awaited.
         return this.#end(
-          (conflictFactsOf(this.#transaction.conflict) && this.#conflict(undefined)) ?? { kind, error: undefined },
+          (conflictFactsOf(this.#transaction.conflict) && this.#reasons.conflict(undefined)) ?? {
+            kind,
+            error: undefined,
+          },
         )
       case 'endedByWork':
         return this.#end(endedByWork(this.#transaction.endedByWorkHint))
@@ -261,7 +237,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   }
 
   #fail(error: unknown): void {
-    if (this.#phase === 'open') this.#rollBack(this.#whyFailed(error))
+    if (this.#phase === 'open') this.#rollBack(this.#reasons.whyFailed(error))
   }
 
   #timeOut(cause: unknown): void {
@@ -275,9 +251,9 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     if (!this.#cutOff(error)) return
     // A duplicate that hangs is still a duplicate. A question that the cut left unanswered explains nothing.
     this.#rollBack(
-      this.#refusal().then((end) =>
-        end?.kind === 'refused' || end?.kind === 'fenced' ? end : { kind: 'timedOut', error },
-      ),
+      this.#reasons
+        .refusal()
+        .then((end) => (end?.kind === 'refused' || end?.kind === 'fenced' ? end : { kind: 'timedOut', error })),
     )
   }
 
@@ -304,73 +280,6 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
         return this.#transaction.rollback().then(report, report)
       })
   }
-
-  /** The verdict comes first: after a refusal the work's statements only report an aborted transaction. */
-  async #whyFailed(error: unknown): Promise<End<V, R>> {
-    const { workKind } = this.#options
-    const end =
-      (await this.#refusal(workKind === 'route')) ?? this.#conflict(error) ?? this.#outage() ?? this.#staleRead()
-    if (end !== undefined) return end
-    const isOwn = this.#transaction.hasMetLoss !== true && this.#host.store.failureOf(error) === 'other'
-    if (workKind === 'callback' && isOwn) return { kind: 'failed', error }
-    // Only the rollback shows whether the lost connection was ours, and not one to a cache or an API.
-    return (await this.#connectionLoss(error)) ?? { kind: 'failed', error }
-  }
-
-  /** A rejection or an error response stands only if it is not the work's reaction to a broken transaction. */
-  async #whyDiscarded(): Promise<End<V, R>> {
-    const refusal = (await this.#refusal()) ?? this.#outage() ?? this.#staleRead()
-    if (refusal !== undefined) return refusal
-    try {
-      if (!(await this.#transaction.untouched())) return endedByWork()
-    } catch (error) {
-      return this.#storeFailure(error, 'ask')
-    }
-    return (await this.#connectionLoss(undefined)) ?? { kind: 'discarded' }
-  }
-
-  async #whyNotCommitted(error: unknown): Promise<End<V, R>> {
-    return (await this.#refusal()) ?? this.#outage() ?? this.#storeFailure(error, 'commit')
-  }
-
-  /** The end that the question forces, if any. An unsent question is sent only with `mustAsk`. */
-  async #refusal(mustAsk = false): Promise<End<V, R> | undefined> {
-    if (!mustAsk && !this.#transaction.isAsked) return undefined
-    try {
-      return refusalBy(await this.#transaction.ask())
-    } catch (error) {
-      return this.#storeFailure(error, 'ask')
-    }
-  }
-
-  #storeFailure(error: unknown, during: 'ask' | 'commit'): End<V, R> {
-    return this.#conflict(error) ?? { kind: 'storeFailed', error, during }
-  }
-
-  #conflict(thrown: unknown): End<V, R> | undefined {
-    const error = this.#host.store.failureOf(thrown) === 'retry' ? thrown : this.#transaction.conflict
-    if (error === undefined) return undefined
-    const facts = conflictFactsOf(this.#transaction.conflict)
-    if (facts?.overload !== undefined) return { kind: 'timedOut', error: facts.overload }
-    return { kind: 'conflict', error: withConflictFacts(error, facts) }
-  }
-
-  /** A framework turns the error of a route into a response, which would hide the cause. Other callers get the error. */
-  #outage(): End<V, R> | undefined {
-    const error = this.#options.workKind === 'route' ? this.#transaction.outage : undefined
-    return error === undefined ? undefined : { kind: 'storeFailed', error, during: 'commit' }
-  }
-
-  #staleRead(): End<V, R> | undefined {
-    const error = this.#transaction.staleRead
-    return error === undefined ? undefined : { kind: 'storeFailed', error, during: 'commit' }
-  }
-
-  async #connectionLoss(cause: unknown): Promise<End<V, R> | undefined> {
-    return (await this.#transaction.rollback()) === 'lost'
-      ? { kind: 'connectionLost', error: connectionLost(cause) }
-      : undefined
-  }
 }
 
 /** The server's own time limit, for a process that cannot roll back any more. It comes a little after ours. */
@@ -379,29 +288,3 @@ export function serverLimitMs(timeoutMs: number): number {
 }
 
 const SERVER_LATER_MS = 500
-
-export function connectionLost(cause: unknown): OnceError {
-  const message = 'The connection to the database was lost before the commit'
-  // `wordsOf` would take the status of our own error for the answer of an HTTP server.
-  const words = cause instanceof OnceError ? cause.message.split(` ${cause.hint}`)[0] : wordsOf(cause)
-  return new OnceError('STORE_UNAVAILABLE', words === undefined ? message : `${message}: ${words}`, { cause })
-}
-
-function leftOpen(limit: string): OnceError {
-  const message = `The work had ended, but its transaction or cursor on the guarded pool was still open after ${limit}`
-  const cause = withReason('leftOpen', new Error('a transaction or cursor was left open'))
-  return new OnceError('TOO_BUSY', message, { cause, hint: 'End it before the work returns.' })
-}
-
-function endedByWork(hint?: string): End<never, never> {
-  const error = new OnceError('NOT_A_TRANSACTION', 'The work ended its transaction itself, with COMMIT or ROLLBACK', {
-    hint,
-  })
-  return { kind: 'endedByWork', error }
-}
-
-function refusalBy<V extends AnyVerdict>(verdict: V): End<V, never> | undefined {
-  const kind = endByVerdict(verdict)
-  if (kind === undefined) return undefined
-  return kind === 'fenced' ? { kind } : { kind, verdict }
-}

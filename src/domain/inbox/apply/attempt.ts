@@ -15,7 +15,8 @@ import { handled } from '../../../shared/forgotten.ts'
 import { pause } from '../../../shared/waiting.ts'
 import { Contention } from '../../transaction/contention.ts'
 import type { LiveWorkContext } from '../../transaction/context.ts'
-import { type End, type Guard, runGuarded, type StopSource } from '../../transaction/flow.ts'
+import type { End } from '../../transaction/ends.ts'
+import { type Guard, runGuarded, type StopSource } from '../../transaction/flow.ts'
 import { workInTransaction } from '../../transaction/running.ts'
 import type { BodySettings } from '../message/compression.ts'
 import type { Envelope } from '../message/envelope.ts'
@@ -27,7 +28,7 @@ import type { Replies, Results } from './replies.ts'
 
 type Verdicts = readonly InboxVerdict[]
 
-/** The ends of ../../transaction/flow.ts, grouped by the consumer's reaction. */
+/** The ends of ../../transaction/ends.ts, grouped by the consumer's reaction. */
 export type AttemptResult =
   | {
       readonly kind: 'committed'
