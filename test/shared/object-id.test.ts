@@ -86,7 +86,7 @@ test('an ObjectId as a key or a result is refused with the cure, and JSON cannot
 test('the types of a handler and of a signal do not claim an ObjectId, unless a schema makes one', () => {
   const once = open()
   // @ts-expect-error The handler gets a string.
-  once.define('driver', { handler: (_, _payload: { id: ObjectId }) => {} })
+  once.define('driver', { handler: (_op, _payload: { id: ObjectId }) => {} })
   // @ts-expect-error The handler gets strings.
   once.define<{ cart?: { items: mongoose.Types.ObjectId[] } }, void>('mongoose', { handler: () => {} })
   once.define('schema', {

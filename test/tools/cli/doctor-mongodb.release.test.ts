@@ -38,7 +38,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('doctor on MongoDB', (
     const PATIENT = { timeout: 25_000, interval: 1_000 }
     await expect.poll(() => warnings.join(), PATIENT).toMatch(/document-busy: .*effectively-once doctor/)
     await expect.poll(() => found(url), PATIENT).toEqual(['warning left-open'])
-    const name = new RegExp(`Session ${session.id?.id.toUUID()} \\(${db.databaseName}, 127\\.0\\.0\\.1:\\d+\\)`)
+    const name = new RegExp(`Session ${String(session.id?.id.toUUID())} \\(${db.databaseName}, 127\\.0\\.0\\.1:\\d+\\)`)
     expect((await doctor(url)).out).toMatch(name)
 
     // A user with only readWrite is refused the sessions of other users.
