@@ -5,6 +5,7 @@ const STORE = 'src/adapters/stores/mongodb'
 const MAJORITY = 'test/adapters/stores/mongodb/majority.release.test.ts'
 const FAULTS = 'test/adapters/stores/mongodb/faults.release.test.ts'
 const CONTENDED_ROUTES = 'test/adapters/stores/mongodb/contention/routes.release.test.ts'
+const CONTENDED_ORDER = 'test/adapters/stores/mongodb/contention/order.release.test.ts'
 const CONTENDED_WORKS = 'test/adapters/stores/mongodb/contention/works.release.test.ts'
 const MONGOOSE = 'test/adapters/stores/mongodb/mongoose.release.test.ts'
 const UNAWAITED = 'test/adapters/stores/mongodb/unawaited.release.test.ts'
@@ -62,6 +63,7 @@ export const mongodbMutants: readonly Mutant[] = [
       CONTENDED_ROUTES,
       'takes two products',
     ],
+    'mongodb-passes-older-poll': [' || locks.arePromised(locked)', '', CONTENDED_ORDER, 'basket of another process'],
     'mongodb-retry-without-queue': [
       'if (this.#waits.isEnded) return false',
       'return false',
@@ -70,6 +72,12 @@ export const mongodbMutants: readonly Mutant[] = [
     ],
   }),
   ...inFile(`${STORE}/contention/queue.ts`, {
+    'mongodb-waits-anew': [
+      'if (hasWaited) this.#addSenior',
+      'if (false) this.#addSenior',
+      CONTENDED_ORDER,
+      'keeps its place',
+    ],
     'mongodb-dropped-without-crowd': [
       'this.#waiters >= CROWD',
       'this.#waiters >= 0',

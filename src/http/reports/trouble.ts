@@ -32,7 +32,7 @@ export interface RoutedRequest<Req> extends Matched {
 }
 
 const ANSWER =
-  'Check that every path of the handler sends or returns a response, and that no query or call in it hangs. ' +
+  'Check that every path of the handler sends or returns a response, and that no query or call in it hangs or waits for a lock. ' +
   'If the route is slow on purpose, raise'
 
 const RELIEVE =

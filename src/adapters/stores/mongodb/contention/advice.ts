@@ -1,5 +1,5 @@
 /**
- * Advice: the words for a wait that was long or in vain. They name calls and collections, never a filter.
+ * Advice: the warnings and errors of long or failed waits. They name calls and collections, never a filter.
  *
  * @module
  */

@@ -20,6 +20,7 @@ import { Habits } from './habits.ts'
 import { changes, namesIn, targetsOf } from './names.ts'
 import { Queue } from './queue.ts'
 import { Turns } from './turns.ts'
+import { WaitList } from './wait-list.ts'
 import { type Arena, Waits, type Wanted } from './waits.ts'
 
 const LONG_WAIT_MS = 5_000
@@ -29,7 +30,13 @@ type Returning = Map<string, MongoContender>
 
 /** The returned function throws TOO_BUSY. */
 export function contenders(database: MongoDatabase, transactionsMax: number): (party: Party) => Promise<Contender> {
-  const arena: Arena = { database, habits: new Habits(), table: new Map(), seats: new Queue(transactionsMax) }
+  const arena: Arena = {
+    database,
+    habits: new Habits(),
+    table: new Map(),
+    waitList: new WaitList(database),
+    seats: new Queue(transactionsMax),
+  }
   const returning: Returning = new Map()
   return async (party) => {
     const back = party.route === undefined ? returning.get(party.id) : undefined
@@ -111,6 +118,10 @@ class MongoContender implements Contender {
     return this.#turns.remove(session)
   }
 
+  committing(): void {
+    this.#waits.locks.unpublish()
+  }
+
   ended(end: 'committed' | 'conflict' | 'other'): void {
     const { route } = this.party
     if (end === 'conflict' && route === undefined) return this.#endUnlessResumed()
@@ -164,7 +175,7 @@ class MongoContender implements Contender {
     if (isEnded || !isNeeded()) return
     const locked = mayWait && route !== undefined ? names : []
     if (locked.length > 0) this.#wanted = { names, isNeeded }
-    if (locked.some((name) => locks.isBusy(name))) throw conflict()
+    if (locked.some((name) => locks.isBusy(name)) || locks.arePromised(locked)) throw conflict()
     for (const name of locked) locks.hold(name)
     const publishing = locks.publish(locked)
     try {

@@ -7,13 +7,15 @@
  * @module
  */
 
+import { randomUUID } from '../../../../shared/crypto.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { failureOf } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { Session } from '../connection/session.ts'
-import { DeadlockWatch } from './deadlocks.ts'
+import { type Blocked, isPromised, withInheritedAge } from './precedence.ts'
 import { type Entry, Queue, type Wait } from './queue.ts'
 import { insertClaims } from './turns.ts'
+import type { Poll, WaitList } from './wait-list.ts'
 
 /** Only the first of a queue polls. */
 const POLL = { minMs: 2, maxMs: 50 }
@@ -27,23 +29,36 @@ interface Lock {
   yieldAtMs: number
 }
 
-/** The locks of a store that are held now, by name. */
-export type LockTable = Map<string, Lock>
+/** What the locks of one store share. */
+export interface LockRoom {
+  readonly database: MongoDatabase
+  /** The locks that are held now, by name. */
+  readonly table: Map<string, Lock>
+  readonly waitList: WaitList
+}
+
 export type WaitEnd = Entry | 'deadlock'
 
 /** The locks of one work. */
 export class Locks {
   readonly #database: MongoDatabase
-  readonly #table: LockTable
+  readonly #table: Map<string, Lock>
+  readonly #waitList: WaitList
+  readonly #sinceMs: number
   readonly #held: Map<string, Lock> = new Map()
   readonly #published: Map<string, Session> = new Map()
+  #unpublishing: Promise<unknown> | undefined
   #queuedAt: Lock | undefined
+  #hasWaited = false
   /** Chosen to end a deadlock between processes. */
   #mustGiveWay = false
 
-  constructor(database: MongoDatabase, table: LockTable) {
+  /** @param sinceMs - The start of the work. */
+  constructor({ database, table, waitList }: LockRoom, sinceMs: number) {
     this.#database = database
     this.#table = table
+    this.#waitList = waitList
+    this.#sinceMs = sinceMs
   }
 
   get hasPublished(): boolean {
@@ -58,6 +73,11 @@ export class Locks {
     return this.#table.has(name) && !this.#held.has(name)
   }
 
+  /** Whether an older work of another process polls for one of these locks. */
+  arePromised(names: readonly string[]): boolean {
+    return isPromised(this.#unpublished(names), this.#sinceMs, this.#waitList.others)
+  }
+
   /** Takes the lock in this process, if it is free. */
   hold(name: string): void {
     if (this.#table.has(name)) return
@@ -69,7 +89,7 @@ export class Locks {
 
   /** Publishes held locks. False if another process has one. After any other failure the work goes on without them. */
   async publish(all: readonly string[]): Promise<boolean> {
-    const names = all.filter((name) => !this.#published.has(name))
+    const names = this.#unpublished(all)
     if (names.length === 0) return true
     const database = this.#database
     const ids = names.map((name) => `lock:${name}`)
@@ -98,7 +118,9 @@ export class Locks {
       if (Locks.#firstBefore(lock) === this) return 'deadlock'
       this.#queuedAt = lock
       this.#mustGiveWay = false
-      const entry = await lock.queue.enter({ ...wait, isOver: () => this.#mustGiveWay || wait.isOver() })
+      const isOver = () => this.#mustGiveWay || wait.isOver()
+      const entry = await this.#waitList.during(lock.queue.enter({ ...wait, isOver }, this.#hasWaited))
+      this.#hasWaited = true
       this.#queuedAt = undefined
       if (entry !== 'entered') return entry === 'over' && this.#mustGiveWay ? 'deadlock' : entry
       lock.holder = this
@@ -111,22 +133,15 @@ export class Locks {
   }
 
   /** Waits until it has published these held locks. */
-  async pollFor(names: readonly string[], wait: Wait): Promise<WaitEnd> {
-    const watch = new DeadlockWatch(this.#database)
-    const wants = names.filter((name) => !this.#published.has(name))
-    try {
-      for (let tries = 1; !wait.isOver(); tries += 1) {
-        if (await this.publish(wants)) return 'entered'
-        const inCircle = watch.poll(() => ({ holds: this.#blocked(), wants }))
-        const holder = inCircle === undefined ? undefined : this.#table.get(inCircle)?.holder
-        if (holder === this) return 'deadlock'
-        if (holder !== undefined) holder.#mustGiveWay = true
-        await pause(backoffMs(tries, POLL))
-      }
-      return 'over'
-    } finally {
-      watch.end()
+  pollFor(names: readonly string[], wait: Wait): Promise<WaitEnd> {
+    const [id, wants] = [randomUUID(), this.#unpublished(names)]
+    const poll: Poll = {
+      describe: () => ({ id, wants, ...this.#blocked() }),
+      onDeadlock: (name) => this.#makeWay(name),
     }
+    this.#hasWaited = true
+    this.#mustGiveWay = false
+    return this.#waitList.during(this.#poll(wants, poll, wait), poll)
   }
 
   /** Gives up these locks, unless they are published. */
@@ -139,13 +154,41 @@ export class Locks {
     }
   }
 
+  /** Frees the locks for other processes. */
+  unpublish(): void {
+    if (this.#published.size === 0) return
+    this.#unpublishing = Promise.all([...new Set(this.#published.values())].map((own) => own.end()))
+    this.#published.clear()
+  }
+
   /** Never rejects. The next in a queue starts after the server has freed the lock. */
   async release(): Promise<void> {
-    const [held, sessions] = [[...this.#held], [...new Set(this.#published.values())]]
+    const held = [...this.#held]
     this.#held.clear()
-    this.#published.clear()
-    if (sessions.length > 0) await Promise.all(sessions.map((own) => own.end()))
+    this.unpublish()
+    if (this.#unpublishing !== undefined) await this.#unpublishing
     for (const [name, lock] of held) this.#leave(name, lock)
+  }
+
+  async #poll(wants: readonly string[], poll: Poll, wait: Wait): Promise<WaitEnd> {
+    for (let tries = 1; !wait.isOver(); tries += 1) {
+      const { others } = this.#waitList
+      const letsPass =
+        this.arePromised(wants) && isPromised(wants, withInheritedAge(poll.describe(), others).sinceMs, others)
+      if (!letsPass && (await this.publish(wants))) return 'entered'
+      if (this.#mustGiveWay) return 'deadlock'
+      await pause(backoffMs(tries, POLL))
+    }
+    return 'over'
+  }
+
+  #unpublished(names: readonly string[]): string[] {
+    return names.filter((name) => !this.#published.has(name))
+  }
+
+  #makeWay(name: string): void {
+    const holder = this.#table.get(name)?.holder
+    if (holder !== undefined) holder.#mustGiveWay = true
   }
 
   #leave(name: string, lock: Lock): void {
@@ -154,11 +197,16 @@ export class Locks {
     if (lock.queue.isEmpty) this.#table.delete(name)
   }
 
-  /** The published locks that stay held until this work goes on. */
-  #blocked(): string[] {
-    const isBlocked = ([name, lock]: [string, Lock]) =>
-      lock.holder !== undefined && lock.holder.#published.has(name) && Locks.#firstBefore(lock) === this
-    return [...this.#table].filter(isBlocked).map(([name]) => name)
+  /** The part of this process that waits until this work goes on. */
+  #blocked(): Pick<Blocked, 'holds' | 'sinceMs'> {
+    const holds: string[] = []
+    let sinceMs = this.#sinceMs
+    for (const [name, lock] of this.#table) {
+      if (lock.holder === undefined || Locks.#firstBefore(lock) !== this) continue
+      if (lock.holder.#published.has(name)) holds.push(name)
+      sinceMs = Math.min(sinceMs, lock.holder.#sinceMs)
+    }
+    return { holds, sinceMs }
   }
 
   /** Follows the waiting holders to the one that is in no queue. */

@@ -1,7 +1,8 @@
 /**
  * Queue: the transactions of this process that wait for one thing. Waiters send nothing to the server.
  *
- * Its order under overload is that of PostgreSQL's connections (../../waiting/lines.ts).
+ * Its order under overload is that of PostgreSQL's connections (../../waiting/lines.ts). A work that has waited before passes
+ * younger ones, so a basket does not begin at the end again for each of its documents.
  *
  * @module
  */
@@ -20,6 +21,8 @@ const FLOOD_WAIT_MS = 1_000
 /** One wait of a transaction. */
 export interface Wait {
   readonly party: Party
+  /** The start of the work. */
+  readonly sinceMs: number
   /** A ring makes the waiter call `isOver` at once. */
   readonly wake: Wake
   isOver(): boolean
@@ -28,11 +31,18 @@ export interface Wait {
 /** `shed`: refused because of an overload. */
 export type Entry = 'entered' | 'over' | 'shed'
 
+interface Waiter extends InLine {
+  readonly sinceMs: number
+  admit(): void
+}
+
 export class Queue {
   readonly #holdersMax: number
   #holders = 0
   #waiters = 0
-  #lines: Lines<InLine & { admit(): void }> | undefined
+  #lines: Lines<Waiter> | undefined
+  /** The works that have waited before, oldest first. */
+  #seniors: Waiter[] = []
 
   constructor(holdersMax: number) {
     this.#holdersMax = holdersMax
@@ -49,7 +59,7 @@ export class Queue {
   }
 
   /** Call it after `tryEnter` has failed. */
-  async enter(wait: Wait): Promise<Entry> {
+  async enter(wait: Wait, hasWaited = false): Promise<Entry> {
     const { scope, line, watchCaller } = wait.party
     const lines = (this.#lines ??= new Lines(WAITERS_MAX))
     const hasLeft = this.#holders + this.#waiters >= CROWD ? watchCaller?.() : undefined
@@ -60,9 +70,10 @@ export class Queue {
       this.#waiters -= 1
       wait.wake.ring()
     }
-    const waiter = { scope, line, admit: () => end('entered'), refuse: () => end('shed') }
+    const waiter = { scope, line, sinceMs: wait.sinceMs, admit: () => end('entered'), refuse: () => end('shed') }
     this.#waiters += 1
-    lines.add(waiter)
+    if (hasWaited) this.#addSenior(waiter)
+    else lines.add(waiter)
     for (;;) {
       await wait.wake.sleep(LOOK_MS)
       const isGone = hasLeft?.() === true
@@ -70,6 +81,7 @@ export class Queue {
       const isShed = isGone || performance.now() >= shedAtMs
       if (entry === undefined && (isShed || wait.isOver())) {
         lines.timedOut(waiter)
+        if (hasWaited) this.#seniors = this.#seniors.filter((other) => other !== waiter)
         end(isShed ? 'shed' : 'over')
       }
       if (entry !== undefined) return entry
@@ -78,9 +90,20 @@ export class Queue {
 
   /** The next waiter inherits the place, so that no newcomer can pass it. */
   leave(): void {
-    const next = this.#lines?.first
+    const next = this.#takeNext()
     if (next === undefined) this.#holders -= 1
-    else this.#lines?.take(next)
-    next?.admit()
+    else next.admit()
+  }
+
+  #addSenior(waiter: Waiter): void {
+    const place = this.#seniors.findLastIndex(({ sinceMs }) => sinceMs <= waiter.sinceMs) + 1
+    this.#seniors.splice(place, 0, waiter)
+  }
+
+  #takeNext(): Waiter | undefined {
+    const first = this.#lines?.first
+    if (first === undefined || (this.#seniors[0]?.sinceMs ?? Infinity) < first.sinceMs) return this.#seniors.shift()
+    this.#lines?.take(first)
+    return first
   }
 }

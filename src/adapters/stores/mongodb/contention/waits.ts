@@ -6,10 +6,9 @@
 
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { Wake } from '../../../../shared/wake.ts'
-import type { MongoDatabase } from '../connection/database.ts'
 import type { Party } from '../transaction/contender.ts'
 import type { Habits } from './habits.ts'
-import { Locks, type LockTable, type WaitEnd } from './locks.ts'
+import { type LockRoom, Locks, type WaitEnd } from './locks.ts'
 import type { Entry, Queue, Wait } from './queue.ts'
 
 /** Longer than the poll for a lock, because each try repeats the transaction. */
@@ -26,10 +25,8 @@ const SINGLE_WAIT_MS = 5_000
 const UNSEEN_WAIT_MS = 3_000
 
 /** What the works of one store share. */
-export interface Arena {
-  readonly database: MongoDatabase
+export interface Arena extends LockRoom {
   readonly habits: Habits
-  readonly table: LockTable
   /** For `transactionsMax`. */
   readonly seats: Queue
 }
@@ -48,6 +45,7 @@ export class Waits {
   readonly #arena: Arena
   readonly #party: Party
   readonly #wake: Wake = new Wake()
+  readonly #sinceMs: number = performance.now()
   /** Apart from `locks`, which a deadlock releases. */
   #single: Locks | undefined
   #isSingle = false
@@ -57,13 +55,16 @@ export class Waits {
   constructor(arena: Arena, party: Party) {
     this.#arena = arena
     this.#party = party
-    this.locks = new Locks(arena.database, arena.table)
+    this.locks = new Locks(arena, this.#sinceMs)
   }
 
   /** False if the store is overloaded. */
   async admit(): Promise<boolean> {
     const { seats } = this.#arena
-    const wait = within(this.#party.limitMs, { party: this.#party, wake: this.#wake, isOver: () => false })
+    const wait = within(
+      this.#party.limitMs,
+      this.#wait(() => false),
+    )
     if (this.#takesSingle()) await this.#runSingly(within(SINGLE_WAIT_MS, wait))
     this.#hasSeat = seats.tryEnter() || (await seats.enter(wait)) === 'entered'
     return this.#hasSeat
@@ -72,7 +73,7 @@ export class Waits {
   /** The work gives up its seat, so that a hot document does not stop the works that want others. */
   async afterConflict(wanted: Wanted | undefined, isOver: () => boolean): Promise<Entry> {
     this.#leaveSeat()
-    const wait = { party: this.#party, wake: this.#wake, isOver: () => this.isEnded || isOver() }
+    const wait = this.#wait(() => this.isEnded || isOver())
     if (!(wanted?.names ?? UNSEEN).some((name) => this.locks.isBusy(name))) await this.#pause(wanted)
     for (;;) {
       const end = await (wanted === undefined ? this.#queueUnseen(wait) : this.#take(wanted, wait))
@@ -96,6 +97,10 @@ export class Waits {
     this.#wake.ring()
     this.#leaveSeat()
     void this.locks.release().then(() => this.#single?.release())
+  }
+
+  #wait(isOver: () => boolean): Wait {
+    return { party: this.#party, sinceMs: this.#sinceMs, wake: this.#wake, isOver }
   }
 
   /** The other writer is in no queue of this process. */
@@ -125,7 +130,7 @@ export class Waits {
   /** A work that conflicts again goes to the end, because the others may want other documents. */
   #queueUnseen(wait: Wait): Promise<WaitEnd> {
     this.locks.drop(UNSEEN)
-    return this.locks.queueFor(UNSEEN, within(UNSEEN_WAIT_MS, wait))
+    return this.locks.queueFor(UNSEEN, within(UNSEEN_WAIT_MS, { ...wait, sinceMs: performance.now() }))
   }
 
   #takesSingle(): boolean {
@@ -135,7 +140,7 @@ export class Waits {
   }
 
   async #runSingly(wait: Wait): Promise<WaitEnd> {
-    const single = (this.#single ??= new Locks(this.#arena.database, this.#arena.table))
+    const single = (this.#single ??= new Locks(this.#arena, this.#sinceMs))
     const queued = await single.queueFor(SINGLE, wait)
     const end = queued === 'entered' ? await single.pollFor(SINGLE, wait) : queued
     this.#isSingle = end === 'entered'

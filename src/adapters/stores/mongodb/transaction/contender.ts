@@ -37,5 +37,7 @@ export interface Contender extends ConflictFacts {
   /** Waits for the documents of the last conflict. Call it after the rollback. */
   beforeRestart(): Promise<void>
   beforeCommit(session: MongoSession): Promise<unknown> | undefined
+  /** The commit is being sent, so no wait can follow. The locks end with it, before the caller's next request can meet them. */
+  committing(): void
   ended(end: 'committed' | 'conflict' | 'other'): void
 }

@@ -238,7 +238,9 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
       if (reason === undefined && outbox.length > 0) await this.#host.addRows(this.#own.session, outbox)
       return reason
     })
-    return refusal ?? (await this.#own.commit())
+    if (refusal !== undefined) return refusal
+    this.#contender.committing()
+    return await this.#own.commit()
   }
 
   /** A route refuses by its status. Other work can ignore an unknown order, so calls whose results we miss do not count for it. */

@@ -1,7 +1,12 @@
 import { expect, test } from 'vitest'
-import { lockInCircle } from '../../../../../src/adapters/stores/mongodb/contention/deadlocks.ts'
 import { Habits, SINGLES_PER_LOSS } from '../../../../../src/adapters/stores/mongodb/contention/habits.ts'
 import { namesIn, targetsOf } from '../../../../../src/adapters/stores/mongodb/contention/names.ts'
+import {
+  AHEAD_MS,
+  isPromised,
+  lockInCircle,
+  withInheritedAge,
+} from '../../../../../src/adapters/stores/mongodb/contention/precedence.ts'
 
 const call = (method: string, first: unknown) => ({
   database: 'shop',
@@ -25,10 +30,35 @@ test('filters share a queue only if they differ in no more than a condition', ()
   expect(new Set(others.map((filter) => nameOf(filter))).size).toBe(others.length)
 })
 
+/** Each letter is a lock. The id of a poll is the locks that it holds. */
+const poll = (holds: string, wants: string, sinceMs = 0) => ({
+  id: holds,
+  holds: holds.split(''),
+  wants: [wants],
+  sinceMs,
+})
+
 test('only a circle through its own lock is a deadlock of a wait', () => {
-  const wait = (holds: string, wants: string) => ({ holds: holds.split(''), wants: [wants] })
-  expect(lockInCircle(wait('xa', 'b'), [wait('c', 'a'), wait('b', 'c')])).toBe('a')
-  expect(lockInCircle(wait('a', 'b'), [wait('b', 'c'), wait('c', 'b'), wait('d', 'a')])).toBeUndefined()
+  expect(lockInCircle(poll('xa', 'b'), [poll('c', 'a'), poll('b', 'c')])).toBe('a')
+  expect(lockInCircle(poll('xa', 'b'), [poll('b', 'c'), poll('c', 'b'), poll('d', 'a')])).toBeUndefined()
+})
+
+test('only one work of a circle gives way', () => {
+  const circle = [poll('a', 'b'), poll('b', 'c'), poll('c', 'a')]
+  expect(circle.map((own) => lockInCircle(own, circle))).toEqual([undefined, undefined, 'c'])
+})
+
+test('a lock is promised only to a clearly older work that wants it', () => {
+  const others = [poll('a', 'b')]
+  expect(isPromised(['b'], AHEAD_MS + 1, others)).toBe(true)
+  expect(isPromised(['b'], AHEAD_MS, others)).toBe(false)
+  expect(isPromised(['a'], AHEAD_MS + 1, others)).toBe(false)
+})
+
+test('a work does not give way to an older one that needs its lock', () => {
+  const others = [{ ...poll('', 'b'), wants: ['a', 'b'] }]
+  const { wants, sinceMs } = withInheritedAge(poll('a', 'b', 10 * AHEAD_MS), others)
+  expect(isPromised(wants, sinceMs, others)).toBe(false)
 })
 
 test('a loss makes a limited number of requests of that route run singly', () => {
