@@ -20,7 +20,6 @@ import type { Storable } from './domain/operation/storable.ts'
 import type { Chunk, ChunkOptions, LiveChunkContext } from './domain/progress/chunk.ts'
 import type { LiveWorkContext } from './domain/transaction/context.ts'
 import type { Once } from './once.ts'
-import type { WithoutObjectId } from './shared/object-id.ts'
 import type { InputOf, StandardSchema } from './shared/standard-schema.ts'
 
 /**
@@ -47,7 +46,6 @@ export interface LiveOnce<Tx> extends Once<Tx> {
     name: string,
     options: LiveKindOptions<Tx, Payload, Storable<Result>, LiveOp<Tx>, Schema extends undefined ? Payload : never> & {
       readonly schema?: (Schema & StandardSchema<unknown, Payload>) | undefined
-      readonly handler: Schema extends undefined ? WithoutObjectId<Payload> : unknown
     },
   ): LiveKind<Tx, InputOf<Schema, Payload>, Awaited<Result>>
   chunk<Position>(

@@ -11,30 +11,6 @@ export interface ObjectIdLike {
   toString(): string
 }
 
-/** The type of a value that is read back from a store. */
-export type IdsAsText<T> = [HasNoId<T>] extends [never] ? Replaced<T> : T
-
-/** Refuses a handler whose payload claims an ObjectId. */
-export type WithoutObjectId<Payload> = [HasNoId<Payload>] extends [never]
-  ? 'The handler gets an ObjectId as a string: type it as string, and pass String(id) to start'
-  : unknown
-
-type Replaced<T> = T extends ObjectIdLike ? string : { [Name in keyof T]: IdsAsText<T[Name]> }
-
-/** `never` is the failing case because only then the compiler accepts a generic function that passes its own `T` on. */
-type HasNoId<T> = [IdsIn<T>] extends [never] ? true : never
-
-/** Looks five levels deep, which ends recursive types. */
-type IdsIn<T, Levels extends unknown[] = []> = 0 extends 1 & T
-  ? never
-  : T extends ObjectIdLike
-    ? T
-    : Levels['length'] extends 5
-      ? never
-      : T extends object
-        ? IdsIn<T extends readonly (infer Item)[] ? Item : T[keyof T], [...Levels, 0]>
-        : never
-
 /** Parsed JSON can have the tag, but not the method. */
 export function isObjectId(value: unknown): value is ObjectIdLike {
   const id = value as Partial<ObjectIdLike> | null | undefined

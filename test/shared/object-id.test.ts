@@ -1,11 +1,10 @@
 import { randomUUID } from 'node:crypto'
 import { ObjectId } from 'mongodb'
 import mongoose from 'mongoose'
-import { expect, expectTypeOf, onTestFinished, test } from 'vitest'
-import { z } from 'zod'
+import { expect, onTestFinished, test } from 'vitest'
 import { idempotency, webhook } from '../../src/adapters/frameworks/fetch/index.ts'
 import { stripe } from '../../src/adapters/webhooks/index.ts'
-import { createOnce, type LiveOp, type SignalName, type Waited } from '../../src/index.ts'
+import { createOnce } from '../../src/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
 import { eventually } from '../support/eventually.ts'
 
@@ -81,26 +80,4 @@ test('an ObjectId as a key or a result is refused with the cure, and JSON cannot
   await expect(once.transaction(operation, () => ({ ID }) as never)).rejects.toThrow('String(id)')
   const scope = { _bsontype: 'ObjectId', toHexString: HEX } as never
   await expect(once.transaction({ ...operation, scope }, () => 1)).rejects.toThrow('scope takes')
-})
-
-test('the types of a handler and of a signal do not claim an ObjectId, unless a schema makes one', () => {
-  const once = open()
-  // @ts-expect-error The handler gets a string.
-  once.define('driver', { handler: (_op, _payload: { id: ObjectId }) => {} })
-  // @ts-expect-error The handler gets strings.
-  once.define<{ cart?: { items: mongoose.Types.ObjectId[] } }, void>('mongoose', { handler: () => {} })
-  once.define('schema', {
-    schema: z.object({ id: z.string().transform((id) => new ObjectId(id)) }),
-    handler: (_, { id }) => void expectTypeOf(id).toEqualTypeOf<ObjectId>(),
-  })
-  type Json = string | Json[] | { [name: string]: Json }
-  const wrapped = <Payload>(handler: (op: LiveOp<unknown>, payload: Payload) => void) =>
-    once.define<Payload, void>('generic', { handler })
-  wrapped<Json>(() => {})
-  once.define('waits', {
-    async handler(op) {
-      const name: SignalName<{ ids: ObjectId[]; count: number }> = 'paid'
-      expectTypeOf(await op.waitFor(name, { timeoutMs: 1 })).toEqualTypeOf<Waited<{ ids: string[]; count: number }>>()
-    },
-  })
 })

@@ -84,7 +84,7 @@ export function storeOn(
   const host: TransactionHost = {
     database,
     addRows: (session, rows) => insertRows(outbox, session, rows),
-    admit: contenders(database, transactionsMax),
+    admit: contenders(database, transactionsMax, () => heartbeat.reporter),
   }
   const inbox = new MongoInbox(host)
   return {

@@ -5,7 +5,6 @@
  * @module
  */
 
-import type { IdsAsText } from '../../../shared/object-id.ts'
 import type { EffectOptions } from '../../effect/options.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import type { StepResult } from '../../operation/storable.ts'
@@ -36,7 +35,7 @@ export interface OpMembers<Tx> extends Required<Op<Tx>> {
 /** A name that types the value for the job and for its sender: `const PAID: SignalName<Payment> = 'paid'`. */
 export type SignalName<T> = string & { readonly '~value'?: T }
 
-export type Waited<T> = { readonly timedOut: true } | { readonly timedOut: false; readonly value: IdsAsText<T> }
+export type Waited<T> = { readonly timedOut: true } | { readonly timedOut: false; readonly value: T }
 
 /** The members that `LiveOp` had in 0.3.0. Those that 0.2.0 lacked are optional. */
 export interface Op<Tx> {

@@ -8,7 +8,8 @@ import { OnceError } from '../../../../shared/errors.ts'
 import type { Sent } from '../transaction/contender.ts'
 import { JOURNAL_CALLS_MAX } from '../transaction/journal.ts'
 
-const RELIEVE = 'Write a document that many want last, move slow calls to a job, or split the document.'
+const FIND_HOLDER = 'If an idle transaction holds it, `effectively-once doctor` names its session.'
+const RELIEVE = 'Read and write a document that many want last, move slow calls to a job, or split the document.'
 const KEEP_JOURNAL =
   `A route waits only within its first ${JOURNAL_CALLS_MAX} calls and 1 MB. Use tx.collection() or joinMongoose instead of tx.session, ` +
   'toArray() instead of a cursor, and bulkWrite() instead of a builder'
@@ -23,7 +24,7 @@ export function whyLost(waited: Sent | undefined, changed: Sent | undefined, was
 }
 
 export function longWait(call: Sent | undefined, afterMs: number): string {
-  return `${named(call)} has waited ${afterMs} ms for a document that other transactions use. ${RELIEVE} If an idle transaction holds it, \`effectively-once doctor\` names its session.`
+  return `${named(call)} has waited ${afterMs} ms for a document that other transactions use. ${RELIEVE} ${FIND_HOLDER}`
 }
 
 export function documentOverloaded(call: Sent | undefined): OnceError {

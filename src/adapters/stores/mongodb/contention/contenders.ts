@@ -29,9 +29,14 @@ const LONG_WAIT_MS = 5_000
 type Returning = Map<string, MongoContender>
 
 /** The returned function throws TOO_BUSY. */
-export function contenders(database: MongoDatabase, transactionsMax: number): (party: Party) => Promise<Contender> {
+export function contenders(
+  database: MongoDatabase,
+  transactionsMax: number,
+  reporter: Arena['reporter'],
+): (party: Party) => Promise<Contender> {
   const arena: Arena = {
     database,
+    reporter,
     habits: new Habits(),
     table: new Map(),
     waitList: new WaitList(database),
@@ -52,6 +57,7 @@ class MongoContender implements Contender {
   readonly party: Party
   overload: OnceError | undefined
   readonly #habits: Habits
+  readonly #storeReporter: Arena['reporter']
   readonly #returning: Returning
   readonly #waits: Waits
   readonly #turns: Turns
@@ -67,9 +73,10 @@ class MongoContender implements Contender {
   #warnAtMs: number | undefined
   #resumes = 0
 
-  constructor({ database, habits }: Arena, returning: Returning, party: Party, waits: Waits) {
+  constructor({ database, habits, reporter }: Arena, returning: Returning, party: Party, waits: Waits) {
     this.party = party
     this.#habits = habits
+    this.#storeReporter = reporter
     this.#returning = returning
     this.#waits = waits
     this.#turns = new Turns(database)
@@ -191,7 +198,8 @@ class MongoContender implements Contender {
     if (performance.now() < this.#warnAtMs) return
     this.#warnAtMs = Infinity
     const message = longWait(this.#call, LONG_WAIT_MS)
-    this.#reporter?.trouble('document-busy', `${this.party.route ?? 'A transaction'}: ${message}`, message)
+    const reporter = this.#reporter ?? this.#storeReporter()
+    reporter?.trouble('document-busy', `${this.party.route ?? 'A transaction'}: ${message}`, message)
   }
 }
 

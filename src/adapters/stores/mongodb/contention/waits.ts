@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Reporter } from '../../../../shared/reporter.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { Wake } from '../../../../shared/wake.ts'
 import type { Party } from '../transaction/contender.ts'
@@ -29,6 +30,8 @@ export interface Arena extends LockRoom {
   readonly habits: Habits
   /** For `transactionsMax`. */
   readonly seats: Queue
+  /** For a work whose calls the store does not see. */
+  readonly reporter: () => Reporter | undefined
 }
 
 /** The locks that a call lacked. */

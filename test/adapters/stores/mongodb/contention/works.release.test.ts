@@ -70,6 +70,19 @@ describe.skipIf(sharedMongo === undefined)('works that can run again, and want t
     expect([await sold(0), await sold(1)]).toEqual([30, 20])
   })
 
+  test('a long wait with tx.session gets a warning', async () => {
+    const market = await mongoMarket()
+    const release = await hold(await market.stall())
+    const { once, warning } = await market.stall()
+    const work: Work = async ({ tx }) => {
+      await products(market.db).updateOne({ _id: 0 }, SELL, { session: tx.session })
+    }
+    const sale = once.transaction(order(), work, { timeoutMs: 60_000 })
+    await expect.poll(() => warning('document-busy'), { timeout: 30_000 }).toContain('a call with tx.session')
+    await Promise.all([release(), sale])
+    expect(await market.sold(0)).toBe(2)
+  })
+
   test('a work that gives up after a conflict frees its locks', async () => {
     const stall = await (await mongoMarket()).stall()
     const release = await hold(stall)
