@@ -4,9 +4,13 @@ import type pg from 'pg'
 export type Tx = pg.PoolClient
 
 // #region table
-export const TABLE = `
-  create table if not exists orders (id text primary key, seat text not null, state text not null, payment text);
-  create unique index if not exists taken_seats on orders (seat) where state in ('held', 'sold')`
+// `create index if not exists` would wait for every open write at each start, and block new ones.
+export const TABLE = `do $$ begin
+  if to_regclass('orders') is null then
+    create table orders (id text primary key, seat text not null, state text not null, payment text);
+    create unique index taken_seats on orders (seat) where state in ('held', 'sold');
+  end if;
+end $$`
 
 export async function hold(tx: Tx, order: string, seat: string) {
   const insert = 'insert into orders values ($1, $2, $3) on conflict do nothing'

@@ -259,6 +259,16 @@ test.for<Fault>(['throttled', 'response lost', '500 before the work', '500 after
   },
 )
 
+test('a second process starts while a transaction has written to every table', async () => {
+  const { shop } = await waiting()
+  const tables = "select format('%I.%I', schemaname, tablename) from pg_tables where schemaname = any($1)"
+  const { rows } = await shop.pool.query(tables, [['public', 'effectively_once']])
+  const writer = await shop.pool.connect()
+  onTestFinished(() => writer.release(true))
+  await writer.query(`begin; lock table ${rows.map(({ format }) => format).join()} in row exclusive mode`)
+  await expect(shop.startAnother()).resolves.toBeUndefined()
+})
+
 test('the command sells and refunds on the embedded database, and serves the console', async () => {
   const quick = await quickPglite('migrated')
   const env = { ...process.env, ...quick.env, CHECKOUT_STRIPE_KEY: '', PORT: String(await freePort()) }

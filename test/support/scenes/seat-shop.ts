@@ -63,6 +63,24 @@ export class SeatShop {
     this.merchant = merchant
   }
 
+  /** Starts and stops a second process of the shop, which fails if it has to wait for a lock. */
+  async startAnother(): Promise<void> {
+    const pool = new pg.Pool({ connectionString: this.pool.options.connectionString, lock_timeout: 1 })
+    const settings = {
+      pool,
+      payments: paymentsAt(this.#stripe),
+      webhookSecret: WEBHOOK_SECRET,
+      merchant: this.merchant,
+    }
+    try {
+      const { once, kinds }: Opened = await openShop(settings)
+      await once.worker({ kinds }).start()
+      await once.close()
+    } finally {
+      await pool.end()
+    }
+  }
+
   async order(seat = 'A1', key: string = randomUUID()): Promise<string> {
     const init = { method: 'POST', headers: { 'idempotency-key': key } }
     return (await this.#json<{ order: string }>(`/seats/${seat}/orders`, init)).order
