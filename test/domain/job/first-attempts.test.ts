@@ -54,6 +54,22 @@ test('an intent that is paid, looked at, passed on or awaited causes no warning'
   expect(await afterBooking('processing', (op) => op.waitFor('paid', { timeoutMs: 60_000 }))).toBe('')
 })
 
+test.for([
+  ['pi_1', 'succeeded', false],
+  ['pi_1', 'processing', true],
+  ['pi_2', 'succeeded', true],
+] as const)('after a later call has returned %s as %s, the open pi_1 is reported: %s', async ([id, status, warns]) => {
+  const look = (op: LiveOp<unknown>) =>
+    op.effect('look', { request: id, delivery: 'at-least-once', call: () => ({ id, status }) })
+  expect((await afterBooking('processing', (op) => look(op).then(() => {}))) !== '').toBe(warns)
+})
+
+test('an open intent causes no warning if the handler reads its status from a later call', async () => {
+  const look = (op: LiveOp<unknown>) =>
+    op.effect('look', { request: null, delivery: 'at-least-once', call: () => OPEN })
+  expect(await afterBooking('requires_action', async (op) => (await look(op)).status)).toBe('')
+})
+
 test.for([true, false])('a failure points to op.sleep only if it directly follows a call: %s', async (polls) => {
   const { once, said } = shop()
   const fail = () => Promise.reject(new Error('not yet'))
@@ -88,6 +104,28 @@ test('a timer that is started directly after its cancel points to replace, and a
   await release.cancel(other)
   expect(await release.start(other, later)).toBe('exists')
   expect(said('start-after-cancel')).toMatch(/will not run.*whenExists: 'replace'/)
+})
+
+test('a cancel in a transaction makes a start a mistake there and after the commit, but not after a rollback', async () => {
+  const later = { delayMs: 900_000 }
+  async function isReported(end: 'start' | 'commit' | 'rollback') {
+    const { once, said } = shop()
+    const release = once.define('release', { handler() {} })
+    await release.start(JOB, later)
+    const cancelling = once.transaction({ ...JOB, key: 'request' }, async () => {
+      await release.cancel(JOB)
+      if (end === 'start') await release.start(JOB, later)
+      if (end === 'rollback') throw new Error('down')
+    })
+    await (end === 'rollback' ? expect(cancelling).rejects.toThrow('down') : cancelling)
+    if (end !== 'start') await release.start(JOB, later)
+    return said('start-after-cancel') !== ''
+  }
+  expect([await isReported('start'), await isReported('commit'), await isReported('rollback')]).toEqual([
+    true,
+    true,
+    false,
+  ])
 })
 
 test('one key in two kinds is refused with the advice to give each kind its own', async () => {

@@ -36,13 +36,16 @@ export function cancelOfJob(kind: string, retentionMs: number, job: JobName): Ca
 }
 
 /** After the commit of a joined cancel. */
-export function abortOwner<Tx>({ store }: Engine<Tx>, { id }: Cancel): void {
+export function cancelCommitted<Tx>({ store, reporter }: Engine<Tx>, { id }: Cancel): void {
+  noteCancel(reporter, id)
   void detached(() => checkLeasesOf(store.jobs, id))
 }
 
 export async function cancelAlone<Tx>(engine: Engine<Tx>, cancel: Cancel): Promise<CancelAnswer> {
   const answer = await send(engine, cancel)
-  if (isAccepted(answer) && cancel.dryRun !== true) await checkLeasesOf(engine.store.jobs, cancel.id)
+  if (!isAccepted(answer) || cancel.dryRun === true) return answer
+  if (cancel.kind !== undefined) noteCancel(engine.reporter, cancel.id)
+  await checkLeasesOf(engine.store.jobs, cancel.id)
   return answer
 }
 
@@ -57,8 +60,9 @@ export async function cancelJoined<Tx>(
   const { postponed } = joinedOf(work)
   // It must not overtake a postponed start of the same job.
   const answer = postponed.length > 0 ? undefined : await (engine.store.operations.joined?.(tx, write) ?? write(tx))
+  const foreseen = answer ?? (await send(engine, { ...cancel, dryRun: true }))
+  if (isAccepted(foreseen)) noteCancel(work, cancel.id)
   if (answer !== undefined) return answer
-  const foreseen = await send(engine, { ...cancel, dryRun: true })
   postponed.push(async () => {
     // The caller may have acted on the answer.
     if (isAccepted(await write(tx)) || !isAccepted(foreseen)) return
@@ -73,11 +77,9 @@ export async function wasCancelled(jobs: Pick<JobStore<unknown>, 'history'>, { i
   return history.some((entry) => entry.event === 'cancelled' && entry.fence === fence)
 }
 
-async function send<Tx>({ store: { jobs }, reporter }: Engine<Tx>, cancel: Cancel, tx?: Tx): Promise<CancelAnswer> {
+async function send<Tx>({ store: { jobs } }: Engine<Tx>, cancel: Cancel, tx?: Tx): Promise<CancelAnswer> {
   if (jobs.cancel === undefined) throw storeLack(new TypeError('this store does not support cancel'))
   if (cancel.withholds === true && jobs.canWithhold !== true)
     throw storeLack(new TypeError('this store does not support cancel with resend: false'))
-  const answer = await jobs.cancel(cancel, tx)
-  if (cancel.kind !== undefined && isAccepted(answer)) noteCancel(reporter, cancel.id)
-  return answer
+  return await jobs.cancel(cancel, tx)
 }

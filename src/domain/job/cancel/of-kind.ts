@@ -26,7 +26,7 @@ export function cancelJob<Tx>(
   const work = around?.open === true && around.origin?.store === engine.flow.origin?.store ? around : undefined
   let cancel: Cancel | undefined
   const afterCommit = () => {
-    if (cancel !== undefined) code.value?.abortOwner(engine, cancel)
+    if (cancel !== undefined) code.value?.cancelCommitted(engine, cancel)
     workers.ring()
   }
   const call = async (turn?: Promise<unknown>) => {

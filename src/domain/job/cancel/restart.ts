@@ -8,23 +8,28 @@
  */
 
 import type { Reporter } from '../../../shared/reporter.ts'
+import { type WorkInTransaction, workInTransaction } from '../../transaction/running.ts'
 
 const CANCELS_MAX = 100
 const CLOSELY_MS = 5_000
 
-/** For each `once`, the monotonic instants of its last cancels, by the job's id. */
-const cancels = new WeakMap<Reporter, Map<string, number>>()
+/** A cancel holds for its `once` after the commit. Before that it holds only for its own work, which may be rolled back. */
+type Holder = Reporter | WorkInTransaction
 
-export function noteCancel(reporter: Reporter, id: string): void {
-  const recent = cancels.get(reporter) ?? new Map<string, number>()
-  cancels.set(reporter, recent.set(id, performance.now()))
+/** The monotonic instants of the last cancels, by the job's id. */
+const cancels = new WeakMap<Holder, Map<string, number>>()
+
+export function noteCancel(holder: Holder, id: string): void {
+  const recent = cancels.get(holder) ?? new Map<string, number>()
+  cancels.set(holder, recent.set(id, performance.now()))
   const [oldest = ''] = recent.keys()
   if (recent.size > CANCELS_MAX) recent.delete(oldest)
 }
 
 /** For a start with a delay or a replacement that has found its key in use. */
 export function reportRestart(reporter: Reporter, kind: string, id: string): void {
-  const cancelledMs = cancels.get(reporter)?.get(id)
+  const work = workInTransaction()
+  const cancelledMs = (work?.open === true ? cancels.get(work)?.get(id) : undefined) ?? cancels.get(reporter)?.get(id)
   if (cancelledMs === undefined || performance.now() - cancelledMs > CLOSELY_MS) return
   const cause = `Job "${kind}" (${id}) was started directly after its cancel and will not run, because its key stays in use`
   const next =

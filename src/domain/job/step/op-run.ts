@@ -106,9 +106,9 @@ export class OpRun<Tx> implements AttemptState {
       resource: (name) => later.opOfCaller?.resource(name) ?? this.#counted(this.#resource(name)),
       waitFor: (name, options) =>
         later.opOfCaller?.waitFor(name, options) ??
-        this.#counted(this.#wait({ name, for: 'signal' }, options?.timeoutMs)),
+        this.#countedWait(this.#wait({ name, for: 'signal' }, options?.timeoutMs)),
       sleep: (name, ms) =>
-        later.opOfCaller?.sleep(name, ms) ?? this.#counted(this.#wait({ name, for: 'time' }, ms).then(() => {})),
+        later.opOfCaller?.sleep(name, ms) ?? this.#countedWait(this.#wait({ name, for: 'time' }, ms).then(() => {})),
       onRejected: (name, work) => {
         // A stored step does not run again, so a later attempt would not register the work.
         refuseNestedStep(this)
@@ -217,7 +217,7 @@ export class OpRun<Tx> implements AttemptState {
     const answer: Promise<T> = this.trail.inTurn(step).then(
       (value) => {
         this.#closed(open, true)
-        if (open?.isCall === true) watchOpenPayment(open, value)
+        if (open?.isCall === true) watchOpenPayment(open, value, this.trail.ended)
         return value
       },
       (error: unknown) => {
@@ -228,6 +228,15 @@ export class OpRun<Tx> implements AttemptState {
         throw error
       },
     )
+    return answer
+  }
+
+  /** An error that fails the attempt is reported with it, and need not end the process too. */
+  #countedWait<T>(wait: Promise<T>): Promise<T> {
+    const answer = this.#counted(wait)
+    wait.catch((error: unknown) => {
+      if (error === this.#suspended) void handled(answer)
+    })
     return answer
   }
 
@@ -347,8 +356,14 @@ export class OpRun<Tx> implements AttemptState {
   }
 
   async #wait<T>(wait: Wait, ms: number): Promise<Waited<T>> {
-    checkWaitMs(wait, ms)
-    const started = this.#start(wait.name, 'memo')
+    let started: StartedStep
+    try {
+      started = this.#start(wait.name, 'memo')
+      checkWaitMs(wait, ms)
+    } catch (error) {
+      // Without `await`, the job would succeed as if it had waited.
+      throw error instanceof TypeError ? (this.#suspended ??= error) : error
+    }
     if (!this.isIdle) throw (this.#suspended = new BesideWait())
     const waits = (this.waits ??= new Waits(this, this.#engine.store.jobs))
     let end: Waited<unknown> | Waiting | undefined

@@ -13,20 +13,23 @@ const GUIDE = 'effectively-once/docs/guides/waits.md'
 /** A handler that reads one of these knows that a PaymentIntent may be open. Copying or returning the result reads them too. */
 const TELLING = ['status', 'client_secret', 'next_action', 'amount_received']
 
-/** Marks the step if its result is an open PaymentIntent of Stripe, until the handler looks. */
-export function watchOpenPayment(step: OpenStep, result: unknown): void {
-  // A replayed transaction does not run, so it would not be seen reading the status.
-  if (step.isReplayed || typeof result !== 'object' || result === null) return
+/** Marks the step if its result is an open PaymentIntent of Stripe, until the handler looks or a later call finds it closed. */
+export function watchOpenPayment(step: OpenStep, result: unknown, ended: readonly OpenStep[]): void {
+  if (typeof result !== 'object' || result === null) return
   const intent = result as Record<string, unknown>
   const { id, status } = intent
-  if ((status !== 'requires_action' && status !== 'processing') || typeof id !== 'string' || !id.startsWith('pi_'))
-    return
-  step.unreadStatus = status
+  if (typeof id !== 'string' || !id.startsWith('pi_') || typeof status !== 'string') return
+  const unmark = () => {
+    for (const one of ended) if (one.unread?.id === id) one.unread = undefined
+  }
+  // A replayed transaction does not run, so it would not be seen reading the status.
+  if (step.isReplayed || (status !== 'requires_action' && status !== 'processing')) return unmark()
+  step.unread = { id, status }
   for (const name of TELLING.filter((one) => one in intent)) {
     let value = intent[name]
     Object.defineProperty(intent, name, {
       get() {
-        step.unreadStatus = undefined
+        unmark()
         return value
       },
       set(given: unknown) {
@@ -38,9 +41,9 @@ export function watchOpenPayment(step: OpenStep, result: unknown): void {
 
 /** For a handler that has succeeded without a wait. */
 export function reportOpenPayment({ reporter, operationId }: Caller, steps: readonly OpenStep[]): void {
-  const step = steps.find((one, index) => one.unreadStatus !== undefined && steps[index + 1]?.isCall === false)
+  const step = steps.find((one, index) => one.unread !== undefined && steps[index + 1]?.isCall === false)
   if (step === undefined) return
-  const cause = `Effect "${step.name}" of operation ${operationId} returned a PaymentIntent that is not paid (${step.unreadStatus}), and the handler wrote to the database without reading its status`
+  const cause = `Effect "${step.name}" of operation ${operationId} returned a PaymentIntent that is not paid (${step.unread?.status}), and the handler wrote to the database without reading its status`
   const next = `Book only "succeeded", and otherwise wait for the webhook with op.waitFor (${GUIDE}). If other code books the payment, return only its id from keep`
   reporter.trouble('payment-not-final', `${cause}. ${next}`, '', { operationId, effect: step.name })
 }

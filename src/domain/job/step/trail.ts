@@ -34,8 +34,8 @@ export class OpenStep implements EndedStep {
   isLate = false
   /** An earlier attempt has stored its result. */
   isReplayed = false
-  /** Of an open payment in its result (./stale-result.ts). */
-  unreadStatus: string | undefined
+  /** An open payment in its result, whose status the handler has not read (./stale-result.ts). */
+  unread: { readonly id: string; readonly status: string } | undefined
   /** Counts of the trail's starts and ends. */
   startedAt = 0
   endedAt: number = Number.POSITIVE_INFINITY

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { addFacts, errorType } from '../../../../src/adapters/otel/conventions.ts'
 import { SIGNALS_MAX } from '../../../../src/contracts/store/signal.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import type { OnceEvent } from '../../../../src/index.ts'
+import type { LiveOp, OnceEvent } from '../../../../src/index.ts'
 import { overlaid } from '../../../../src/shared/overlaid.ts'
 import { oncePerTicket } from '../../../../tools/console/acts/act.ts'
 import { preview } from '../../../../tools/console/acts/preview.ts'
@@ -32,6 +32,24 @@ test('a wait without await fails its attempt, and causes no unhandled rejection'
     return call('mail')(op)
   })
   await expect(kind.run(shop.job)).rejects.toThrow('beside another step')
+})
+
+test.for<[string, (op: LiveOp<unknown>) => Promise<unknown>]>([
+  ['needs timeoutMs', (op) => op.waitFor(PAID, { timeoutMs: Number.NaN })],
+  ['needs milliseconds', (op) => op.sleep('rest', -1)],
+  ["a step's name", (op) => op.waitFor('is paid', { timeoutMs: 1_000 })],
+  ["a step's name", (op) => op.sleep('', 1_000)],
+])(
+  'a wrong wait without await fails its attempt, and causes no unhandled rejection: %s (%#)',
+  async ([words, wait]) => {
+    const shop = open()
+    await expect(shop.define((op) => void wait(op)).run(shop.job)).rejects.toThrow(words)
+  },
+)
+
+test('a wait without await in once.run fails its attempt, and causes no unhandled rejection', async () => {
+  const { once, job } = open()
+  await expect(once.run(job, (op) => void op.sleep('rest', 1_000))).rejects.toThrow('only a job of once.define')
 })
 
 test("an operator's signal is refused if the job waits for another name", async () => {
