@@ -78,7 +78,13 @@ export function nextLook(left: readonly { readonly dueInMs: number; readonly ope
   return next
 }
 
-/** The name of the control that a stored kind obeys. */
+/**
+ * Begins the stored kind of a request that a job finishes. No defined kind has a colon, so workers of earlier releases never
+ * take such an operation as an ordinary job.
+ */
+export const FINISHING = 'finish:'
+
+/** The defined kind behind a stored kind, whose controls it obeys. */
 export function controlName(kind: string): string {
-  return kind.replace(/^finish:/, '')
+  return kind.startsWith(FINISHING) ? kind.slice(FINISHING.length) : kind
 }

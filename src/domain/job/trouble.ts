@@ -5,12 +5,13 @@
  */
 
 import type { ClaimableKind, Release } from '../../contracts/store/job.ts'
+import { controlName } from '../../contracts/store/job-limits.ts'
 import { commandOf, LIST } from '../../shared/command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { EffectRefused, type RefusedEffect } from '../effect/failure.ts'
 import { statusAndCodes, thrownWords } from '../effect/provider/words.ts'
 import { Suspended } from '../effect/suspended.ts'
-import { finisherOf, LeftToCaller } from '../operation/caller.ts'
+import { LeftToCaller } from '../operation/caller.ts'
 import { factsOf, named, type Subject } from '../operation/subject.ts'
 import { isGivenBack } from './owner/given-back.ts'
 
@@ -152,8 +153,8 @@ export function reportUnclaimed(
     known.length === 0
       ? 'Add the kind to kinds of once.worker, or start the worker that has it'
       : `This worker knows version ${known.join(' and ')}. ${cure}`
-  const cause = `Jobs "${finisherOf(kind) ?? kind}" of version ${version} are due, and no worker takes them`
-  reporter.trouble('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`, { kind: finisherOf(kind) ?? kind })
+  const cause = `Jobs "${controlName(kind)}" of version ${version} are due, and no worker takes them`
+  reporter.trouble('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`, { kind: controlName(kind) })
 }
 
 export function reportOutcomeLost(reporter: Reporter, id: string): void {

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { controlName, FINISHING } from '../../contracts/store/job-limits.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { encryptText } from '../../encryption/text.ts'
 
@@ -36,15 +37,12 @@ export interface StoredCaller extends CallerRules, CallerData {
   readonly encrypted?: string
 }
 
-/** No defined kind has a colon, so workers of earlier releases never take such an operation as an ordinary job. */
-const PREFIX = 'finish:'
-
 /** The stored kind of an operation that the kind `name` finishes. */
-export const finishingKind = (name: string): string => PREFIX + name
+export const finishingKind = (name: string): string => FINISHING + name
 
 /** The reverse of `finishingKind`; undefined for closures and ordinary jobs. */
 export function finisherOf(kind: string | null | undefined): string | undefined {
-  return kind?.startsWith(PREFIX) === true ? kind.slice(PREFIX.length) : undefined
+  return kind?.startsWith(FINISHING) === true ? controlName(kind) : undefined
 }
 
 export const callerPlace = (id: string): string => `caller ${id}`

@@ -3,8 +3,9 @@
  *
  * @module
  */
+
+import { controlName } from '../../contracts/store/job-limits.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
-import { finisherOf } from './caller.ts'
 
 /** A job, or an operation of a caller, which has no kind. */
 export interface Subject {
@@ -15,9 +16,14 @@ export interface Subject {
 }
 
 export function factsOf({ id, kind, key }: Subject, error?: unknown): WarningFacts {
-  return { operationId: id, kind: finisherOf(kind) ?? kind ?? undefined, error, identity: { key: key || undefined } }
+  return {
+    operationId: id,
+    kind: kind === null ? undefined : controlName(kind),
+    error,
+    identity: { key: key || undefined },
+  }
 }
 
 export function named({ id, kind }: Subject): string {
-  return kind === null ? `Operation ${id}` : `Job "${finisherOf(kind) ?? kind}" (${id})`
+  return kind === null ? `Operation ${id}` : `Job "${controlName(kind)}" (${id})`
 }

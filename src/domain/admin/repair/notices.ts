@@ -6,6 +6,7 @@
 
 import { type CancelAnswer, isCancelled } from '../../../contracts/store/cancel.ts'
 import type { JobRecord } from '../../../contracts/store/job.ts'
+import { controlName } from '../../../contracts/store/job-limits.ts'
 import {
   type Box,
   type Futility,
@@ -16,7 +17,6 @@ import {
 } from '../../../contracts/store/repair.ts'
 import { ACT_FLAGS, CLI } from '../../../shared/command.ts'
 import { shellWord } from '../../../shared/shell-word.ts'
-import { finisherOf } from '../../operation/caller.ts'
 
 const HOURS = `${UNDO_MS / 3_600_000} hours`
 const BUSY = 'A process is working on it. Try again later.'
@@ -102,7 +102,7 @@ function continuation(job: JobRecord): string {
     return `nothing runs until the caller retries with the same key. That retry ${goesOn}.\n${finishing(id)}`
   if (dueInMs === null) return 'the job waits for a proof.'
   const when = dueInMs === 0 ? '' : `, in ${Math.ceil(dueInMs / 1_000)} s`
-  return `a worker for the kind ${shellWord(finisherOf(kind) ?? kind)} ${goesOn}${when}.`
+  return `a worker for the kind ${shellWord(controlName(kind))} ${goesOn}${when}.`
 }
 
 function finishing(id: string): string {

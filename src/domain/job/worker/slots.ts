@@ -5,7 +5,8 @@
  */
 
 import type { ClaimableKind } from '../../../contracts/store/job.ts'
-import { finisherOf, finishingKind } from '../../operation/caller.ts'
+import { controlName } from '../../../contracts/store/job-limits.ts'
+import { finishingKind } from '../../operation/caller.ts'
 import type { DefinedKind } from '../kind.ts'
 import { claimLimit } from '../limit.ts'
 
@@ -106,5 +107,5 @@ export class Slots {
 
 /** The name in `once.define` of a stored kind. */
 export function definedName(kind: string | null): string {
-  return finisherOf(kind) ?? kind ?? ''
+  return controlName(kind ?? '')
 }
