@@ -19,7 +19,7 @@ export type Validated =
   | { readonly value: unknown; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] }
 
-interface SchemaIssue {
+export interface SchemaIssue {
   readonly message: string
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
 }
@@ -27,10 +27,6 @@ interface SchemaIssue {
 export type InputOf<Schema, Otherwise> = Schema extends StandardSchema<infer Input, unknown> ? Input : Otherwise
 
 const BRAND = Symbol.for('effectively-once.InvalidPayload')
-const PLACES_MAX = 3
-const DEPTH_MAX = 6
-/** The keys of a record are data, and no schema reveals which keys it declares. So only a plain word is shown. */
-const FIELD_NAME = /^[a-z_]{1,40}\d?$/i
 
 /** The `schema` of a kind has refused a payload. The message names fields, and no values. */
 export class InvalidPayload extends TypeError {
@@ -39,8 +35,8 @@ export class InvalidPayload extends TypeError {
   declare readonly index?: number
   readonly #issues: readonly SchemaIssue[]
 
-  constructor(kind: string, issues: readonly SchemaIssue[]) {
-    super(`The payload of job "${kind}" ${misfit(issues)}`)
+  constructor(kind: string, issues: readonly SchemaIssue[], misfit: string) {
+    super(`The payload of job "${kind}" ${misfit}`)
     this.#issues = issues
     Object.defineProperty(inOwnWords(this), BRAND, { value: true })
   }
@@ -54,18 +50,6 @@ export class InvalidPayload extends TypeError {
   static override [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && BRAND in value
   }
-}
-
-/** For example `does not fit the schema at lines.*.cents`. The libraries' own messages quote values. */
-export function misfit(issues: readonly SchemaIssue[]): string {
-  const places = [...new Set(Array.from(issues, placeOf))].filter((place) => place !== '')
-  const more = places.length > PLACES_MAX ? ` and ${places.length - PLACES_MAX} more` : ''
-  return `does not fit the schema${places.length === 0 ? '' : ` at ${places.slice(0, PLACES_MAX).join(', ')}${more}`}`
-}
-
-function placeOf({ path = [] }: SchemaIssue): string {
-  const keys = Array.from(path, (part) => (typeof part === 'object' ? part?.key : part)).slice(0, DEPTH_MAX)
-  return keys.map((key) => (typeof key === 'string' && FIELD_NAME.test(key) ? key : '*')).join('.')
 }
 
 export function schemaOption(name: string, schema: Partial<StandardSchema> | null): unknown {

@@ -5,7 +5,8 @@
  * @module
  */
 
-import { InvalidPayload, misfit, type StandardSchema } from '../../shared/standard-schema.ts'
+import { misfit } from '../../shared/misfit.ts'
+import { InvalidPayload, type StandardSchema } from '../../shared/standard-schema.ts'
 import { bounded } from '../../shared/waiting.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { Wanted } from '../operation/wanted.ts'
@@ -45,7 +46,7 @@ export async function checkedStart(schema: StandardSchema, wanted: Wanted, bytes
 /** The schema gets a copy of the stored form, as in a worker. The caller may have changed its own object by now. */
 async function withOutput(schema: StandardSchema, wanted: Wanted, bytesMax: number): Promise<Wanted> {
   const result = await schema['~standard'].validate(jobOf(wanted.payload).payload)
-  if (result.issues) throw new InvalidPayload(String(wanted.kind), result.issues)
+  if (result.issues) throw new InvalidPayload(String(wanted.kind), result.issues, misfit(schema, result.issues))
   const { key, payload } = jobOf(wanted.payload)
   return { ...wanted, payload: encodeJob(key, payload, bytesMax, encodeOutput(payload, result.value)) }
 }
@@ -90,8 +91,9 @@ async function outputFor<Tx>(
   if (!result.issues) return withFirstDefaults(payload, first?.value, result.value)
   // Time or the job's own steps can falsify a check, such as "the seat is free". A charged order must still finish or be refunded.
   if (first?.isWhole === true && OpOf.hasStepsToReplay(op)) return first.value
+  const words = misfit(schema, result.issues)
   // Parking would lock out the caller of a request, whose own handler may work.
-  if (finishes === true) throw new InvalidPayload(eventName, result.issues)
-  const why = `its payload ${misfit(result.issues)}`
+  if (finishes === true) throw new InvalidPayload(eventName, result.issues, words)
+  const why = `its payload ${words}`
   throw new GivenBack('parked', why, `${why}. Make the schema accept it, or cancel the job`)
 }

@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
-import { createOnce, InvalidPayload, type Kind, type LiveOp } from '../../../src/index.ts'
+import { createOnce, InvalidPayload, type Kind, type LiveOp, type StandardSchema } from '../../../src/index.ts'
 import { nextTurn } from '../../../src/shared/timer.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { memoryBroker } from '../../../tools/testing/index.ts'
@@ -53,6 +53,24 @@ test('a caller has the input type of a schema, and a handler its output type', a
     },
     plain: { topics: ['a'], handle: ({ message }) => expectTypeOf(message.body).toBeUnknown() },
   })
+  await once.close()
+})
+
+test.for<[string, StandardSchema]>([
+  ['Zod', z.object({ guests: z.record(z.string(), z.strictObject({ age: z.number() }).optional()) })],
+  ['Valibot', v.object({ guests: v.record(v.string(), v.optional(v.strictObject({ age: v.number() }))) })],
+  ['ArkType', type({ guests: { '[string]': { '+': 'reject', age: 'number' } } })],
+])('%s: an error names declared fields, and neither the key of a record nor an unknown key', async ([, schema]) => {
+  const warnings: string[] = []
+  const once = createOnce({ store: memory(), onEvent: ({ message }) => warnings.push(message) })
+  const payload = { guests: { alice: { age: 'ten', diabetic: true } } }
+  const kind = once.define('party', { schema, handler() {} })
+  const refusal = await kind.start({ scope: 'shop', key: 'order-a', payload }).catch(String)
+  await once.inbox({ name: 'party', schema, handle() {} }).receive({ id: 'm-1', body: payload })
+  for (const message of [refusal, warnings.join()]) {
+    expect(message).toContain('guests.*.age')
+    expect(message).not.toMatch(/alice|diabetic/)
+  }
   await once.close()
 })
 

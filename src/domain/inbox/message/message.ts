@@ -7,7 +7,8 @@
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { standingFor } from '../../../shared/error-channel.ts'
 import { describeError, inOwnWords } from '../../../shared/error-name.ts'
-import { misfit, type StandardSchema, type Validated } from '../../../shared/standard-schema.ts'
+import { misfit } from '../../../shared/misfit.ts'
+import { type StandardSchema, type Validated } from '../../../shared/standard-schema.ts'
 import { plausible } from '../../retention/age.ts'
 import { Unprocessable } from '../unprocessable.ts'
 import { readJson, readText, UndecodableBody } from './body.ts'
@@ -143,8 +144,8 @@ export class DeliveredMessage implements ReceivedMessage {
     this.#read = false
     try {
       const result = schema['~standard'].validate(this.#body)
-      if (isThenable(result)) this.#decoding = this.#await(result.then(outputOf))
-      else this.#keep(outputOf(result))
+      if (isThenable(result)) this.#decoding = this.#await(result.then((awaited) => outputOf(schema, awaited)))
+      else this.#keep(outputOf(schema, result))
     } catch (error) {
       this.#fail(error)
     }
@@ -198,8 +199,8 @@ export class DeliveredMessage implements ReceivedMessage {
   }
 }
 
-function outputOf(result: Validated): unknown {
-  if (result.issues) throw new UndecodableBody(`the body ${misfit(result.issues)}`)
+function outputOf(schema: StandardSchema, result: Validated): unknown {
+  if (result.issues) throw new UndecodableBody(`the body ${misfit(schema, result.issues)}`)
   return result.value
 }
 
