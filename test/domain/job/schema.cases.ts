@@ -152,6 +152,19 @@ export function schemaCases(open: () => unknown, options: Partial<OnceOptions<un
     expect(seen[1]).toEqual(seen[0])
   })
 
+  test('an erasure spares the first output of a waiting job, and its key stays in use afterwards', async () => {
+    const { once, name, job, handler, seen } = application()
+    const kind = once.define(name, { schema: ORDER, handler })
+    const erase = () => once.admin.erase({ scope: name }, { actor: 'ada', reason: 'the customer asked' })
+    await kind.start(job(GOOD))
+    const first = { cents: 42, at: new Date(ticks) }
+    expect(await erase()).toMatchObject({ complete: false })
+    await kind.run(job(GOOD))
+    expect(await erase()).toMatchObject({ complete: true })
+    await expect(kind.start(job(GOOD))).rejects.toMatchObject({ code: 'ERASED' })
+    expect(seen).toEqual([first])
+  })
+
   test('an input that JSON would change is refused, although it fits the schema', async () => {
     const { once, name, job, handler } = application()
     const starting = once.define(name, { schema: ORDER, handler }).start(job({ ...GOOD, at: new Date() }))

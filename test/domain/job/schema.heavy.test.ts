@@ -5,13 +5,15 @@ import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
+import { columnsWith } from '../../support/dump.ts'
 import { pglitePool } from '../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../support/mongodb.ts'
 import { codeOf } from '../../support/released-code.ts'
 import { schemaCases } from './schema.cases.ts'
 
+const keys = { current: 'a', keys: { a: Buffer.alloc(32, 7) } }
+
 describe('PostgreSQL, with a guarded pool and encryption', () => {
-  const keys = { current: 'a', keys: { a: Buffer.alloc(32, 7) } }
   let pool: pg.Pool
   beforeAll(async () => {
     const database = await migratedDatabase()
@@ -19,6 +21,35 @@ describe('PostgreSQL, with a guarded pool and encryption', () => {
     return () => pool.end().then(() => database.drop())
   })
   schemaCases(() => postgres(guardedPool(pool)), { encryption: keys, secrets: keys })
+
+  test.for([true, false])(
+    'only a plain kind stores readable input and output, until erased; encrypted: %s',
+    async (isEncrypted) => {
+      const once = createOnce({
+        store: postgres(pool),
+        quiet: true,
+        ...(isEncrypted && { encryption: keys, secrets: keys }),
+      })
+      onTestFinished(() => once.close())
+      const scope = `guest-${isEncrypted}`
+      const job = { scope, key: 'order-a', payload: { name: 'Ada Lovelace' } }
+      const schema = z.object({ name: z.string().toUpperCase() })
+      const kind = once.define(scope, {
+        schema,
+        limit: { concurrency: 1 },
+        handler: (op, guest) => op.memo('guest', () => guest),
+      })
+      const readable = async () => [
+        ...(await columnsWith(pool, 'Ada Lovelace')),
+        ...(await columnsWith(pool, 'ADA LOVELACE')),
+      ]
+      await kind.start(job)
+      expect(await readable()).toHaveLength(isEncrypted ? 0 : 2)
+      expect(await kind.run(job)).toMatchObject({ value: { name: 'ADA LOVELACE' } })
+      expect(await once.admin.erase({ scope }, { actor: 'ada', reason: 'asked' })).toMatchObject({ complete: true })
+      expect(await readable()).toEqual([])
+    },
+  )
 
   test('release 0.3.0 knows a job with a schema as a repeat and runs it, and no output is left afterwards', async () => {
     const released = await codeOf('21815d9')
@@ -58,4 +89,5 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   })
   afterAll(() => database.close())
   schemaCases(open)
+  describe('with encryption', () => schemaCases(open, { encryption: keys, secrets: keys }))
 })

@@ -130,6 +130,28 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
     expect(running.most).toBeLessThanOrEqual(2)
   })
 
+  test('an erasure spares the running and waiting jobs of a limited kind, and gives it no extra turn', async () => {
+    const { shop, place, jobs } = await open()
+    const gate = new Gate()
+    const kind = shop.define(
+      shop.order(() => gate.pass()),
+      { limit: { perSecond: 0.01, concurrency: 1 } },
+    )
+    const erase = () => shop.once.admin.erase({ scope: shop.name.scope }, ACT)
+    await kind.startMany(jobs(2))
+    const working = shop.work(kind)
+    await gate.reached
+    expect(await erase()).toMatchObject({ complete: false })
+    gate.open()
+    await working
+    expect(await erase()).toMatchObject({ complete: false })
+    await shop.work(kind)
+    expect(shop.done).toEqual(['charge', 'ship'])
+    await place.advance(2 * MINUTE_MS)
+    await shop.work(kind)
+    expect([shop.done.length, await erase()]).toMatchObject([4, { complete: true }])
+  })
+
   test.each(['keyed', 'at-least-once'] as const)(
     'Retry-After of a call that is %s holds back its limited kind',
     async (delivery) => {
