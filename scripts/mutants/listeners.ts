@@ -115,7 +115,7 @@ export const listenerMutants: readonly Mutant[] = [
     'listener-message-survives-rollback': [
       '(work.added ?? 0) + 1',
       '0',
-      LISTEN,
+      'test/domain/operation/current-outbox.test.ts',
       'currentOutbox a service that rolls back publishes nothing',
     ],
   }),

@@ -18,7 +18,7 @@ import { refuseOther, reused, unfinished } from '../../operation/operation.ts'
 import { newJob, type Wanted } from '../../operation/wanted.ts'
 import type { RunSettings } from '../settings.ts'
 import { keyIdOfRun, takeTurn } from '../turn.ts'
-import type { Claimed } from './attempt.ts'
+import type { Claimed } from './claimed.ts'
 import { PAUSED_RETRY_MS, pausedError } from './kind-gate.ts'
 import { mayTake } from './may-take.ts'
 

@@ -1,0 +1,209 @@
+/**
+ * Define kind: `once.define`. It checks the options, and builds the methods that start, signal, cancel and run the kind's jobs.
+ *
+ * @module
+ */
+
+import { ringWithin } from '../../encryption/key-ring.ts'
+import { FirstUse } from '../../shared/first-use.ts'
+import { withIdsAsText } from '../../shared/object-id.ts'
+import { refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { type Call, called } from '../operation/call.ts'
+import type { Engine } from '../operation/engine.ts'
+import { firstAttempt } from '../operation/first-attempt.ts'
+import { handleOf } from '../operation/inner.ts'
+import type { Wanted } from '../operation/wanted.ts'
+import { ALL_SENDERS } from '../retention/horizon.ts'
+import {
+  joinedOf,
+  refuseOwnJob,
+  reportLateCall,
+  type WorkInTransaction,
+  workInTransaction,
+} from '../transaction/running.ts'
+import { cancelJob } from './cancel/of-kind.ts'
+import { encodeJob } from './encode-job.ts'
+import {
+  type DefinedKind,
+  DIGESTS,
+  type Job,
+  KIND_NAME,
+  KIND_OPTIONS,
+  kinds,
+  type LiveKind,
+  type LiveKindOptions,
+  OUR_KEYS,
+  withoutScope,
+} from './kind.ts'
+import { rememberRing } from './known-rings.ts'
+import { owner, runWanted } from './run.ts'
+import { type LeaseSettings, START_OPTIONS, type StartOptions, WAIT_OPTIONS } from './settings.ts'
+import type { Start, Started, StartSettings } from './start.ts'
+import type { LiveOp } from './step/op.ts'
+import { signalsOf } from './wait/of-kind.ts'
+import type { Wakes } from './wakes.ts'
+
+/** A `KindHandler` with every member of `op`. */
+type GivenHandler<Tx, Payload, Result> = (op: LiveOp<Tx>, payload: Payload) => Result
+
+const starts = /* @__PURE__ */ new FirstUse(() => import('./start.ts'))
+const manyStarts = /* @__PURE__ */ new FirstUse(() => import('./start-many.ts'))
+const payloadChecks = /* @__PURE__ */ new FirstUse(() => import('./checked-payload.ts'))
+const isChange = (started: Started): boolean => started !== 'exists'
+
+export function defineKind<Tx, Payload, Result>(
+  engine: Engine<Tx>,
+  wake: Pick<Wakes, 'ring' | 'ringSoon'>,
+  name: string,
+  options: LiveKindOptions<Tx, Payload, unknown>,
+): LiveKind<Tx, Payload, Result> {
+  if (typeof name !== 'string' || !KIND_NAME.test(name)) {
+    throw new TypeError(`once.define: the name of a kind takes 1 to 100 letters, digits and . _ -, got ${shown(name)}`)
+  }
+  const checked = KIND_OPTIONS.read<typeof options>('once.define', options)
+  if (typeof options.handler !== 'function') throw new TypeError('once.define needs handler, a function')
+  if (checked.whenRefused === 'park' && engine.store.jobs.refused === undefined)
+    throw new TypeError("this store does not support whenRefused: 'park'")
+  if ((checked.limit !== undefined || checked.headStartMs > 0) && engine.store.jobs.controls === undefined)
+    throw new TypeError('this store supports neither limit nor headStartMs')
+  const ring = ringWithin(engine.ring, options.encryption)
+  if (ring !== undefined) rememberRing(engine, ring)
+  const encryption = ring && { ring, outcome: true }
+  const isOurKey = OUR_KEYS in options
+  const eventName = isOurKey ? withoutScope(name) : name
+  const settings: LeaseSettings = {
+    ...checked,
+    encryption,
+    kind: name,
+    eventName,
+    countsWaits: options.failuresMax !== undefined,
+  }
+  const handlers = handlersOf(options, settings.version)
+  engine.horizons.state(`Job "${name}"`, settings, ALL_SENDERS)
+  const wantedOf = (job: Job<Payload>): Wanted | Promise<Wanted> => {
+    // A delay passed here by mistake would otherwise be ignored.
+    refuseUnknownOptions(`a job of ${name}`, job, ['scope', 'key', 'payload', 'madeAt'])
+    const { scope, key, payload, madeAt } = job
+    const making = firstAttempt(engine, { scope, key, payload, madeAt, ignoreMembers: checked.ignoreMembers }, name)
+    const text = encodeJob(key, payload, engine.jobPayloadBytesMax)
+    const digests = (job as { [DIGESTS]?: Uint8Array })[DIGESTS]
+    const rest = { key, kind: name, payload: text, digests, retentionMs: settings.retentionMs }
+    return making instanceof Promise ? making.then((attempt) => ({ attempt, ...rest })) : { attempt: making, ...rest }
+  }
+  const { schema } = settings
+  const toStore = async (making: Wanted | Promise<Wanted>): Promise<Wanted> => {
+    let wanted = making instanceof Promise ? await making : making
+    if (schema !== undefined)
+      wanted = await (await payloadChecks.get()).checkedStart(schema, wanted, engine.jobPayloadBytesMax)
+    if (encryption === undefined) return wanted
+    const { encryptedPayload } = await owner.get()
+    return { ...wanted, payload: encryptedPayload(wanted.payload, name, wanted.attempt.scope, encryption) }
+  }
+  const prepared = async (job: Job<Payload>, startOptions: StartOptions): Promise<Start<Tx>> => {
+    const wanted = await toStore(wantedOf(job))
+    refuseOwnJob(wanted.attempt.id, name)
+    return { engine, name, wanted, settings, how: startSettings(startOptions), isOurKey }
+  }
+  const subject = `The job "${name}"`
+  const startAlone = async (job: Job<Payload>, startOptions: StartOptions, ended?: WorkInTransaction) => {
+    const start = await prepared(job, startOptions)
+    const started = await (starts.value ?? (await starts.get())).startAlone(start)
+    if (isChange(started)) {
+      wake.ring(name, start.how.delayMs)
+      if (ended !== undefined) reportLateCall(ended, subject)
+    }
+    return started
+  }
+  const kind: LiveKind<Tx, Payload, Result> = {
+    name,
+    version: settings.version,
+    start(job, startOptions = {}) {
+      const work = workInTransaction()
+      if (work === undefined || work.origin?.store !== engine.flow.origin?.store) return startAlone(job, startOptions)
+      if (!work.open) return startAlone(job, startOptions, work)
+      const call = async (turn: Promise<unknown>) => {
+        const start = await prepared(job, startOptions)
+        await turn
+        return await (starts.value ?? (await starts.get())).startJoined(start, work)
+      }
+      const afterCommit = () => wake.ring(name, startOptions.delayMs)
+      return joinedOf(work).run(call, { subject, isMade: isChange, afterCommit })
+    },
+    async startIn(given, job, startOptions = {}) {
+      const tx = handleOf(engine, given)
+      // The caller may change its objects once this call has returned. `write` gets an error, unless the mark fails first.
+      const preparing = prepared(job, startOptions)
+      preparing.catch(() => {})
+      const call = (turn?: Promise<unknown>) => {
+        const write = async (mark?: unknown) => {
+          if (turn !== undefined) await turn
+          return (starts.value ?? (await starts.get())).startIn(await preparing, tx, mark)
+        }
+        // Nothing is awaited before `markedIn`, or the caller's next statement would come first.
+        return engine.store.operations.markedIn?.(tx, write) ?? write()
+      }
+      const work = workInTransaction()
+      // A schema may take longer than the rest of a work that does not await this call.
+      const started = await (schema !== undefined && work?.open === true ? joinedOf(work).run(call) : call())
+      if (!isChange(started)) return started
+      const { delayMs } = (await preparing).how
+      if (work?.open === true) joinedOf(work).afterCommit.push(() => wake.ring(name, delayMs))
+      else if (delayMs === 0) wake.ringSoon(name)
+      return started
+    },
+    startMany(jobs, manyOptions = {}) {
+      const around = workInTransaction()
+      const work = around?.origin?.store === engine.flow.origin?.store ? around : undefined
+      const open = work?.open === true ? work : undefined
+      const stored = (delayMs?: number) => {
+        wake.ring(name, delayMs)
+        if (work !== undefined) reportLateCall(work, subject)
+      }
+      const starter = { name, prepared, stored, start: kind.start.bind(kind) }
+      const starting = manyStarts.get().then(({ startMany }) => startMany(starter, jobs, manyOptions, open))
+      return open === undefined ? starting : joinedOf(open).hold(starting)
+    },
+    ...signalsOf(engine, wake, name, ring),
+    cancel: (job) => cancelJob(engine, wake, name, settings.retentionMs, job),
+    run(job, runOptions = {}) {
+      const run = { ...settings, ...WAIT_OPTIONS.read(`${name}.run`, runOptions), versions: [...handlers.keys()] }
+      const handler = (op: LiveOp<Tx>, payload: unknown) =>
+        op.version === settings.version
+          ? options.handler(op, payload as Payload)
+          : handlers.get(op.version)?.(op, payload as Payload)
+      const handle = (op: LiveOp<Tx>) =>
+        schema === undefined
+          ? handler(op, withIdsAsText(job.payload))
+          : payloadChecks.get().then(({ callWithStored }) => callWithStored(engine, handler, op, settings))
+      const flow = (call?: Call) =>
+        toStore(wantedOf(job)).then((wanted) =>
+          runWanted<Tx, never, never>(engine, wanted, handle, run, isOurKey, call),
+        )
+      const { events } = engine.reporter
+      return events.isHeard && !isOurKey ? called(events, 'run', name, undefined, flow) : flow()
+    },
+  }
+  kinds.set(kind, { name, settings, handlers, concurrency: checked.concurrency } as DefinedKind<unknown>)
+  return kind
+}
+
+function handlersOf<Tx, Payload, Result>(
+  { handler, earlier }: LiveKindOptions<Tx, Payload, Result>,
+  version: number,
+): ReadonlyMap<number, GivenHandler<Tx, Payload, unknown>> {
+  const handlers = new Map<number, GivenHandler<Tx, Payload, unknown>>([[version, handler]])
+  for (const [name, older] of Object.entries(earlier ?? {})) {
+    const number = Number(name)
+    if (!Number.isSafeInteger(number) || number < 1 || number >= version || typeof older !== 'function') {
+      throw new TypeError(`once.define: earlier takes handlers by versions from 1 to ${version - 1}`)
+    }
+    handlers.set(number, older)
+  }
+  return handlers
+}
+
+function startSettings(options: StartOptions): StartSettings {
+  const { delayMs, whenExists } = START_OPTIONS.read('start', options)
+  const replaceInMs = { refuse: undefined, replace: delayMs, keepTime: null, latest: undefined }
+  return { delayMs, replaceInMs: replaceInMs[whenExists], latest: whenExists === 'latest' }
+}

@@ -1,0 +1,197 @@
+/**
+ * Attempt end: stores the outcome of an attempt, or gives its operation back. A write whose answer was lost is repeated.
+ *
+ * @module
+ */
+
+import type { JobRecord, Release } from '../../../contracts/store/job.ts'
+import { isFinished, type NewRecord, type OperationRecord } from '../../../contracts/store/operation.ts'
+import type { RefusedListing } from '../../../contracts/store/refused.ts'
+import { isOnceError, OnceError } from '../../../shared/errors.ts'
+import { backoffMs, pause } from '../../../shared/waiting.ts'
+import { EffectRefused } from '../../effect/failure.ts'
+import { providerPending, Suspended } from '../../effect/suspended.ts'
+import { afterOutage, isOutage, releaseLate } from '../../lease/late-release.ts'
+import { type HeldLease, NOT_OURS } from '../../lease/lease.ts'
+import { reportNotStored } from '../../lease/trouble.ts'
+import { LeftToCaller } from '../../operation/caller.ts'
+import { encodeDone } from '../../operation/done-outcome.ts'
+import type { Ending } from '../../operation/ending.ts'
+import { recordWith } from '../../operation/operation.ts'
+import { factsOf } from '../../operation/subject.ts'
+import type { OwnerEngine } from '../encrypted.ts'
+import type { LeaseSettings } from '../settings.ts'
+import type { OpRun } from '../step/op-run.ts'
+import { compensatingReason, Rejection } from '../step/rejection-row.ts'
+import { reportOpenPayment } from '../step/stale-result.ts'
+import { Waiting } from '../step/waiting.ts'
+import { reportFailed, reportWaiting } from '../trouble.ts'
+import { type Attempted, type Claimed, subjectOf } from './claimed.ts'
+import { isHandlersError, withDetail } from './failure-detail.ts'
+import { saveLate } from './late-save.ts'
+import { WAIT_RETRY_MS } from './may-take.ts'
+import { releaseAfterRefusal } from './refusal.ts'
+import { releaseFor } from './release-for.ts'
+import { Stopping } from './stopping.ts'
+
+/** The facts that the run of the handler leaves for the end of its attempt. */
+export class Course<Tx> {
+  isCompensating = false
+  advice = ''
+  /** Set if the handler has succeeded, and has not waited. */
+  withoutWait: OpRun<Tx> | undefined
+  refused: RefusedListing | undefined
+  compensation: OpRun<Tx>['compensation'] | undefined
+}
+
+/** How often a write whose answer was lost is repeated at the end of an attempt. */
+const WRITES_MAX = 5
+const WRITE_PAUSE = { minMs: 20, maxMs: 1_000 }
+/** With `saveLater`: how long a caller waits for a store that does not take the outcome, milliseconds. */
+const SAVE_WAIT_MS = 1_000
+
+export class AttemptEnd<Tx> {
+  readonly #engine: OwnerEngine<Tx>
+  readonly #held: HeldLease
+  readonly #claimed: Claimed
+  readonly #settings: LeaseSettings
+  readonly #course: Course<Tx>
+
+  constructor(engine: OwnerEngine<Tx>, held: HeldLease, claimed: Claimed, settings: LeaseSettings, course: Course<Tx>) {
+    this.#engine = engine
+    this.#held = held
+    this.#claimed = claimed
+    this.#settings = settings
+    this.#course = course
+  }
+
+  async complete(ending: Ending): Promise<Attempted> {
+    const { secrets, outcomeBytesMax, store } = this.#engine
+    const { attempt, lease, job } = this.#claimed
+    const { withoutWait, refused } = this.#course
+    // The steps are committed, so a result that is too large must not fail the operation.
+    const { stored, told } = ending instanceof Rejection ? ending.done : encodeDone(ending.value, outcomeBytesMax)
+    // After the encoding, which reads a payment that the handler returns.
+    if (withoutWait) reportOpenPayment(withoutWait.port, withoutWait.trail.ended)
+    const options = { secrets, retentionMs: this.#settings.retentionMs }
+    const made = recordWith({ ...attempt, token: lease.token }, ending.state, stored, options)
+    // The fingerprint was stored by the first claim, and stays.
+    const plain = job === undefined ? made : { ...made, fingerprint: job.fingerprint, ...(refused && { refused }) }
+    const record: NewRecord =
+      ending.response === undefined
+        ? plain
+        : { ...plain, response: ending.response.bytes, responseRetentionMs: ending.response.retentionMs }
+    const completed = { kind: 'completed', record: told === stored ? record : { ...record, ...told } } as const
+    const { saveLater = false } = this.#settings
+    const gathered = this.#claimed.onOutcome?.((told.outcome?.length ?? 0) + (ending.response?.bytes.byteLength ?? 0))
+    if (gathered !== undefined) await gathered
+    const sinceMs = performance.now()
+    let unresolved = false
+    for (let tries = 1; tries <= WRITES_MAX; tries++) {
+      if (saveLater && tries > 1 && (this.#held.isOver || performance.now() - sinceMs > SAVE_WAIT_MS)) break
+      this.#held.check()
+      const answer = await store.jobs.complete(lease, record).catch(saveLater ? () => 'unavailable' : unavailable)
+      if (answer === 'stored') return completed
+      // After a lost answer, our own earlier write may have ended the lease.
+      if (answer === 'fenced') return unresolved && (await this.#isCompleted()) ? completed : this.#lost()
+      unresolved ||= answer === 'unresolved'
+      await pause(backoffMs(tries, WRITE_PAUSE))
+    }
+    const saving = saveLater ? this.#saveLate(record) : undefined
+    if (saving !== undefined) return { ...completed, saving }
+    throw new OnceError('COMMIT_UNRESOLVED', 'The database did not confirm that it stored the outcome')
+  }
+
+  #saveLate(record: NewRecord): Promise<OperationRecord | undefined> | undefined {
+    const { lease } = this.#claimed
+    const stopping = () => this.#held.isEnding
+    const { store, reporter } = this.#engine
+    return saveLate(store, { record, lease, leaseMs: this.#settings.leaseMs, stopping, reporter })
+  }
+
+  async #isCompleted(): Promise<boolean> {
+    const { id, token } = this.#claimed.lease
+    const record = await this.#engine.store.operations.lookup(id)
+    return record !== undefined && isFinished(record) && record.token === token
+  }
+
+  #lost(): Attempted {
+    this.#held.lose(NOT_OURS)
+    return { kind: 'lost', error: this.#held.lost as OnceError }
+  }
+
+  async giveBack(cause: unknown): Promise<Attempted> {
+    if (this.#held.lost !== undefined) return { kind: 'lost', error: this.#held.lost }
+    const isRefused = cause instanceof EffectRefused && this.#engine.store.jobs.refused !== undefined
+    const plain = isRefused
+      ? releaseAfterRefusal(cause, this.#settings)
+      : releaseFor(cause, {
+          job: this.#claimed.job,
+          settings: this.#settings,
+          reporter: this.#engine.reporter,
+          held: this.#held,
+        })
+    const { isCompensating, compensation } = this.#course
+    const reason = isCompensating ? compensatingReason(plain.reason) : plain.reason
+    const compensates = compensation !== undefined && compensation.names.length > 0
+    const release = this.#recordError({ ...plain, reason, ...(compensates && { compensates }) }, cause)
+    try {
+      for (let tries = 1; ; tries++) {
+        const answer = await this.#engine.store.jobs.release(this.#claimed.lease, release)
+        if (answer === 'stored') return this.#released(release, cause)
+        // An earlier write whose answer was lost may have released it. Either way the lease is not ours any more.
+        if (answer === 'fenced') return tries > 1 ? this.#released(release, cause) : this.#lost()
+        if (tries === WRITES_MAX) throw new OnceError('STORE_UNAVAILABLE', `The answer was lost ${tries} times`)
+        await pause(backoffMs(tries, WRITE_PAUSE))
+      }
+    } catch (error) {
+      reportNotStored(this.#engine.reporter, this.#claimed.lease.id, 'give its lease back', error)
+      if (!isOutage(error)) return this.#released(release, cause)
+      // The store is away, which is the likely cause of the handler's error too.
+      const isOwnEnd = !release.failed || cause instanceof Suspended || cause instanceof LeftToCaller
+      const late = isOwnEnd ? release : afterOutage(release.reason)
+      void releaseLate(this.#engine.store.jobs, this.#held, late)
+      return this.#released(late, cause)
+    }
+  }
+
+  /** Passes the handler's error to `onError`, and adds it to the release. */
+  #recordError(release: Release, cause: unknown): Release {
+    const { errors } = this.#engine.reporter.events
+    const detailed = withDetail(release, cause, errors.hasDetails, this.#settings.encryption?.ring ?? this.#engine.ring)
+    // A route passes its own errors.
+    if (this.#settings.saveLater === true || !isHandlersError(release, cause)) return detailed
+    const facts = factsOf(subjectOf(this.#claimed, this.#settings), cause)
+    if (this.#claimed.workerReporter === undefined) errors.thrown('run-failed', facts)
+    else errors.failed('job-failed', facts)
+    return detailed
+  }
+
+  #released(release: Release, cause: unknown): Attempted {
+    const { state, reason } = release
+    const { workerReporter } = this.#claimed
+    const { advice } = this.#course
+    const subject = subjectOf(this.#claimed, this.#settings)
+    reportWaiting(workerReporter ?? this.#engine.reporter, subject, release, cause, advice)
+    if (workerReporter !== undefined) reportFailed(workerReporter, subject, release, cause, advice)
+    const lease = cause instanceof Suspended || cause instanceof Stopping || cause instanceof Waiting
+    const waiting = cause instanceof Waiting ? cause : undefined
+    return { kind: 'released', state, reason, waiting, error: lease ? this.#callerError(cause, state) : cause }
+  }
+
+  /** The error for the caller of an operation that was given back. */
+  #callerError(cause: Error, state: JobRecord['state']): unknown {
+    if (state === 'unknown') return new OnceError('OUTCOME_UNKNOWN', cause.message, { cause })
+    if (cause instanceof Waiting) {
+      const retryAfterMs = Math.min(cause.dueInMs, WAIT_RETRY_MS)
+      return new OnceError('OPERATION_IN_PROGRESS', `The job ${cause.message}`, { cause, retryAfterMs })
+    }
+    if (cause instanceof Stopping) return new OnceError('LEASE_LOST', cause.message, { cause })
+    return cause.cause ?? providerPending(cause.message, cause)
+  }
+}
+
+function unavailable(error: unknown): 'unavailable' {
+  if (isOnceError(error) && error.retryable) return 'unavailable'
+  throw error
+}

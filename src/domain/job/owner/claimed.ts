@@ -1,0 +1,57 @@
+/**
+ * Claimed: an operation at the start of an attempt, and the ways in which that attempt can end.
+ *
+ * @module
+ */
+
+import type { JobRecord, Lease } from '../../../contracts/store/job.ts'
+import type { Attempt, OperationRecord } from '../../../contracts/store/operation.ts'
+import type { OnceError } from '../../../shared/errors.ts'
+import type { Reporter } from '../../../shared/reporter.ts'
+import type { HeldLease } from '../../lease/lease.ts'
+import type { Subject } from '../../operation/subject.ts'
+import type { LeaseSettings } from '../settings.ts'
+import type { Waiting } from '../step/waiting.ts'
+
+/** A claimed operation. */
+export interface Claimed {
+  readonly attempt: Attempt
+  readonly lease: Lease
+  /** Monotonic instant from before the statement that took the lease. */
+  readonly startedMs: number
+  /** The operation before this claim; undefined for the first claim. */
+  readonly job: JobRecord | undefined
+  readonly key: string
+  /** Set if no caller gets the end of this attempt. Takes the failures that the worker's `onEvent` gets too. */
+  readonly workerReporter?: Reporter
+  /** Called when only an outcome of so many characters is left to store, which waits for a returned promise. */
+  readonly onOutcome?: ((chars: number) => Promise<void> | undefined) | undefined
+  readonly onBlocked?: HeldLease['onBlocked']
+}
+
+/** How an attempt ended. `released`: given back; `error` is thrown to its caller. */
+export type Attempted =
+  | {
+      readonly kind: 'completed'
+      readonly record: OperationRecord
+      /**
+       * The store could not take it yet (`saveLater`). Resolves with the record that is stored in the end; never
+       * rejects.
+       */
+      readonly saving?: Promise<OperationRecord | undefined>
+    }
+  | {
+      readonly kind: 'released'
+      readonly state: JobRecord['state']
+      readonly reason: string
+      readonly error: unknown
+      readonly waiting?: Waiting | undefined
+    }
+  /** Replaced by another owner, or its lease was over: nothing of the late work is stored. */
+  | { readonly kind: 'lost'; readonly error: OnceError }
+
+export function subjectOf({ lease, job, key }: Claimed, { eventName }: LeaseSettings): Subject {
+  // Only the kind of a webhook is longer than its name in events: it ends with the scope.
+  const hasScope = eventName !== undefined && job?.kind?.startsWith(`${eventName}.`) === true
+  return { id: lease.id, kind: hasScope ? eventName : (job?.kind ?? null), key }
+}
