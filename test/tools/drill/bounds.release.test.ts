@@ -133,6 +133,17 @@ test.concurrent(
 )
 
 test.concurrent(
+  'R48: a process that cannot start while another one is paused ends the drill with the reason',
+  async () => {
+    const at = statement('insert into runs', 'before')
+    await expect(drillWindow('second-fails', { fault: 'pause', at }, shared())).rejects.toThrow(
+      'another process is there already',
+    )
+  },
+  DRILL_MS,
+)
+
+test.concurrent(
   'R48: an invalid provider ends the drill with an error that names the required members',
   async () => {
     await expect(drillHandler('half-a-provider')).rejects.toThrow('`provider` must return { url, stop() }')

@@ -90,11 +90,15 @@ const ACTS: Readonly<Record<Injection['fault'], Act>> = {
   async pause(actor, { run, mark, drill }): Promise<Decision> {
     mark(`stands still for longer than ${drill.leaseMs} ms (SIGSTOP)`)
     actor.process.signal('SIGSTOP')
-    const [second] = await Promise.all([run.start(), pause(PAUSE_LEASES * drill.leaseMs, run.givenUp)])
-    await expireLocks(run)
-    await deliverDuplicate(run, actor, second)
-    run.note(actor.number, 'goes on (SIGCONT)')
-    actor.process.signal('SIGCONT')
+    try {
+      const [second] = await Promise.all([run.start(), pause(PAUSE_LEASES * drill.leaseMs, run.givenUp)])
+      await expireLocks(run)
+      await deliverDuplicate(run, actor, second)
+      run.note(actor.number, 'goes on (SIGCONT)')
+    } finally {
+      // A stopped process answers no ping, so the run would not count as stalled for minutes.
+      actor.process.signal('SIGCONT')
+    }
     return 'pass'
   },
 
