@@ -13,6 +13,8 @@ const file: DrillFile = {
     return () => client.query("insert into runs values ('k') on conflict do nothing")
   },
   effects: 'select count(*) from runs',
+  // The error must end the drill by itself: the run's last time limit is then beyond that of a test.
+  settleMs: 30_000,
 }
 
 export default file
