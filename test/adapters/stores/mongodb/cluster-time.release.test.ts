@@ -94,6 +94,14 @@ describe.skipIf(installedServer('mongodb') === undefined)('two routers of MongoD
     }
   })
 
+  test('an owner finds the lease that it has just taken through the other router', async () => {
+    const { once, named } = shop()
+    for (let runs = 0; runs < 30; runs += 1) {
+      const result = await once.run(named(randomUUID()), (op) => op.memo('number', () => runs))
+      expect(result).toMatchObject({ value: runs })
+    }
+  })
+
   test.each(KINDS)(
     'beside a silent shard a %s commits a write, and stores nothing if it misses its order',
     async (kind) => {
@@ -144,8 +152,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('two routers of MongoD
         return true
       })
       await silence()
-      // An old snapshot can lack the lease of a step, which then fails before its callback.
-      for (const kind of KINDS.filter((one) => one !== 'step')) {
+      for (const kind of KINDS) {
         const [unknown, missed] = [randomUUID(), randomUUID()]
         unseen.add(missed)
         expect([kind, await kinds[kind](unknown), await kinds[kind](missed)]).toEqual([kind, 200, 503])

@@ -20,6 +20,11 @@ interface ServerSession {
   readonly isDirty: boolean
 }
 
+interface TimedClient {
+  /** Has the latest time of any answer to this client. */
+  readonly topology?: { readonly clusterTime?: unknown }
+}
+
 export interface PooledSession extends MongoSession {
   readonly id?: SessionId
   readonly serverSession?: ServerSession
@@ -61,14 +66,20 @@ export class Sessions {
   /** The driver returns the id at `endSession`. */
   start(): PooledSession {
     const own = this.#free.pop()
-    if (own === undefined) return this.#client.startSession()
+    // The driver tells a router only the time of that connection. The snapshot could then lack a lease that another router wrote.
+    const initialClusterTime = (this.#client as DriverDb['client'] & TimedClient).topology?.clusterTime
+    if (own === undefined) return this.#client.startSession({ initialClusterTime })
     this.#peak = Math.max(this.#peak, this.#open.add(own).size)
     const release = () => {
       // After a lost connection, the server may still be running a command in that session.
       if (this.#open.delete(own) && !own.isDirty) this.#free.push(own)
     }
     // Only an implicit session takes its id as late as the first read of `serverSession`.
-    const session: PooledSession = this.#client.startSession({ explicit: false, causalConsistency: true })
+    const session: PooledSession = this.#client.startSession({
+      explicit: false,
+      causalConsistency: true,
+      initialClusterTime,
+    })
     Object.assign(session, { sessionPool: { acquire: () => own, release } })
     void session.serverSession
     return Object.assign(session, { explicit: true })
