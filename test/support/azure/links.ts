@@ -2,6 +2,7 @@
 import rhea, { type AmqpError, type Delivery, type EventContext, type Sender } from 'rhea'
 import { type Entities, notFound, pathOf } from './entities.ts'
 import type { Queue, Reader } from './queue.ts'
+import type { Answer } from './requests.ts'
 
 const SESSION_FILTER = 'com.microsoft:session-filter'
 /** From the year 1 to 1970, in the 100 ns of .NET. */
@@ -33,8 +34,12 @@ export function answer(delivery: Delivery, error: AmqpError | undefined): void {
   else setImmediate(update)
 }
 
+type Fault = (operation: 'settle' | 'accept-session') => Answer | undefined
+
+export const errorOf = ({ condition = '', description = '' }: Answer): AmqpError => ({ condition, description })
+
 /** Returns the function that ends the link's part in its entity. */
-export function serveReader(entities: Entities, sender: Sender): () => void {
+export function serveReader(entities: Entities, sender: Sender, fault: Fault): () => void {
   const path = pathOf(sender.source.address)
   const reader = readerOf(sender)
   const hub = entities.hubs.get(path.split('/')[0] ?? '')
@@ -54,8 +59,10 @@ export function serveReader(entities: Entities, sender: Sender): () => void {
     const description = `The entity ${queue.settings.sessions ? 'requires' : 'does not have'} sessions.`
     sender.close({ condition: 'amqp:not-allowed', description })
   } else {
-    settleOn(sender, queue)
-    if (queue.settings.sessions) acceptSession(sender, reader, queue, filter[SESSION_FILTER])
+    settleOn(sender, queue, fault)
+    const failure = queue.settings.sessions ? fault('accept-session') : undefined
+    if (failure !== undefined) sender.close(errorOf(failure))
+    else if (queue.settings.sessions) acceptSession(sender, reader, queue, filter[SESSION_FILTER])
     else {
       sender.set_source({ address: sender.source.address })
       queue.readers.add(reader)
@@ -88,11 +95,13 @@ function readerOf(sender: Sender): Reader {
   }
 }
 
-function settleOn(sender: Sender, queue: Queue): void {
+function settleOn(sender: Sender, queue: Queue, fault: Fault): void {
   const words = { accepted: 'completed', modified: 'abandoned', rejected: 'suspended' }
   for (const [event, word] of Object.entries(words)) {
     sender.on(event, ({ delivery }: EventContext) => {
       if (delivery === undefined || delivery.remote_settled) return
+      const failure = fault('settle')
+      if (failure !== undefined) return answer(delivery, errorOf(failure))
       const token = swapped(Buffer.from(delivery.tag)).toString('hex')
       const isDone = queue.settle(token, word, delivery.remote_state?.['error']?.info?.DeadLetterReason)
       const condition = `com.microsoft:${queue.settings.sessions ? 'session' : 'message'}-lock-lost`

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import type { AddressInfo, Socket } from 'node:net'
 import rhea, { type Connection, type EventContext, type Message, type Receiver, type Sender } from 'rhea'
 import { Entities, pathOf } from './entities.ts'
-import { answer, serveReader } from './links.ts'
+import { answer, errorOf, serveReader } from './links.ts'
 import { type Answer, answerOf } from './requests.ts'
 
 /** The limit of the Standard tier. */
@@ -16,7 +16,7 @@ const BATCH_FORMAT = 0x80013700
 export interface StandIn {
   readonly port: number
   readonly entities: Entities
-  /** Gets `send`, `put-token` or the name of another operation, and returns a failure instead of its answer. */
+  /** Gets `send`, `settle`, `accept-session`, `put-token` or the name of another operation, and returns a failure instead of its answer. */
   fault: ((operation: string) => Answer | undefined) | undefined
   /** Resets every connection. */
   cut(): void
@@ -53,7 +53,7 @@ export async function startStandIn(): Promise<StandIn> {
     const sender = context.sender as Sender
     sender.set_target({ address: sender.target?.address })
     if (isRequestPath(pathOf(sender.source.address))) return sender.set_source({ address: sender.source.address })
-    const detach = serveReader(entities, sender)
+    const detach = serveReader(entities, sender, (operation) => standIn.fault?.(operation))
     sender.on('sender_close', detach)
     sender.session.on('session_close', detach)
   })
@@ -89,8 +89,7 @@ function onMessage(standIn: StandIn, context: EventContext): void {
   const isBatch = delivery.format === BATCH_FORMAT
   const bytes = isBatch ? (message as unknown as Buffer) : rhea.message.encode(message)
   const failure = standIn.fault?.('send')
-  if (failure !== undefined)
-    answer(delivery, { condition: failure.condition ?? '', description: failure.description ?? '' })
+  if (failure !== undefined) answer(delivery, errorOf(failure))
   else if (bytes.length > MESSAGE_BYTES_MAX) {
     receiver.close({ condition: 'amqp:link:message-size-exceeded', description: 'The message is too large.' })
   } else answer(delivery, standIn.entities.put(path, isBatch ? messagesOf(bytes) : [message]))

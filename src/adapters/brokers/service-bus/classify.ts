@@ -27,6 +27,21 @@ export async function hadLock(request: Promise<unknown>): Promise<boolean> {
   }
 }
 
+/**
+ * False also if the service has throttled the settlement. The client cannot repeat that, because the refusal has ended the
+ * delivery. The message comes again after its lock, and a new link would cost every other held message a delivery too.
+ */
+export function isSettled(request: Promise<unknown>): Promise<boolean> {
+  return hadLock(request).catch((error: unknown) => {
+    if (isThrottled(error)) return false
+    throw error
+  })
+}
+
+export function isThrottled(error: unknown): boolean {
+  return codeOf(error) === 'ServiceBusy'
+}
+
 /** The service has refused these messages, and may take them one by one. */
 export function isAboutMessages(error: unknown): boolean {
   return /^(MessageSizeExceeded|InvalidOperationError|Argument\w*Error)$/.test(codeOf(error) ?? '')

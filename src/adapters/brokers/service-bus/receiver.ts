@@ -10,7 +10,7 @@
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { nextTurn } from '../../../shared/timer.ts'
 import { beginCall, called } from './abort.ts'
-import { hadLock } from './classify.ts'
+import { isSettled } from './classify.ts'
 import type { BusClient, BusReceived, BusReceiver, BusReceiverOptions, BusSessionReceiver } from './client.ts'
 import { toDelivery } from './message.ts'
 
@@ -101,10 +101,10 @@ export function settlerOf(receiver: BusReceiver): (message: BusReceived, outcome
     if (outcome !== last) turn = turn.then(() => nextTurn())
     last = outcome
     await turn
-    if (outcome === 'ack') return await hadLock(receiver.completeMessage(message))
-    if (outcome === 'release') return await hadLock(receiver.abandonMessage(message))
+    if (outcome === 'ack') return await isSettled(receiver.completeMessage(message))
+    if (outcome === 'release') return await isSettled(receiver.abandonMessage(message))
     const deadLetterErrorDescription = 'rejected by a consumer of effectively-once'
     const why = { deadLetterReason: outcome.reason, deadLetterErrorDescription }
-    return await hadLock(receiver.deadLetterMessage(message, why))
+    return await isSettled(receiver.deadLetterMessage(message, why))
   }
 }

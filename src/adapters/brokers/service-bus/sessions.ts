@@ -11,7 +11,7 @@ import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { pause } from '../../../shared/waiting.ts'
 import type { Session } from '../kit/link.ts'
 import { type Lock, Locks } from '../kit/locks.ts'
-import { codeOf, hadLock, troubleOf } from './classify.ts'
+import { codeOf, hadLock, isThrottled, troubleOf } from './classify.ts'
 import type { BusReceived, BusSessionReceiver } from './client.ts'
 import { type Entity, lockMsUntil, type Outcome, settlerOf } from './receiver.ts'
 import type { BusSubscription, Receivers } from './subscription.ts'
@@ -20,6 +20,8 @@ import { suspicionOf } from './suspicion.ts'
 /** Calls that wait for a free session. Each needs several round trips. */
 const ACCEPTS_MAX = 4
 const ACCEPT_AGAIN_MS = 250
+/** The pause that the service asks for when it throttles. */
+const THROTTLED_MS = 2_000
 /** Unsettled messages of one session. */
 const CREDIT_MAX = 32
 const FIRST_MESSAGE_MS = 5_000
@@ -75,6 +77,7 @@ export function takeSessions(entity: Entity, into: BusSubscription, session: Ses
       if (!hasRoom()) continue
       accepts += 1
       await acceptOne().catch((error: unknown) => {
+        if (isThrottled(error)) return pause(THROTTLED_MS, signal)
         const code = codeOf(error)
         // These are the answers if no session is free within the client's time limit.
         if (code !== 'ServiceTimeout' && code !== 'SessionCannotBeLocked') throw error

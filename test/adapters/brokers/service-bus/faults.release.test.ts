@@ -45,6 +45,34 @@ describe.skipIf(isRealNamespace).concurrent('Service Bus', () => {
     },
   )
 
+  test.for(['ack', 'release', 'reject'] as const)(
+    'a throttled %s loses only its own delivery',
+    async (act, context) => {
+      const { scene, source, namespace, holds } = await busScene(context, { lockDuration: 'PT300S' })
+      await scene.fill(3)
+      const { subscription, deliveries, lost, states, has } = await scene.read(source, 3)
+      await has(3)
+      const [before, first] = [[...states], deliveries.slice(0, 1)]
+      namespace.standIn.fault = (operation) => (operation === 'settle' ? BUSY : undefined)
+      subscription[act]?.(first, 'unreadable')
+      await scene.eventually('the delivery is lost', () => lost.length > 0)
+      namespace.standIn.fault = undefined
+      expect([lost, states, subscription.ack(deliveries)]).toEqual([first, before, 2])
+      await holds(1)
+    },
+  )
+
+  test('a throttled request for a session leaves the other sessions alone', async (context) => {
+    const { scene, source, namespace } = await busScene(context, { lockDuration: 'PT300S', requiresSession: true })
+    await scene.fill(1)
+    let accepts = 0
+    namespace.standIn.fault = (operation) => (operation === 'accept-session' && ++accepts > 1 ? BUSY : undefined)
+    const { subscription, deliveries, lost, has } = await scene.read(source, 10)
+    await has(1)
+    await scene.eventually('each loop has asked twice', () => accepts > 8)
+    expect([lost, subscription.ack(deliveries)]).toEqual([[], 1])
+  })
+
   test('a lost link loses its deliveries, and they come again before their locks end', async (context) => {
     const { scene, source, namespace, queue, holds } = await busScene(context, { lockDuration: 'PT300S' })
     await scene.fill(3)
