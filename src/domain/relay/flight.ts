@@ -17,6 +17,9 @@ export interface Flight {
   readonly attempts: number | undefined
   /** Position in the order of sending. */
   readonly position: number
+  /** Among the unconfirmed messages of its key and of its topic when it was sent, from 1. */
+  readonly placeInKey: number
+  readonly placeInTopic: number
   /** Monotonic milliseconds. */
   readonly sentAt: number
   /** Sent alone, now or before, because connections ended: if this one ends too, the message is set aside. */

@@ -18,6 +18,7 @@ import type {
   StoppedKey,
 } from '../../contracts/store/outbox.ts'
 import { backoffMs } from '../../shared/waiting.ts'
+import { BACKLOG_MIN, Backlogs } from './backlogs.ts'
 import type { Flight, Landing } from './flight.ts'
 import type { RelaySettings } from './options.ts'
 import { ReadAhead } from './read-ahead.ts'
@@ -50,6 +51,8 @@ export class Window {
   readonly #ahead = new ReadAhead()
   readonly #skipped = new SkippedRows()
   readonly #pace: TopicPace
+  readonly #ofKeys: Backlogs
+  readonly #ofTopics: Backlogs
   #stallAt = Number.POSITIVE_INFINITY
   readonly #flights: Map<number, Flight> = new Map()
   #flightBytes = 0
@@ -73,6 +76,8 @@ export class Window {
     this.#settings = settings
     this.#strict = settings.strictOrder
     this.#pace = new TopicPace(settings.broker.burstMax ?? settings.batchMax)
+    this.#ofKeys = new Backlogs(settings.publishTimeoutMs, BACKLOG_MIN)
+    this.#ofTopics = new Backlogs(settings.publishTimeoutMs, Number.POSITIVE_INFINITY)
     this.#silent = new SilentTopics(settings.backoff)
   }
 
@@ -162,11 +167,12 @@ export class Window {
 
   /**
    * Takes at most `count` rows that can be sent now; later rows of stopped keys go aside instead. A row stays if its topic
-   * has no room or its key is busy, and is skipped if the answer that it waits for is overdue.
+   * or its key has no room, and is skipped if the answer that it waits for is overdue.
    */
   sendable(count: number, now: number): PendingRow[] {
     const rows: PendingRow[] = []
     const takeRoom = this.#roomAt(now)
+    const keyRooms = new Map<string, number>()
     const keptKeys = new Set<string | null>()
     this.#stallAt = Number.POSITIVE_INFINITY
     this.#ahead.walk((row) => {
@@ -175,7 +181,7 @@ export class Window {
       const skippedFor = this.#skipped.topicOf(orderingKey)
       if (skippedFor === undefined && keptKeys.has(orderingKey)) return 'keep'
       if (skippedFor === undefined && this.divert(row)) return 'take'
-      const awaited = skippedFor ?? this.#busyKeys.get(orderingKey) ?? (takeRoom(topic) ? undefined : topic)
+      const awaited = skippedFor ?? this.#awaitedByKey(row, keyRooms) ?? (takeRoom(topic) ? undefined : topic)
       if (awaited === undefined) {
         if (this.#strict && orderingKey !== null) this.#busyKeys.set(orderingKey, topic)
         rows.push(row)
@@ -261,6 +267,8 @@ export class Window {
       bytes,
       attempts,
       position: this.#sent,
+      placeInKey: orderingKey === null ? 0 : this.#ofKeys.sent(orderingKey, topic),
+      placeInTopic: this.#ofTopics.sent(topic, topic),
       sentAt: now,
       suspect: isSuspect,
     }
@@ -378,14 +386,27 @@ export class Window {
     })
   }
 
+  /** The topic whose answer the row's key waits for. Otherwise it takes room from the key. */
+  #awaitedByKey({ orderingKey, topic }: PendingRow, rooms: Map<string, number>): string | undefined {
+    if (orderingKey === null) return undefined
+    if (this.#strict) return this.#busyKeys.get(orderingKey)
+    const room = rooms.get(orderingKey) ?? this.#ofKeys.room(orderingKey)
+    rooms.set(orderingKey, room - 1)
+    return room > 0 ? undefined : (this.#ofKeys.topicOf(orderingKey) ?? topic)
+  }
+
   /** The function takes room for one message of a topic, if there is any. The rows of a silent topic are parked instead. */
   #roomAt(now: number): (topic: string) => boolean {
     const rooms = new Map<string, number>()
     return (topic) => {
-      const room = rooms.get(topic) ?? (this.#silent.has(topic) ? Infinity : this.#pace.room(topic, now))
+      const room = rooms.get(topic) ?? (this.#silent.has(topic) ? Infinity : this.#roomOfTopic(topic, now))
       rooms.set(topic, room - 1)
       return room > 0
     }
+  }
+
+  #roomOfTopic(topic: string, now: number): number {
+    return Math.min(this.#pace.room(topic, now), this.#ofTopics.room(topic))
   }
 
   #land(flight: Flight, now: number, isAnswer: boolean): void {
@@ -393,6 +414,10 @@ export class Window {
     this.#flightBytes -= flight.bytes
     this.#pace.landed(flight.topic, now, isAnswer ? flight.sentAt : undefined)
     this.#skipped.answered(flight.topic)
-    if (flight.orderingKey !== null) this.#busyKeys.delete(flight.orderingKey)
+    const tookMs = isAnswer ? now - flight.sentAt : undefined
+    this.#ofTopics.landed(flight.topic, flight.placeInTopic, tookMs)
+    if (flight.orderingKey === null) return
+    this.#ofKeys.landed(flight.orderingKey, flight.placeInKey, tookMs)
+    this.#busyKeys.delete(flight.orderingKey)
   }
 }
