@@ -34,4 +34,6 @@ export interface StoreTraits {
    * further parts can be `outbox` and `inbox`. Default false.
    */
   readonly partitioned?: boolean | undefined
+  /** @internal The transactions that the store runs at once. Default: no limit. */
+  readonly transactionsMax?: number | undefined
 }

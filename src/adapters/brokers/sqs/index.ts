@@ -25,7 +25,13 @@ import { depthOf, queueAttributes } from './queue.ts'
 import { SqsReceiver } from './receiver.ts'
 
 export type { AwsAttributes, AwsBatchResult, AwsCallOptions, AwsClient, SnsClient, SqsClient } from './client.ts'
-export { type SqsLambdaEvent, type SqsLambdaOptions, type SqsLambdaResponse, sqsLambda } from './lambda.ts'
+export {
+  type SqsLambdaContext,
+  type SqsLambdaEvent,
+  type SqsLambdaOptions,
+  type SqsLambdaResponse,
+  sqsLambda,
+} from './lambda.ts'
 export type { SqsAttribute, SqsFields, SqsRecord } from './message.ts'
 export type { SnsOptions, SqsOptions, SqsQueueOptions } from './options.ts'
 

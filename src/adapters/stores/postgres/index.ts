@@ -73,6 +73,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
   const store: Store<ClientOf<P> & PgClient> = {
     name: 'postgres',
     identity: identityOf(pool, schema),
+    traits: { transactionsMax: checked.transactionsMax },
     schemaFlag: schema === SCHEMA_DEFAULT ? undefined : schema,
     operations: new PostgresOperations(connections, settings),
     outbox: new PostgresOutbox(pool, settings, moves),

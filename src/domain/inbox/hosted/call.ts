@@ -97,6 +97,14 @@ export class Call<Tx> {
     return all
   }
 
+  /** @throws The error of the store in an outage, if a message has no outcome. */
+  async receiveSome(signal: AbortSignal | undefined): Promise<(Receipt | FailedReceipt)[]> {
+    return await this.receive(signal).catch((error: unknown) => {
+      if (signal?.aborted === true || isOnceError(error, 'TOO_BUSY')) return this.#receipts.orFailed(error)
+      throw error
+    })
+  }
+
   /** @throws The error of the store, or the reason of the signal. */
   async drain(signal: AbortSignal | undefined): Promise<void> {
     await this.#run(signal, async () => {

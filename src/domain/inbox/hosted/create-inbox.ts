@@ -29,11 +29,16 @@ const NO_SOURCE: Source = { name: 'inbox', subscribe: () => Promise.reject(new T
 export function createInbox<Tx>(options: LiveInboxOptions<Tx>, host: ConsumerHost<Tx>): Inbox {
   const { whenFailed } = INBOX_OPTIONS.read<typeof options>('inbox', options)
   const { whenFailed: _, ...shared } = options
-  const settings = { ...checkedSettings({ ...shared, source: NO_SOURCE }, host), whenFailed }
+  const checked = checkedSettings({ ...shared, source: NO_SOURCE }, host)
+  // A message that waits for the transactions of its own call would end that call with TOO_BUSY.
+  const concurrency = Math.min(checked.concurrency, host.traits?.transactionsMax ?? Number.POSITIVE_INFINITY)
+  const settings = { ...checked, concurrency, whenFailed }
   const inbox = new FirstUse(async () => new (await import('./inbox.ts')).InboxShell(settings, host))
   return {
     receive: async (...given) => await (await inbox.get()).receive(...given),
     receiveAll: async (...given) => await (await inbox.get()).receiveAll(...given),
+    receiveSome: async (...given) => await (await inbox.get()).receiveSome(...given),
+    concurrency,
     drain: async (...given) => await (await inbox.get()).drain(...given),
   }
 }

@@ -65,15 +65,29 @@ export class InboxShell<Tx> implements Inbox {
     return receipts
   }
 
+  async receiveSome(
+    messages: readonly InboxMessage[],
+    options?: InboxCallOptions,
+  ): Promise<(Receipt | FailedReceipt)[]> {
+    const receipts = await this.#receive('inbox.receiveAll', messages, options, 'receiveSome')
+    for (const receipt of receipts) if (receipt.outcome === 'failed') this.#trouble.failed(receipt.error)
+    return receipts
+  }
+
   async drain(options?: InboxCallOptions): Promise<void> {
     const signal = await this.#begin('inbox.drain', options)
     await new Call(this.#shared).drain(signal)
   }
 
-  async #receive(where: string, messages: readonly InboxMessage[], options: InboxCallOptions | undefined) {
+  async #receive(
+    where: string,
+    messages: readonly InboxMessage[],
+    options: InboxCallOptions | undefined,
+    how: 'receive' | 'receiveSome' = 'receive',
+  ) {
     const deliveries = messages.map((message) => incoming(where, message))
     const signal = await this.#begin(where, options)
-    const receipts = await new Call(this.#shared, this.#examined(deliveries)).receive(signal)
+    const receipts = await new Call(this.#shared, this.#examined(deliveries))[how](signal)
     if (signal?.aborted !== true) await this.#trouble.lookForOverdue()
     return receipts
   }
@@ -81,10 +95,9 @@ export class InboxShell<Tx> implements Inbox {
   async #begin(where: string, options: InboxCallOptions | undefined): Promise<AbortSignal | undefined> {
     const { signal } = waitOptions(where, options, ['signal'])
     refuseNesting(where)
-    signal?.throwIfAborted()
     const { host, settings } = this.#shared
-    if (!this.#isProbed) await checkAtStart(() => probeStore(host.store, settings))
-    this.#isProbed = true
+    if (!this.#isProbed && signal?.aborted !== true) await checkAtStart(() => probeStore(host.store, settings))
+    this.#isProbed ||= signal?.aborted !== true
     return signal
   }
 

@@ -68,6 +68,10 @@ export interface Inbox {
    * @throws {OnceError} STORE_UNAVAILABLE and the like, at once. Let the host deliver all messages again.
    */
   receiveAll(messages: readonly InboxMessage[], options?: InboxCallOptions): Promise<(Receipt | FailedReceipt)[]>
+  /** @internal Like `receiveAll`, but after the signal or a busy pool each message without an outcome is `failed`. */
+  receiveSome?(messages: readonly InboxMessage[], options?: InboxCallOptions): Promise<(Receipt | FailedReceipt)[]>
+  /** @internal The messages that one call runs at the same time. */
+  readonly concurrency?: number
   /** Runs the waiting and redriven messages that are due, then deletes expired marks. Call it on a schedule. */
   drain(options?: InboxCallOptions): Promise<void>
 }

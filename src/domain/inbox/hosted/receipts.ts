@@ -28,6 +28,11 @@ export class Receipts implements Outlet {
     return all.every((receipt) => receipt !== undefined) ? all : undefined
   }
 
+  /** In the order of the messages. Those without an outcome have failed with this error. */
+  orFailed(error: unknown): (Receipt | FailedReceipt)[] {
+    return this.#messages.map(({ delivery }) => this.#receipts.get(delivery) ?? { outcome: 'failed', error })
+  }
+
   decided(delivery: Delivery, disposition: Finished): void {
     if (disposition.kind === 'done') return void this.#receipts.set(delivery, { outcome: disposition.outcome })
     this.#receipts.set(delivery, { outcome: 'failed', error: disposition.error })

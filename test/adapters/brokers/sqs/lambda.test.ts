@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { type SqsLambdaOptions, sqsLambda } from '../../../../src/adapters/brokers/sqs/index.ts'
 import { createOnce, type ReceivedMessage } from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
+import { Latch } from '../../../support/http/latch.ts'
 import { sqsRecord } from '../../../support/lambda-events.ts'
 
 const BROKEN = new Error('broken')
@@ -40,7 +41,47 @@ test('I8: a failure in a FIFO queue fails the rest of its group, and other group
   const groups = { a: 'g', b: 'g', c: 'other', d: 'g', e: 'other' }
   const Records = Object.entries(groups).map(([id, group]) => sqsRecord(id, { group }))
   expect(await handler({ Records })).toEqual(failures('b', 'd'))
-  expect(ids()).toEqual(['a', 'c', 'e'])
+  expect(ids().toSorted()).toEqual(['a', 'c', 'e'])
+})
+
+test.each([
+  ['standard', {}, ['hangs']],
+  ['FIFO', { hangs: 'g', a: 'other', b: 'third', later: 'g' }, ['hangs', 'later']],
+])("before the function's time ends, only the unfinished messages of a %s queue fail", async (_, groups, failed) => {
+  const [hanging, applied, warnings] = [new Latch(), new Set<string>(), [] as string[]]
+  const inbox = createOnce({ store: memory(), onEvent: ({ message }) => void warnings.push(message) }).inbox({
+    name: 'billing',
+    handle: ({ message }) => (message.id === 'hangs' ? hanging.wait() : undefined),
+    onEvent: (event) => void (event.event === 'applied' && applied.add(event.id)),
+  })
+  const timers = vi.spyOn(globalThis, 'setTimeout')
+  onTestFinished(() => timers.mockRestore())
+  const Records = ['hangs', 'a', 'b', 'later'].map((id) =>
+    sqsRecord(id, id in groups ? { group: Reflect.get(groups, id) } : {}),
+  )
+  const answer = sqsLambda(inbox, { batchItemFailures: true })({ Records }, { getRemainingTimeInMillis: () => 900_000 })
+  const [endTime] = timers.mock.calls.find(([, ms]) => ms === 898_000) ?? []
+  await hanging.reached
+  await expect.poll(() => applied.size, { timeout: 60_000 }).toBe(4 - failed.length)
+  endTime?.()
+  expect(await answer).toEqual(failures(...failed))
+  expect(warnings.join()).toContain("Raise the function's timeout")
+})
+
+test.each([undefined, 'group'])('a batch runs no more messages at once than the store can (%s)', async (group) => {
+  const running = { now: 0, most: 0 }
+  const store = memory()
+  const inbox = createOnce({ store: { ...store, traits: { transactionsMax: 2 } } }).inbox({
+    name: 'billing',
+    async handle() {
+      running.now += 1
+      running.most = Math.max(running.most, running.now)
+      await expect.poll(() => running.most, { timeout: 60_000 }).toBeGreaterThan(1)
+      running.now -= 1
+    },
+  })
+  const Records = ['a', 'b', 'c', 'd', 'e'].map((id) => sqsRecord(id, group === undefined ? {} : { group: id }))
+  expect([await sqsLambda(inbox)({ Records }), running.most]).toEqual([failures(), 2])
 })
 
 test('a notification of SNS with packed headers is the same message as its raw delivery', async () => {
