@@ -229,6 +229,8 @@ export interface OutboxAdvice {
 export interface OutboxStore {
   readonly bell: OutboxBell
   readonly advice?: OutboxAdvice | undefined
+  /** @internal The default of a relay's `batchMax`, for a store on which a step of 1,000 messages can outlast the lease. */
+  readonly batchMax?: number | undefined
 
   /**
    * Called before a relay works. Repairs what a move of the database has left behind.

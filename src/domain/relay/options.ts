@@ -24,7 +24,7 @@ export interface RelayOptions {
    * the lease: 50 to 10_000 with the default `leaseMs`.
    */
   readonly publishTimeoutMs?: number | undefined
-  /** Messages to read at once. Default 1_000; 1 to 10_000. The relay reads more at once if reading is slow. */
+  /** Messages to read at once. Default 1_000; 1 to 10_000. The relay reads more at once if reading is slow. On Cosmos DB the default is 100. */
   readonly batchMax?: number | undefined
   /** Unconfirmed messages in one lane. Default 3_000 (three times `batchMax`); 1 to 100_000. */
   readonly windowMax?: number | undefined
@@ -64,7 +64,7 @@ export const RELAY_OPTIONS: OptionTable<WithStore, 'onEvent'> = /* @__PURE__ */ 
   broker: AS_GIVEN,
   leaseMs: integer(500, 600_000, 30_000),
   publishTimeoutMs: ({ leaseMs }) => integer(50, Math.floor(leaseMs / 3), Math.min(10_000, Math.floor(leaseMs / 3))),
-  batchMax: integer(1, 10_000, 1_000),
+  batchMax: ({ store }) => integer(1, 10_000, store?.batchMax ?? 1_000),
   windowMax: ({ batchMax }) => integer(1, 100_000, 3 * batchMax),
   bytesMax: integer(1, 1_024 * MIB, 32 * MIB),
   pollMs: integer(10, 60_000, 1_000),

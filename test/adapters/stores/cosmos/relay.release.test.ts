@@ -155,6 +155,34 @@ describe.skipIf(isRealAccount)('faults', () => {
     expect(await database.documents('o-1', 'ours')).toHaveLength(1)
   })
 
+  test('a relay publishes after the first hundred copies of a page, and sends each message once', async (context) => {
+    const { once, database } = await cosmosScene(context)
+    for (const from of [0, 300]) await add(once, 'o-1', from, 300)
+    const copies: number[] = []
+    const { broker, sent, of } = recording(() => {
+      copies.push(database.standIn.log.filter(isCopy).length)
+      return CONFIRMED
+    })
+    await once.relay({ broker, ...FAST }).start()
+    await eventually('all are sent', () => of('o-1').length === 600, WAIT_MS)
+    expect(copies[0]).toBeLessThanOrEqual(2)
+    expect(sent.map(({ n }) => n)).toEqual(range(600))
+  })
+
+  test('behind old documents of the application, the oldest pending message is not 0 ms old', async (context) => {
+    const { database } = await cosmosScene(context)
+    for (const page of range(45)) {
+      const creates = range(100).map((n) => ({
+        operationType: 'Create',
+        resourceBody: { id: `old-${page}-${n}`, orderId: 'acme' },
+      }))
+      database.standIn.container(database.orders).batch('["acme"]', creates)
+    }
+    const { outbox } = database.store()
+    expect((await outbox.pending()).oldestMs).toBeGreaterThan(0)
+    await eventually('the feed is read', async () => (await outbox.pending()).oldestMs === null, WAIT_MS)
+  })
+
   test('I7: a copy that has failed halfway goes on with the next message, in another process', async (context) => {
     const { once, database } = await cosmosScene(context)
     await add(once, 'o-1', 0, 120)

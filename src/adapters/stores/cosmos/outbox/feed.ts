@@ -35,8 +35,15 @@ interface Known {
   etag: string | undefined
 }
 
+interface Page {
+  readonly documents: readonly Stored<Messages>[]
+  readonly position: string
+}
+
 interface Reader extends Known {
   readonly feed: CosmosFeed
+  /** The page whose messages are only partly copied. */
+  page?: Page | undefined
   savedAtMs: number
   hasMoved: boolean
 }
@@ -53,6 +60,7 @@ export class Feed {
   readonly #start: CosmosFeedStart
   #reader: Reader | undefined
   #last: Promise<unknown> = Promise.resolve()
+  #behindSinceMs: number | undefined
 
   constructor(account: Account, own: OwnPartition, start: CosmosFeedStart) {
     this.#account = account
@@ -65,6 +73,11 @@ export class Feed {
     const pulling = this.#last.then(() => this.#pull(wanted))
     this.#last = pulling.catch(() => {})
     return pulling
+  }
+
+  /** How long this process has been reading without reaching the end. An unread message may have waited all that time. */
+  get behindMs(): number {
+    return this.#behindSinceMs === undefined ? 0 : Math.max(0, this.#account.nowMs() - this.#behindSinceMs)
   }
 
   async known(): Promise<Known & { readonly isForeign: boolean }> {
@@ -88,19 +101,27 @@ export class Feed {
     // After an error or a lost race the iterator is ahead of the stored position, so it must not be used again.
     this.#reader = undefined
     const from = reader.progress.nextSeq
+    this.#behindSinceMs ??= this.#account.nowMs()
     let more = true
     for (let pages = 0; more && pages < PAGES_MAX && reader.progress.nextSeq - from < wanted; pages += 1) {
-      const page = await this.#next(reader)
-      more = page.statusCode !== NOT_MODIFIED
-      reader.hasMoved ||= more
-      const documents = ((page.result ?? []) as Stored<Messages>[]).filter(({ id }) =>
-        id.startsWith(idOf('messages', '')),
-      )
+      let { page } = reader
+      if (page === undefined) {
+        const { statusCode, result, continuationToken: position } = await this.#next(reader)
+        more = statusCode !== NOT_MODIFIED
+        reader.hasMoved ||= more
+        page = {
+          position,
+          documents: ((result ?? []) as Stored<Messages>[]).filter(({ id }) => id.startsWith(idOf('messages', ''))),
+        }
+      }
       const isSaveDue = reader.hasMoved && this.#account.nowMs() >= reader.savedAtMs + SAVE_EVERY_MS
-      if (documents.length === 0 && !isSaveDue) continue
-      if (!(await this.#copy(reader, documents, page.continuationToken))) return { copied: 1, more: true }
+      if (page.documents.length === 0 && !isSaveDue) continue
+      const end = await this.#copy(reader, page, from + wanted)
+      if (end === 'raced') return { copied: 1, more: true }
+      reader.page = end === 'enough' ? page : undefined
       await this.#deleteSpent(reader.progress)
     }
+    if (!more) this.#behindSinceMs = undefined
     this.#reader = reader
     return { copied: reader.progress.nextSeq - from, more }
   }
@@ -128,8 +149,13 @@ export class Feed {
     }
   }
 
-  /** @returns false if another process has moved the progress. */
-  async #copy(reader: Reader, documents: readonly Stored<Messages>[], position: string): Promise<boolean> {
+  /**
+   * A page can have thousands of messages, whose copies would outlast the relay's lease at a low throughput. So it stops after the
+   * batch that reaches `untilSeq`.
+   *
+   * @returns `raced` if another process has moved the progress.
+   */
+  async #copy(reader: Reader, { documents, position }: Page, untilSeq: number): Promise<'done' | 'enough' | 'raced'> {
     const { member } = await this.#account.layout()
     const copied = { ...reader.progress.copied }
     const lanes = new Set(reader.progress.lanes)
@@ -151,7 +177,8 @@ export class Feed {
         const copy = this.#copyOf(row, nextSeq, createdAtMs)
         const size = bytesIn(copy)
         const isFull = copies.length === WRITES_MAX - 1 || (copies.length > 0 && bytes + size > COPIES_BYTES_MAX)
-        if (isFull && !(await save())) return false
+        if (isFull && !(await save())) return 'raced'
+        if (isFull && nextSeq >= untilSeq) return 'enough'
         copies.push(copy)
         bytes += size
         nextSeq += 1
@@ -159,9 +186,9 @@ export class Feed {
         copied[id] = (copied[id] ?? 0) + 1
       }
     }
-    if (bytes > COPIES_BYTES_MAX && !(await save())) return false
+    if (bytes > COPIES_BYTES_MAX && !(await save())) return 'raced'
     for (const { id } of documents) delete copied[id]
-    return await save({ position, spent: documents.map((one) => [one.id, String(one[member])]) })
+    return (await save({ position, spent: documents.map((one) => [one.id, String(one[member])]) })) ? 'done' : 'raced'
   }
 
   #copyOf(row: OutboxRow, seq: number, createdAtMs: number): Write {

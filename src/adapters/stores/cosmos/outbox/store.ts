@@ -27,6 +27,8 @@ import { dueNow, followersOf, headsOf, keyOf, parked, published, quarantined, re
 import { type Aside, type Move, Table } from './table.ts'
 
 const DONE: LaneStep = 'done'
+/** Each message costs two writes. A new container has 400 request units a second, and a step must end well within the lease. */
+const BATCH_MAX = 100
 const UNSENT = "c.entry.lane = @lane and c.entry.state = 'pending' and not array_contains(@inFlight, c.entry.seq)"
 const IN_STATE = 'c.entry.state = @state'
 const WITH_IDS = 'array_contains(@ids, c.entry.id)'
@@ -92,6 +94,7 @@ export function cosmosOutbox(account: Account, start: CosmosFeedStart): OutboxSt
   const store: OutboxStore = {
     bell,
     advice: ADVICE_ON_COSMOS,
+    batchMax: BATCH_MAX,
     read,
     lanes: () => lanes.views(),
     acquire: (lane, owner, leaseMs) => lanes.acquire(lane, owner, leaseMs),
@@ -209,7 +212,7 @@ export function cosmosOutbox(account: Account, start: CosmosFeedStart): OutboxSt
       if (oldestMs === null) {
         const { more } = await feed.pull(1)
         // The unread part of the feed may have messages.
-        oldestMs = (await oldest('pending', 'createdAtMs')) ?? (more ? 0 : null)
+        oldestMs = (await oldest('pending', 'createdAtMs')) ?? (more ? feed.behindMs : null)
       }
       const views = await lanes.views()
       const where = "c.entry.lane = @lane and c.entry.state in ('pending', 'parked')"
