@@ -42,6 +42,9 @@ const TROUBLES: Readonly<Record<StandstillState | FindingState, string>> = {
   'schedule-late': 'Late schedules',
   'work-hangs': 'Handlers that hang',
   'queue-unread': 'Queues without a consumer',
+  'queue-stalled': 'Partitions that do not move',
+  'queue-shared': 'Consumers that share a queue',
+  'records-skipped': 'Records that were deleted unread',
   'dead-letters': 'Dead letters',
 }
 

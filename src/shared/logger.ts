@@ -66,6 +66,8 @@ export const NEEDS_PERSON: readonly string[] = [
   'no-queue',
   'not-captured',
   'provider-key-shared',
+  'queue-shared',
+  'records-skipped',
   'relay-quarantined',
   'secret-missing',
   'tables-not-ready',

@@ -27,11 +27,15 @@ export interface PartFacts {
   readonly depth?: (signal?: AbortSignal) => Promise<Depth>
   /** Of a consumer: the name of its source. */
   readonly queue?: string
+  /** Of a consumer: the queues, or groups on topics, whose messages no consumer of another name may take. */
+  readonly places?: readonly string[]
 }
 
 /** The counts of the broker contract, which neither this layer nor a store may import. */
 export type Depth = {
-  readonly [Count in 'ready' | 'unacknowledged' | 'consumers' | 'lag' | 'deadLetters']?: number | undefined
+  readonly [Count in 'ready' | 'unacknowledged' | 'consumers' | 'lag' | 'stalledMs' | 'deadLetters']?:
+    | number
+    | undefined
 }
 
 export interface RunningPart extends PartFacts {

@@ -84,6 +84,7 @@ export const SAME_AS: Readonly<Record<string, string>> = {
       ['idempotency', 'operationStatus', 'webhook'].map((name) => [`./${door} ${name}`, `./fetch ${name}`]),
     ),
   ),
+  'inbox.receiveSome': 'inbox.receiveAll',
   './nestjs idempotencyForDecorated': './fetch idempotency',
   './fetch gatewayWebhook': './fetch webhook',
   './postgres outside': '. outside',

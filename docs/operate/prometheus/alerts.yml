@@ -154,6 +154,21 @@ groups:
           summary: The queue {{ $labels.queue }} has no consumer.
           runbook: docs/operate/prometheus.md#oncequeueunread
 
+      - alert: OnceQueueStalled
+        expr: max without (instance, pod) (effectively_once_queue_troubles{state="queue-stalled"}) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A partition has unread records, and its offset has not moved for five minutes.
+          runbook: docs/operate/prometheus.md#oncequeuestalled
+
+      # A loss is in one report only, which the next one replaces after a minute.
+      - alert: OnceMessagesMissed
+        expr: max without (instance, pod) (max_over_time(effectively_once_queue_troubles{state!="queue-stalled"}[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A consumer has missed messages ({{ $labels.state }}).
+          runbook: docs/operate/prometheus.md#oncemessagesmissed
+
       - alert: OnceNeedsRepair
         expr: |
           max without (instance, pod) (

@@ -168,6 +168,8 @@ export interface SubscriptionOptions {
    * position, so mark the part's first deliveries, up to `prefetch`, as `redelivered`. It never rejects.
    */
   readonly onPart?: ((part: string, position: string) => Promise<boolean>) | undefined
+  /** @internal The broker has deleted up to `count` messages before they were read. `warning` says which, and the next step. */
+  readonly onSkipped?: ((count: number, warning: string) => void) | undefined
 }
 
 export interface Subscription {
@@ -206,6 +208,8 @@ export interface Depth {
   readonly consumers?: number | undefined
   /** Of a log: the distance from the committed positions to the ends of its parts. */
   readonly lag?: number | undefined
+  /** @internal Of a log: the longest time for which a part with lag has not moved, as far as earlier calls show it. */
+  readonly stalledMs?: number | undefined
   readonly deadLetters?: number | undefined
 }
 
@@ -214,6 +218,10 @@ export interface Source {
   readonly name: string
   /** @internal The `name` of its broker, for telemetry. */
   readonly brokerName?: string | undefined
+  /** @internal Each message of these places goes to only one of their readers. Default with `brokerName`: `name`. */
+  readonly places?: readonly string[] | undefined
+  /** @internal It cannot mark a message as `redelivered`, so `eager` is true by default. */
+  readonly isLog?: boolean | undefined
   /** Subscribes; resolves when deliveries can arrive. Connects again automatically after a failure. */
   subscribe(options: SubscriptionOptions, signal: AbortSignal): Promise<Subscription>
   /** True for a queue that exists to keep the order of each key, such as a FIFO queue. `orderBy` is then true by default. */

@@ -13,7 +13,7 @@ export interface ProcessPart {
   readonly name: string
   /** Of a loop that `once.health()` lists. */
   readonly state?: string | undefined
-  /** In `periodMs`, without zeros. A route has `requests`, `replayed` and `refused`, and a loop the events of its `onEvent`. */
+  /** In `periodMs`, without zeros. A route has `requests`, `replayed` and `refused`, and a loop the events of its `onEvent`. A consumer also has `skipped`. */
   readonly counts: Readonly<Record<string, number>>
   /** Handlers that have exceeded `warnAfterMs` and still run. A consumer counts only its oldest. */
   readonly hanging?: number | undefined
@@ -21,6 +21,8 @@ export interface ProcessPart {
   readonly hangingMs?: number | undefined
   /** Of a consumer whose source has `depth`. Each process reports the whole queue, so do not add these up. */
   readonly queue?: (Depth & { readonly name: string }) | undefined
+  /** Of a consumer: the queues that it reads, or its group on each topic. */
+  readonly places?: readonly string[] | undefined
 }
 
 /** One minute of a process. It holds no key, tenant or payload. */

@@ -19,6 +19,7 @@ export type GaugeName =
   | 'queue_ready'
   | 'queue_consumers'
   | 'queue_dead_letters'
+  | 'queue_troubles'
   | 'sample_age_seconds'
   | 'sample_failed'
 
@@ -33,6 +34,7 @@ export const GAUGES: Readonly<Record<GaugeName, string>> = {
   queue_ready: 'Messages that wait in a queue, or the lag of a log.',
   queue_consumers: 'Consumers of a queue.',
   queue_dead_letters: 'Messages of a queue that the broker has given up.',
+  queue_troubles: 'Queues or consumers that the newest reports show as stalled, shared, or skipping records.',
   sample_age_seconds: 'Time since the database last answered all reads of the gauges.',
   sample_failed: '1 if the last reading of the gauges has failed with this error code.',
 }

@@ -6,6 +6,7 @@
 
 import type { StandstillPlace, StandstillState } from '../../contracts/store/inspector.ts'
 import { backlogsOf, queuesIn } from '../admin/inspection/overview.ts'
+import { findingsIn } from '../admin/inspection/process-findings.ts'
 import { purgeLag } from '../admin/purge/lag.ts'
 import { refusedBacklog } from '../admin/refused/list.ts'
 import type { Engine } from '../operation/engine.ts'
@@ -16,6 +17,7 @@ import { COUNT_MAX, type Reading, seconds } from './gauges.ts'
 
 export type Read = (engine: Engine<unknown>) => Promise<readonly Reading[]>
 
+const QUEUE_STATES = ['queue-stalled', 'queue-shared', 'records-skipped'] as const
 const QUESTION = { stillMs: 3_000, limit: 100, rowsMax: COUNT_MAX }
 
 /** Each may fail alone, for instance for a missing right. */
@@ -81,7 +83,12 @@ async function pauses({ store }: Engine<unknown>): Promise<Reading[]> {
 
 async function queues({ store }: Engine<unknown>): Promise<Reading[]> {
   const rows = await processes(store, ALL_RUNNING)
-  return queuesIn(rows).flatMap(({ name: queue, ready, consumers, deadLetters }) => {
+  const findings = findingsIn(rows, [], Number.POSITIVE_INFINITY)
+  const states = QUEUE_STATES.map((state): Reading => {
+    const value = findings.filter((finding) => finding.state === state).length
+    return { gauge: 'queue_troubles', labels: { state }, value }
+  })
+  const counts = queuesIn(rows).flatMap(({ name: queue, ready, consumers, deadLetters }) => {
     const values = [
       ['queue_ready', ready],
       ['queue_consumers', consumers],
@@ -89,4 +96,5 @@ async function queues({ store }: Engine<unknown>): Promise<Reading[]> {
     ] as const
     return values.flatMap(([gauge, value]) => (value === undefined ? [] : { gauge, labels: { queue }, value }))
   })
+  return [...counts, ...states]
 }

@@ -18,6 +18,7 @@ import type { EventStream } from '../../shared/events/stream.ts'
 import { failureOf, tell } from '../../shared/listener.ts'
 import { checkAtStart, Loop, startsDespite } from '../../shared/loop.ts'
 import { integerOption, signalOption } from '../../shared/options.ts'
+import type { RunningPart } from '../../shared/registry.ts'
 import { Reporter } from '../../shared/reporter.ts'
 import { refuseBound, waitOptions } from '../../shared/wait-options.ts'
 import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
@@ -62,6 +63,7 @@ export class ConsumerShell<Tx> implements Consumer {
   #reason: string | undefined
   #cause: string | undefined
   #warning: string | undefined
+  #skipped: string | undefined
   #subscription: Subscription | undefined
   #isConnected = false
   #polling: Promise<void> | undefined
@@ -122,6 +124,14 @@ export class ConsumerShell<Tx> implements Consumer {
     })
   }
 
+  /** Other processes are compared by their rows (../admin/inspection/process-findings.ts). */
+  warnOfRivals(places: readonly string[], running: readonly RunningPart[]): void {
+    for (const other of running.filter(({ name }) => name !== this.#settings.consumer)) {
+      const place = other.places?.find((one) => places.includes(one))
+      if (place !== undefined) this.#trouble.sharesWith(other.name, place)
+    }
+  }
+
   async start(signal?: AbortSignal): Promise<void> {
     signalOption('the signal of consumer.start', signal)
     signal?.throwIfAborted()
@@ -156,6 +166,7 @@ export class ConsumerShell<Tx> implements Consumer {
       onDelivery: (delivery) => this.#dispatcher.add(examine(delivery, this.#settings)),
       onLost: (deliveries) => this.#onLost(deliveries),
       onPart: this.#takeovers?.isSuspected.bind(this.#takeovers),
+      onSkipped: (count, warning) => this.#onSkipped(count, warning),
       onState: (state) => {
         // The signal of `start` no longer counts after the start.
         const isEnding = (this.#subscription === undefined ? signal : this.#loop.signal).aborted
@@ -179,6 +190,12 @@ export class ConsumerShell<Tx> implements Consumer {
     if (count > 0) this.#emit({ event: 'lost', consumer: this.#settings.consumer, count, started })
     // A consumer that stops has also let go of the messages that it did not start.
     if (!this.#loop.signal.aborted) this.#acks.lose(finished)
+  }
+
+  #onSkipped(count: number, warning: string): void {
+    this.#skipped = warning
+    this.#events.tally.add('consumer', this.#settings.consumer, 'skipped', count)
+    this.#trouble.skipped(warning)
   }
 
   async drain(options?: ConsumerDrainOptions | AbortSignal): Promise<void> {
@@ -215,8 +232,10 @@ export class ConsumerShell<Tx> implements Consumer {
   async depth(signal?: AbortSignal): Promise<Depth> {
     signalOption('the signal of consumer.depth', signal)
     const depth = (await this.#settings.source.depth?.(signal ?? AbortSignal.timeout(DEPTH_BOUND_MS))) ?? {}
-    // The broker may not count a paused consumer, and its queue would be reported as unread.
-    return this.#isPaused && depth.consumers === 0 ? { ...depth, consumers: undefined } : depth
+    if (!this.#isPaused) return depth
+    // The broker may not count a paused consumer, and its queue would be reported as unread or stalled.
+    const { stalledMs: _, ...counts } = depth
+    return counts.consumers === 0 ? { ...counts, consumers: undefined } : counts
   }
 
   /** Looks for waiting messages now instead of at the next poll. */
@@ -230,7 +249,7 @@ export class ConsumerShell<Tx> implements Consumer {
       state: this.#state,
       reason: this.#reason,
       cause: this.#cause,
-      warning: this.#warning,
+      warning: this.#skipped ?? this.#warning,
       queued,
       running,
       idleMs: lastSettledMs === undefined ? undefined : performance.now() - lastSettledMs,

@@ -31,9 +31,17 @@ export function createConsumer<Tx>(
   registry?: Registry,
 ): Required<Consumer> {
   const settings = checkedSettings(options, host)
+  const queue = String(settings.source.name)
+  // A source of the application may give each consumer its own position.
+  const { brokerName, places = brokerName === undefined ? [] : [queue] } = settings.source
   const consumer = new FirstUse(async () => new (await import('./consumer.ts')).ConsumerShell(settings, host))
   const part: Required<Consumer> = {
-    start: (...given) => inBackground(async () => await (await consumer.get()).start(...given)),
+    start: (...given) =>
+      inBackground(async () => {
+        const shell = await consumer.get()
+        shell.warnOfRivals(places, registry?.parts ?? [])
+        await shell.start(...given)
+      }),
     drain: (...given) => inBackground(async () => await (await consumer.get()).drain(...given)),
     stop: async (...given) => await (await consumer.get()).stop(...given),
     depth: async (signal) => await (await consumer.get()).depth(signal),
@@ -41,6 +49,8 @@ export function createConsumer<Tx>(
   }
   const { consumer: name, stopTimeoutMs } = settings
   const ownState = () => part.health().state
-  const queue = String(settings.source.name)
-  return registry?.follow(part, { kind: 'consumer', name, stopTimeoutMs, ownState, depth: part.depth, queue }) ?? part
+  return (
+    registry?.follow(part, { kind: 'consumer', name, stopTimeoutMs, ownState, depth: part.depth, queue, places }) ??
+    part
+  )
 }

@@ -175,7 +175,7 @@ export interface ConsumerOptions<Tx> {
    * True: check that the message is new before the handler starts, which costs one round trip. False: check together
    * with its first statement. For a duplicate, the handler's code before that statement then runs, but nothing is
    * written; if a batch contains a duplicate, the handler is called again with the other messages. Redelivered messages
-   * are always checked first. Default false.
+   * are always checked first. Kafka does not mark them, so there it is true unless you set it. Default false.
    */
   readonly eager?: boolean | undefined
 

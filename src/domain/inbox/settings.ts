@@ -166,6 +166,7 @@ export function checkedSettings<Tx>(
     ...PURGE,
     consumer: name,
     orderBy,
+    eager: options.eager ?? source.isLog === true,
     expiry: whenExpired === 'ignore' ? undefined : { retentionMs, keeps: whenExpired === 'keep', timeOf, nowMs },
     unmarked,
     constraints: constraintsOf(options.alreadyDone),

@@ -157,6 +157,17 @@ export class ConsumerTrouble {
     if (forKeys) this.#findStoppedKeys(rows)
   }
 
+  skipped(warning: string): void {
+    const { subject } = this.#part
+    this.#reporters.always.trouble('records-skipped', `${subject} has missed messages. ${warning}`, subject)
+  }
+
+  sharesWith(other: string, place: string): void {
+    const cause = `${this.#part.subject} and consumer ${quoted(other)} both read ${quoted(place)}, so each gets only some of its messages`
+    const step = 'Give each name its own queue or group. If they are instances of one consumer, give them one name'
+    this.#reporters.always.report('queue-shared', `${cause}. ${step}`, place)
+  }
+
   takeoverFailed(error: unknown): void {
     const { subject } = this.#part
     const cause = `${subject} cannot record that it took over a partition, so its first messages run one by one`

@@ -99,6 +99,8 @@ function statesOf(loop: RunningPart): Facts[] {
   const state = loop.state()
   const relay = { part: 'relay', name: '', state } as const
   if (kind === 'relay') return [relay]
+  const places = loop.places?.slice(0, QUEUES_MAX).map(shortened) ?? []
+  if (places.length > 0) return [{ part: 'consumer', name, state, places }]
   if (kind === 'schedule' || kind === 'consumer') return [{ part: kind, name, state }]
   const each = (part: 'worker' | 'listener') => name.split(',').map((one) => ({ part, name: one, state }))
   return kind === 'worker' ? each(kind) : [...each('listener'), relay]
@@ -115,8 +117,8 @@ async function queueOf({ name, queue = name, depth }: RunningPart, stopped: Abor
   try {
     const answer = await bounded(Promise.resolve(depth?.(AbortSignal.any([stopped, late.signal]))), DEPTH_MS)
     if (answer.kind !== 'done') return []
-    const { ready, unacknowledged, consumers, lag, deadLetters } = answer.value ?? {}
-    const counts = { ready, unacknowledged, consumers, lag, deadLetters }
+    const { ready, unacknowledged, consumers, lag, stalledMs, deadLetters } = answer.value ?? {}
+    const counts = { ready, unacknowledged, consumers, lag, stalledMs, deadLetters }
     if (Object.values(counts).every((count) => count === undefined)) return []
     // Each reader of a log has its own position, so another reader says nothing about this one.
     const label = lag === undefined ? queue : `${name} on ${queue}`

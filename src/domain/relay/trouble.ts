@@ -151,7 +151,12 @@ export function reportUnpublished(
   } else if (reason === 'returned') {
     const { code, taker, step } = part.notTaken
     const list = advice.lacksCommand ? '' : `. ${LIST} shows them`
-    reporter.trouble(code, `No ${taker} takes the topic ${topic}. ${WAIT} until you ${step}${list}`, topic, facts)
+    const own = broker.advise?.(cause)
+    const message =
+      own === undefined
+        ? `No ${taker} takes the topic ${topic}. ${WAIT} until you ${step}`
+        : `The broker has no destination for the topic ${topic}: ${cause}. ${WAIT}. ${own}`
+    reporter.trouble(code, message + list, topic, facts)
   } else if (cause !== AFTER_UNTAKEN && !cause.startsWith(CANNOT_STORE)) {
     const step = broker.advise?.(cause) ?? part.unconfirmedStep
     const message = `The broker does not accept the topic ${topic}: ${cause}. ${WAIT} and are tried again. ${step}`

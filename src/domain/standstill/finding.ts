@@ -8,7 +8,16 @@ import type { StandstillPlace } from '../../contracts/store/inspector.ts'
 import type { Pause } from './pauses.ts'
 
 /** docs/reference/cli.md explains each state. Later releases may add states. */
-export type FindingState = 'purge-overdue' | 'schedule-late' | 'work-hangs' | 'queue-unread' | 'dead-letters' | 'paused'
+export type FindingState =
+  | 'purge-overdue'
+  | 'schedule-late'
+  | 'work-hangs'
+  | 'queue-unread'
+  | 'queue-stalled'
+  | 'queue-shared'
+  | 'records-skipped'
+  | 'dead-letters'
+  | 'paused'
 
 export type FindingSource = 'purge' | 'schedules' | 'processes' | 'pauses'
 

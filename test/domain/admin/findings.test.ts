@@ -87,6 +87,33 @@ test.for<readonly [string, ProcessRow[], ProcessRow[], string[]]>([
   ['also without counts of its queue', [], [row(9, consumer())], ['queue-unread of consumer billing']],
   ['a broker that did not answer hides no consumer', [row(0, consumer())], [row(9, consumer(read))], []],
   ['a renamed consumer reads its queue', [row(0, consumer(read, 'new'))], [row(9, consumer(read))], []],
+  [
+    'a partition that has not moved for five minutes is stalled',
+    [
+      row(
+        0,
+        consumer({ name: 'a', lag: 4, stalledMs: 5 * MINUTE_MS }),
+        consumer({ name: 'b', lag: 4, stalledMs: 5 * MINUTE_MS - 1 }),
+      ),
+    ],
+    [],
+    ['queue-stalled a 4'],
+  ],
+  [
+    'two names on one queue are named, and two instances of one are not',
+    [
+      row(0, { ...consumer(), places: ['a', 'b'] }),
+      row(1, { ...consumer(), places: ['a', 'b'] }, { ...consumer(undefined, 'mails'), places: ['b'] }),
+    ],
+    [],
+    ['queue-shared billing and mails on b'],
+  ],
+  [
+    'skipped records stay listed after later reports',
+    [row(0, consumer(read))],
+    [row(5, { ...consumer(read), counts: { skipped: 100 } }), row(6, { ...consumer(read), counts: { skipped: 100 } })],
+    ['records-skipped billing 100'],
+  ],
   ['a row that is cut off proves no absence', [{ ...row(0), partsLeftOut: 1 }], [row(9, consumer(read))], []],
   [
     'a handler hangs after the given time',

@@ -88,6 +88,21 @@ test('a broker that refuses to count leaves only the queue out', async () => {
   ])
 })
 
+test('two names on one queue get a warning in one process, and are listed across processes', async () => {
+  const [store, broker, warnings] = [memory(), memoryBroker(), [] as Warning[]]
+  broker.queue('orders', { topics: ['#'] })
+  const processes = [0, 1].map(() => onceOn(store, { quiet: false, onEvent: (one: Warning) => warnings.push(one) }))
+  const start = async (at: number, name: string) => {
+    const once = processes[at] as (typeof processes)[number]
+    await once.consumer({ name, source: broker.source('orders'), handle() {} }).start()
+    await sampleNow(once)
+    return (await once.admin.standstills()).findings?.map(({ state, name }) => `${state}: ${name}`)
+  }
+  expect([await start(0, 'invoices'), await start(1, 'invoices'), warnings]).toEqual([undefined, undefined, []])
+  expect(await start(1, 'mails')).toEqual(['queue-shared: invoices and mails on orders'])
+  expect(warnings).toMatchObject([{ code: 'queue-shared', message: expect.stringMatching(/"mails".*"invoices"/) }])
+})
+
 test('each consumer of one log has its own lag, and is missed while another one reads', async () => {
   const store = memory()
   const once = onceOn(store)

@@ -1,4 +1,7 @@
+import { Kafka } from 'kafkajs'
 import { expect, test } from 'vitest'
+import { kafka } from '../../../src/adapters/brokers/kafka/index.ts'
+import { missingTopic } from '../../../src/adapters/brokers/kafka/trouble.ts'
 import { ADVICE_ON_COSMOS } from '../../../src/adapters/stores/cosmos/outbox/advice.ts'
 import { ADVICE_ON_MONGO } from '../../../src/adapters/stores/mongodb/outbox/advice.ts'
 import { ADVICE_ON_POSTGRES } from '../../../src/adapters/stores/postgres/outbox/advice.ts'
@@ -26,4 +29,15 @@ test.for([
   expect(lines).toHaveLength(EVENTS.length)
   expect(lines.join('\n')).toMatch(named)
   expect(lines.join('\n')).not.toMatch(absent)
+})
+
+test('a broker that knows the missing destination names it, with its own next step', () => {
+  const lines: string[] = []
+  const reporter = new Reporter({ onEvent: ({ message }) => void lines.push(message) })
+  const broker = kafka(new Kafka({ brokers: ['127.0.0.1:1'] }), { topic: 'shop-ordrs' })
+  const cause = missingTopic('shop-ordrs')
+  const event = { event: 'waiting', ...MESSAGE, reason: 'returned', cause, attempt: 1, delayMs: 1 } as const
+  reportUnpublished(reporter, event, broker, RELAY, ANY_STORE)
+  expect(lines.join()).toMatch(/"shop-ordrs" does not exist.*create it/)
+  expect(lines.join()).not.toContain('bind')
 })

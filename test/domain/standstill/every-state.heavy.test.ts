@@ -72,6 +72,9 @@ const STATES: Readonly<Record<StandstillState | FindingState, Watched>> = {
   'schedule-late': { of: 'operations', gauge: 'schedule_late_seconds', alert: 'OnceScheduleLate' },
   'work-hangs': HANGING,
   'queue-unread': level('inbox', 'queue_consumers', 0, 'OnceQueueUnread'),
+  'queue-stalled': level('inbox', 'queue_troubles{state="queue-stalled"}', 1, 'OnceQueueStalled'),
+  'queue-shared': level('inbox', 'queue_troubles{state="queue-shared"}', 1, 'OnceMessagesMissed'),
+  'records-skipped': level('inbox', 'queue_troubles{state="records-skipped"}', 1, 'OnceMessagesMissed'),
   'dead-letters': level('inbox', 'queue_dead_letters', 1, 'OnceNeedsRepair'),
 }
 /** `list` shows these one by one, and sums them up. Any other state needs a table of groups. */

@@ -10,8 +10,9 @@ import { duration } from '../../../shared/duration.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import type { Session } from '../kit/link.ts'
 import type { Admin } from './client.ts'
+import type { SourceSettings } from './options.ts'
 import { partName } from './partition.ts'
-import type { SourceSettings } from './reader.ts'
+import { lagOf, type Offsets, type Stalls } from './stalls.ts'
 import { CODES, codeOf, missingTopic } from './trouble.ts'
 
 /** Kafka's default of `retention.ms`. */
@@ -19,23 +20,13 @@ export const RETENTION_DEFAULT_MS: number = 7 * 86_400_000
 const TOPIC_RESOURCE = 2
 const OPTIONAL_MS = 5_000
 
-/** Rejects if a topic is missing. Warns if one has lost unread records, or keeps them for longer than the horizon assumes. */
+/** Rejects if a topic is missing. Warns if one keeps its records for longer than the horizon assumes. */
 export function checkTopics(settings: SourceSettings, session: Session): Promise<void> {
   return withAdmin(settings, session.signal, async (admin) => {
     for (const topic of settings.topics) {
       await admin.fetchTopicMetadata({ topics: [topic] }).catch((error: unknown) => {
         throw codeOf(error) === CODES.unknownTopic ? new Error(missingTopic(topic)) : error
       })
-    }
-    // Both clients would go on with the oldest record, and at most log it.
-    const cut = (await optional(() => offsetsOf(admin, settings)))?.find(
-      ({ offset, low }) => offset >= 0 && offset < low,
-    )
-    if (cut !== undefined) {
-      session.warn(
-        'deleted records',
-        `Kafka has deleted offsets ${cut.offset} to ${cut.low - 1} of ${cut.part} before group "${settings.group}" committed them. Send their messages again, and raise retention.ms or retention.bytes of the topic.`,
-      )
     }
     if (settings.topicRetentionMs !== undefined) return
     const configNames = ['retention.ms', 'cleanup.policy']
@@ -53,19 +44,24 @@ export function checkTopics(settings: SourceSettings, session: Session): Promise
   })
 }
 
-export function depthOf(settings: SourceSettings, signal: AbortSignal): Promise<Depth> {
+export function depthOf(settings: SourceSettings, stalls: Stalls, signal: AbortSignal): Promise<Depth> {
   return withAdmin(settings, signal, async (admin) => {
     const offsets = await offsetsOf(admin, settings)
-    const lag = offsets.reduce((sum, { offset, low, high }) => sum + Math.max(0, high - Math.max(low, offset)), 0)
+    const lag = offsets.reduce((sum, one) => sum + lagOf(one), 0)
+    const stalledMs = stalls.longestMs(offsets, performance.now())
     const described = await optional(() => admin.describeGroups([settings.group]))
-    return { lag, consumers: described?.groups[0]?.members.length }
+    return { lag, consumers: described?.groups[0]?.members.length, ...(stalledMs > 0 && { stalledMs }) }
   })
 }
 
-/** The ends of each partition, and the group's `offset`, which is negative before its first commit. */
-async function offsetsOf(admin: Admin, { group, topics }: SourceSettings) {
+/** Undefined if Kafka does not answer in time. */
+export function askOffsets(settings: SourceSettings, signal: AbortSignal): Promise<Offsets[] | undefined> {
+  return optional(() => withAdmin(settings, signal, (admin) => offsetsOf(admin, settings)))
+}
+
+async function offsetsOf(admin: Admin, { group, topics }: SourceSettings): Promise<Offsets[]> {
   const ofGroup = await admin.fetchOffsets({ groupId: group, topics: [...topics] })
-  const offsets = []
+  const offsets: Offsets[] = []
   for (const topic of topics) {
     const committed = ofGroup.find((one) => one.topic === topic)?.partitions ?? []
     for (const { partition, low, high } of await admin.fetchTopicOffsets(topic)) {

@@ -100,6 +100,8 @@ export interface Membership {
 export interface Dialect {
   /** As `sendsOnce` of the kit's sender. */
   readonly sendsOnce: boolean
+  /** Its members call `passed`. Otherwise a group stays before the marker at the end of a partition. */
+  readonly passesMarkers: boolean
   admin(): Admin
   producer(limits: { readonly timeoutMs: number; readonly recordBytesMax: number }): Producer
   member(membership: Membership): Member

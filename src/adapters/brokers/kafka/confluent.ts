@@ -47,6 +47,7 @@ export function confluentDialect(given: KafkaClient): Dialect {
   const client = given as NativeClient<ConfluentConsumer>
   return {
     sendsOnce: false,
+    passesMarkers: false,
     admin: () => client.admin({}),
     producer({ timeoutMs, recordBytesMax }) {
       // librdkafka's own names win over those in `kafkaJS`, also if the user has set either on the `Kafka` object.

@@ -22,6 +22,7 @@ import {
   TOPIC_RULE,
 } from './options.ts'
 import { kafkaSender } from './sender.ts'
+import { Stalls } from './stalls.ts'
 import { subscribe } from './subscription.ts'
 import { advise } from './trouble.ts'
 
@@ -70,13 +71,16 @@ export function kafkaTopic(
   }
   if (typeof checked.group !== 'string' || checked.group === '') throw new TypeError('kafkaTopic needs group, as text')
   const settings = { ...checked, dialect, topics: names, name: names.join(',') }
+  const stalls = new Stalls(dialect.passesMarkers ? 0 : 1)
   return {
     name: settings.name,
     brokerName: 'kafka',
+    places: names.map((topic) => `${topic} as group ${checked.group}`),
+    isLog: true,
     advise,
     horizon: [{ name: `retention of topic "${settings.name}"`, ms: checked.topicRetentionMs ?? RETENTION_DEFAULT_MS }],
     subscribe: (given, signal) => subscribe(settings, given, signal),
-    depth: (signal) => depthOf(settings, signal),
+    depth: (signal) => depthOf(settings, stalls, signal),
   }
 }
 

@@ -1,15 +1,17 @@
 /**
- * Mends: faults of kafkajs 2.2.4 that no option avoids. This is the only file that uses its private members. It changes only
- * the connections of our own consumer, never the user's `Kafka` object.
+ * Mends: faults of kafkajs 2.2.4 that no option avoids. Only this file and ./kafkajs-addresses.ts use its private members. It changes only
+ * the connections of our own clients, never the user's `Kafka` object.
  *
  * @module
  */
 
 import { pause } from '../../../shared/waiting.ts'
+import { avoidSilentAddresses, type Seeded } from './kafkajs-addresses.ts'
 import { codeOf } from './trouble.ts'
 
-interface Cluster {
+interface Cluster extends Seeded {
   committedOffsetsByGroup: Map<string, unknown>
+  isolationLevel: number
   findBroker(options: unknown): Promise<Node>
   refreshMetadata(): Promise<void>
 }
@@ -56,6 +58,7 @@ interface FetchedRecord {
 
 /** kafkajs 1 has no pools of connections. */
 const CLUSTER_MEMBERS = ['committedOffsetsByGroup', 'findBroker', 'refreshMetadata', 'connectionPoolBuilder']
+const READ_UNCOMMITTED = 0
 /** LEADER_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH and UNKNOWN_LEADER_EPOCH. */
 const LEADER_MOVED: ReadonlySet<number | undefined> = new Set([5, 6, 74, 75])
 const LEADER_PAUSE_MS = 100
@@ -71,19 +74,42 @@ export function mendedConsumer<Consumer>(
   client: { consumer(config: object): Consumer },
   config: object,
 ): { readonly consumer: Consumer; readonly isMended: boolean } {
-  const name = Object.getOwnPropertySymbols(client).find((one) => one.description === 'private:Kafka:createCluster')
-  if (name === undefined) return { consumer: client.consumer(config), isMended: false }
   let isMended = false
-  const value = (options: unknown) => {
-    const cluster = (Reflect.get(client, name) as (options: unknown) => Cluster)(options)
-    isMended = CLUSTER_MEMBERS.every((member) => member in cluster)
-    return isMended ? mendCluster(cluster) : cluster
+  const mend = (cluster: Cluster) => {
+    isMended = true
+    mendCluster(cluster)
   }
-  const consumer = (Object.create(client, { [name]: { value } }) as typeof client).consumer(config)
+  const consumer = withClusters(client, mend).consumer(config)
   return { consumer, isMended }
 }
 
-function mendCluster(cluster: Cluster): Cluster {
+export function mendedProducer<Producer>(client: { producer(config: object): Producer }, config: object): Producer {
+  return withClusters(client, () => {}).producer(config)
+}
+
+/** By default the end of a partition is the start of its first open transaction, so the records after that would be no lag. */
+export function mendedAdmin<Admin>(client: { admin(config: object): Admin }, config: object): Admin {
+  const mend = (cluster: Cluster) => {
+    cluster.isolationLevel = READ_UNCOMMITTED
+  }
+  return withClusters(client, mend).admin(config)
+}
+
+/** A view of the client that mends each cluster that it makes. */
+function withClusters<Client extends object>(client: Client, mend: (cluster: Cluster) => void): Client {
+  const name = Object.getOwnPropertySymbols(client).find((one) => one.description === 'private:Kafka:createCluster')
+  if (name === undefined) return client
+  const value = (options: unknown) => {
+    const cluster = (Reflect.get(client, name) as (options: unknown) => Cluster)(options)
+    if (!CLUSTER_MEMBERS.every((member) => member in cluster)) return cluster
+    avoidSilentAddresses(cluster, client)
+    mend(cluster)
+    return cluster
+  }
+  return Object.create(client, { [name]: { value } }) as Client
+}
+
+function mendCluster(cluster: Cluster): void {
   // Consumers of one group and one `Kafka` object share this map. Each empties it when it joins, which crashes the others.
   cluster.committedOffsetsByGroup = new Map()
   const nodes = new WeakSet<Node>()
@@ -94,7 +120,6 @@ function mendCluster(cluster: Cluster): Cluster {
     nodes.add(node)
     return node
   }
-  return cluster
 }
 
 function mendFetch(node: Node, cluster: Cluster): void {

@@ -19,7 +19,7 @@ import {
   type Position,
   type TopicPartition,
 } from './client.ts'
-import { mendedConsumer } from './kafkajs-mends.ts'
+import { mendedAdmin, mendedConsumer, mendedProducer } from './kafkajs-mends.ts'
 import { createPartitioner } from './partitioner.ts'
 import { CODES, codeOf, kafkaReason } from './trouble.ts'
 
@@ -57,10 +57,11 @@ export function kafkajsDialect(given: KafkaClient): Dialect {
   const client = given as NativeClient<KafkajsConsumer>
   return {
     sendsOnce: true,
-    admin: () => client.admin({ retry: { retries: 0 } }),
+    passesMarkers: true,
+    admin: () => mendedAdmin(client, { retry: { retries: 0 } }),
     producer({ timeoutMs }) {
       // After a lost answer the idempotent producer reuses sequence numbers, and Kafka confirms the next batch without storing it.
-      const producer = client.producer({
+      const producer = mendedProducer(client, {
         idempotent: false,
         retry: { retries: 0 },
         allowAutoTopicCreation: false,
@@ -141,7 +142,7 @@ function follow(consumer: KafkajsConsumer, membership: Membership): void {
     if (isJoining) session.lose('kafkajs could not join the group again')
   })
   consumer.on('consumer.received_unsubscribed_topics', () => {
-    warning = `Members of group "${membership.group}" name different topics, so kafkajs leaves partitions unread. Give each list of topics its own group.`
+    warning = `Members of group "${membership.group}" name different topics, so kafkajs leaves partitions unread. Give all of them the same list. A new group would read the old records again.`
   })
   consumer.on('consumer.group_join', ({ payload }) => {
     if (!isJoining) return session.lose('the membership in the group has ended, or partitions were added')

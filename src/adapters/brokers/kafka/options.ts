@@ -6,6 +6,7 @@
 
 import type { OutgoingMessage } from '../../../contracts/broker/contract.ts'
 import { AS_GIVEN, boolean, integer, OptionTable } from '../../../shared/option-table.ts'
+import type { Dialect } from './client.ts'
 
 export interface KafkaBrokerOptions {
   /** The Kafka topic of all messages, or a function that returns it for each. The message's own `topic` is its type. */
@@ -18,7 +19,7 @@ export interface KafkaBrokerOptions {
 }
 
 export interface KafkaTopicOptions {
-  /** The consumer group. Use one for each `name` of a consumer. */
+  /** The consumer group. Use one for each `name` of a consumer, or each gets only a part of the records. */
   readonly group: string
   /**
    * A record without an id gets its topic, partition, offset and time as one. That recognises a redelivery, but not a message
@@ -32,6 +33,16 @@ export interface KafkaTopicOptions {
    * horizon. Default: 7 days, and a warning if kafkajs finds a longer one; 0 to 10 years.
    */
   readonly topicRetentionMs?: number | undefined
+}
+
+export interface SourceSettings {
+  readonly dialect: Dialect
+  readonly name: string
+  readonly topics: readonly string[]
+  readonly group: string
+  readonly idFromOffset: boolean
+  readonly sessionTimeoutMs: number
+  readonly topicRetentionMs: number | undefined
 }
 
 const YEARS_TEN_MS = 3_650 * 86_400_000

@@ -5,25 +5,18 @@
  * @module
  */
 
-import type { SubscriptionOptions } from '../../../contracts/broker/contract.ts'
+import type { Delivery, SubscriptionOptions } from '../../../contracts/broker/contract.ts'
 import type { Gate } from '../../../contracts/broker/gate.ts'
 import { bounded, pause } from '../../../shared/waiting.ts'
 import type { Held } from '../kit/held.ts'
 import type { Session } from '../kit/link.ts'
-import type { Batch, Dialect, Member, Position, TopicPartition } from './client.ts'
+import { askOffsets } from './admin.ts'
+import type { Batch, Member, Position, TopicPartition } from './client.ts'
+import { Losses } from './losses.ts'
+import type { SourceSettings } from './options.ts'
 import { Partition, partName } from './partition.ts'
-import { deliveryOfRecord } from './record.ts'
+import { deliveryOfRecord, hasInheritedHeaders } from './record.ts'
 import { CODES, codeOf, kafkaReason } from './trouble.ts'
-
-export interface SourceSettings {
-  readonly dialect: Dialect
-  readonly name: string
-  readonly topics: readonly string[]
-  readonly group: string
-  readonly idFromOffset: boolean
-  readonly sessionTimeoutMs: number
-  readonly topicRetentionMs: number | undefined
-}
 
 export interface Handle {
   readonly partition: Partition
@@ -45,16 +38,24 @@ const LAST_COMMIT_TIMEOUT_MS = 2_000
 
 export class Reader {
   readonly member: Member
+  readonly losses: Losses
   readonly #settings: SourceSettings
   readonly #host: ReaderHost
   readonly #session: Session
   readonly #partitions = new Map<string, Partition>()
   #isCommitting = false
+  #hasSeenInherited = false
 
   constructor(settings: SourceSettings, host: ReaderHost, session: Session) {
     this.#settings = settings
     this.#host = host
     this.#session = session
+    this.losses = new Losses({
+      group: settings.group,
+      signal: session.signal,
+      ask: () => askOffsets(settings, session.signal),
+      report: host.options.onSkipped ?? ((_, warning) => session.warn('deleted records', warning)),
+    })
     this.member = settings.dialect.member({
       ...settings,
       prefetch: host.options.prefetch,
@@ -89,6 +90,8 @@ export class Reader {
         `partition ${part} went back to offset ${first.offset}: it was truncated or created again`,
       )
     }
+    if (partition.next >= 0 && Number(first.offset) > partition.next)
+      this.losses.noteGap(part, partition.next, Number(first.offset))
     const isReady = () =>
       partition.isGone ||
       (held.flow === 'running' && held.handles.size < options.prefetch && partition.hasRoom && this.#host.isOpen())
@@ -102,12 +105,28 @@ export class Reader {
       while (!isReady()) await room.until(isReady)
       if (partition.isGone) return
       const offset = Number(record.offset)
-      held.add(deliveryOfRecord(record, origin, partition.deliver(offset)), { partition, offset })
+      const delivery = deliveryOfRecord(record, origin, partition.deliver(offset))
+      this.#warnIfInherited(delivery, batch.topic)
+      held.add(delivery, { partition, offset })
     }
   }
 
+  #warnIfInherited(delivery: Delivery, topic: string): void {
+    if (this.#hasSeenInherited || !hasInheritedHeaders(delivery)) return
+    this.#hasSeenInherited = true
+    this.#session.warn(
+      'inherited headers',
+      `Records of topic "${topic}" have another key than their headers say, so a processor such as Kafka Streams has copied the headers. Its outputs for one input share an id, and all but one count as duplicates. Remove the eo- headers in that processor and give each output an id, or set identify.`,
+    )
+  }
+
   #pass(position: Position): void {
-    this.#partitions.get(partName(position))?.pass(Number(position.offset))
+    const [part, offset] = [partName(position), Number(position.offset)]
+    const partition = this.#partitions.get(part)
+    // A batch may hold only markers, and then it hides the gap before it.
+    if (partition !== undefined && partition.next >= 0 && offset > partition.next + 1)
+      this.losses.noteGap(part, partition.next, offset)
+    partition?.pass(offset)
     this.commitSoon()
   }
 

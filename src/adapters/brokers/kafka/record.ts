@@ -6,7 +6,7 @@
 
 import { isUtf8 } from 'node:buffer'
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import { deliveryOf, headerText } from '../kit/headers.ts'
+import { deliveryOf, headerText, ORDERING_KEY_HEADER } from '../kit/headers.ts'
 import type { IncomingRecord } from './client.ts'
 
 /** A delivery has no members for these two. */
@@ -43,6 +43,12 @@ export function deliveryOfRecord(record: IncomingRecord, origin: Origin, redeliv
     sentAtMs: sentAtMs > 0 ? sentAtMs : undefined,
     orderingKey: key === null || key.length === 0 ? undefined : keyText(key),
   })
+}
+
+/** A relay gives a record its ordering key as the key. */
+export function hasInheritedHeaders({ headers }: Delivery): boolean {
+  const orderingKey = headerText(headers[ORDERING_KEY_HEADER])
+  return orderingKey !== undefined && orderingKey !== headerText(headers[KEY_HEADER])
 }
 
 /** Java writes a number as bytes, mostly zeros, and PostgreSQL stores no such text. */

@@ -30,6 +30,7 @@ const BATCH_MAX = 1_000
 const RECORD_BYTES = 100
 const HEADER_BYTES = 4
 const CONFIRMED: PublishResult = { kind: 'confirmed' }
+const OTHER_BARRED: PublishResult = { kind: 'disconnected', reason: 'the rights of another topic have changed' }
 /** Kafka refuses all records of a partition for one of these. */
 const OF_ONE_RECORD: ReadonlySet<number | undefined> = new Set([
   CODES.recordTooLarge,
@@ -70,7 +71,9 @@ export function kafkaSender(
         const failure = topics.has(topic) ? undefined : await lookFor(admin, topic)
         if (failure !== undefined) return batch.map(() => failure)
         topics.add(topic)
-        return await sendInOrder((records) => producer.send(topic, records), batch, signal)
+        const results = await sendInOrder((records) => producer.send(topic, records), batch, signal)
+        const isBlamed = results.some(({ kind }) => kind === 'refused') && (await isOtherBarred(connection, topic))
+        return isBlamed ? results.map((result) => (result.kind === 'refused' ? OTHER_BARRED : result)) : results
       } finally {
         // A request of kafkajs that outlives `disconnect` connects again, and its socket would keep the process alive.
         if (ended.aborted) void close(connection)
@@ -114,6 +117,16 @@ async function lookFor(admin: Admin, topic: string): Promise<PublishResult | und
   } catch (error) {
     return codeOf(error) === CODES.unknownTopic ? { kind: 'returned', reason: missingTopic(topic) } : failureOf(error)
   }
+}
+
+/** kafkajs refreshes the metadata of all topics that a producer has used, and fails as a whole. A new producer forgets them. */
+async function isOtherBarred({ admin, topics }: Connection, topic: string): Promise<boolean> {
+  const others = [...topics].filter((other) => other !== topic)
+  if (others.length === 0) return false
+  return await admin.fetchTopicMetadata({ topics: others }).then(
+    () => false,
+    (error: unknown) => codeOf(error) === CODES.topicForbidden,
+  )
 }
 
 type Send = (records: readonly OutgoingRecord[]) => Promise<unknown>

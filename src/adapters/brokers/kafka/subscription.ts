@@ -15,7 +15,8 @@ import { Held } from '../kit/held.ts'
 import { Link, type Session } from '../kit/link.ts'
 import { openedSubscription } from '../kit/opened.ts'
 import { checkTopics } from './admin.ts'
-import { type Handle, Reader, type ReaderHost, type SourceSettings } from './reader.ts'
+import type { SourceSettings } from './options.ts'
+import { type Handle, Reader, type ReaderHost } from './reader.ts'
 import { kafkaReason } from './trouble.ts'
 
 /** A group takes a new member only after its other members have joined again, or their sessions have ended. */
@@ -121,6 +122,7 @@ async function connect(
   try {
     await reader.member.connect()
     await checkTopics(settings, session)
+    await reader.losses.checkCommitted()
     isJoining = true
     await reader.member.join()
     return reader

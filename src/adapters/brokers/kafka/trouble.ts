@@ -56,7 +56,10 @@ const STEPS: readonly (readonly [RegExp, string])[] = [
     /Kafka error 26\)/,
     'Keep sessionTimeoutMs between group.min.session.timeout.ms and group.max.session.timeout.ms of the brokers',
   ],
-  [/Kafka error 23\)/, "Stop the group's members that use another client or assigner, or choose another group"],
+  [
+    /Kafka error 23\)/,
+    "Stop the group's members that use another client or assigner. Keep the group, because a new one reads the old records again",
+  ],
   [
     /compression not implemented/,
     "Register the codec in CompressionCodecs of kafkajs, or use Confluent's client, which has all",

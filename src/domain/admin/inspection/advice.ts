@@ -50,7 +50,7 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
     actCommand('adopt'),
   ],
   'no-queue': [
-    'No queue takes this topic. Bind a queue or, if no queue needs it, add a listener; the relay retries. To retry one at once',
+    'No queue takes this topic. Bind a queue, or create the topic or queue that the warning of the relay names. If none needs it, add a listener; the relay retries. To retry one at once',
     actCommand('redrive ID --outbox'),
   ],
   'broker-refuses': [
@@ -113,6 +113,15 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
   ],
   'queue-unread': [
     'No process reads this queue. Start its consumer; if it runs, read its log. A consumer that you have removed on purpose leaves this list within 6 hours',
+  ],
+  'queue-stalled': [
+    "A partition has unread records, and the group's offset does not move. Read the consumer's log. If it has no warning, look for a producer's open transaction with kafka-transactions.sh",
+  ],
+  'queue-shared': [
+    'Consumers with different names read one queue or group, so each misses the messages that the others get. Give each name its own, then send the missed messages again',
+  ],
+  'records-skipped': [
+    "The broker has deleted records before this consumer read them. Its log names the offsets. Send those messages again, and raise the topic's retention. This entry ends within 6 hours",
   ],
   'dead-letters': [
     'The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools',

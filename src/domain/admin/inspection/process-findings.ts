@@ -1,5 +1,5 @@
 /**
- * Findings in the rows of processes: handlers that hang, queues without a consumer, and dead letters. Pure.
+ * Findings in the rows of processes: handlers that hang, queues that are unread, stalled or shared, skipped records, and dead letters. Pure.
  *
  * @module
  */
@@ -11,6 +11,9 @@ interface Report extends ProcessPart {
   readonly from: Pick<Finding, 'process' | 'reportedMs'>
 }
 
+/** A handler may take this long by default, and the offset stays before it. */
+const STALLED_MS = 300_000
+
 /**
  * @param living - The newest row of each living process.
  * @param history - Earlier rows. A queue without a consumer has no process that reports it, so only they name it.
@@ -20,7 +23,13 @@ export function findingsIn(living: readonly ProcessRow[], history: readonly Proc
   const consumers = now.filter(({ part }) => part === 'consumer')
   const isComplete = living.every(hasAllConsumers)
   const former = isComplete ? reportsOf(history).filter(({ part }) => part === 'consumer') : []
-  return [...hanging(now, stillMs), ...waiting(consumers), ...lost(former, consumers)]
+  return [
+    ...hanging(now, stillMs),
+    ...waiting(consumers),
+    ...lost(former, consumers),
+    ...shared(consumers),
+    ...skipped([...living, ...history]),
+  ]
 }
 
 /** A row that is cut off has its consumers before its schedules and routes. */
@@ -50,14 +59,41 @@ function hanging(reports: readonly Report[], stillMs: number): Finding[] {
 
 function waiting(consumers: readonly Report[]): Finding[] {
   return newestOfEach(consumers.filter(({ queue }) => queue !== undefined)).flatMap(({ queue, from }) => {
-    const { name = '', ready, lag, consumers: readers, deadLetters = 0 } = queue ?? {}
+    const { name = '', ready, lag, consumers: readers, stalledMs = 0, deadLetters = 0 } = queue ?? {}
     const unread = readers === 0 ? (ready ?? lag ?? 0) : 0
-    const both = [
+    const stalled = readers !== 0 && stalledMs >= STALLED_MS ? (lag ?? 0) : 0
+    const all = [
       { of: 'inbox', state: 'queue-unread', name, count: unread, ...from },
+      { of: 'inbox', state: 'queue-stalled', name, count: stalled, oldestMs: stalledMs, ...from },
       { of: 'inbox', state: 'dead-letters', name, count: deadLetters, ...from },
     ] as const
-    return both.filter(({ count }) => count > 0)
+    return all.filter(({ count }) => count > 0)
   })
+}
+
+function shared(consumers: readonly Report[]): Finding[] {
+  const readers = new Map<string, Map<string, Report>>()
+  for (const report of consumers.toReversed()) {
+    for (const place of report.places ?? [])
+      readers.set(place, (readers.get(place) ?? new Map<string, Report>()).set(report.name, report))
+  }
+  return [...readers].flatMap(([place, byName]) => {
+    const name = `${[...byName.keys()].sort().join(' and ')} on ${place}`
+    return byName.size < 2
+      ? []
+      : [{ of: 'inbox', state: 'queue-shared', name, ...[...byName.values()][0]?.from } as const]
+  })
+}
+
+/** Each member of a group may report the same loss, so the counts are not added up. */
+function skipped(rows: readonly ProcessRow[]): Finding[] {
+  const largest = new Map<string, Finding>()
+  for (const { part, name, counts, from } of reportsOf(rows)) {
+    const count = part === 'consumer' ? (counts['skipped'] ?? 0) : 0
+    if (count > (largest.get(name)?.count ?? 0))
+      largest.set(name, { of: 'inbox', state: 'records-skipped', name, count, ...from })
+  }
+  return [...largest.values()]
 }
 
 /** A report lacks its queue if the broker did not answer, or has no counts. The consumer's name then stands for it. */

@@ -141,7 +141,9 @@ export function identityOf(
     const identity = candidate === undefined ? undefined : usable(candidate)
     if (identity !== undefined) return identity
   }
-  return framed && usable({ id: framed.id, source: framed.source })
+  // Event Hubs shows an AMQP message id to Kafka's clients as this header. It comes last, so that no message changes its id.
+  const ofFrame = framed && usable({ id: framed.id, source: framed.source })
+  return ofFrame ?? usable({ id: headerText(delivery.headers['message-id']) })
 }
 
 /** Every id of a delivery, by place. Stored with waiting and quarantined messages, to help an operator. */

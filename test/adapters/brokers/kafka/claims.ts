@@ -1,6 +1,7 @@
 /** What the adapter does with either client, through relay and consumer. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { Partitioners } from 'kafkajs'
 import { test } from 'vitest'
 import { kafka, kafkaTopic } from '../../../../src/adapters/brokers/kafka/index.ts'
 import type { ReceivedMessage } from '../../../../src/index.ts'
@@ -124,8 +125,13 @@ export function kafkaClaims(name: ClientName, node: KafkaAddresses): void {
   test('after a reset of the offsets nothing is applied again, also with idFromOffset', async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce([numbered(0), numbered(1, { headers: {} }), numbered(1, { headers: {} })])
+    let starts = 0
+    const handle = (handled: Handled) => {
+      starts += 1
+      return apply(handled)
+    }
     const counts = async () => {
-      const consumer = scene.consumer({ source: scene.source({ idFromOffset: true }) })
+      const consumer = scene.consumer({ source: scene.source({ idFromOffset: true }), orderBy: undefined, handle })
       await consumer.start()
       await scene.hasNoLag()
       await consumer.stop()
@@ -134,7 +140,54 @@ export function kafkaClaims(name: ClientName, node: KafkaAddresses): void {
     context.expect(await counts()).toEqual([3, 0])
     const reset = { groupId: scene.group, topic: scene.topic, partitions: [{ partition: 0, offset: '0' }] }
     await withAdmin(scene.plain, (admin) => admin.setOffsets(reset))
-    context.expect(await counts()).toEqual([0, 3])
+    context.expect([await counts(), starts]).toEqual([[0, 3], 3])
+  })
+
+  test("records behind a producer's open transaction are lag, and their partition is stalled", async (context) => {
+    const scene = await kafkaScene(name, context)
+    const job = scene.plain.producer({
+      transactionalId: scene.group,
+      createPartitioner: Partitioners.DefaultPartitioner,
+    })
+    await job.connect()
+    context.onTestFinished(() => job.disconnect())
+    const open = await job.transaction()
+    await open.send({ topic: scene.topic, messages: [numbered(0)] })
+    await scene.produce([numbered(1), numbered(2)])
+    const consumer = scene.consumer()
+    await consumer.start()
+    await scene.until('the stall', async () => (await consumer.depth?.(context.signal))?.stalledMs !== undefined)
+    context.expect((await consumer.depth?.(context.signal))?.lag).toBe(3)
+    await open.commit()
+    await scene.hasApplied(3)
+    await scene.until('its end', async () => (await consumer.depth?.(context.signal))?.stalledMs === undefined)
+  })
+
+  test("outputs that have inherited a relay's headers are a warning", async (context) => {
+    const scene = await kafkaScene(name, context)
+    const headers = { 'eo-id': 'order-1', 'eo-ordering-key': 'o-1' }
+    await scene.produce([numbered(0, { key: 'o-1', headers })])
+    const consumer = scene.consumer()
+    await consumer.start()
+    await scene.hasNoLag()
+    context.expect(consumer.health().warning).toBeUndefined()
+    await scene.produce([numbered(0, { key: 'tea', headers })])
+    await scene.until('the warning', () => /has copied the headers/.test(consumer.health().warning ?? ''))
+  })
+
+  test("Event Hubs' message-id recognises a resend, and idFromOffset keeps its ids", async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(2).map(() => numbered(0, { headers: { 'message-id': 'payment-7' } })))
+    const appliedBy = async (group: string, idFromOffset: boolean) => {
+      const consumer = scene.consumer({
+        name: group,
+        source: scene.source({ group: scene.group + group, idFromOffset }),
+      })
+      await consumer.start()
+      await scene.until('both are done', () => consumer.count('applied') + consumer.count('duplicate') === 2)
+      return consumer.count('applied')
+    }
+    context.expect(await Promise.all([appliedBy('plain', false), appliedBy('by-offset', true)])).toEqual([1, 2])
   })
 
   test('relay and consumer wait for a missing topic, name it, and go on when it is created', async (context) => {

@@ -1,4 +1,6 @@
 /** Faults of records and of members. ./claims.ts has a missing topic, a rebalance, a kill and a reset. */
+import { once as eventOf } from 'node:events'
+import { type AddressInfo, createServer } from 'node:net'
 import { ConfigResourceTypes, PartitionAssigners } from 'kafkajs'
 import { describe, test, vi } from 'vitest'
 import { kafka, kafkaTopic } from '../../../../src/adapters/brokers/kafka/index.ts'
@@ -102,6 +104,42 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     await scene.hasNoLag()
     context.expect(await scene.numbers()).toEqual([6, 7, 8, 9])
     context.expect(consumer.health().warning).toContain(`deleted offsets 2 to 5 of ${scene.topic}/0`)
+  })
+
+  test('records that Kafka deletes ahead of a running consumer are a warning', async (context) => {
+    const scene = await kafkaScene(name, context)
+    const slow = new Latch()
+    const consumer = scene.consumer({
+      prefetch: 1,
+      concurrency: 1,
+      handle: (handled) => slow.wait().then(() => apply(handled)),
+    })
+    await consumer.start()
+    // More than either client fetches ahead.
+    const large = (n: number) => numbered(n, { value: JSON.stringify({ n, fill: 'x'.repeat(400_000) }) })
+    for (const n of upTo(80)) await scene.produce([large(n)])
+    await slow.reached
+    await withAdmin(scene.plain, async (admin) => {
+      await admin.fetchTopicOffsets(scene.topic)
+      await admin.deleteTopicRecords({ topic: scene.topic, partitions: [{ partition: 0, offset: '79' }] })
+    })
+    slow.open()
+    await scene.until('the warning', () => consumer.health().warning !== undefined)
+    await scene.hasNoLag()
+    const read = (await scene.numbers()).length
+    context.expect(consumer.health().warning).toContain(`deleted offsets ${read - 1} to 78 of ${scene.topic}/0`)
+  })
+
+  test('relay and consumer go on with the second address if the first is silent', async (context) => {
+    const silent = createServer((socket) => socket.on('error', () => {}).unref()).unref()
+    await eventOf(silent.listen(0, '127.0.0.1'), 'listening')
+    context.onTestFinished(() => void silent.close())
+    const brokers = [`127.0.0.1:${(silent.address() as AddressInfo).port}`, ...(sharedKafka?.brokers ?? [])]
+    const scene = await kafkaScene(name, context, { client: clientOf(name, brokers) })
+    await scene.add(3)
+    await Promise.all([scene.relay(), scene.consumer().start()])
+    await scene.hasApplied(3)
+    context.expect(await scene.numbers()).toEqual(upTo(3))
   })
 
   test('a consumer that its group refuses names the cause', async (context) => {
