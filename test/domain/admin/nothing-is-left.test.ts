@@ -64,6 +64,20 @@ test('T7: after a complete erasure nothing is left, the other customer has every
   await checkAll(placeOf, sized(6, 10, 300))
 }, 1_200_000)
 
+test('T7: the steps for an unmatched job with a listed call lead to its removal', async () => {
+  const features = ['parked job of a listener', 'waiting job']
+  const drawn: Case = {
+    ...CONTROLS,
+    features,
+    match: 'field',
+    isEncrypted: false,
+    hasSecrets: false,
+    redrives: false,
+    cancels: false,
+  }
+  await check(drawn, await placeOf(drawn), () => {})
+})
+
 const CONTROLS: Case = {
   features: Object.keys(JOB_CONTROLS),
   isInMemory: false,
@@ -365,7 +379,7 @@ async function follow(customer: Customer, left: readonly NotErased[], place: Pla
     if (reason === 'quarantined') {
       await admin[redrives && of === 'inbox' ? 'redriveMessages' : 'discardMessages'](messages, ACT)
     }
-    const calls = reason === 'unaccounted' ? await admin.unaccounted() : []
+    const calls = reason === 'unaccounted' || reason === 'unmatched' ? await admin.unaccounted() : []
     for (const call of calls) if (call.id === id) await admin.accountFor(call, ACT)
   }
   if (has('waiting')) await place.advance(HOUR_MS)

@@ -39,7 +39,7 @@ export function leftOperation(id: string, reason: OperationLeft | Doubt): NotEra
     unaccounted: 'refund or accept its listed call, then `account` the provider key that `list` shows',
     busy: 'another transaction held it; erase again',
     ambiguous: `it has this key in a longer scope; erase with the whole scope, or ${ifTheirs}`,
-    unmatched: `it was stored without the names to compare; ${ifTheirs}, ${EXPIRES}`,
+    unmatched: `it was stored without the names to compare; ${ifTheirs}, ${EXPIRES}, once you have accounted for its calls that \`list\` shows`,
   }
   return { of: 'operation', id, reason, next: next[reason] }
 }
