@@ -38,16 +38,13 @@ describe.skipIf(clients.length === 0)('Kafka with ACLs', () => {
     return scene
   }
 
-  test.for(clients)(
-    '%s: R59: Write on the topic, and Read on topic and group, carry a message',
-    async (name, context) => {
-      const scene = await sceneOf(name, context)
-      await scene.add(3)
-      await Promise.all([scene.relay(), scene.consumer().start()])
-      await scene.hasApplied(3)
-      context.expect(await scene.numbers()).toEqual(upTo(3))
-    },
-  )
+  test.for(clients)('%s: Write on the topic, and Read on topic and group, carry a message', async (name, context) => {
+    const scene = await sceneOf(name, context)
+    await scene.add(3)
+    await Promise.all([scene.relay(), scene.consumer().start()])
+    await scene.hasApplied(3)
+    context.expect(await scene.numbers()).toEqual(upTo(3))
+  })
 
   test.for(clients)('%s: a topic whose right is removed parks no message of another', async (name, context) => {
     const scene = await sceneOf(name, context)
