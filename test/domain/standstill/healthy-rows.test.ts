@@ -100,7 +100,7 @@ test('punctual schedules hide no late one, and running processes no lost consume
     where name = 'hourly';
     insert into effectively_once.process (id, at, sample)
     select md5((n > 0)::text)::uuid, now() - interval '1 hour' + n * interval '1 second',
-      format('{"format":1,"parts":[%s]}', case n when 0 then '{"part":"consumer","name":"billing"}' end)
+      format('{"format":1,"parts":[%s]}', case n when 0 then '{"part":"consumer","name":"billing","counts":{}}' end)
     from generate_series(0, 1000) n`)
   const { findings = [] } = await once.admin.standstills()
   expect(findings.map(({ state }) => state)).toEqual(['schedule-late', 'queue-unread'])
