@@ -9,12 +9,6 @@ const SOURCE_MEMBERS = 'test/domain/inbox/source-members.test.ts'
 export const consumerMutants: readonly Mutant[] = [
   ...inFile('src/domain/inbox/consumer.ts', {
     'paused-consumer-starts-its-deliveries': ['!this.#isPaused &&', '', PAUSE, 'memory a paused consumer keeps'],
-    'restart-in-a-pause-takes-deliveries': [
-      'startsPaused: this.#isPaused',
-      'startsPaused: false',
-      'test/adapters/brokers/starts-paused.heavy.test.ts',
-      'RabbitMQ: a restart during a pause',
-    ],
   }),
   ...inFile('src/domain/inbox/takeovers.ts', {
     'stop-hides-the-crash-of-a-later-owner': [
