@@ -908,6 +908,9 @@ $function$;
 -- From 0045_signal.sql
 -- Answers in JSON, like src/contracts/store/signal-answer.ts. p_actor null: not audited.
 -- A function, because only a statement that begins after the row's lock sees a time-out that was committing.
+-- Replaced by 0049_late_signal.sql
+-- Answers in JSON, like src/contracts/store/signal-answer.ts. p_actor null: not audited.
+-- A function, because only a statement that begins after the row's lock sees a time-out that was committing.
 create or replace function :schema.job_signal(p_id uuid, p_kind text, p_name text,
     p_result text, p_result_version integer, p_signals_max integer, p_dry boolean, p_actor text,
     p_reason text)
@@ -945,9 +948,12 @@ begin
       update :schema.operation set state = v_job.state, payload = null where id = p_id and not p_dry;
     end if;
     return case when v_job.state = 'succeeded' then '"succeeded"' else '"ended"' end;
+  elsif p_name = any(v_job.late_signals) or pg_catalog.cardinality(v_job.late_signals) >= p_signals_max then
+    return '"ended"';
   elsif coalesce(
       (select (v_position < 1000) is true from :schema.step where operation_id = p_id and name = '#rejected'),
       v_job.kind_version < 0) then
+    update :schema.operation set late_signals = late_signals || p_name where id = p_id and not p_dry;
     return '"ended"';
   elsif v_job.signals >= p_signals_max then
     return '"full"';

@@ -84,6 +84,8 @@ create table :schema.operation (
   waits_until timestamptz,
   -- The number of signals that it has taken; null if none.
   signals smallint,
+  -- The names of the signals that were answered with `ended` while the job was unfinished.
+  late_signals text[],
   constraint operation_pkey primary key (id)
 );
 

@@ -7,6 +7,7 @@ export const waitMutants: readonly Mutant[] = [
   ...inFile('src/contracts/store/signal-answer.ts', {
     'unread-signal-forgotten': ["verdict: 'signal'", "verdict: 'settled'", WAIT, 'lists an early signal'],
     'signal-beats-earlier-cancel': ['job.version < 0', 'false', WAIT, 'beats a later signal'],
+    'late-signal-taken-by-compensation': ['lateSignals.includes(name)', 'false', WAIT, 'stays ended'],
   }),
   ...inFile('src/domain/job/wait/send.ts', {
     'late-payment-is-kept': [

@@ -13,6 +13,8 @@ export interface Receiver {
   readonly state: string
   readonly version: number
   readonly signals?: number | undefined
+  /** The names of the signals that were answered with `ended` while the job was unfinished. */
+  readonly lateSignals?: readonly string[] | undefined
   /** At least the two memos of this wait, and the rejection. */
   readonly steps: ReadonlyMap<string, StepRow>
 }
@@ -29,9 +31,17 @@ export function answerToSignal({ id, name }: Signal, job: Receiver | undefined, 
   const isOver = job.steps.has(REJECTION_STEP)
     ? position !== undefined && position < REJECTION_POSITION
     : job.version < 0
-  if (isOver || job.state === 'rejected') return 'ended'
+  if (isOver || job.state === 'rejected' || isKnownLate(name, job)) return 'ended'
   if ((job.signals ?? 0) >= SIGNALS_MAX) return 'full'
   return position === undefined ? 'early' : 'delivered'
+}
+
+/**
+ * The sender refunds after `ended`, so no compensation may take a repeat of that signal. The store adds its name to
+ * `lateSignals` unless this is true. A full list stands for all names.
+ */
+export function isKnownLate(name: string, { lateSignals = [] }: Pick<Receiver, 'lateSignals'>): boolean {
+  return lateSignals.includes(name) || lateSignals.length >= SIGNALS_MAX
 }
 
 export function signalRow({ name, result, resultVersion }: Signal, fence: bigint): StepRow {

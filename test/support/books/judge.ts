@@ -30,9 +30,6 @@ const FAULTS: Record<string, (account: Account) => boolean> = {
     payments.some(({ id }) =>
       order.saw(`stored ${id}`) ? order.saw('timed out', `returned ${id}`) : order.saw(`got ${id}`),
     ),
-  'a signal that was stored after its refund is read, or not listed': ({ order }) =>
-    order.saw('kept for a compensation') &&
-    (order.saw('registered a refund') || !order.listed.some(({ effect }) => isSignal(effect))),
   'a delivered signal has not reached its handler': ({ order }) =>
     order.saw('signal delivered') && !order.saw('registered a refund'),
   'a service has lost an event': ({ order }) => order.saw('event') && !(order.saw('billing') && order.saw('shipping')),
@@ -63,7 +60,7 @@ function needsPerson(account: Account, { effect, providerKey, state }: Order['li
   if (order.saw('wrong proof')) return true
   if (state !== 'rejected') return false
   if (effect === 'seat') return order.shape === 'lateSeat' && account.seats > 0
-  if (isSignal(effect)) return account.kept.length > 0 || order.saw('kept for a compensation')
+  if (isSignal(effect)) return account.kept.length > 0
   const call = account.calls.find(({ key }) => key === providerKey)
   if (call === undefined) return false
   // The product cannot know that a plain step is a refund, or that a newer update has overwritten this one.

@@ -24,9 +24,7 @@ export async function transfer(world: World, shop: Shop, order: Order, moment: s
     if (isAnswered && order.pick(`no repeat at ${moment}`, [true, true, true, false])) continue
     const answer = await signal(shop, payment)
     order.note(`signal ${answer}`, payment.id)
-    // A compensation may come to a wait of this name, so the store takes the signal for that. The job's end must then list it.
-    if (answer === 'early' && order.saw(`returned ${payment.id}`)) order.count('kept for a compensation')
-    else if (STORED.includes(answer) && !order.saw('kept for a compensation')) order.count(`stored ${payment.id}`)
+    if (STORED.includes(answer)) order.count(`stored ${payment.id}`)
     if (TOO_LATE.includes(answer) && order.count(`returned ${payment.id}`) === 1) {
       world.provider.apply({ order, name: 'return', key: `return ${payment.id}`, edition: 1, refunds: payment.id })
     }

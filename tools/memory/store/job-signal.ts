@@ -5,7 +5,7 @@
  */
 
 import type { Signal, Signalled } from '../../../src/contracts/store/signal.ts'
-import { answerToSignal, type Receiver, signalRow } from '../../../src/contracts/store/signal-answer.ts'
+import { answerToSignal, isKnownLate, type Receiver, signalRow } from '../../../src/contracts/store/signal-answer.ts'
 import type { StepRow } from '../../../src/contracts/store/step-row.ts'
 import type { MemoryTx } from './database.ts'
 import { hasChanged } from './evidence.ts'
@@ -35,6 +35,7 @@ export class MemorySignals {
     const answer = answerToSignal(signal, this.#receiver(signal, tx), this.#newest(id))
     if (signal.dryRun === true) return answer
     if (answer === 'ended' || answer === 'succeeded') records.provisional.delete(id)
+    if (answer === 'ended') this.#keepLate(signal, tx)
     if (answer !== 'delivered' && answer !== 'early') return answer
     if (tx === undefined) {
       this.#apply(signal)
@@ -62,8 +63,24 @@ export class MemorySignals {
       state: records.finished(id)?.state ?? 'processing',
       version: isCancelledHere ? -1 : job.version,
       signals: (stored?.signals ?? 0) + own.length,
+      lateSignals: stored?.lateSignals,
       steps: new Map([...(stored?.steps ?? []), ...own.map((row) => [row.name, row] as const)]),
     }
+  }
+
+  /** Stores it at once, which needs no lock, and takes it back after a rollback. */
+  #keepLate({ id, name }: Signal, tx: MemoryTx | undefined): void {
+    const { operations, records } = this.#table
+    const change = (to: (names: readonly string[]) => readonly string[]) => {
+      const job = records.unfinished(id)
+      if (job !== undefined) this.#table.put({ ...job, lateSignals: to(job.lateSignals ?? []) })
+    }
+    if (isKnownLate(name, records.unfinished(id) ?? {})) return
+    change((names) => [...names, name])
+    if (tx === undefined) return
+    operations.atEnd(tx, (committed) => {
+      if (!committed) change((names) => names.filter((late) => late !== name))
+    })
   }
 
   #apply(signal: Signal): void {

@@ -34,6 +34,7 @@ export interface JobRow
   readonly waitingSinceMs?: number | null | undefined
   readonly waits?: { readonly end: string; readonly untilMs: number } | undefined
   readonly signals?: number | undefined
+  readonly lateSignals?: readonly string[] | undefined
   readonly steps: ReadonlyMap<string, StepRow>
   /** When the newest step was added. */
   readonly steppedAtMs?: number | undefined
@@ -258,6 +259,7 @@ export function recordOf(job: JobRow, nowMs: number): JobRecord {
     run: _run,
     waits: _waits,
     signals: _signals,
+    lateSignals: _lateSignals,
     ...told
   } = job
   return {

@@ -97,6 +97,26 @@ export function waitCases(open: () => Shop): void {
     expect([await kind.run(shop.job), await listed(shop)]).toMatchObject([CANCELLED, []])
   })
 
+  test('a signal that came after a cancel stays ended during the compensation, also if its wait was never reached', async () => {
+    const shop = open()
+    const kind = await waiting(
+      shop,
+      inOrder(
+        undo('void', (op) => op.waitFor('voided', { timeoutMs: DAY_MS })),
+        (op) => op.sleep('first', DAY_MS),
+        awaitPayment,
+      ),
+    )
+    await kind.cancel(shop.name)
+    const voidInVain = () => kind.signal(shop.name, 'voided', undefined).then(down)
+    await expect(shop.once.transaction(event(), voidInVain)).rejects.toThrow()
+    const first = await shop.once.transaction(event(), () => kind.signal(shop.name, PAID, PAYMENT))
+    await expect(kind.run(shop.job)).rejects.toThrow('waits for the signal "voided"')
+    expect([first, await kind.signal(shop.name, PAID, PAYMENT)]).toMatchObject([{ value: 'ended' }, 'ended'])
+    expect(await kind.signal(shop.name, 'voided', undefined)).toBe('delivered')
+    expect([await kind.run(shop.job), await listed(shop)]).toMatchObject([CANCELLED, []])
+  })
+
   test.each([
     ['a refund after the wait', [awaitPayment, REFUND], []],
     ['a refund of the call before the wait', [call('charge', MONEY), REFUND, awaitPayment], []],

@@ -55,6 +55,7 @@ export interface JobFields {
   readonly waitsFor?: string | undefined
   readonly waitsUntil?: Date | undefined
   readonly signals?: number | undefined
+  readonly lateSignals?: readonly string[] | undefined
   /** A verdict may leave a step, so the outcome needs a transaction. */
   readonly hasLeft?: true | undefined
   /** Set while it is listed as refused (./refused.ts). */

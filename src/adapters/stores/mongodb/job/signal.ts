@@ -7,7 +7,7 @@
 
 import { REJECTION_STEP } from '../../../../contracts/store/job.ts'
 import { type Signal, type Signalled, signalName } from '../../../../contracts/store/signal.ts'
-import { answerToSignal, signalRow } from '../../../../contracts/store/signal-answer.ts'
+import { answerToSignal, isKnownLate, signalRow } from '../../../../contracts/store/signal-answer.ts'
 import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
 import { LATEST, STEPS } from './documents.ts'
@@ -33,6 +33,8 @@ export async function signalIn(records: JobRecords, session: MongoSession, signa
   // The sender acts on an operator's outcome, so no undo may follow.
   if (!isUnfinished(found) && found.provisional === true)
     await records.updateIn(session, id, { provisional: '$$REMOVE' })
+  if (answer === 'ended' && isUnfinished(found) && !isKnownLate(name, job))
+    await records.updateIn(session, id, jobFields({ lateSignals: [...(job.lateSignals ?? []), name] }))
   if (answer !== 'delivered' && answer !== 'early') return answer
   await records.updateIn(session, id, {
     ...jobFields({
