@@ -9,6 +9,7 @@
 import { hash } from 'node:crypto'
 import type { Document } from '../driver.ts'
 import type { Sent } from '../transaction/contender.ts'
+import { filtersOf } from '../transaction/filters.ts'
 import { isPlain, textOf } from '../transaction/journal.ts'
 
 /** Of one call. */
@@ -35,9 +36,8 @@ export function changes({ collection, method }: Sent): boolean {
 
 export function targetsOf(call: Sent): Target[] {
   if (!changes(call)) return []
-  const [first] = call.given
-  const filters = Array.isArray(first) ? first.slice(0, NAMES_MAX).map(filterOfBulk) : [first]
-  return filters.filter(isPlain).map((filter) => {
+  const filters = call.collection === '' ? (call.given as Document[]) : filtersOf(call)
+  return filters.slice(0, NAMES_MAX).map((filter) => {
     const { _id } = filter as Found
     if (_id !== undefined && operatorOf(_id) === '') return { name: nameOf(call, _id), isId: true }
     const fixed = Object.entries(filter).filter(([key, value]) => key !== '$expr' && !CONDITION.test(operatorOf(value)))
@@ -56,10 +56,6 @@ export function namesIn(call: Sent, result: unknown): string[] {
 /** Release 0.3.0 gives its turns the same names. */
 function nameOf({ database, collection }: Sent, id: unknown): string {
   return hash('sha256', textOf([database, collection, id]), 'hex')
-}
-
-function filterOfBulk(write: Record<string, Document | undefined> | undefined): unknown {
-  return Object.values(write ?? {})[0]?.['filter']
 }
 
 function operatorOf(value: unknown): string {
