@@ -23,10 +23,11 @@ export interface Settings {
 }
 
 const MINUTE_MS = 60_000
+const YEAR_MS = 365 * 86_400_000
 
 export async function openShop({ pool, payments, webhookSecret, merchant, holdMs, leaseMs }: Settings) {
   // #region once
-  const once = createOnce({ store: postgres(pool) })
+  const once = createOnce({ store: postgres(pool), errorDetails: true })
   await once.migrate()
   await pool.query(orders.TABLE)
   // #endregion
@@ -37,6 +38,7 @@ export async function openShop({ pool, payments, webhookSecret, merchant, holdMs
     leaseMs,
     limit: { perSecond: 3 },
     whenRefused: 'park',
+    retentionMs: YEAR_MS,
     async handler(op, { payment }: { payment: string }) {
       for (let look = 1; ; look++) {
         const { status, amount } = await op.effect(`close-${look}`, payments.close(payment))
@@ -70,8 +72,9 @@ export async function openShop({ pool, payments, webhookSecret, merchant, holdMs
       undo('start-refund', (tx) => startRefund(tx, payment.id))
       await op.transaction('offer', ({ tx }) => orders.offer(tx, order, payment.id))
 
-      const paid = await op.waitFor('paid', { timeoutMs: holdMs ?? 15 * MINUTE_MS })
+      const paid = await op.waitFor<{ id: string }>('paid', { timeoutMs: holdMs ?? 15 * MINUTE_MS })
       if (paid.timedOut) return rejected({ code: 'UNPAID' })
+      undo('refund-paid', (tx) => startRefund(tx, paid.value.id)) // it may be another payment
 
       await op.transaction('sell', async ({ tx }) => {
         await orders.mark(tx, order, 'sold')

@@ -64,7 +64,10 @@ export function referenceIn(facts: string): string | undefined {
 }
 
 export function providerIdIn(result: string): string | undefined {
-  const value = LEADING_ID.exec(result)?.[1] ?? parsed(result)
+  return providerIdOf(LEADING_ID.exec(result)?.[1] ?? parsed(result))
+}
+
+export function providerIdOf(value: unknown): string | undefined {
   if (typeof value !== 'object') return searchable(value)
   return ID_PATHS.map((path) => searchable(path.reduce<unknown>(memberOf, value))).find((id) => id !== undefined)
 }

@@ -8,6 +8,7 @@ import { ringWithin } from '../../encryption/key-ring.ts'
 import { FirstUse } from '../../shared/first-use.ts'
 import { withIdsAsText } from '../../shared/object-id.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { InvalidPayload } from '../../shared/standard-schema.ts'
 import { type Call, called } from '../operation/call.ts'
 import type { Engine } from '../operation/engine.ts'
 import { firstAttempt } from '../operation/first-attempt.ts'
@@ -84,6 +85,9 @@ export function defineKind<Tx, Payload, Result>(
     // A delay passed here by mistake would otherwise be ignored.
     refuseUnknownOptions(`a job of ${name}`, job, ['scope', 'key', 'payload', 'madeAt'])
     const { scope, key, payload, madeAt } = job
+    // A request without a body is the caller's mistake, like any other payload that does not fit.
+    if (payload === undefined && settings.schema !== undefined)
+      throw new InvalidPayload(name, [{ message: 'The payload is missing' }], 'is missing')
     const making = firstAttempt(engine, { scope, key, payload, madeAt, ignoreMembers: checked.ignoreMembers }, name)
     const text = encodeJob(key, payload, engine.jobPayloadBytesMax)
     const digests = (job as { [DIGESTS]?: Uint8Array })[DIGESTS]

@@ -17,6 +17,13 @@ const zod = z.object({ cents: z.string().transform(Number) })
 const valibot = v.object({ cents: v.pipe(v.string(), v.transform(Number)) })
 const ark = type({ cents: 'string.integer.parse' })
 
+test('a missing payload is refused like one that does not fit', async () => {
+  const kind = createOnce({ store: memory() }).define('zod', { schema: zod, handler: () => null })
+  const job = { scope: 'orders', key: 'order-a', payload: undefined as never }
+  await expect(kind.start(job)).rejects.toBeInstanceOf(InvalidPayload)
+  await expect(kind.startMany([job])).rejects.toMatchObject({ name: 'InvalidPayload', index: 0 })
+})
+
 test('a caller has the input type of a schema, and a handler its output type', async () => {
   const once = createOnce({ store: memory() })
   const kinds = [

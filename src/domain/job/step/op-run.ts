@@ -217,7 +217,9 @@ export class OpRun<Tx> implements AttemptState {
     const answer: Promise<T> = this.trail.inTurn(step).then(
       (value) => {
         this.#closed(open, true)
-        if (open?.isCall === true) watchOpenPayment(open, value, this.trail.ended)
+        if (open?.isCall !== true) return value
+        open.result = value
+        watchOpenPayment(open, value, this.trail.ended)
         return value
       },
       (error: unknown) => {

@@ -34,6 +34,8 @@ export class OpenStep implements EndedStep {
   isLate = false
   /** An earlier attempt has stored its result. */
   isReplayed = false
+  /** Of a call that is done. */
+  result: unknown
   /** An open payment in its result, whose status the handler has not read (./stale-result.ts). */
   unread: { readonly id: string; readonly status: string } | undefined
   /** Counts of the trail's starts and ends. */

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { providerIdOf } from '../../../contracts/store/call-hashes.ts'
 import type { JobRecord, JobStore, NewStep } from '../../../contracts/store/job.ts'
 import { END_POSITION, endName, SIGNAL_VERSION, WAIT_VERSION, type Wait } from '../../../contracts/store/signal.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
@@ -67,8 +68,10 @@ export class Waits {
     const call = trail.ended
       .slice(this.#read.at(-1)?.after)
       .findLast(({ isCall, hasAmount, works }) => isCall && (hasAmount || works.some(paysOut)))
-    this.#read.push({ name: end.name, after: trail.ended.length, isCompensated: (call?.works.length ?? 0) > 0 })
-    return { timedOut: false, value: decodeSignal(end.result ?? '').value }
+    const { value } = decodeSignal(end.result ?? '')
+    const isCompensated = call !== undefined && call.works.length > 0 && !namesOtherPayment(value, call.result)
+    this.#read.push({ name: end.name, after: trail.ended.length, isCompensated })
+    return { timedOut: false, value }
   }
 
   /** The handler has called `op.onRejected`. */
@@ -107,6 +110,15 @@ export class Waits {
     if ((await this.#jobs.history(id))[0]?.event === 'redriven') return
     throw inOwnWords(new TypeError("a signal cannot name one run of whenExists: 'latest'; give each job its own key"))
   }
+}
+
+/** A customer can pay one order in a second way, which the refund of the first does not cover. */
+function namesOtherPayment(signal: unknown, result: unknown): boolean {
+  const idOf = (value: unknown) => (typeof value === 'object' ? providerIdOf(value) : undefined)
+  const [opened, paid] = [idOf(result), idOf(signal)]
+  return (
+    opened !== undefined && paid !== undefined && opened !== paid && !JSON.stringify(signal).includes(`"${opened}"`)
+  )
 }
 
 /** @throws {TypeError} */

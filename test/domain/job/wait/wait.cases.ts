@@ -13,6 +13,7 @@ export const DAY_MS = 86_400_000
 export const PAID: SignalName<{ id: string; cents?: number }> = 'paid'
 export const PAYMENT = { id: 'pi_1', cents: 42 }
 export const UNREAD: string[] = ['paid#signal signal']
+const opened = (id: string) => call('charge', { ...MONEY, call: () => ({ id }) })
 const REFUND = undo('refund', call('refund'))
 
 export const event = (): Shop['job'] => ({ scope: 'hooks', key: randomUUID(), payload: null })
@@ -120,6 +121,8 @@ export function waitCases(open: () => Shop): void {
   test.each([
     ['a refund after the wait', [awaitPayment, REFUND], []],
     ['a refund of the call before the wait', [call('charge', MONEY), REFUND, awaitPayment], []],
+    ['a refund of the payment that it names', [opened('pi_1'), REFUND, awaitPayment], []],
+    ['a refund of another payment', [opened('pi_0'), REFUND, awaitPayment], UNREAD],
     ['a work that only frees the seat', [call('seat'), undo('free', call('free')), awaitPayment], UNREAD],
   ])('a cancel after a delivered signal lists it unless it is compensated: %s', async (_name, steps, left) => {
     const shop = open()
