@@ -47,6 +47,25 @@ create index outbox_history_id on :schema.outbox_history (id);
 -- From 0002_outbox.sql
 create index outbox_history_published on :schema.outbox_history using brin (published_at);
 
+-- From 0050_outbox_kept.sql
+-- Copies of the messages that Debezium could not get, until they are inserted again. No relay of any release reads this table.
+create table :schema.outbox_kept (
+  lane smallint not null,
+  seq bigint not null,
+  id uuid not null,
+  topic text not null,
+  ordering_key text,
+  payload text not null,
+  encoding text not null,
+  content_type text not null,
+  headers text not null,
+  created_at timestamptz not null,
+  -- The slot that its process has named.
+  slot text,
+  -- With the id, because a moved database may draw a seq again.
+  constraint outbox_kept_pkey primary key (lane, seq, id)
+);
+
 -- From 0002_outbox.sql
 -- Who may publish a lane's rows, and until when. One row a lane, rewritten with every settled batch.
 create table :schema.outbox_lane (
@@ -139,6 +158,19 @@ create index outbox_quarantine_id on :schema.outbox_quarantine (id);
 -- From 0002_outbox.sql
 create index outbox_quarantine_stops on :schema.outbox_quarantine (lane, ordering_key) where stops_key;
 
+-- From 0050_outbox_kept.sql
+-- The slots that Debezium reads, as processes have last seen them. PostgreSQL keeps no history of a slot's position.
+create table :schema.outbox_slot (
+  name text not null,
+  -- Its confirmed_flush_lsn, and when a process first saw that.
+  "position" pg_lsn not null,
+  moved_at timestamptz not null default clock_timestamp(),
+  -- The half minutes since then in which messages were added, and the last of them.
+  rounds integer not null default 0,
+  round_at timestamptz not null default clock_timestamp(),
+  constraint outbox_slot_pkey primary key (name)
+);
+
 -- From 0005_job.sql
 -- Stores a job in the caller's own transaction. The lock is the one of the key, which every kind of attempt takes or asks
 -- for: somebody who has it may or may not commit, so nobody knows yet whether the job exists (B27).
@@ -190,5 +222,63 @@ begin
   return pg_catalog.pg_current_wal_flush_lsn() >= pg_catalog.pg_current_wal_insert_lsn();
 exception when others then
   return false;
+end
+$function$;
+
+-- From 0050_outbox_kept.sql
+-- Why Debezium would not get a row that is inserted into the outbox now: missing, lost or unpublished. Null if it would, and
+-- unchecked if this role cannot see that. Each transaction with messages for Debezium calls it, so it reads no view of all tables.
+--
+-- PostgreSQL does not record which publication a slot reads, so without a name every slot of this database counts, and a lost one
+-- comes first. A slot has no confirmed position while it is being made, and skips the transactions that commit meanwhile. A
+-- temporary one ends with its session. Only the plug-in pgoutput reads publications.
+create or replace function :schema.outbox_gap(p_slot text, p_is_on_standby boolean,
+    out r_gap text, out r_slot text)
+  returns record
+  language plpgsql
+  set enable_seqscan to 'on'
+as $function$
+declare
+  v_is_lost boolean;
+  v_plugin text;
+begin
+  if not p_is_on_standby then
+    select slot_name, wal_status = 'lost', plugin into r_slot, v_is_lost, v_plugin
+      from pg_catalog.pg_replication_slots
+      where database = pg_catalog.current_database() and not temporary and confirmed_flush_lsn is not null
+        and slot_name = coalesce(p_slot, slot_name)
+      order by wal_status = 'lost' desc nulls last, plugin = 'pgoutput' desc
+      limit 1;
+    r_gap := case when not found then 'missing' when v_is_lost then 'lost' end;
+    if r_gap is not null or v_plugin <> 'pgoutput' then
+      return;
+    end if;
+  end if;
+  perform from pg_catalog.pg_publication as p
+    where p.pubinsert and (p.puballtables or p.oid in (
+      select prpubid from pg_catalog.pg_publication_rel where prrelid = ':schema.outbox'::regclass));
+  -- PostgreSQL 14 lacks this catalog.
+  if not found and pg_catalog.current_setting('server_version_num')::integer >= 150000 then
+    perform from pg_catalog.pg_publication as p
+      where p.pubinsert and p.oid in (
+        select pnpubid from pg_catalog.pg_publication_namespace where pnnspid = ':schema'::regnamespace);
+  end if;
+  r_gap := case when not found then 'unpublished' end;
+exception when insufficient_privilege then
+  r_gap := 'unchecked';
+end
+$function$;
+
+-- From 0050_outbox_kept.sql
+-- A function, because some libraries get our statements inside a WITH, where they cannot have a WITH that writes.
+create or replace function :schema.outbox_keep(p_row :schema.outbox, p_slot text)
+  returns boolean
+  language plpgsql
+as $function$
+begin
+  insert into :schema.outbox_kept (lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at, slot)
+  values (p_row.lane, p_row.seq, p_row.id, p_row.topic, p_row.ordering_key, p_row.payload, p_row.encoding, p_row.content_type,
+    p_row.headers, p_row.created_at, p_slot);
+  return true;
 end
 $function$;

@@ -29,7 +29,7 @@ import { Runs } from './domain/operation/runs.ts'
 import { runStatement } from './domain/operation/statement.ts'
 import { completed, requirePart } from './domain/operation/store-parts.ts'
 import { runTransaction } from './domain/operation/transaction.ts'
-import { type OutboxOptions, outboxLimits, PAYLOAD_BYTES, refuseWithDebezium } from './domain/outbox/options.ts'
+import { type OutboxOptions, outboxLimits, PAYLOAD_BYTES, refuseWithDebezium, slotOf } from './domain/outbox/options.ts'
 import { RowTimer } from './domain/process/timer.ts'
 import { createRelay } from './domain/relay/create-relay.ts'
 import { repeatsOf } from './domain/repeat/repeats.ts'
@@ -275,13 +275,15 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     encryption === undefined ? undefined : { ...keyRing(encryption), isEverywhere: true }
   const store = ring === undefined ? whole : encryptedStore(whole, ring, secrets === undefined ? reporter : undefined)
   const followUp = { jobs: new FollowUp(store, 'jobs', reporter), outbox: new FollowUp(store, 'outbox', reporter) }
-  const capture = chosen.readBy === 'debezium' ? new CaptureWatch(store.outbox, chosen.slot, reporter) : undefined
+  const registry = new Registry()
+  const capture =
+    chosen.readBy === 'debezium' ? new CaptureWatch(store.outbox, slotOf(chosen), reporter, registry) : undefined
   const limits = { ...chosen, capture, events, requireOutbox: () => requirePart(parts, 'outbox.add', 'outbox') }
   const afterCommit = () => {
     followUp.outbox.added()
     if (limits.readBy === 'relay') store.outbox.bell.ring()
   }
-  const counted = { store, reporter, registry: new Registry(), routeCounts: new Map() }
+  const counted = { store, reporter, registry, routeCounts: new Map() }
   return {
     store,
     parts,
@@ -295,7 +297,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     flow: { store: store.operations, outbox: limits, afterCommit, origin, traits },
     inFlight: new InFlight(),
     runs: new Runs(),
-    registry: counted.registry,
+    registry,
     horizons: new Horizons(options.horizon, reporter),
     routeCounts: counted.routeCounts,
     rows: new RowTimer(counted),

@@ -45,6 +45,8 @@ const TROUBLES: Readonly<Record<StandstillState | FindingState, string>> = {
   'queue-stalled': 'Partitions that do not move',
   'queue-shared': 'Consumers that share a queue',
   'records-skipped': 'Records that were deleted unread',
+  'not-captured': 'Events that are kept for Debezium',
+  'connector-stopped': 'Debezium does not read its slot',
   'dead-letters': 'Dead letters',
 }
 

@@ -48,6 +48,7 @@ export const NEEDS_PERSON: readonly string[] = [
   'answer-not-stored',
   'call-unaccounted',
   'compensation-too-late',
+  'connector-stopped',
   'consumer-dead-letter',
   'consumer-quarantined',
   'database-copied',

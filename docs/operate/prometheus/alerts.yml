@@ -122,6 +122,16 @@ groups:
           summary: An event has been {{ $labels.state }} for {{ $value | humanizeDuration }}.
           runbook: docs/operate/prometheus.md#onceeventswait
 
+      - alert: OnceDebeziumStopped
+        expr: |
+          max without (instance, pod) (effectively_once_standstill_oldest_seconds{state=~"not-captured|connector-stopped"}) > 0
+        # A connector that restarts leaves its slot inactive for a moment.
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Debezium does not get the events of the outbox ({{ $labels.state }}).
+          runbook: docs/operate/prometheus.md#oncedebeziumstopped
+
       # While the loss goes on, a process never repeats `listeners-only`, and repeats `not-captured` only once an hour.
       - alert: OnceEventsLost
         expr: |

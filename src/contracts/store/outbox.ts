@@ -12,6 +12,7 @@
  */
 
 import type { Act } from './act.ts'
+import type { CaptureStore, Slot } from './capture.ts'
 import type { PurgeBatch, Purged } from './retention.ts'
 
 /** One message on its way into the outbox table, in the transaction of the work that made it. */
@@ -30,6 +31,8 @@ export interface OutboxRow {
   readonly headers: string
   /** Set on all rows of a transaction or on none: they are read from the log, so the store deletes them at once. */
   readonly isCaptured?: true | undefined
+  /** @internal With `isCaptured`. A store that has `capture` keeps a copy if this slot cannot get the row. */
+  readonly slot?: Slot | undefined
 }
 
 /** A row as the relay reads it. Nothing is parsed yet: a row that cannot be decoded must not stop the others (B45). */
@@ -252,6 +255,8 @@ export interface OutboxStore {
    * @param slot - The reader's name in the database, if it is known.
    */
   captureGap?(slot: string | undefined): Promise<string | undefined>
+  /** @internal */
+  readonly capture?: CaptureStore | undefined
 
   /** Lanes that exist, and lanes that rows were written for. */
   lanes(): Promise<readonly LaneView[]>

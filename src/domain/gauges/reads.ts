@@ -12,6 +12,7 @@ import { refusedBacklog } from '../admin/refused/list.ts'
 import type { Engine } from '../operation/engine.ts'
 import { ALL_RUNNING, processes } from '../process/read.ts'
 import { scheduleLateness } from '../schedule/lateness.ts'
+import { CAPTURE_STATES, captureFindings } from '../standstill/capture-findings.ts'
 import { pausesIn } from '../standstill/pauses.ts'
 import { COUNT_MAX, type Reading, seconds } from './gauges.ts'
 
@@ -28,6 +29,7 @@ export const READS: readonly Read[] = [
   schedules,
   queues,
   pauses,
+  debezium,
   judged('operations', ['needs-caller', 'job-fails', 'call-fails']),
   judged('transactions', ['blocking', 'left-open', 'read-only']),
 ]
@@ -63,6 +65,16 @@ async function refused({ store, parts }: Engine<unknown>): Promise<Reading[]> {
   if (backlog === undefined) return []
   const age = seconds('standstill_oldest_seconds', { place: 'operations', state: 'refused' }, backlog.oldestMs)
   return [age, { gauge: 'standstills', labels: age.labels, value: backlog.count }]
+}
+
+async function debezium({ store }: Engine<unknown>): Promise<Reading[]> {
+  const all = await captureFindings(store.outbox)
+  return CAPTURE_STATES.flatMap((state): Reading[] => {
+    const found = all.filter((finding) => finding.state === state)
+    const oldestMs = Math.max(0, ...found.map((finding) => finding.oldestMs ?? 0))
+    const age = seconds('standstill_oldest_seconds', { place: 'outbox', state }, oldestMs)
+    return [age, { gauge: 'standstills', labels: age.labels, value: found[0]?.count ?? found.length }]
+  })
 }
 
 async function purge({ store }: Engine<unknown>): Promise<Reading[]> {

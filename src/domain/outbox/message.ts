@@ -103,7 +103,7 @@ export function toRow(message: Message, limits: OutboxLimits, operationId?: stri
     contentType,
     headers: withReplyHeaders(headersText(message.headers), message),
   }
-  return limits.readBy === 'debezium' ? { ...row, isCaptured: true } : row
+  return limits.readBy === 'debezium' ? { ...row, isCaptured: true, slot: limits.capture?.slot } : row
 }
 
 /**

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Slot } from '../../contracts/store/capture.ts'
 import type { EventStream } from '../../shared/events/stream.ts'
 import { choice, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
 
@@ -15,10 +16,15 @@ export interface OutboxOptions {
    */
   readonly readBy?: 'relay' | 'debezium' | undefined
   /**
-   * Debezium's `slot.name`, for the warning `not-captured`. Without it, any other logical slot of the database hides a
-   * missing one.
+   * Debezium's `slot.name`. Messages are kept while this slot is missing. Without it, any other logical slot of the
+   * database hides a missing one, and a connector that has stopped.
    */
   readonly slot?: string | undefined
+  /**
+   * The server that has Debezium's slot. The primary cannot see a slot on a `standby`, so only the publication is checked
+   * then. Default `primary`.
+   */
+  readonly slotOn?: 'primary' | 'standby' | undefined
   /**
    * Number of lanes. Messages with the same ordering key are in the same lane, and one relay at a time publishes a lane
    * in order. More lanes let several relays work in parallel. Change this only when no messages are pending, otherwise
@@ -44,6 +50,7 @@ export const PAYLOAD_BYTES: { readonly default: number; readonly max: number } =
 export const OUTBOX_OPTIONS: OptionTable<OutboxOptions, 'slot'> = /* @__PURE__ */ new OptionTable(() => ({
   readBy: choice(['relay', 'debezium'], 'relay'),
   slot: { default: undefined, check: slotName },
+  slotOn: choice(['primary', 'standby'], 'primary'),
   lanes: integer(1, 256, 1),
   // A record above Kafka's usual limit of 1 MiB would stop the connector. Headers need room too.
   payloadBytesMax: ({ readBy }) =>
@@ -59,7 +66,7 @@ function slotName(name: string, value: unknown): string {
 
 export interface OutboxLimits extends Settings<OutboxOptions, 'slot'> {
   /** Only if Debezium reads the outbox. Every way to add a message has these limits, and so reaches it. */
-  readonly capture?: { added(): void; check(): Promise<void> } | undefined
+  readonly capture?: { readonly slot: Slot; added(): void; check(): Promise<void> } | undefined
   /** Its tracer gives the trace context of new messages. */
   readonly events?: EventStream | undefined
   /** Throws if the store has no outbox. */
@@ -68,6 +75,10 @@ export interface OutboxLimits extends Settings<OutboxOptions, 'slot'> {
 
 export function outboxLimits(options: OutboxOptions = {}): OutboxLimits {
   return OUTBOX_OPTIONS.read('outbox', options, 'outbox.')
+}
+
+export function slotOf({ slot, slotOn }: OutboxLimits): Slot {
+  return { name: slot, isOnStandby: slotOn === 'standby' }
 }
 
 /** @throws {TypeError} if Debezium reads the outbox, because `feature` needs a relay. */

@@ -1,56 +1,119 @@
 /**
- * Capture watch: warns if the database does not keep this process's messages for Debezium. No table has them, so no other
- * check can notice their loss.
+ * Capture watch: warns if Debezium does not get this process's messages, and inserts those again that the store has kept meanwhile.
  *
  * The first check starts with the first message, not after its commit: a script may end its pool then. Later messages only
- * set a flag.
+ * set a flag. During a gap the checks go on without messages, so that kept ones do not wait for the next.
  *
  * @module
  */
 
+import type { CaptureStore, Slot } from '../../contracts/store/capture.ts'
 import type { OutboxStore } from '../../contracts/store/outbox.ts'
+import { causeOf } from '../../shared/cause.ts'
 import { detached } from '../../shared/detached.ts'
+import type { Registry } from '../../shared/registry.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { Watch } from '../transaction/watch.ts'
 import { mayCheckUnasked } from './unasked.ts'
 
 /** Pause between two checks. */
 const REST_MS = 30_000
+const LOST = 'Messages that it had not read before may be lost'
+
+/** Sentences with the cause and the next step, if Debezium may not get new messages. */
+export async function gapOf(store: OutboxStore, slot: Slot): Promise<string | undefined> {
+  if (store.capture !== undefined) return await store.capture.gap(slot)
+  return slot.isOnStandby ? undefined : await store.captureGap?.(slot.name)
+}
 
 export class CaptureWatch {
+  readonly slot: Slot
   readonly #store: OutboxStore
-  readonly #slot: string | undefined
   readonly #reporter: Reporter
+  readonly #registry: Registry
   #isResting = false
   #hasAdded = false
+  /** A check has found a gap, or has not finished with the kept messages. */
+  #isUnsettled = false
 
-  constructor(store: OutboxStore, slot: string | undefined, reporter: Reporter) {
+  constructor(store: OutboxStore, slot: Slot, reporter: Reporter, registry: Registry) {
     this.#store = store
-    this.#slot = slot
+    this.slot = slot
     this.#reporter = reporter
+    this.#registry = registry
   }
 
   added(): void {
-    this.#hasAdded = this.#isResting
-    if (this.#isResting) return
-    this.#isResting = true
-    if (!mayCheckUnasked()) return
-    void detached(() => this.check())
-    new Watch(REST_MS, () => {
-      this.#isResting = false
-      if (this.#hasAdded) this.added()
-    })
+    this.#hasAdded = true
+    if (!this.#isResting) this.#round()
   }
 
   /** Never rejects: callers get the errors of an outage themselves. */
   async check(): Promise<void> {
-    if (!this.#reporter.isHeard) return
+    await this.#check(false)
+    if (this.#isUnsettled && !this.#isResting) this.#rest()
+  }
+
+  #round(): void {
+    const hasAdded = this.#hasAdded
+    this.#hasAdded = false
+    if (this.#rest()) void detached(() => this.#check(hasAdded))
+  }
+
+  /** False if this process makes no checks by itself. */
+  #rest(): boolean {
+    this.#isResting = true
+    if (!mayCheckUnasked() || this.#registry.isClosing) return false
+    new Watch(REST_MS, () => {
+      this.#isResting = false
+      if (this.#hasAdded || this.#isUnsettled) this.#round()
+    })
+    return true
+  }
+
+  async #check(hasAdded: boolean): Promise<void> {
     try {
-      const gap = await this.#store.captureGap?.(this.#slot)
-      if (gap !== undefined) this.#reporter.trouble('not-captured', `Messages for Debezium may be lost. ${gap}`)
-      else this.#reporter.recovered('not-captured', 'New messages are kept for Debezium again; lost ones do not return')
+      const gap = await gapOf(this.#store, this.slot)
+      const { capture } = this.#store
+      if (gap !== undefined) {
+        this.#isUnsettled = true
+        return this.#reporter.trouble('not-captured', `Debezium may not get new messages. ${LOST}. ${gap}`)
+      }
+      const inserted = capture === undefined ? 0 : await this.#insertKept(capture)
+      const again = `${inserted} kept messages were inserted again`
+      // The gap lay between two checks, or before this process started.
+      if (inserted > 0 && !this.#isUnsettled) {
+        this.#reporter.trouble('not-captured', `Debezium has lacked its slot or publication for a while. ${LOST}`)
+      }
+      this.#reporter.recovered('not-captured', `Debezium gets new messages again, and ${again}`)
+      // An open transaction may still commit a kept message.
+      this.#isUnsettled = inserted > 0
+      if (capture !== undefined) await this.#judgeConnector(capture, hasAdded)
     } catch {
-      // The next message starts another check.
+      // The next message or round starts another check.
     }
+  }
+
+  async #insertKept(capture: CaptureStore): Promise<number> {
+    let inserted = 0
+    try {
+      for (let count = 1; count > 0 && !this.#registry.isClosing; inserted += count) {
+        count = await capture.insertKept(this.slot)
+      }
+      return inserted
+    } catch (error) {
+      const message = `The messages that were kept for Debezium cannot be inserted again. ${causeOf(error)}`
+      if (this.#isUnsettled) this.#reporter.trouble('not-captured', message, '', { error })
+      throw error
+    }
+  }
+
+  async #judgeConnector(capture: CaptureStore, hasAdded: boolean): Promise<void> {
+    await capture.note(this.slot, hasAdded)
+    const { stopped } = await capture.state(1)
+    const name = stopped.find((slot) => slot.name === (this.slot.name ?? slot.name))?.name
+    if (name === undefined) return void this.#reporter.recovered('connector-stopped', 'Debezium reads its slot again')
+    const cause = `Debezium does not read its slot "${name}", so messages wait in the database's log`
+    this.#reporter.trouble('connector-stopped', `${cause}. Read the status of its connector, and restart it`)
   }
 }

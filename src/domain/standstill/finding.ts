@@ -17,14 +17,16 @@ export type FindingState =
   | 'queue-shared'
   | 'records-skipped'
   | 'dead-letters'
+  | 'not-captured'
+  | 'connector-stopped'
   | 'paused'
 
-export type FindingSource = 'purge' | 'schedules' | 'processes' | 'pauses'
+export type FindingSource = 'purge' | 'schedules' | 'processes' | 'pauses' | 'debezium'
 
 export interface Finding {
   readonly of: StandstillPlace
   readonly state: FindingState
-  /** The kind of rows, the schedule, the part with its name, or the queue. */
+  /** The kind of rows, the schedule, the part with its name, the queue, or Debezium's slot. */
   readonly name: string
   /** Late schedules of this name, or messages. Absent if it is not known. */
   readonly count?: number | undefined

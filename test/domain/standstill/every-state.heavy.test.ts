@@ -75,6 +75,8 @@ const STATES: Readonly<Record<StandstillState | FindingState, Watched>> = {
   'queue-stalled': level('inbox', 'queue_troubles{state="queue-stalled"}', 1, 'OnceQueueStalled'),
   'queue-shared': level('inbox', 'queue_troubles{state="queue-shared"}', 1, 'OnceMessagesMissed'),
   'records-skipped': level('inbox', 'queue_troubles{state="records-skipped"}', 1, 'OnceMessagesMissed'),
+  'not-captured': age('outbox', 'not-captured', 'OnceDebeziumStopped'),
+  'connector-stopped': age('outbox', 'connector-stopped', 'OnceDebeziumStopped'),
   'dead-letters': level('inbox', 'queue_dead_letters', 1, 'OnceNeedsRepair'),
 }
 /** `list` shows these one by one, and sums them up. Any other state needs a table of groups. */

@@ -13,6 +13,8 @@ export interface DebeziumService {
   start(): Promise<void>
   /** SIGKILL. The stored offsets stay. */
   kill(): Promise<void>
+  /** As `DELETE /connectors/outbox/offsets`. Call it after `kill`. */
+  resetOffsets(): Promise<void>
   /** The end of the worker's output. */
   log(): Promise<string>
   stop(): Promise<void>
@@ -24,9 +26,12 @@ export interface DebeziumOptions {
   readonly brokers: readonly string[]
   readonly connector: Readonly<Record<string, string>>
   readonly env: Readonly<Record<string, string>>
+  /** By default no offset is stored before a kill, so the next start sends everything again. */
+  readonly offsetFlushMs?: number
 }
 
-export async function debeziumService({ program, brokers, connector, env }: DebeziumOptions): Promise<DebeziumService> {
+export async function debeziumService(options: DebeziumOptions): Promise<DebeziumService> {
+  const { program, brokers, connector, env, offsetFlushMs = 3_600_000 } = options
   const folder = await mkdtemp(join(tmpdir(), 'effectively-once-debezium-'))
   const unwatch = watchFolder(folder)
   const [worker, config, log] = [join(folder, 'worker'), join(folder, 'connector.json'), join(folder, 'log')]
@@ -42,9 +47,10 @@ export async function debeziumService({ program, brokers, connector, env }: Debe
   }
   return {
     kill,
+    resetOffsets: () => rm(join(folder, 'offsets')),
     log: async () => (await readFile(log, 'utf8')).slice(-6_000),
     async start() {
-      await writeFile(worker, workerProperties(brokers, await freePort(), join(folder, 'offsets')))
+      await writeFile(worker, workerProperties(brokers, await freePort(), join(folder, 'offsets'), offsetFlushMs))
       const output = await open(log, 'a')
       const shell = spawn('/bin/sh', ['-c', GROUP_SCRIPT, 'connect', 'java', ...java, worker, config], {
         detached: true,
@@ -66,7 +72,7 @@ export async function debeziumService({ program, brokers, connector, env }: Debe
   }
 }
 
-function workerProperties(brokers: readonly string[], port: number, offsets: string): string {
+function workerProperties(brokers: readonly string[], port: number, offsets: string, flushMs: number): string {
   return Object.entries({
     'bootstrap.servers': brokers.join(','),
     listeners: `http://127.0.0.1:${port}`,
@@ -78,8 +84,7 @@ function workerProperties(brokers: readonly string[], port: number, offsets: str
     // The default scans every class of every jar.
     'plugin.discovery': 'service_load',
     'offset.storage.file.filename': offsets,
-    // No offset is stored before a kill, so the next start sends everything again.
-    'offset.flush.interval.ms': 3_600_000,
+    'offset.flush.interval.ms': flushMs,
   })
     .map(([name, value]) => `${name}=${value}\n`)
     .join('')

@@ -4,11 +4,14 @@
  * @module
  */
 
+import type { Slot } from '../../../src/contracts/store/capture.ts'
 import { type Check, type Finding, refusalOf } from '../../../src/contracts/store/checks.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../../../src/domain/admin/purge/lag.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
+import { slotOf } from '../../../src/domain/outbox/options.ts'
 import { ALL_RUNNING } from '../../../src/domain/process/read.ts'
+import { gapOf } from '../../../src/domain/standstill/capture-watch.ts'
 import type { Once } from '../../../src/once.ts'
 import { causeOf } from '../../../src/shared/cause.ts'
 import { age } from '../table.ts'
@@ -33,7 +36,7 @@ export async function checksOf(once: Once<unknown>, hasProgram: boolean): Promis
   return [
     ...own,
     ...(outboxLimits.readBy === 'debezium'
-      ? [{ name: 'Debezium', needs: 'schema', run: () => capture(store, outboxLimits.slot) }]
+      ? [{ name: 'Debezium', needs: 'schema', run: () => capture(store, slotOf(outboxLimits)) }]
       : []),
     ...(own.some(({ name }) => name === 'transactions')
       ? []
@@ -59,12 +62,13 @@ export function failureOf(check: string, error: unknown): Finding {
   }
 }
 
-async function capture(store: Store<unknown>, slot: string | undefined): ReturnType<Check['run']> {
+async function capture(store: Store<unknown>, slot: Slot): ReturnType<Check['run']> {
   if (store.outbox.captureGap === undefined) return { unchecked: 'This store does not show what Debezium reads.' }
-  const gap = await store.outbox.captureGap(slot)
+  const gap = await gapOf(store.outbox, slot)
   if (gap === undefined) return []
-  const fact = 'The database does not keep new messages for Debezium.'
-  return [{ code: 'not-captured', level: 'error', fact, consequence: 'They are lost.', cure: gap }]
+  const fact = 'Debezium may not get new messages.'
+  const consequence = 'Messages that it has not read may be lost. list shows those that are kept for it.'
+  return [{ code: 'not-captured', level: 'error', fact, consequence, cure: gap }]
 }
 
 async function transactions(once: Once<unknown>, store: Store<unknown>): ReturnType<Check['run']> {

@@ -83,7 +83,8 @@ export function leftMessage(
   }
   const next = {
     quarantined: `correct the cause and \`redrive ${named}\`, or \`discard ${named}\``,
-    unpublished: 'wait until a relay has published it; `list` shows whether its topic lacks a queue or a listener',
+    unpublished:
+      'wait until a relay has published it; `list` shows whether its topic lacks a queue or a listener, or Debezium its slot',
     waiting: 'wait until its consumer has processed it; `list` shows whether its type lacks a handler',
   }
   return left(next[state])

@@ -123,6 +123,13 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
   'records-skipped': [
     "The broker has deleted records before this consumer read them. Its log names the offsets. Send those messages again, and raise the topic's retention. This entry ends within 6 hours",
   ],
+  'not-captured': [
+    'Debezium had no slot or publication for these events, so they are kept. Start its connector, or set outbox.slotOn if it reads a standby. A process then inserts them again at its next check. If none has added events since its start',
+    'await once.check()',
+  ],
+  'connector-stopped': [
+    "Debezium does not read this slot, so events wait in the database's log, which grows. Read the status and the log of its connector, and restart it. Dropping the slot loses those events",
+  ],
   'dead-letters': [
     'The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools',
     actCommand('resend --dead-letters NAME'),

@@ -10,6 +10,7 @@ import type { Store } from '../../../contracts/store/store.ts'
 import { causeOf } from '../../../shared/cause.ts'
 import { ALL_RUNNING, formerRows, processes } from '../../process/read.ts'
 import { scheduleLateness } from '../../schedule/lateness.ts'
+import { captureFindings } from '../../standstill/capture-findings.ts'
 import type { Finding, FindingSource } from '../../standstill/finding.ts'
 import { pausesIn } from '../../standstill/pauses.ts'
 import {
@@ -36,6 +37,7 @@ const SOURCES: readonly (readonly [FindingSource, readonly StandstillPlace[], Re
   ['schedules', ['operations'], lateSchedules],
   ['processes', ['operations', 'inbox'], ofProcesses],
   ['pauses', ['operations', 'inbox'], paused],
+  ['debezium', ['outbox'], ({ outbox }) => captureFindings(outbox)],
 ]
 
 /** Implements `once.admin.standstills`. */

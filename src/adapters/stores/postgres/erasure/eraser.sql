@@ -74,6 +74,9 @@ with page as (
   union all
   (select lane, seq, id, topic, ordering_key, encoding, headers, payload, true from :schema.outbox_quarantine
     where (lane, seq) > (:lane::smallint, :seq::bigint) order by lane, seq limit :limit::int)
+  union all
+  (select lane, seq, id, topic, ordering_key, encoding, headers, payload, false from :schema.outbox_kept
+    where (lane, seq) > (:lane::smallint, :seq::bigint) order by lane, seq limit :limit::int)
   order by lane, seq
   limit :limit::int
 ), sized as (

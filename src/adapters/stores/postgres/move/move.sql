@@ -71,7 +71,8 @@ select exists (select from :schema.outbox_lane where lease_until > pg_catalog.cl
         and pg_catalog.strpos(query, :quotedSchema::text) > 0
     ) as in_use,
   ((select pg_catalog.count(*) from :schema.outbox) + (select pg_catalog.count(*) from :schema.outbox_parked)
-    + (select pg_catalog.count(*) from :schema.outbox_quarantine))::text as outbox,
+    + (select pg_catalog.count(*) from :schema.outbox_quarantine)
+    + (select pg_catalog.count(*) from :schema.outbox_kept))::text as outbox,
   ((select pg_catalog.count(*) from :schema.inbox_waiting)
     + (select pg_catalog.count(*) from :schema.inbox_quarantine))::text as inbox,
   (select pg_catalog.count(*) from :schema.operation where expires_at = 'infinity')::text as operations;
@@ -82,6 +83,8 @@ select exists (select from :schema.outbox_lane where lease_until > pg_catalog.cl
 with pending as (delete from :schema.outbox),
   parked as (delete from :schema.outbox_parked),
   unpublishable as (delete from :schema.outbox_quarantine),
+  kept as (delete from :schema.outbox_kept),
+  slots as (delete from :schema.outbox_slot),
   waiting as (delete from :schema.inbox_waiting),
   unprocessable as (delete from :schema.inbox_quarantine),
   discarded as (delete from :schema.undo),

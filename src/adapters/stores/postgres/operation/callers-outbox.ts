@@ -53,8 +53,9 @@ export class CallersOutbox {
 
   add(tx: PgClient, rows: readonly OutboxRow[], mark: Mark | undefined): Promise<void> {
     if (mark === undefined) return this.marked(tx, (own) => this.add(tx, rows, own))
-    // Two `once` objects may share the store, and only one of them use Debezium.
-    if (mark.batch === undefined || mark.batch.rows[0]?.isCaptured !== rows[0]?.isCaptured) {
+    // Two `once` objects may share the store, and differ in their use of Debezium.
+    const first = mark.batch?.rows[0]
+    if (mark.batch === undefined || first?.isCaptured !== rows[0]?.isCaptured || first?.slot !== rows[0]?.slot) {
       const all: OutboxRow[] = []
       mark.batch = { rows: all, written: this.#write(tx, all, mark) }
     }

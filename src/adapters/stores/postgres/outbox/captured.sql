@@ -62,8 +62,9 @@ returning ctid::text as place, (
 );
 
 -- name: outbox.delete_captured
--- `places` is null if the insert travels in the same batch. The subquery runs once.
-delete from :schema.outbox
+-- `places` is null if the insert travels in the same batch. Each subquery runs once. The server itself decides whether a copy
+-- is kept: a process would learn of a missing slot only at its next check.
+delete from :schema.outbox message
 where ctid = any(
   coalesce(:places::text[], nullif(pg_catalog.current_setting('effectively_once.captured', true), '')::text[])::pg_catalog.tid[]
 )
@@ -73,4 +74,7 @@ returning (
   ) || pg_catalog.set_config('effectively_once.seqscan',
     pg_catalog.substr(pg_catalog.current_setting('effectively_once.seqscan', true), 2), true
   )
-);
+) as settings, case
+  when (select r_gap <> 'unchecked' from :schema.outbox_gap(:slot::text, :isOnStandby::boolean))
+  then :schema.outbox_keep(message, :slot::text)
+end as is_kept;

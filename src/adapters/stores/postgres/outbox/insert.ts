@@ -17,7 +17,7 @@ const bySchema = new Map<string, insertSql.Statements & capturedSql.Statements>(
 export function outboxWrites(schema: string, rows: readonly OutboxRow[], transactionId: string | null): PgStatement[] {
   if (rows[0]?.isCaptured !== true) return [outboxInsert(schema, rows, transactionId)]
   const sql = sqlOf(schema)
-  return [sql.insertCaptured(columnsOf(rows, transactionId)), sql.deleteCaptured({ places: null })]
+  return [sql.insertCaptured(columnsOf(rows, transactionId)), sql.deleteCaptured({ places: null, ...slotOf(rows) })]
 }
 
 /** The same in the caller's transaction. The result counts the rows. */
@@ -32,7 +32,8 @@ export async function writeOutbox(
   const values = { ...columnsOf(rows, transactionId), mark: String(mark) }
   if (rows[0]?.isCaptured !== true) return await tx.query(sql.insertMarked(values))
   const inserted = await tx.query(owned(sql.insertPlaced(values)))
-  return await tx.query(withoutName(sql.deleteCaptured({ places: inserted.rows.map((row) => row['place']) })))
+  const places = inserted.rows.map((row) => row['place'])
+  return await tx.query(withoutName(sql.deleteCaptured({ places, ...slotOf(rows) })))
 }
 
 /**
@@ -59,6 +60,10 @@ function sqlOf(schema: string): insertSql.Statements & capturedSql.Statements {
     bySchema.set(schema, sql)
   }
   return sql
+}
+
+function slotOf([first]: readonly OutboxRow[]) {
+  return { slot: first?.slot?.name ?? null, isOnStandby: first?.slot?.isOnStandby ?? false }
 }
 
 function columnsOf(rows: readonly OutboxRow[], transactionId: string | null) {

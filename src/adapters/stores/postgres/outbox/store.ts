@@ -5,6 +5,7 @@
  */
 
 import type { Act } from '../../../../contracts/store/act.ts'
+import type { CaptureStore } from '../../../../contracts/store/capture.ts'
 import type {
   AcquireResult,
   LaneLease,
@@ -40,7 +41,7 @@ import { PostgresRetention } from '../retention/batch.ts'
 import { ADVICE_ON_POSTGRES } from './advice.ts'
 import * as asideSql from './aside.sql.ts'
 import { PostgresBell } from './bell.ts'
-import { captureGap } from './capture-gap.ts'
+import { PostgresCapture } from './capture.ts'
 import * as floorSql from './floor.sql.ts'
 import * as lanesSql from './lanes.sql.ts'
 import * as operatorSql from './operator.sql.ts'
@@ -61,19 +62,18 @@ const LARGE_READS = 50
 export class PostgresOutbox implements OutboxStore {
   readonly bell: OutboxBell
   readonly advice: OutboxAdvice = ADVICE_ON_POSTGRES
+  readonly capture: CaptureStore
   readonly #runner: StatementRunner<PgClient>
   readonly #sql: lanesSql.Statements & rowsSql.Statements & asideSql.Statements & operatorSql.Statements
   readonly #floorSql: { readonly era: PgStatement; readonly writers: PgStatement }
   readonly #retention: PostgresRetention<PgClient>
   readonly #moves: PostgresMoves
-  readonly #schema: string
   /** Reads left that use `readLarge`, by lane. */
   readonly #largeReads = new Map<number, number>()
 
   constructor(pool: PgPool, settings: PostgresSettings, moves: PostgresMoves) {
     const { schema } = settings
     this.#moves = moves
-    this.#schema = schema
     const connections = new Connections<PgClient>(pool, CONNECTIONS)
     this.#runner = new StatementRunner(connections, settings)
     this.#sql = {
@@ -86,6 +86,7 @@ export class PostgresOutbox implements OutboxStore {
     const tables = { outbox: `${schema}.outbox`, audit: `${schema}.audit` }
     this.#floorSql = { era: era(tables), writers: writers(tables) }
     this.#retention = new PostgresRetention(connections, settings)
+    this.capture = new PostgresCapture(this.#runner, moves, settings)
     this.bell = new PostgresBell(pool, this.#runner, schema)
   }
 
@@ -100,7 +101,7 @@ export class PostgresOutbox implements OutboxStore {
   }
 
   captureGap(slot: string | undefined): Promise<string | undefined> {
-    return captureGap(this.#runner, this.#schema, slot)
+    return this.capture.gap({ name: slot, isOnStandby: false })
   }
 
   async lanes(): Promise<readonly LaneView[]> {

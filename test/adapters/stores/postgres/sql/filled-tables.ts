@@ -6,7 +6,7 @@ import type pg from 'pg'
 
 const ROWS = 10_000
 /** Tables that stay small whatever the load. */
-export const SMALL_TABLES: readonly string[] = ['control', 'migration', 'outbox_lane', 'route', 'secret']
+export const SMALL_TABLES: readonly string[] = ['control', 'migration', 'outbox_lane', 'outbox_slot', 'route', 'secret']
 
 /** The value of a required column in row `n`. */
 const BY_TYPE: Readonly<Record<string, string>> = {
@@ -42,6 +42,7 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   unaccounted: { found_at: AT, accounted_at: unfinished('null', AT) },
   progress: {},
   outbox: EVENT,
+  outbox_kept: EVENT,
   outbox_parked: { ...EVENT, reason: `'behind'`, next_at: unfinished(AT) },
   outbox_quarantine: { ...EVENT, reason: `'poison'`, quarantined_at: AT },
   outbox_history: { ...EVENT, published_at: AT },
