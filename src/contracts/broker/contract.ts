@@ -31,6 +31,8 @@ export interface OutgoingMessage {
   readonly queue?: string | undefined
   /** The message must not be sent twice. An adapter that cannot switch off its client's retries refuses it. */
   readonly atMostOnce?: boolean | undefined
+  /** A log that compacts gets a record without a value. Other brokers send the payload, which is the JSON `null`. */
+  readonly tombstone?: boolean | undefined
 }
 
 /**

@@ -25,7 +25,7 @@ export interface OutboxRow {
   /** The payload as text, exactly as it goes on the wire (base64 or encrypted when `encoding` says so). */
   readonly payload: string
   /** A store keeps it unchanged. With the prefix, the relay deletes the row before it publishes the message. */
-  readonly encoding: `${'' | 'at-most-once:'}${'text' | 'base64'}` | 'encrypted'
+  readonly encoding: `${'' | 'at-most-once:'}${'text' | 'base64'}` | 'encrypted' | 'tombstone'
   readonly contentType: string
   /** JSON object of string headers. */
   readonly headers: string

@@ -36,6 +36,11 @@ export interface Message {
   readonly replyTo?: string | undefined
   /** The reply has it too. Default there: the id of this message. 1 to 255 bytes. */
   readonly correlationId?: string | undefined
+  /**
+   * On Kafka the record has no value, so a compacted topic forgets its `orderingKey`. Other brokers and listeners get the
+   * JSON `null`. It needs `payload: null` and an `orderingKey`, and takes no `contentType`. Default false.
+   */
+  readonly tombstone?: boolean | undefined
 }
 
 const MEMBERS = [
@@ -48,6 +53,7 @@ const MEMBERS = [
   'delivery',
   'replyTo',
   'correlationId',
+  'tombstone',
 ]
 const DELIVERIES = ['at-least-once', 'at-most-once'] as const
 /** Goes before the encoding of a row that is published at most once (../relay/at-most-once.ts). */
@@ -85,8 +91,9 @@ export function toRow(message: Message, limits: OutboxLimits, operationId?: stri
   const id = message.id === undefined ? newId(operationId) : uuid(message.id)
   const isOnce = choiceOption('message.delivery', message.delivery, DELIVERIES, 'at-least-once') === 'at-most-once'
   if (isOnce && orderingKey !== null) throw new TypeError('a message that is sent at most once takes no orderingKey')
-  const { text, encoding, contentType, bytes } = body(message)
+  const { text, encoding, contentType, bytes } = isTombstone(message) ? TOMBSTONE : body(message)
   if (isOnce) refuseWithDebezium(limits, 'message.delivery "at-most-once"')
+  if (encoding === 'tombstone') refuseWithDebezium(limits, 'message.tombstone')
   if (encoding === 'base64') refuseWithDebezium(limits, 'a message.payload of bytes')
   if (bytes > limits.payloadBytesMax) {
     throw new TypeError(
@@ -99,7 +106,7 @@ export function toRow(message: Message, limits: OutboxLimits, operationId?: stri
     topic,
     orderingKey,
     payload: text,
-    encoding: isOnce ? `${AT_MOST_ONCE}${encoding}` : encoding,
+    encoding: isOnce && encoding !== 'tombstone' ? `${AT_MOST_ONCE}${encoding}` : encoding,
     contentType,
     headers: withReplyHeaders(headersText(message.headers), message),
   }
@@ -127,9 +134,19 @@ export function laneOf(key: string, lanes: number): number {
 
 interface Body {
   readonly text: string
-  readonly encoding: 'text' | 'base64'
+  readonly encoding: 'text' | 'base64' | 'tombstone'
   readonly contentType: string
   readonly bytes: number
+}
+
+/** Earlier releases do not know this encoding, so their relays quarantine the row instead of sending the text to Kafka. */
+const TOMBSTONE: Body = { text: 'null', encoding: 'tombstone', contentType: 'application/json', bytes: 4 }
+
+function isTombstone({ tombstone, payload, orderingKey, contentType }: Message): boolean {
+  if (tombstone === undefined || tombstone === false) return false
+  if (tombstone !== true) throw new TypeError(`message.tombstone takes true or false, got ${describe(tombstone)}`)
+  if (payload === null && orderingKey !== undefined && contentType === undefined) return true
+  throw new TypeError('message.tombstone needs payload: null and an orderingKey, and takes no contentType')
 }
 
 function body({ payload, contentType }: Message): Body {

@@ -142,7 +142,7 @@ export function toOutgoing(row: PendingRow): OutgoingMessage | string {
   if (payload === undefined) return `payload encoding "${row.encoding.slice(0, 32)}" is not known to this release`
   const headers = row.headers === '{}' ? NO_HEADERS : parseHeaders(row.headers)
   if (headers === undefined) return 'headers are not a JSON object of strings'
-  const message = {
+  const plain = {
     id: row.id,
     topic: row.topic,
     orderingKey: row.orderingKey,
@@ -151,12 +151,13 @@ export function toOutgoing(row: PendingRow): OutgoingMessage | string {
     headers,
     createdAtMs: row.createdAtMs,
   }
+  const message = row.encoding === 'tombstone' ? { ...plain, tombstone: true } : plain
   const { 'eo-reply-to': replyTo, 'eo-correlation-id': correlationId } = headers
   return replyTo === undefined && correlationId === undefined ? message : { ...message, replyTo, correlationId }
 }
 
 function decodePayload(row: PendingRow): string | Uint8Array | undefined {
-  if (row.encoding === 'text') return row.payload
+  if (row.encoding === 'text' || row.encoding === 'tombstone') return row.payload
   return row.encoding === 'base64' ? Buffer.from(row.payload, 'base64') : undefined
 }
 

@@ -102,6 +102,7 @@ test('features that need a relay are refused by name', async () => {
   await expect(add({ delivery: 'at-most-once' })).rejects.toThrow(refusal('message.delivery "at-most-once"'))
   const bytes = { payload: new Uint8Array(1), contentType: 'image/png' }
   await expect(add(bytes)).rejects.toThrow(refusal('a message.payload of bytes'))
+  await expect(add({ payload: null, orderingKey: 'a', tombstone: true })).rejects.toThrow(refusal('message.tombstone'))
   await expect(add({ payload: 'x'.repeat(900_000) })).rejects.toThrow('outbox.payloadBytesMax')
 })
 

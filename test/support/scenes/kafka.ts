@@ -1,7 +1,7 @@
 /** A database, a Kafka topic and a group of their own, with relays and consumers that stop when the test ends. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once as eventOf } from 'node:events'
-import { type Kafka, type Message, Partitioners } from 'kafkajs'
+import { type Kafka, type KafkaMessage, type Message, Partitioners } from 'kafkajs'
 import pg from 'pg'
 import type { TestContext } from 'vitest'
 import {
@@ -58,6 +58,7 @@ export interface KafkaScene {
   hasNoLag(): Promise<void>
   committed(): Promise<number[] | undefined>
   /** The records that one fetch from the start returns, without the adapter. */
+  recordsInLog(): Promise<KafkaMessage[]>
   offsetsInLog(): Promise<number[]>
   /** Adds messages `{ n }` to the outbox, numbered from 0 on. */
   add(count: number, membersOf?: (n: number) => object): Promise<void>
@@ -109,6 +110,19 @@ export async function kafkaScene(
     (await pool.query<{ n: number; key: string | null }>('select n, key from applied order by seq')).rows
   let added = 0
 
+  async function recordsInLog(): Promise<KafkaMessage[]> {
+    const consumer = plain.consumer({ groupId: kafkaName('look'), maxWaitTimeInMs: 100 })
+    await consumer.connect()
+    await consumer.subscribe({ topics: [topic], fromBeginning: true })
+    const records = await new Promise<KafkaMessage[]>((resolve) => {
+      void consumer.run({
+        eachBatch: async ({ batch }) => resolve(batch.messages),
+      })
+    })
+    await consumer.disconnect()
+    return records
+  }
+
   return {
     once,
     pool,
@@ -138,18 +152,8 @@ export async function kafkaScene(
         return offsets?.partitions.toSorted((a, b) => a.partition - b.partition).map(({ offset }) => Number(offset))
       }),
 
-    async offsetsInLog(): Promise<number[]> {
-      const consumer = plain.consumer({ groupId: kafkaName('look'), maxWaitTimeInMs: 100 })
-      await consumer.connect()
-      await consumer.subscribe({ topics: [topic], fromBeginning: true })
-      const offsets = await new Promise<number[]>((resolve) => {
-        void consumer.run({
-          eachBatch: async ({ batch }) => resolve(batch.messages.map(({ offset }) => Number(offset))),
-        })
-      })
-      await consumer.disconnect()
-      return offsets
-    },
+    recordsInLog,
+    offsetsInLog: async () => (await recordsInLog()).map(({ offset }) => Number(offset)),
 
     async add(count, membersOf = (n) => ({ orderingKey: `key-${n % 7}` })) {
       const numbers = upTo(count).map((index) => added + index)

@@ -26,7 +26,7 @@ export interface Connectable {
 
 export interface OutgoingRecord {
   readonly key: Buffer | null
-  readonly value: Buffer
+  readonly value: Buffer | null
   readonly headers: Readonly<Record<string, string>>
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type { OutgoingMessage, PublishResult } from '../../../contracts/broker/contract.ts'
+import { CONTENT_TYPE_HEADER } from '../../../contracts/broker/headers.ts'
 import type { Settings } from '../../../shared/option-table.ts'
 import { headersOf } from '../kit/headers.ts'
 import type { Encoded, Sender } from '../kit/publisher.ts'
@@ -88,12 +89,17 @@ function encode(message: OutgoingMessage, settings: Settings<KafkaBrokerOptions>
   const value =
     typeof payload === 'string' ? Buffer.from(payload) : Buffer.from(payload.buffer, payload.byteOffset, payload.length)
   const headers = headersOf(message)
+  // With a content type, consumers would take the missing value for a damaged body.
+  if (message.tombstone === true) delete headers[CONTENT_TYPE_HEADER]
   let bytes = RECORD_BYTES + (key?.length ?? 0) + value.length
   for (const name in headers) bytes += HEADER_BYTES + name.length + Buffer.byteLength(headers[name] ?? '')
   if (bytes > settings.recordBytesMax) {
     throw new Error(`the record has ${bytes} bytes, and recordBytesMax is ${settings.recordBytesMax}`)
   }
-  const wire = { record: { key, value, headers }, atMostOnce: message.atMostOnce === true }
+  const wire = {
+    record: { key, value: message.tombstone === true ? null : value, headers },
+    atMostOnce: message.atMostOnce === true,
+  }
   return { wire, bytes, destination: topicOf(message, settings.topic) }
 }
 

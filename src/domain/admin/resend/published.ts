@@ -104,7 +104,7 @@ async function judged(history: HistoryStore, rows: readonly HistoryRow[], ring: 
 }
 
 function refusalOf(encoding: string): PublishedEvent['refusal'] {
-  if (encoding === 'text' || encoding === 'base64') return undefined
+  if (encoding === 'text' || encoding === 'base64' || encoding === 'tombstone') return undefined
   if (encoding === 'erased') return 'erased'
   return encoding.startsWith(AT_MOST_ONCE) ? 'atMostOnce' : 'unreadable'
 }

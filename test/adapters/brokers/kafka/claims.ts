@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { Partitioners } from 'kafkajs'
 import { test } from 'vitest'
+import { asCloudEvents } from '../../../../src/adapters/brokers/cloud-events.ts'
 import { kafka, kafkaTopic } from '../../../../src/adapters/brokers/kafka/index.ts'
 import type { ReceivedMessage } from '../../../../src/index.ts'
 import { Latch } from '../../../support/http/latch.ts'
@@ -93,6 +94,22 @@ export function kafkaClaims(name: ClientName, node: KafkaAddresses): void {
     await scene.consumer({ name: 'keys', source: kafkaTopic(scene.client, keyed, { group: keyed }), handle }).start()
     await scene.until('all keys arrive', () => Object.keys(ours).length === keys.length)
     context.expect(ours).toEqual(stdout.match(/^partition \d+$/gm))
+  })
+
+  test('only a message with tombstone has no value, also as a CloudEvent, and a consumer gets it as null', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.add(2, (n) => ({ orderingKey: `key-${n}`, payload: null, tombstone: n === 1 }))
+    const broker = kafka(scene.client, { topic: scene.topic })
+    await scene.relay({ broker: asCloudEvents(broker, { source: '/shop' }) })
+    const received: ReceivedMessage[] = []
+    await scene.consumer({ handle: ({ message }) => void received.push(message) }).start()
+    await scene.until('both have arrived', () => received.length === 2)
+    context.expect(received.map(({ body }) => body)).toEqual([null, null])
+    const records = await scene.recordsInLog()
+    context.expect(records.map(({ key, value }) => [String(key), value && String(value)])).toEqual([
+      ['key-0', 'null'],
+      ['key-1', null],
+    ])
   })
 
   test('bad records are quarantined with their bytes, a tombstone has its key, and the partition goes on', async (context) => {
