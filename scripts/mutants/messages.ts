@@ -147,8 +147,8 @@ export const messageMutants: readonly Mutant[] = [
       'I8: a row waits for a skipped one of its key',
     ],
     'read-ahead-sent-after-a-lost-connection': [
-      'this.#confirmedPosition = -1\n    this.dropAhead()',
-      'this.#confirmedPosition = -1',
+      'this.verdicts.reconnected()\n    this.dropAhead()',
+      'this.verdicts.reconnected()',
       'test/domain/relay/relay-order.test.ts',
       'I8: messages lost with a connection are sent again before any that were read ahead',
     ],

@@ -53,7 +53,7 @@ export class AsideRows {
     const { store, leaseMs } = this.#settings
     const own = this.#own
     const window = this.#window
-    const aside = window.takeAside()
+    const aside = window.verdicts.takeAside()
     try {
       if (aside.park.length > 0) {
         const at = performance.now()
@@ -78,7 +78,7 @@ export class AsideRows {
       }
       if (aside.sentParked.length > 0) await this.#settle(aside.sentParked)
     } catch (error) {
-      window.giveBack(aside)
+      window.verdicts.giveBack(aside)
       // The statement may have committed, so only the store knows the stopped keys.
       this.#keysAt = 0
       throw error

@@ -46,7 +46,7 @@ export class Lane {
     {
       // The store must know of a failed row before it is asked for stopped keys or due rows.
       name: 'set aside',
-      due: (lane) => lane.#window.hasAside,
+      due: (lane) => lane.#window.verdicts.hasAside,
       act: (lane) => lane.#aside.move(),
     },
     {
@@ -216,13 +216,13 @@ export class Lane {
   #hasEnded(): boolean {
     if (this.#own.isLost) return true
     if (this.#stopAt === undefined) return false
-    const { flights, confirmed, hasAside } = this.#window
+    const { flights, confirmed, verdicts } = this.#window
     const isAnswered = flights === 0 && this.#atMostOnce.flights === 0
-    return (isAnswered && confirmed === 0 && !hasAside) || performance.now() > this.#stopAt
+    return (isAnswered && confirmed === 0 && !verdicts.hasAside) || performance.now() > this.#stopAt
   }
 
   get #mayWork(): boolean {
-    return this.#stopAt === undefined && this.#outage.isOpen && !this.#window.isDisconnected
+    return this.#stopAt === undefined && this.#outage.isOpen && !this.#window.verdicts.isDisconnected
   }
 
   get #maySend(): boolean {
@@ -246,7 +246,7 @@ export class Lane {
   async #send(): Promise<StepEnd> {
     const now = performance.now()
     const rows = this.#window.sendable(this.#sender.room, now)
-    if (rows.length === 0 && !this.#window.hasAside) return 'pass'
+    if (rows.length === 0 && !this.#window.verdicts.hasAside) return 'pass'
     return await this.#sender.send(rows, now)
   }
 

@@ -95,11 +95,11 @@ export class Sender {
   /** Runs for every message, so it wakes the lane only if there is a batch to settle or room for one to send. */
   #confirmed(): void {
     const { window, outage, wake } = this.#parts
-    const { confirmed, flights, hasAside, awaitsAnswer } = window
+    const { confirmed, flights, verdicts, awaitsAnswer } = window
     const { batchMax, windowMax, strictOrder } = this.#settings
     outage.confirmed()
     const hasRoom = flights === windowMax - batchMax || awaitsAnswer || strictOrder
-    if (flights === 0 || confirmed === batchMax || hasAside || hasRoom) wake.ring()
+    if (flights === 0 || confirmed === batchMax || verdicts.hasAside || hasRoom) wake.ring()
   }
 
   /** The store counts the row before it is sent, so a row that crashes its relay is found and no other is blamed (I15, SC38). */

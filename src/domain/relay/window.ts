@@ -1,5 +1,5 @@
 /**
- * Window: the rows that a lane's owner has in memory, and every decision about them that needs no I/O.
+ * Window: the rows that a lane's owner has in memory, and which of them may be sent now. ./verdicts.ts judges those that fail.
  *
  * A row is in exactly one place: read ahead, skipped, in flight, confirmed, or on its way aside. All of them are left out of
  * the next read. Nothing here survives the owner: a new one starts from the rows.
@@ -8,38 +8,16 @@
  */
 
 import type { PublishResult } from '../../contracts/broker/contract.ts'
-import type {
-  ParkedRow,
-  Parking,
-  ParkReason,
-  PendingRow,
-  QuarantineReason,
-  Quarantining,
-  StoppedKey,
-} from '../../contracts/store/outbox.ts'
-import { backoffMs } from '../../shared/waiting.ts'
-import { BACKLOG_MIN, Backlogs } from './backlogs.ts'
+import type { ParkedRow, PendingRow, QuarantineReason, StoppedKey } from '../../contracts/store/outbox.ts'
 import type { Flight, Landing } from './flight.ts'
 import type { RelaySettings } from './options.ts'
+import { Pace } from './pace.ts'
 import { ReadAhead } from './read-ahead.ts'
 import { SilentTopics } from './silent-topics.ts'
 import { SkippedRows } from './skipped-rows.ts'
 import { type Follow, StoppedKeys } from './stopped-keys.ts'
-import { TopicPace } from './topic-pace.ts'
+import { Verdicts } from './verdicts.ts'
 
-/** Rows that must be moved, by kind of move. */
-export interface Aside {
-  readonly park: Parking[]
-  readonly quarantine: Quarantining[]
-  readonly behind: number[]
-  /** Confirmed messages that came from the parked rows. */
-  readonly sentParked: Flight[]
-}
-
-type Failure = Exclude<PublishResult, { kind: 'confirmed' }>
-
-/** Longest stored error text. */
-const ERROR_CHARS_MAX = 500
 /** A failure after this share of `publishTimeoutMs` counts as a time-out. */
 const TIMEOUT_SHARE = 0.9
 
@@ -47,12 +25,11 @@ export class Window {
   /** Whether the outbox may have rows that are not in the window. */
   mayHaveMore = true
   readonly stopped: StoppedKeys = new StoppedKeys()
+  readonly verdicts: Verdicts
   readonly #settings: RelaySettings
   readonly #ahead = new ReadAhead()
   readonly #skipped = new SkippedRows()
-  readonly #pace: TopicPace
-  readonly #ofKeys: Backlogs
-  readonly #ofTopics: Backlogs
+  readonly #pace: Pace
   #stallAt = Number.POSITIVE_INFINITY
   readonly #flights: Map<number, Flight> = new Map()
   #flightBytes = 0
@@ -62,23 +39,16 @@ export class Window {
   readonly #silent: SilentTopics
   #confirmed: number[] = []
   #confirmedAt = 0
-  #aside: Aside = { park: [], quarantine: [], behind: [], sentParked: [] }
   /** Every seq in the window. */
   readonly #held: Set<number> = new Set()
-  /** Messages that were alone on a connection when it ended, until they are confirmed. */
-  readonly #suspects: Set<number> = new Set()
-  #isDisconnected = false
   #sent = 0
-  /** Highest position that was confirmed since the connection was made. */
-  #confirmedPosition = -1
 
   constructor(settings: RelaySettings) {
     this.#settings = settings
     this.#strict = settings.strictOrder
-    this.#pace = new TopicPace(settings.broker.burstMax ?? settings.batchMax)
-    this.#ofKeys = new Backlogs(settings.publishTimeoutMs, BACKLOG_MIN)
-    this.#ofTopics = new Backlogs(settings.publishTimeoutMs, Number.POSITIVE_INFINITY)
+    this.#pace = new Pace(settings.broker.burstMax ?? settings.batchMax, settings.publishTimeoutMs)
     this.#silent = new SilentTopics(settings.backoff)
+    this.verdicts = new Verdicts(settings, this.stopped, this.#silent)
   }
 
   get flights(): number {
@@ -128,19 +98,9 @@ export class Window {
     return this.#skipped.size > 0 || this.#stallAt !== Number.POSITIVE_INFINITY
   }
 
-  /** From the first message that the connection lost until `reconnected`. */
-  get isDisconnected(): boolean {
-    return this.#isDisconnected
-  }
-
   /** Nothing is read ahead, in flight, or waiting to be settled or moved. */
   get isEmpty(): boolean {
     return this.#held.size === 0
-  }
-
-  get hasAside(): boolean {
-    const { park, quarantine, behind, sentParked } = this.#aside
-    return park.length + quarantine.length + behind.length + sentParked.length > 0
   }
 
   /** Every seq that a read must leave out. */
@@ -237,8 +197,7 @@ export class Window {
   /** Sets a taken row aside if its key is stopped. @returns whether it is. */
   divert(row: PendingRow): boolean {
     if (!this.stopped.isBehind(row)) return false
-    this.#aside.behind.push(row.seq)
-    this.stopped.parksBehind(row)
+    this.verdicts.parkBehind(row)
     return true
   }
 
@@ -246,10 +205,9 @@ export class Window {
   postponeIfSilent({ seq, topic, orderingKey }: PendingRow, now: number): boolean {
     const delayMs = this.#silent.holdMs(topic, now, this.#settings.publishTimeoutMs)
     if (delayMs <= 0) return false
-    this.#aside.park.push({ seq, reason: 'unconfirmed', error: 'its queue does not confirm', delayMs, counts: false })
+    this.verdicts.postpone({ seq, orderingKey }, delayMs)
     this.#held.add(seq)
     if (this.#strict && orderingKey !== null) this.#busyKeys.delete(orderingKey)
-    this.stopped.stop({ seq, orderingKey })
     return true
   }
 
@@ -258,7 +216,7 @@ export class Window {
     const { seq, id, topic, orderingKey, payload } = row
     const attempts = 'attempts' in row ? row.attempts : undefined
     const bytes = payload.length
-    const isSuspect = suspect || this.#suspects.has(seq)
+    const isSuspect = suspect || this.verdicts.isSuspect(seq)
     const flight = {
       seq,
       id,
@@ -267,8 +225,8 @@ export class Window {
       bytes,
       attempts,
       position: this.#sent,
-      placeInKey: orderingKey === null ? 0 : this.#ofKeys.sent(orderingKey, topic),
-      placeInTopic: this.#ofTopics.sent(topic, topic),
+      placeInKey: orderingKey === null ? 0 : this.#pace.sentOfKey(orderingKey, topic),
+      placeInTopic: this.#pace.sentOfTopic(topic, now),
       sentAt: now,
       suspect: isSuspect,
     }
@@ -277,7 +235,6 @@ export class Window {
     this.#flightBytes += flight.bytes
     this.#held.add(seq)
     if (this.#strict && orderingKey !== null) this.#busyKeys.set(orderingKey, topic)
-    this.#pace.sent(topic, now)
     return flight
   }
 
@@ -288,54 +245,23 @@ export class Window {
     const hasTimedOut = now - flight.sentAt >= this.#settings.publishTimeoutMs * TIMEOUT_SHARE
     this.#land(flight, now, !hasTimedOut && result.kind !== 'disconnected')
     if (follow !== undefined && flight.attempts === undefined) this.stopped.stop(flight, follow)
-    return result.kind === 'confirmed' ? this.#confirm(flight) : this.#fail(flight, result, now, hasTimedOut)
+    const landing =
+      result.kind === 'confirmed' ? this.#confirm(flight) : this.verdicts.failed(flight, result, now, hasTimedOut)
+    if (landing === 'unsent') this.#held.delete(flight.seq)
+    return landing
   }
 
   #confirm(flight: Flight): Landing {
-    this.#silent.confirmed(flight.topic)
-    if (flight.suspect) this.#suspects.delete(flight.seq)
-    if (flight.position > this.#confirmedPosition) this.#confirmedPosition = flight.position
+    this.verdicts.confirmed(flight)
     if (this.#confirmed.length === 0) this.#confirmedAt = performance.now()
     if (flight.attempts === undefined) this.#confirmed.push(flight.seq)
-    else this.#aside.sentParked.push(flight)
     return 'confirmed'
-  }
-
-  #fail(flight: Flight, { kind, reason }: Failure, now: number, hasTimedOut: boolean): Landing {
-    // If later messages were confirmed, the connection works. One dead queue must not hold up the whole lane (B45).
-    const isOvertaken = hasTimedOut && flight.position < this.#confirmedPosition
-    const isSilent = hasTimedOut && this.#silent.waited(flight.topic, isOvertaken, now)
-    switch (kind) {
-      case 'returned':
-      case 'refused':
-        return this.#park(flight, kind, reason)
-      case 'invalid':
-        return this.quarantine(flight, kind, reason)
-      case 'disconnected':
-        if (!isSilent) this.#isDisconnected = true
-        if (flight.suspect) this.#suspects.add(flight.seq)
-        if (isOvertaken || isSilent || flight.suspect) return this.#park(flight, 'unconfirmed', reason)
-        this.#held.delete(flight.seq)
-        return 'unsent'
-    }
-  }
-
-  #park(flight: Flight, reason: ParkReason, error: string): Landing {
-    const counts = reason !== 'unconfirmed' || flight.suspect
-    const attempt = (flight.attempts ?? 0) + (counts ? 1 : 0)
-    const delayMs = backoffMs(Math.max(1, attempt), this.#settings.backoff)
-    this.#aside.park.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), delayMs, counts })
-    this.stopped.stop(flight)
-    return { event: 'waiting', reason, cause: error, attempt, delayMs }
   }
 
   /** A row that can never be sent. */
   quarantine(flight: Flight, reason: QuarantineReason, error: string): Landing {
-    const stopsKey = this.#settings.stopsKey(flight.topic)
     this.#land(flight, performance.now(), false)
-    this.#aside.quarantine.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), stopsKey })
-    if (stopsKey) this.stopped.stop(flight)
-    return { event: 'quarantined', reason, cause: error }
+    return this.verdicts.quarantine(flight, reason, error)
   }
 
   /** The same rows are returned again until `settled` is called. */
@@ -349,31 +275,15 @@ export class Window {
     for (const seq of batch) this.#held.delete(seq)
   }
 
-  takeAside(): Aside {
-    const aside = this.#aside
-    this.#aside = { park: [], quarantine: [], behind: [], sentParked: [] }
-    return aside
-  }
-
   /** The store has moved these rows, so reads no longer need to exclude them. */
   moved(rows: readonly { readonly seq: number }[]): void {
     for (const { seq } of rows) this.#held.delete(seq)
   }
 
-  /** The statement failed: the rows are moved with a later one. */
-  giveBack(aside: Aside): void {
-    this.#aside.park.unshift(...aside.park)
-    this.#aside.quarantine.unshift(...aside.quarantine)
-    this.#aside.behind.unshift(...aside.behind)
-    this.#aside.sentParked.unshift(...aside.sentParked)
-  }
-
   /** The connection is back: all rows are read again, so that the lost ones are sent first. */
   reconnected(): void {
-    this.#isDisconnected = false
     this.mayHaveMore = true
-    this.#silent.reconnected()
-    this.#confirmedPosition = -1
+    this.verdicts.reconnected()
     this.dropAhead()
   }
 
@@ -390,34 +300,26 @@ export class Window {
   #awaitedByKey({ orderingKey, topic }: PendingRow, rooms: Map<string, number>): string | undefined {
     if (orderingKey === null) return undefined
     if (this.#strict) return this.#busyKeys.get(orderingKey)
-    const room = rooms.get(orderingKey) ?? this.#ofKeys.room(orderingKey)
+    const room = rooms.get(orderingKey) ?? this.#pace.roomOfKey(orderingKey)
     rooms.set(orderingKey, room - 1)
-    return room > 0 ? undefined : (this.#ofKeys.topicOf(orderingKey) ?? topic)
+    return room > 0 ? undefined : (this.#pace.topicOf(orderingKey) ?? topic)
   }
 
   /** The function takes room for one message of a topic, if there is any. The rows of a silent topic are parked instead. */
   #roomAt(now: number): (topic: string) => boolean {
     const rooms = new Map<string, number>()
     return (topic) => {
-      const room = rooms.get(topic) ?? (this.#silent.has(topic) ? Infinity : this.#roomOfTopic(topic, now))
+      const room = rooms.get(topic) ?? (this.#silent.has(topic) ? Infinity : this.#pace.roomOfTopic(topic, now))
       rooms.set(topic, room - 1)
       return room > 0
     }
   }
 
-  #roomOfTopic(topic: string, now: number): number {
-    return Math.min(this.#pace.room(topic, now), this.#ofTopics.room(topic))
-  }
-
   #land(flight: Flight, now: number, isAnswer: boolean): void {
     if (!this.#flights.delete(flight.seq)) return
     this.#flightBytes -= flight.bytes
-    this.#pace.landed(flight.topic, now, isAnswer ? flight.sentAt : undefined)
+    this.#pace.landed(flight, now, isAnswer)
     this.#skipped.answered(flight.topic)
-    const tookMs = isAnswer ? now - flight.sentAt : undefined
-    this.#ofTopics.landed(flight.topic, flight.placeInTopic, tookMs)
-    if (flight.orderingKey === null) return
-    this.#ofKeys.landed(flight.orderingKey, flight.placeInKey, tookMs)
-    this.#busyKeys.delete(flight.orderingKey)
+    if (flight.orderingKey !== null) this.#busyKeys.delete(flight.orderingKey)
   }
 }

@@ -5,7 +5,7 @@ import { type Message, toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import { createRelay } from '../../../src/domain/relay/create-relay.ts'
 import type { RelayOptions } from '../../../src/domain/relay/options.ts'
-import { TopicPace } from '../../../src/domain/relay/topic-pace.ts'
+import { Pace } from '../../../src/domain/relay/pace.ts'
 import { type MemoryStore, memory } from '../../../tools/memory/store/index.ts'
 import { until } from '../../support/scenes/relay.ts'
 
@@ -156,9 +156,10 @@ test('B45: a new owner sends only a few of the parked rows of a silent queue', a
 })
 
 test('each answer gives a topic more room, which it loses after a pause', () => {
-  const pace = new TopicPace(8)
-  for (let count = 0; count < 8; count += 1) pace.sent('t', 1_000)
-  expect(pace.room('t', 1_000)).toBe(0)
-  for (let count = 0; count < 8; count += 1) pace.landed('t', 1_005, 1_000)
-  expect([pace.room('t', 1_010), pace.room('t', 2_000)]).toEqual([64, 8])
+  const pace = new Pace(8, 10_000)
+  const flight = { topic: 't', orderingKey: null, placeInKey: 0, placeInTopic: 8, sentAt: 1_000 }
+  for (let count = 0; count < 8; count += 1) pace.sentOfTopic('t', 1_000)
+  expect(pace.roomOfTopic('t', 1_000)).toBe(0)
+  for (let count = 0; count < 8; count += 1) pace.landed(flight, 1_005, true)
+  expect([pace.roomOfTopic('t', 1_010), pace.roomOfTopic('t', 2_000)]).toEqual([64, 8])
 })
