@@ -1,6 +1,6 @@
 /**
  * Consumer: starts and stops a dispatcher and a poller, pauses them for an outage or an operator, and reports its health.
- * No message passes through this file; see ./dispatch/dispatcher.ts.
+ * No message passes through this file; see ./dispatch/dispatcher.ts. ./store-outages.ts waits for the store.
  *
  * @module
  */
@@ -13,15 +13,14 @@ import type {
   SubscriptionOptions,
 } from '../../contracts/broker/contract.ts'
 import { causeOf } from '../../shared/cause.ts'
-import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { EventStream } from '../../shared/events/stream.ts'
 import { failureOf, tell } from '../../shared/listener.ts'
-import { checkAtStart, Loop, startsDespite } from '../../shared/loop.ts'
+import { Loop } from '../../shared/loop.ts'
 import { integerOption, signalOption } from '../../shared/options.ts'
 import type { RunningPart } from '../../shared/registry.ts'
 import { Reporter } from '../../shared/reporter.ts'
 import { refuseBound, waitOptions } from '../../shared/wait-options.ts'
-import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
+import { bounded, pause } from '../../shared/waiting.ts'
 import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../standstill/connection-trouble.ts'
 import { isAmong, pausesIn } from '../standstill/pauses.ts'
 import { keepLooking, watched, watchOldest } from '../transaction/watching.ts'
@@ -29,17 +28,16 @@ import { Acks } from './dispatch/acks.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import { Poller } from './dispatch/poller.ts'
 import type { ConsumerReport } from './events.ts'
-import { kindOfError } from './fallback/message-events.ts'
 import { examine } from './message/envelope.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { probeStore, readableRows } from './store-checks.ts'
+import { StoreOutages } from './store-outages.ts'
 import { Takeovers } from './takeovers.ts'
 import { type ConsumerPart, ConsumerTrouble, consumerPart } from './trouble.ts'
 
 /** Shortest pause between two looks of `drain` while the store is unavailable. */
 const DRAIN_PAUSE_MS = 20
-const BUSY_PAUSE_MS = 100
 const CLOSE_BOUND_MS = 10_000
 const DEPTH_BOUND_MS = 10_000
 /** The oldest waiting rows that are read to explain why messages wait. */
@@ -53,6 +51,7 @@ export class ConsumerShell<Tx> implements Consumer {
   readonly #dispatcher: Dispatcher<Tx>
   readonly #poller: Poller
   readonly #acks: Acks
+  readonly #outages: StoreOutages
   readonly #takeovers: Takeovers<Tx> | undefined
   readonly #onEventFailed: (error: unknown) => void
   readonly #events: EventStream
@@ -83,7 +82,7 @@ export class ConsumerShell<Tx> implements Consumer {
     this.#settings = { ...settings, secrets: host.secrets }
     this.#store = host.store
     this.#engine = host.engine
-    const storeFailed = (error: unknown) => this.#onStoreFailed(error)
+    const storeFailed = (error: unknown) => this.#outages.failed(error)
     const readable = readableRows(host.store, this.#trouble)
     const { consumer, prefetch, whenMismatch } = settings
     this.#acks = new Acks(prefetch, (count) => this.#emit({ event: 'lateAck', consumer, count }))
@@ -104,6 +103,13 @@ export class ConsumerShell<Tx> implements Consumer {
         !this.#loop.signal.aborted &&
         !this.#isPaused &&
         (whenMismatch === 'quarantine' || this.#subscription !== undefined),
+    })
+    this.#outages = new StoreOutages(this.#dispatcher, this.#connections, this.#loop, {
+      pollMs: settings.pollMs,
+      probe: () => probeStore(this.#store, this.#settings),
+      setFlow: (mayFlow) => this.#setFlow(mayFlow),
+      paused: (reason, cause) => this.#become('paused', reason, cause),
+      resume: () => this.#resume(),
     })
     this.#poller = new Poller(settings, {
       store: host.store,
@@ -146,7 +152,7 @@ export class ConsumerShell<Tx> implements Consumer {
 
   async #connect(signal: AbortSignal): Promise<void> {
     this.#become('starting')
-    await this.#waitForStore(signal)
+    await this.#outages.waitAtStart(() => this.#probeAtStart(), signal)
     this.#subscription = await this.#subscribe(signal)
     this.#acks.subscription = this.#subscription
     this.#dispatcher.schedule()
@@ -285,7 +291,7 @@ export class ConsumerShell<Tx> implements Consumer {
     )
   }
 
-  // ---- outages of the broker or the store
+  // ---- the state of broker and store
 
   #watch(signal: AbortSignal): void {
     const attempt = () => (this.#dispatcher.isSuspended ? undefined : this.#dispatcher.oldestAttempt)
@@ -329,37 +335,6 @@ export class ConsumerShell<Tx> implements Consumer {
     }
   }
 
-  #onStoreFailed(error: unknown): void {
-    if (this.#dispatcher.isSuspended || this.#loop.signal.aborted) return
-    this.#dispatcher.suspend()
-    if (error instanceof OnceError && error.code === 'TOO_BUSY') {
-      this.#connections.databaseFailed(error, 'always')
-      void pause(BUSY_PAUSE_MS, this.#loop.signal).then(() => this.#resume())
-      return
-    }
-    this.#becomePaused(error)
-    void this.#pauseUntilStoreIsBack()
-  }
-
-  /** No message starts during the pause, so an outage uses up no attempts. (B67) */
-  async #pauseUntilStoreIsBack(): Promise<void> {
-    const { signal } = this.#loop
-    await this.#setFlow(false)
-    for (let round = 1; !signal.aborted; round += 1) {
-      await pause(lookAgainMs(round, this.#settings.pollMs), signal)
-      if (signal.aborted) return
-      try {
-        await probeStore(this.#store, this.#settings)
-        break
-      } catch (error) {
-        this.#becomePaused(error)
-      }
-    }
-    if (signal.aborted) return
-    await this.#setFlow(true)
-    this.#resume()
-  }
-
   #resume(): void {
     this.#dispatcher.resume()
     this.wake()
@@ -370,34 +345,6 @@ export class ConsumerShell<Tx> implements Consumer {
     await probeStore(this.#store, this.#settings)
     const pauses = this.#engine === undefined ? [] : await pausesIn(this.#engine.store)
     this.#isPaused = isAmong(pauses, { part: 'consumer', name: this.#settings.consumer })
-  }
-
-  /** Errors that waiting cannot solve, such as missing tables, make `start` fail instead of pausing the consumer. */
-  async #waitForStore(signal: AbortSignal): Promise<void> {
-    for (let round = 1; ; round += 1) {
-      try {
-        await watched(
-          checkAtStart(() => this.#probeAtStart()),
-          () => {
-            if (!signal.aborted) this.#connections.databaseIsSilent()
-          },
-        )
-        return
-      } catch (error) {
-        signal.throwIfAborted()
-        // After an outage, a server that comes up as a standby is part of the fail-over.
-        if (!startsDespite(error) && !(round > 1 && isOnceError(error, 'REPLICA_REFUSED'))) throw error
-        this.#becomePaused(error)
-      }
-      await pause(lookAgainMs(round, this.#settings.pollMs), signal)
-      signal.throwIfAborted()
-    }
-  }
-
-  #becomePaused(error: unknown): void {
-    if (this.#loop.signal.aborted) return
-    this.#connections.databaseFailed(error)
-    this.#become('paused', `the store is not available (${kindOfError(error)})`, causeOf(error))
   }
 
   #become(state: ConsumerHealth['state'], reason?: string, cause?: string): void {
