@@ -88,16 +88,17 @@ begin
 end
 $function$;
 
--- A role that adds messages must not have to wait for new grants. A role that only reads the outbox gets what `list` needs.
+-- A role that adds messages for Debezium also deletes them, and must not have to wait for new grants. A role that only reads
+-- the outbox gets what `list` needs.
 do $grant$
 declare
   v_grant record;
   v_role text;
 begin
   for v_grant in
-    select a.privilege_type = 'INSERT' as is_writer, a.grantee
+    select a.privilege_type = 'DELETE' as is_writer, a.grantee
       from pg_catalog.pg_class as c, pg_catalog.aclexplode(c.relacl) as a
-      where c.oid = ':schema.outbox'::regclass and a.privilege_type in ('INSERT', 'SELECT')
+      where c.oid = ':schema.outbox'::regclass and a.privilege_type in ('DELETE', 'SELECT')
     union
     select false, a.grantee
       from pg_catalog.pg_attribute as c, pg_catalog.aclexplode(c.attacl) as a

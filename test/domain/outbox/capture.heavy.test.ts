@@ -7,6 +7,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Message, type Once, type OutboxOptions, type Warning } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
+import { codeOf } from '../../support/released-code.ts'
 import { startChosenPostgres } from '../../support/services/versions.ts'
 
 const schema = 'shop'
@@ -181,7 +182,7 @@ test('from the moment that the slot is gone, messages are kept and listed; then 
   expect(await keptIds()).toEqual([])
   await pool.query("select pg_drop_replication_slot('outbox')")
 
-  const ids = [...(await add(2)), ...(await add(1_200))]
+  const ids: string[] = [...(await add(2)), ...(await add(1_200))]
   const failing = once.transaction(operation(), async ({ tx }) => {
     await once.in(tx).outbox.add(ORDER)
     throw new Error('rolled back')
@@ -267,6 +268,33 @@ test('a relay leaves kept messages alone, erase names them, and a copy neither s
   expect(await keptIds()).toEqual([id])
   expect(await store.moves?.resetCopy(act, 'staging', false)).toMatchObject({ answer: 'reset', outbox: 1 })
   expect(await keptIds()).toEqual([])
+})
+
+test('a role with the grants of 0.3.0 keeps messages after migrate, and that release leaves them alone', {
+  timeout: 600_000,
+}, async () => {
+  const old = await codeOf('21815d9')
+  await pool.query('create database former')
+  const root = new pg.Pool({ connectionString: server.urlOf('former') })
+  const on = new pg.Pool({ connectionString: server.urlOf('former'), options: '-c role=former' })
+  onTestFinished(async () => void (await Promise.all([root.end(), on.end()])))
+  await old.postgres(root, { schema }).migrate()
+  await root.query(`create role former; grant usage on schema ${schema} to former;
+    grant select, insert, update, delete on all tables in schema ${schema} to former`)
+  await postgres(root, { schema }).migrate()
+
+  const [id] = await unchecking({ on }).add()
+  const store = old.postgres(on, { schema })
+  const writer = old.createOnce({ store, outbox: { readBy: 'debezium' }, quiet: true })
+  await writer.transaction(operation(), ({ outbox }) => outbox.add(ORDER))
+  const relay = old.createOnce({ store, quiet: true }).relay({ broker: memoryBroker() })
+  await relay.start()
+  await relay.drain()
+  await relay.stop()
+  const { rows } = await on.query(
+    `select id from ${schema}.outbox_kept union all select id from ${schema}.outbox_parked`,
+  )
+  expect(rows).toEqual([{ id }])
 })
 
 const passes = (time: string) =>

@@ -61,7 +61,7 @@ test('listeners and the consumers of a broker without tombstones get null', asyn
 test.for<[string, Partial<OnceOptions<pg.PoolClient>>]>([
   ['plain', {}],
   ['encrypted', { encryption: { current: 'a', keys: { a: new Uint8Array(32).fill(7) } } }],
-])('a relay of 0.3.0 quarantines a %s tombstone; a redrive and a resend keep it one', async ([, options]) => {
+])('a relay of 0.3.0 quarantines a tombstone (%s); a redrive and a resend keep it one', async ([, options]) => {
   const database = await migratedDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
   onTestFinished(() => pool.end().then(() => database.drop()))
@@ -79,7 +79,7 @@ test.for<[string, Partial<OnceOptions<pg.PoolClient>>]>([
 
   await once.admin.redriveMessages({ outbox: [id] }, ACT)
   await drained(once.relay({ broker, history: true }))
-  await once.admin.resend({ ids: [id] }, ACT)
+  await once.admin.resend({ ids: [id] }, { ...ACT, override: true })
   await drained(once.relay({ broker }))
   const message = { id, payload: 'null', tombstone: true }
   expect(sent).toMatchObject([message, message])

@@ -1,6 +1,7 @@
 /** Kafka Connect with Debezium's connector for PostgreSQL, on loopback. It ends with this process. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { existsSync } from 'node:fs'
 import { mkdtemp, open, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
@@ -13,6 +14,7 @@ export interface DebeziumService {
   start(): Promise<void>
   /** SIGKILL. The stored offsets stay. */
   kill(): Promise<void>
+  hasOffsets(): Promise<boolean>
   /** As `DELETE /connectors/outbox/offsets`. Call it after `kill`. */
   resetOffsets(): Promise<void>
   /** The end of the worker's output. */
@@ -47,6 +49,7 @@ export async function debeziumService(options: DebeziumOptions): Promise<Debeziu
   }
   return {
     kill,
+    hasOffsets: async () => existsSync(join(folder, 'offsets')),
     resetOffsets: () => rm(join(folder, 'offsets')),
     log: async () => (await readFile(log, 'utf8')).slice(-6_000),
     async start() {

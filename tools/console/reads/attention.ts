@@ -31,6 +31,7 @@ const NAMES: Readonly<Record<RowSet | StandstillPlace | FindingSource, string>> 
   schedules: 'Schedules',
   pauses: 'Pauses',
   processes: 'The reports of processes',
+  debezium: 'Debezium',
 }
 
 export async function attention(admin: OnceAdmin): Promise<Attention> {
