@@ -206,6 +206,7 @@ function Places({ lanes, queues, schedules }: System) {
             columns={[
               ['Queue', ({ name }) => <Name text={name} />],
               ['Ready', ({ ready }) => figure(ready), 'number'],
+              ['Unacked', ({ unacknowledged }) => figure(unacknowledged), 'number'],
               [
                 'Consumers',
                 ({ consumers }) => (consumers === 0 ? <Badge tone="bad">none</Badge> : figure(consumers)),

@@ -29,6 +29,12 @@ export interface PartFacts {
   readonly queue?: string
   /** Of a consumer: the queues, or groups on topics, whose messages no consumer of another name may take. */
   readonly places?: readonly string[]
+  /** Of a consumer: the kind of its broker, and its id if the source has one. */
+  readonly broker?: string | undefined
+  /** Of a consumer: whether its source is a log, in which each reader has its own position. */
+  readonly isLog?: boolean | undefined
+  /** Of a consumer: the deliveries that it holds. */
+  readonly unacknowledged?: () => number
 }
 
 /** The counts of the broker contract, which neither this layer nor a store may import. */

@@ -192,6 +192,7 @@ export interface Lane {
 export interface Queue {
   readonly name: string
   readonly ready?: number | undefined
+  readonly unacknowledged?: number | undefined
   readonly consumers?: number | undefined
   readonly deadLetters?: number | undefined
 }

@@ -220,6 +220,8 @@ export interface Source {
   readonly name: string
   /** @internal The `name` of its broker, for telemetry. */
   readonly brokerName?: string | undefined
+  /** @internal Differs between two brokers of one name, if the adapter knows that without asking. It holds no secret. */
+  readonly brokerId?: string | undefined
   /** @internal Each message of these places goes to only one of their readers. Default with `brokerName`: `name`. */
   readonly places?: readonly string[] | undefined
   /** @internal It cannot mark a message as `redelivered`, so `eager` is true by default. */

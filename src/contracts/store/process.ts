@@ -23,6 +23,10 @@ export interface ProcessPart {
   readonly queue?: (Depth & { readonly name: string }) | undefined
   /** Of a consumer: the queues that it reads, or its group on each topic. */
   readonly places?: readonly string[] | undefined
+  /** With `places`: the kind of their broker, and for some kinds its address. */
+  readonly broker?: string | undefined
+  /** Of a consumer: the deliveries that this process holds, and the name that `queue` has if the broker answers. */
+  readonly held?: { readonly queue: string; readonly count: number } | undefined
 }
 
 /** One minute of a process. It holds no key, tenant or payload. */

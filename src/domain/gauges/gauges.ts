@@ -17,6 +17,7 @@ export type GaugeName =
   | 'schedule_late_seconds'
   | 'paused_seconds'
   | 'queue_ready'
+  | 'queue_unacknowledged'
   | 'queue_consumers'
   | 'queue_dead_letters'
   | 'queue_troubles'
@@ -32,6 +33,7 @@ export const GAUGES: Readonly<Record<GaugeName, string>> = {
   schedule_late_seconds: 'Time for which the due tick of a schedule has not been started.',
   paused_seconds: 'Time for which a kind, a listener or a consumer has been paused.',
   queue_ready: 'Messages that wait in a queue, or the lag of a log.',
+  queue_unacknowledged: 'Messages of a queue that consumers have and have not acknowledged.',
   queue_consumers: 'Consumers of a queue.',
   queue_dead_letters: 'Messages of a queue that the broker has given up.',
   queue_troubles: 'Queues or consumers that the newest reports show as stalled, shared, or skipping records.',

@@ -100,9 +100,10 @@ async function queues({ store }: Engine<unknown>): Promise<Reading[]> {
     const value = findings.filter((finding) => finding.state === state).length
     return { gauge: 'queue_troubles', labels: { state }, value }
   })
-  const counts = queuesIn(rows).flatMap(({ name: queue, ready, consumers, deadLetters }) => {
+  const counts = queuesIn(rows).flatMap(({ name: queue, ready, unacknowledged, consumers, deadLetters }) => {
     const values = [
       ['queue_ready', ready],
+      ['queue_unacknowledged', unacknowledged],
       ['queue_consumers', consumers],
       ['queue_dead_letters', deadLetters],
     ] as const

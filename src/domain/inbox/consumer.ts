@@ -21,6 +21,7 @@ import type { RunningPart } from '../../shared/registry.ts'
 import { Reporter } from '../../shared/reporter.ts'
 import { refuseBound, waitOptions } from '../../shared/wait-options.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
+import type { Reader } from '../process/sharing.ts'
 import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../standstill/connection-trouble.ts'
 import { isAmong, pausesIn } from '../standstill/pauses.ts'
 import { keepLooking, watched, watchOldest } from '../transaction/watching.ts'
@@ -30,6 +31,7 @@ import { Poller } from './dispatch/poller.ts'
 import type { ConsumerReport } from './events.ts'
 import { examine } from './message/envelope.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
+import { rivalsOf } from './rivals.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { probeStore, readableRows } from './store-checks.ts'
 import { StoreOutages } from './store-outages.ts'
@@ -130,12 +132,15 @@ export class ConsumerShell<Tx> implements Consumer {
     })
   }
 
-  /** Other processes are compared by their rows (../admin/inspection/process-findings.ts). */
-  warnOfRivals(places: readonly string[], running: readonly RunningPart[]): void {
-    for (const other of running.filter(({ name }) => name !== this.#settings.consumer)) {
-      const place = other.places?.find((one) => places.includes(one))
-      if (place !== undefined) this.#trouble.sharesWith(other.name, place)
-    }
+  /** Never rejects. */
+  async warnOfRivals(own: Reader, running: readonly RunningPart[]): Promise<void> {
+    const depth = () => this.depth(AbortSignal.any([this.#loop.signal, AbortSignal.timeout(DEPTH_BOUND_MS)]))
+    const rivals = await rivalsOf(own, running, depth, this.#engine?.store)
+    if (!this.#loop.signal.aborted) for (const { name, place } of rivals) this.#trouble.sharesWith(name, place)
+  }
+
+  get unacknowledged(): number {
+    return this.#dispatcher.deliveryCount
   }
 
   async start(signal?: AbortSignal): Promise<void> {

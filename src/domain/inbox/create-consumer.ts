@@ -33,24 +33,24 @@ export function createConsumer<Tx>(
   const settings = checkedSettings(options, host)
   const queue = String(settings.source.name)
   // A source of the application may give each consumer its own position.
-  const { brokerName, places = brokerName === undefined ? [] : [queue] } = settings.source
+  const { brokerName, brokerId, isLog, places = brokerName === undefined ? [] : [queue] } = settings.source
+  const { consumer: name, stopTimeoutMs } = settings
+  const reader = { name, places, broker: brokerId === undefined ? brokerName : `${brokerName} ${brokerId}` }
   const consumer = new FirstUse(async () => new (await import('./consumer.ts')).ConsumerShell(settings, host))
   const part: Required<Consumer> = {
     start: (...given) =>
       inBackground(async () => {
         const shell = await consumer.get()
-        shell.warnOfRivals(places, registry?.parts ?? [])
         await shell.start(...given)
+        void shell.warnOfRivals(reader, registry?.parts ?? [])
       }),
     drain: (...given) => inBackground(async () => await (await consumer.get()).drain(...given)),
     stop: async (...given) => await (await consumer.get()).stop(...given),
     depth: async (signal) => await (await consumer.get()).depth(signal),
     health: () => consumer.value?.health() ?? IDLE,
   }
-  const { consumer: name, stopTimeoutMs } = settings
   const ownState = () => part.health().state
-  return (
-    registry?.follow(part, { kind: 'consumer', name, stopTimeoutMs, ownState, depth: part.depth, queue, places }) ??
-    part
-  )
+  const unacknowledged = () => consumer.value?.unacknowledged ?? 0
+  const facts = { ...reader, stopTimeoutMs, ownState, depth: part.depth, queue, isLog, unacknowledged }
+  return registry?.follow(part, { kind: 'consumer', ...facts }) ?? part
 }

@@ -99,11 +99,23 @@ function statesOf(loop: RunningPart): Facts[] {
   const state = loop.state()
   const relay = { part: 'relay', name: '', state } as const
   if (kind === 'relay') return [relay]
-  const places = loop.places?.slice(0, QUEUES_MAX).map(shortened) ?? []
-  if (places.length > 0) return [{ part: 'consumer', name, state, places }]
-  if (kind === 'schedule' || kind === 'consumer') return [{ part: kind, name, state }]
+  if (kind === 'consumer') return [{ part: kind, name, state, ...sourceOf(loop) }]
+  if (kind === 'schedule') return [{ part: kind, name, state }]
   const each = (part: 'worker' | 'listener') => name.split(',').map((one) => ({ part, name: one, state }))
   return kind === 'worker' ? each(kind) : [...each('listener'), relay]
+}
+
+/** A source of the application has no places, and is named only while its consumer holds deliveries. */
+function sourceOf(loop: RunningPart): Pick<ProcessPart, 'places' | 'broker' | 'held'> {
+  const places = loop.places?.slice(0, QUEUES_MAX).map(shortened) ?? []
+  const held = { queue: labelOf(loop, loop.isLog === true), count: loop.unacknowledged?.() ?? 0 }
+  if (places.length > 0) return { places, broker: loop.broker && shortened(loop.broker), held }
+  return held.count > 0 ? { held } : {}
+}
+
+/** Each reader of a log has its own position, so another reader says nothing about this one. */
+function labelOf({ name, queue = name }: RunningPart, isLog: boolean): string {
+  return shortened(isLog ? `${name} on ${queue}` : queue)
 }
 
 function hangingOf({ hanging }: Tallied): Pick<ProcessPart, 'hanging' | 'hangingMs'> {
@@ -112,7 +124,8 @@ function hangingOf({ hanging }: Tallied): Pick<ProcessPart, 'hanging' | 'hanging
 }
 
 /** Empty if the broker does not answer. The consumer reports such a broker. */
-async function queueOf({ name, queue = name, depth }: RunningPart, stopped: AbortSignal): Promise<Facts[]> {
+async function queueOf(loop: RunningPart, stopped: AbortSignal): Promise<Facts[]> {
+  const { name, depth } = loop
   const late = new AbortController()
   try {
     const answer = await bounded(Promise.resolve(depth?.(AbortSignal.any([stopped, late.signal]))), DEPTH_MS)
@@ -120,9 +133,7 @@ async function queueOf({ name, queue = name, depth }: RunningPart, stopped: Abor
     const { ready, unacknowledged, consumers, lag, stalledMs, deadLetters } = answer.value ?? {}
     const counts = { ready, unacknowledged, consumers, lag, stalledMs, deadLetters }
     if (Object.values(counts).every((count) => count === undefined)) return []
-    // Each reader of a log has its own position, so another reader says nothing about this one.
-    const label = lag === undefined ? queue : `${name} on ${queue}`
-    return [{ part: 'consumer', name, queue: { name: shortened(label), ...counts } }]
+    return [{ part: 'consumer', name, queue: { name: labelOf(loop, lag !== undefined), ...counts } }]
   } catch {
     return []
   } finally {

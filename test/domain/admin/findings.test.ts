@@ -109,6 +109,22 @@ test.for<readonly [string, ProcessRow[], ProcessRow[], string[]]>([
     ['queue-shared billing and mails on b'],
   ],
   [
+    'queues of one name are not shared if their brokers differ, count only one name, or are away',
+    [
+      row(
+        0,
+        { ...consumer(), places: ['a'], broker: 'sqs eu' },
+        { ...consumer(undefined, 'mails'), places: ['a'], broker: 'sqs us' },
+      ),
+      ...[0, 1].map(() =>
+        row(0, ...['x', 'y'].map((name) => ({ ...consumer({ name: 'b', consumers: 2 }, name), places: ['b'] }))),
+      ),
+      row(0, ...['v', 'w'].map((name) => ({ ...consumer(undefined, name), places: ['c'], state: 'disconnected' }))),
+    ],
+    [],
+    [],
+  ],
+  [
     'skipped records stay listed after later reports',
     [row(0, consumer(read))],
     [row(5, { ...consumer(read), counts: { skipped: 100 } }), row(6, { ...consumer(read), counts: { skipped: 100 } })],

@@ -78,6 +78,7 @@ export interface BusReceiverOptions extends Abortable {
 
 /** A `ServiceBusClient`. */
 export interface BusClient {
+  readonly fullyQualifiedNamespace?: string | undefined
   createSender(entity: string): BusSender
   createReceiver(queue: string, options: BusReceiverOptions): BusReceiver
   createReceiver(topic: string, subscription: string, options: BusReceiverOptions): BusReceiver

@@ -82,6 +82,7 @@ export function serviceBusQueue(client: BusClient, options: ServiceBusQueueOptio
   return {
     name: entity.name,
     brokerName: 'service-bus',
+    brokerId: client.fullyQualifiedNamespace,
     ordered: sessions,
     horizon: [{ name, ms: deliveryLimit * LOCK_MAX_MS, adds: true }],
     advise: (reason) => advise(reason, !neverRetries(client)),

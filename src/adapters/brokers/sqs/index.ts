@@ -101,6 +101,8 @@ export function sqsQueue(client: SqsClient, queueUrl: string, options: SqsQueueO
   return {
     name,
     brokerName: 'sqs',
+    // Region and account, without a login.
+    brokerId: queueUrl.slice(0, queueUrl.lastIndexOf(name)).replace(/^\w+:\/\/(.*@)?/, ''),
     advise,
     ordered: isFifo(name),
     horizon: [{ name: `retention of queue "${name}"`, ms: settings.queueRetentionMs, adds: true }],

@@ -25,7 +25,10 @@ export interface Overview {
   readonly schedules: readonly { readonly name: string; readonly lateMs: number; readonly nextAtMs: number }[] | null
   /** The 500 with the newest rows. */
   readonly processes: readonly ProcessRow[] | null
-  readonly queues: readonly (Pick<Depth, 'ready' | 'consumers' | 'deadLetters'> & { readonly name: string })[] | null
+  /** A count is absent if it is not known. `unacknowledged` is counted by the consumers if the broker does not report it. */
+  readonly queues:
+    | readonly (Pick<Depth, 'ready' | 'unacknowledged' | 'consumers' | 'deadLetters'> & { readonly name: string })[]
+    | null
   /** Absent if there are none. `backlogs` leaves their work out. */
   readonly pauses?: readonly Pause[] | undefined
   readonly unread: readonly { readonly of: string; readonly cause: string }[]
@@ -35,6 +38,8 @@ type Ages = NonNullable<Overview['backlogs']>
 
 const PROCESSES_MAX = 500
 const COUNT_MAX = 1_000
+/** A process that has missed a row has probably ended, and another one holds its deliveries. */
+const HELD_MS = 90_000
 
 export async function overview(engine: Engine<unknown>): Promise<Overview> {
   const { store } = engine
@@ -71,16 +76,23 @@ export async function backlogsOf(engine: Engine<unknown>, countMax: number): Pro
   return (await inspector?.backlogs?.(countMax)) ?? (await ages(engine))
 }
 
-/** Each process reports the whole queue, so the newest report counts. */
+/** Each process reports the whole queue, so the newest report counts. The deliveries that they hold are added up. */
 export function queuesIn(rows: readonly ProcessRow[]): NonNullable<Overview['queues']> {
   const reports = new Map<string, Depth[]>()
-  for (const { parts } of rows) {
-    for (const { queue } of parts) if (queue) reports.set(queue.name, [...(reports.get(queue.name) ?? []), queue])
+  const held = new Map<string, number>()
+  for (const { parts, ageMs } of rows) {
+    for (const { queue, held: own } of parts) {
+      if (queue) reports.set(queue.name, [...(reports.get(queue.name) ?? []), queue])
+      if (own === undefined || ageMs > HELD_MS) continue
+      const name = queue?.name ?? own.queue
+      held.set(name, (held.get(name) ?? 0) + own.count)
+    }
   }
-  return [...reports].map(([name, all]) => {
+  return [...new Set([...reports.keys(), ...held.keys()])].map((name) => {
+    const all = reports.get(name)
     // Not every broker counts its consumers.
-    const { lag, ready = lag, consumers = all.length, deadLetters } = all[0] ?? {}
-    return { name, ready, consumers, deadLetters }
+    const { lag, ready = lag, unacknowledged = held.get(name), consumers = all?.length, deadLetters } = all?.[0] ?? {}
+    return { name, ready, unacknowledged, consumers, deadLetters }
   })
 }
 

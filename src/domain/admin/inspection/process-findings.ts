@@ -5,6 +5,7 @@
  */
 
 import type { ProcessPart, ProcessRow } from '../../../contracts/store/process.ts'
+import { hasOnlyOwn, type Reader, sharedPlaces } from '../../process/sharing.ts'
 import type { Finding } from '../../standstill/finding.ts'
 
 interface Report extends ProcessPart {
@@ -72,17 +73,29 @@ function waiting(consumers: readonly Report[]): Finding[] {
 }
 
 function shared(consumers: readonly Report[]): Finding[] {
-  const readers = new Map<string, Map<string, Report>>()
+  const newest = new Map<string, Report & Reader>()
   for (const report of consumers.toReversed()) {
-    for (const place of report.places ?? [])
-      readers.set(place, (readers.get(place) ?? new Map<string, Report>()).set(report.name, report))
+    const { name, broker, queue, state = 'running', places = placesOfOlder(report) } = report
+    const instances = consumers.filter((other) => other.name === name).length
+    // In an outage the counts are missing, which tell two brokers apart.
+    const own = state !== 'running' || hasOnlyOwn(queue?.consumers, instances) ? [] : places
+    newest.set(JSON.stringify([name, broker, places]), { ...report, places: own })
   }
-  return [...readers].flatMap(([place, byName]) => {
-    const name = `${[...byName.keys()].sort().join(' and ')} on ${place}`
-    return byName.size < 2
-      ? []
-      : [{ of: 'inbox', state: 'queue-shared', name, ...[...byName.values()][0]?.from } as const]
-  })
+  const readers = [...newest.values()]
+  const found = new Map<string, Finding>()
+  for (const reader of readers) {
+    for (const place of reader.places) {
+      const rivals = readers.filter((other) => sharedPlaces(reader, other).includes(place))
+      const name = `${[...new Set([reader, ...rivals].map((one) => one.name))].sort().join(' and ')} on ${place}`
+      if (rivals.length > 0) found.set(name, { of: 'inbox', state: 'queue-shared', name, ...reader.from })
+    }
+  }
+  return [...found.values()]
+}
+
+/** 0.3.0 names no places. Its queue stands for them if the broker counts the consumers, and is not a log. */
+function placesOfOlder({ queue }: Report): readonly string[] {
+  return queue?.consumers === undefined || queue.lag !== undefined ? [] : [queue.name]
 }
 
 /** Each member of a group may report the same loss, so the counts are not added up. */

@@ -304,6 +304,11 @@ export class Dispatcher<Tx> {
     return { running: this.#running, queued, isIdle, settled: this.#settled, lastSettledMs: this.#lastSettledMs }
   }
 
+  /** Deliveries that wait or run. */
+  get deliveryCount(): number {
+    return this.#queue.deliveryCount + this.#refusals.size
+  }
+
   get oldestAttempt(): readonly Envelope[] | undefined {
     return this.#attempts.oldest
   }

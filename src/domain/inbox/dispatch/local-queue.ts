@@ -70,6 +70,10 @@ export class LocalQueue {
     return Array.from(this.#claims.values(), ({ claim }) => claim)
   }
 
+  get deliveryCount(): number {
+    return this.#deliveries.size
+  }
+
   get claimCount(): number {
     return this.#claims.size
   }
