@@ -60,6 +60,20 @@ export const messageMutants: readonly Mutant[] = [
       'test/domain/outbox/debezium.test.ts',
       'writers under SERIALIZABLE do not fail each other, and keep their settings',
     ],
+    'message-without-a-slot-is-not-kept': [
+      "r_gap <> 'unchecked'",
+      "r_gap = 'lost'",
+      'test/domain/outbox/capture.heavy.test.ts',
+      'from the moment that the slot is gone',
+    ],
+  }),
+  ...inFile('src/adapters/stores/postgres/outbox/capture.sql', {
+    'kept-messages-return-out-of-order': [
+      'from moved\norder by lane, seq',
+      'from moved\norder by id',
+      'test/domain/outbox/capture.heavy.test.ts',
+      'from the moment that the slot is gone',
+    ],
   }),
   ...inFile('src/adapters/stores/postgres/outbox/lanes.sql', {
     'lane-taken-without-expiry': [

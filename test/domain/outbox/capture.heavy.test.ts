@@ -247,13 +247,15 @@ test('with a slot on a standby, only a missing publication keeps messages', asyn
   expect(await add()).toEqual(await keptIds())
 })
 
-test('a relay leaves kept messages alone, erase names them, and a copy neither sends nor keeps them', async () => {
+test('a relay leaves kept messages alone, searches and erase name them, and a copy neither sends nor keeps them', async () => {
   const [id] = await unchecking({ slot: 'outbox' }).add(1, { ...ORDER, orderingKey: 'ada' })
   const plain = createOnce({ store: postgres(pool, { schema, environment: 'production' }), quiet: true })
   const relay = plain.relay({ broker: memoryBroker() })
   await relay.start()
   await relay.drain()
   await relay.stop()
+  expect(await plain.admin.message({ id: String(id) })).toMatchObject([{ state: 'waiting' }])
+  expect((await plain.admin.find(String(id))).hits).toMatchObject([{ state: 'pending' }])
   const act = { actor: 'test', reason: 'test' }
   expect((await plain.admin.erase({ messages: { orderingKey: 'ada' } }, act)).left).toMatchObject([
     { id, reason: 'unpublished' },

@@ -62,7 +62,7 @@ async function shown(once: Once<unknown>) {
   return {
     list: findingTable(findings, undefined).rows.map(([state, name]) => `${state}: ${name}`),
     gauges: Object.fromEntries(
-      ofQueues.map(({ gauge, labels, value }) => [`${gauge} ${Object.values(labels)}`, value]),
+      ofQueues.map(({ gauge, labels, value }) => [`${gauge} ${Object.values(labels).join()}`, value]),
     ),
   }
 }

@@ -8,6 +8,8 @@ select 'waiting', topic, payload, encoding, content_type, headers from :schema.o
 union all
 select 'waiting', topic, payload, encoding, content_type, headers from :schema.outbox where id = :id::uuid
 union all
+select 'waiting', topic, payload, encoding, content_type, headers from :schema.outbox_kept where id = :id::uuid
+union all
 select 'published', topic, payload, encoding, content_type, headers from :schema.outbox_history where id = :id::uuid
 limit :limit::int;
 

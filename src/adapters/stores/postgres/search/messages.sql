@@ -3,12 +3,18 @@
 -- name: find.pending
 -- prepared: no
 select id::text as id, topic, extract(epoch from created_at) * 1000 as at_ms
-from (select id, topic, created_at from :schema.outbox order by lane, seq limit :pendingMax::int) front
+from (
+  (select id, topic, created_at from :schema.outbox order by lane, seq limit :pendingMax::int)
+  union all
+  (select id, topic, created_at from :schema.outbox_kept order by lane, seq limit :pendingMax::int)
+) front
 where id = any(:ids::uuid[]);
 
 -- name: find.more_pending
 -- prepared: no
-select lane from :schema.outbox order by lane, seq offset :pendingMax::int limit 1;
+(select lane from :schema.outbox order by lane, seq offset :pendingMax::int limit 1)
+union all
+(select lane from :schema.outbox_kept order by lane, seq offset :pendingMax::int limit 1);
 
 -- name: find.parked
 -- prepared: no
