@@ -129,7 +129,7 @@ describe.skipIf(amqpUrl === null)('on RabbitMQ', () => {
     return queue
   }
 
-  test('R60: the deliveries that two processes hold are added up', async () => {
+  test('the deliveries that two processes hold are added up', async () => {
     const [[store], queue, slow] = [await onPostgres(), await queueWith(10), new Latch()]
     const processes = [onceOn(store), onceOn(store)] as const
     onTestFinished(() => slow.open())
