@@ -12,6 +12,7 @@
  */
 
 import type { Act } from './act.ts'
+import type { CaptureStore, Slot } from './capture.ts'
 import type { PurgeBatch, Purged } from './retention.ts'
 
 /** One message on its way into the outbox table, in the transaction of the work that made it. */
@@ -24,12 +25,14 @@ export interface OutboxRow {
   /** The payload as text, exactly as it goes on the wire (base64 or encrypted when `encoding` says so). */
   readonly payload: string
   /** A store keeps it unchanged. With the prefix, the relay deletes the row before it publishes the message. */
-  readonly encoding: `${'' | 'at-most-once:'}${'text' | 'base64'}` | 'encrypted'
+  readonly encoding: `${'' | 'at-most-once:'}${'text' | 'base64'}` | 'encrypted' | 'tombstone'
   readonly contentType: string
   /** JSON object of string headers. */
   readonly headers: string
   /** Set on all rows of a transaction or on none: they are read from the log, so the store deletes them at once. */
   readonly isCaptured?: true | undefined
+  /** @internal With `isCaptured`. A store that has `capture` keeps a copy if this slot cannot get the row. */
+  readonly slot?: Slot | undefined
 }
 
 /** A row as the relay reads it. Nothing is parsed yet: a row that cannot be decoded must not stop the others (B45). */
@@ -252,6 +255,8 @@ export interface OutboxStore {
    * @param slot - The reader's name in the database, if it is known.
    */
   captureGap?(slot: string | undefined): Promise<string | undefined>
+  /** @internal */
+  readonly capture?: CaptureStore | undefined
 
   /** Lanes that exist, and lanes that rows were written for. */
   lanes(): Promise<readonly LaneView[]>

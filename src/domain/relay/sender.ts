@@ -95,11 +95,11 @@ export class Sender {
   /** Runs for every message, so it wakes the lane only if there is a batch to settle or room for one to send. */
   #confirmed(): void {
     const { window, outage, wake } = this.#parts
-    const { confirmed, flights, hasAside, awaitsAnswer } = window
+    const { confirmed, flights, verdicts, awaitsAnswer } = window
     const { batchMax, windowMax, strictOrder } = this.#settings
     outage.confirmed()
     const hasRoom = flights === windowMax - batchMax || awaitsAnswer || strictOrder
-    if (flights === 0 || confirmed === batchMax || hasAside || hasRoom) wake.ring()
+    if (flights === 0 || confirmed === batchMax || verdicts.hasAside || hasRoom) wake.ring()
   }
 
   /** The store counts the row before it is sent, so a row that crashes its relay is found and no other is blamed (I15, SC38). */
@@ -142,7 +142,7 @@ export function toOutgoing(row: PendingRow): OutgoingMessage | string {
   if (payload === undefined) return `payload encoding "${row.encoding.slice(0, 32)}" is not known to this release`
   const headers = row.headers === '{}' ? NO_HEADERS : parseHeaders(row.headers)
   if (headers === undefined) return 'headers are not a JSON object of strings'
-  const message = {
+  const plain = {
     id: row.id,
     topic: row.topic,
     orderingKey: row.orderingKey,
@@ -151,12 +151,13 @@ export function toOutgoing(row: PendingRow): OutgoingMessage | string {
     headers,
     createdAtMs: row.createdAtMs,
   }
+  const message = row.encoding === 'tombstone' ? { ...plain, tombstone: true } : plain
   const { 'eo-reply-to': replyTo, 'eo-correlation-id': correlationId } = headers
   return replyTo === undefined && correlationId === undefined ? message : { ...message, replyTo, correlationId }
 }
 
 function decodePayload(row: PendingRow): string | Uint8Array | undefined {
-  if (row.encoding === 'text') return row.payload
+  if (row.encoding === 'text' || row.encoding === 'tombstone') return row.payload
   return row.encoding === 'base64' ? Buffer.from(row.payload, 'base64') : undefined
 }
 
