@@ -44,7 +44,7 @@ const TROUBLES: Readonly<Record<StandstillState | FindingState, string>> = {
   'queue-unread': 'Queues without a consumer',
   'queue-stalled': 'Partitions that do not move',
   'queue-shared': 'Consumers that share a queue',
-  'records-skipped': 'Records that were deleted unread',
+  'records-skipped': 'Records that a consumer has missed',
   'dead-letters': 'Dead letters',
 }
 

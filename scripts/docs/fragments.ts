@@ -32,6 +32,11 @@ declare class PrismaClient {
 }
 declare const prisma: PrismaClient, data: object
 const confirmation = once.define('order.confirm', { handler: async () => {} })`,
+  'docs/integrations/kafka.md': `
+import { type KafkaClient, kafkaTopic } from 'effectively-once/kafka'
+declare const client: KafkaClient, registry: { decode(bytes: Buffer): Promise<unknown> }, handle: () => void`,
+  'docs/integrations/event-hubs.md': `
+declare const source: import('effectively-once').Source, handle: () => void`,
   'docs/reference/messages.md': `
 import { unprocessable } from 'effectively-once'
 declare const registry: { typeOf(schemaId: number): Promise<{ fromBuffer(bytes: Buffer): unknown }> }`,

@@ -6,10 +6,16 @@ const TESTS = 'test/adapters/brokers/kafka/shape.test.ts'
 export const kafkaMutants: readonly Mutant[] = [
   ...inFile('src/adapters/brokers/kafka/partition.ts', {
     'kafka-commits-past-a-hole': [
-      'const [position = this.#next] = this.#open',
+      'const [position = Number(this.backlog.first?.offset ?? this.#next)] = this.#open',
       'const position = this.#next',
       TESTS,
       'R31: the position never passes an unacknowledged record, and crosses gaps',
+    ],
+    'kafka-commits-past-its-backlog': [
+      'Number(this.backlog.first?.offset ?? this.#next)',
+      'this.#next',
+      TESTS,
+      'R31: the position never passes a record that is fetched and not delivered',
     ],
     'kafka-outruns-its-suspects': [
       'this.#uncommitted.length < this.#prefetch',

@@ -168,8 +168,15 @@ export interface SubscriptionOptions {
    * position, so mark the part's first deliveries, up to `prefetch`, as `redelivered`. It never rejects.
    */
   readonly onPart?: ((part: string, position: string) => Promise<boolean>) | undefined
-  /** @internal The broker has deleted up to `count` messages before they were read. `warning` says which, and the next step. */
-  readonly onSkipped?: ((count: number, warning: string) => void) | undefined
+  /**
+   * @internal The consumer has missed about `count` messages. `warning` says which, and the next step. Resolves when that is stored
+   * for `list`, and rejects during an outage of the store.
+   */
+  readonly onSkipped?: ((count: number, warning: string) => Promise<void>) | undefined
+  /** @internal Returns the JSON that is stored under this name. The first call of all processes stores the result of `make`. */
+  readonly storedOnce?: (<Value>(name: string, make: () => Promise<Value>) => Promise<Value>) | undefined
+  /** @internal The consumer has `identify`, so two deliveries with one `messageId` may be two messages. */
+  readonly identifies?: boolean | undefined
 }
 
 export interface Subscription {
@@ -222,6 +229,8 @@ export interface Source {
   readonly places?: readonly string[] | undefined
   /** @internal It cannot mark a message as `redelivered`, so `eager` is true by default. */
   readonly isLog?: boolean | undefined
+  /** @internal A healthy `subscribe` may take this long, so the consumer does not warn before. */
+  readonly silentStartMs?: number | undefined
   /** Subscribes; resolves when deliveries can arrive. Connects again automatically after a failure. */
   subscribe(options: SubscriptionOptions, signal: AbortSignal): Promise<Subscription>
   /** True for a queue that exists to keep the order of each key, such as a FIFO queue. `orderBy` is then true by default. */

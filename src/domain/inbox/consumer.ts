@@ -25,12 +25,13 @@ import { bounded, lookAgainMs, pause } from '../../shared/waiting.ts'
 import { ConnectionTrouble, quoted, type Reporters, reportersOf } from '../standstill/connection-trouble.ts'
 import { isAmong, pausesIn } from '../standstill/pauses.ts'
 import { keepLooking, watched, watchOldest } from '../transaction/watching.ts'
+import { isTrouble } from './apply/attempt.ts'
 import { Acks } from './dispatch/acks.ts'
+import { Arrivals } from './dispatch/arrivals.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import { Poller } from './dispatch/poller.ts'
 import type { ConsumerReport } from './events.ts'
 import { kindOfError } from './fallback/message-events.ts'
-import { examine } from './message/envelope.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { probeStore, readableRows } from './store-checks.ts'
@@ -53,6 +54,7 @@ export class ConsumerShell<Tx> implements Consumer {
   readonly #dispatcher: Dispatcher<Tx>
   readonly #poller: Poller
   readonly #acks: Acks
+  readonly #arrivals: Arrivals
   readonly #takeovers: Takeovers<Tx> | undefined
   readonly #onEventFailed: (error: unknown) => void
   readonly #events: EventStream
@@ -104,6 +106,11 @@ export class ConsumerShell<Tx> implements Consumer {
         !this.#loop.signal.aborted &&
         !this.#isPaused &&
         (whenMismatch === 'quarantine' || this.#subscription !== undefined),
+    })
+    this.#arrivals = new Arrivals(this.#settings, {
+      signal: this.#loop.signal,
+      add: (examined) => this.#dispatcher.add(examined),
+      notDecoded: ({ type, topic }, error) => this.#trouble.notIdentified(type ?? topic, error),
     })
     this.#poller = new Poller(settings, {
       store: host.store,
@@ -163,10 +170,12 @@ export class ConsumerShell<Tx> implements Consumer {
     const options: SubscriptionOptions = {
       prefetch,
       startsPaused: this.#isPaused,
-      onDelivery: (delivery) => this.#dispatcher.add(examine(delivery, this.#settings)),
+      onDelivery: (delivery) => this.#arrivals.add(delivery),
       onLost: (deliveries) => this.#onLost(deliveries),
       onPart: this.#takeovers?.isSuspected.bind(this.#takeovers),
       onSkipped: (count, warning) => this.#onSkipped(count, warning),
+      storedOnce: this.#takeovers?.storedOnce.bind(this.#takeovers),
+      identifies: this.#settings.identify !== undefined,
       onState: (state) => {
         // The signal of `start` no longer counts after the start.
         const isEnding = (this.#subscription === undefined ? signal : this.#loop.signal).aborted
@@ -175,9 +184,10 @@ export class ConsumerShell<Tx> implements Consumer {
         this.#onBrokerState(state)
       },
     }
-    const subscription = await watched(source.subscribe(options, signal), () => {
+    const onSlow = () => {
       if (this.#state !== 'disconnected') this.#connections.brokerIsSilent(this.#cannotRead())
-    })
+    }
+    const subscription = await watched(source.subscribe(options, signal), onSlow, source.silentStartMs)
     if (whenMismatch === 'quarantine' || subscription.reject !== undefined) return subscription
     await closeSubscription(subscription)
     this.#dispatcher.clear()
@@ -185,17 +195,21 @@ export class ConsumerShell<Tx> implements Consumer {
   }
 
   #onLost(deliveries: readonly Delivery[]): void {
-    const { finished, started } = this.#dispatcher.lose(deliveries)
+    const { finished, started } = this.#dispatcher.lose(this.#arrivals.lose(deliveries))
     const count = deliveries.length - finished.size
     if (count > 0) this.#emit({ event: 'lost', consumer: this.#settings.consumer, count, started })
     // A consumer that stops has also let go of the messages that it did not start.
     if (!this.#loop.signal.aborted) this.#acks.lose(finished)
   }
 
-  #onSkipped(count: number, warning: string): void {
+  async #onSkipped(count: number, warning: string): Promise<void> {
     this.#skipped = warning
     this.#events.tally.add('consumer', this.#settings.consumer, 'skipped', count)
     this.#trouble.skipped(warning)
+    await this.#engine?.rows.writeCounts().catch((error: unknown) => {
+      // A row that the store always refuses must not stop the consumer.
+      if (isTrouble(error)) throw error
+    })
   }
 
   async drain(options?: ConsumerDrainOptions | AbortSignal): Promise<void> {
@@ -207,7 +221,8 @@ export class ConsumerShell<Tx> implements Consumer {
       const claimed = await this.#poller.claimNow()
       await pause(claimed === undefined ? Math.max(quietMs, DRAIN_PAUSE_MS) : quietMs, signal)
       signal?.throwIfAborted()
-      if (claimed === 0 && this.#isIdle() && before === this.#dispatcher.load().settled) return
+      const hasArrivals = this.#arrivals.size > 0 && !this.#isPaused
+      if (claimed === 0 && !hasArrivals && this.#isIdle() && before === this.#dispatcher.load().settled) return
     }
   }
 
@@ -250,7 +265,7 @@ export class ConsumerShell<Tx> implements Consumer {
       reason: this.#reason,
       cause: this.#cause,
       warning: this.#skipped ?? this.#warning,
-      queued,
+      queued: queued + this.#arrivals.size,
       running,
       idleMs: lastSettledMs === undefined ? undefined : performance.now() - lastSettledMs,
     }

@@ -162,6 +162,13 @@ export class ConsumerTrouble {
     this.#reporters.always.trouble('records-skipped', `${subject} has missed messages. ${warning}`, subject)
   }
 
+  /** Its id is in the body, so the message has no event. */
+  notIdentified(type: string, error: unknown): void {
+    const failed = `${this.#part.subject} cannot decode a message of type ${quoted(type)} to find its id, and keeps trying`
+    const message = `${failed}: ${causeOf(error)}. All later messages wait. Check the schema registry`
+    this.#reporters.always.trouble(this.#part.failedCode, message, failed, { error })
+  }
+
   sharesWith(other: string, place: string): void {
     const cause = `${this.#part.subject} and consumer ${quoted(other)} both read ${quoted(place)}, so each gets only some of its messages`
     const step = 'Give each name its own queue or group. If they are instances of one consumer, give them one name'

@@ -49,6 +49,13 @@ export class RowTimer {
     return this.#writing
   }
 
+  /** Resolves when a row has all counts up to this call. @throws The error of the store. */
+  async writeCounts(): Promise<void> {
+    this.start()
+    await this.#writing
+    await untraced(() => this.#write())
+  }
+
   async #write(): Promise<void> {
     const running = this.#running
     if (running === undefined) return

@@ -4,8 +4,9 @@ import avro from 'avsc'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import type { Delivery } from '../../../src/contracts/broker/contract.ts'
 import { isOutage } from '../../../src/domain/inbox/fallback/outage.ts'
+import { type EnvelopeSettings, examine } from '../../../src/domain/inbox/message/envelope.ts'
 import { DeliveredMessage } from '../../../src/domain/inbox/message/message.ts'
-import { createOnce, type Decode, type Handler, unprocessable } from '../../../src/index.ts'
+import { createOnce, type Decode, type Handler, type Identify, unprocessable } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { delivered } from '../../support/scenes/delivered.ts'
@@ -82,6 +83,58 @@ test('a listener waits for a registry, and an inbox returns its error to the hos
   expect(bodies).toMatchObject([{ cents: 1 }, { cents: 1 }])
 })
 
+describe('an id in the body', () => {
+  const identify: Identify = (_, body) => `cents-${(body() as { cents: number }).cents}`
+  const idOf = (parts: Partial<Delivery>, own: Partial<EnvelopeSettings>) => {
+    const unset = { typeOf: undefined, contentOf: undefined, orderBy: undefined }
+    const settings = { consumer: 'a', decode: 'json', inflatedBytesMax: 999, identify, ...unset, ...own } as const
+    const examined = examine(delivered({ messageId: 'native', ...parts }), settings)
+    return 'reason' in examined ? `${examined.reason}: ${examined.error}` : examined.mark.messageId
+  }
+  const body = payment(7).payload
+
+  test('identify gets the result of decode', () => {
+    expect(idOf({ body }, { decode: fromAvro })).toBe('cents-7')
+    expect(idOf({ body: BAD }, { decode: fromAvro })).toMatch(/^undecodable: .*decode failed/)
+  })
+
+  test('a message keeps the id that it had while identify got only JSON', () => {
+    expect(idOf({ body: Buffer.from('{"cents":1}') }, { decode: () => ({ cents: 2 }) })).toBe('cents-1')
+    const forgiving: Identify = (...given) => {
+      try {
+        return identify(...given)
+      } catch {
+        return undefined
+      }
+    }
+    expect(idOf({ body }, { decode: fromAvro, identify: forgiving })).toBe('native')
+  })
+
+  test('a tombstone gets its usual id if identify reads a field of it', () => {
+    expect(idOf({ body: Buffer.of(), contentType: undefined }, {})).toBe('native')
+    expect(idOf({ body: Buffer.from('null') }, {})).toMatch(/^no-identity/)
+  })
+
+  test('an identify that returns a promise is named as the cause', () => {
+    expect(idOf({}, { identify: (() => Promise.reject(new Error('late'))) as never })).toMatch(
+      /must not return a promise/,
+    )
+  })
+
+  test('an inbox throws an outage of the registry, and then applies the message once', async () => {
+    const outage = new TypeError('fetch failed')
+    const answers = [outage]
+    const decode: Decode = async (...given) => {
+      for (const error of answers.splice(0)) throw error
+      return fromAvro(...given)
+    }
+    const inbox = createOnce({ store: memory(), quiet: true }).inbox({ name: 'billing', decode, identify, handle() {} })
+    await expect(inbox.receive({ body })).rejects.toBe(outage)
+    const receipts = await inbox.receiveAll([{ body }, { body }])
+    expect(receipts.map(({ outcome }) => outcome)).toEqual(['applied', 'duplicate'])
+  })
+})
+
 describe.each(Object.entries(STORES))('on %s', (_, harness) => {
   let scene: Scene
   let paid: number[]
@@ -94,6 +147,23 @@ describe.each(Object.entries(STORES))('on %s', (_, harness) => {
   const centsOf = ({ body }: { readonly body: unknown }) => (body as { cents: number }).cents
   const handle: Handler<unknown> = ({ message }) => paid.push(centsOf(message))
   const quarantined = () => scene.inbox.listQuarantine({ limit: 10 })
+
+  test('messages with an id in the body wait for the registry in their order, and a bad one is quarantined', async () => {
+    let refusals = 0
+    const decode: Decode = async (bytes, message) => {
+      const body = fromAvro(bytes, message) as { cents: number }
+      // More than a rejection gets that is no outage.
+      if (body.cents === 1 && ++refusals <= 6) throw new TypeError('fetch failed')
+      return body
+    }
+    const identify: Identify = (_, body) => `cents-${centsOf({ body: body() })}`
+    await scene.publish(payment(1), payment(2), { id: 'bad', payload: BAD }, { ...payment(2), id: 'again' }, payment(3))
+    const consumer = await scene.consume({ decode, identify, handle, orderBy: true, attemptsMax: 1 })
+    await eventually('the registry is asked', () => refusals > 0)
+    await consumer.drain({ quietMs: 0 })
+    expect(paid).toEqual([1, 2, 3])
+    expect((await quarantined()).map(({ reason }) => reason)).toEqual(['undecodable'])
+  })
 
   test('Avro is applied once and compared by its bytes, and a bad body is quarantined without its content', async () => {
     const decode: Decode = (bytes, message) => {

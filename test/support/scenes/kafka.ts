@@ -61,7 +61,9 @@ export interface KafkaScene {
   offsetsInLog(): Promise<number[]>
   /** Adds messages `{ n }` to the outbox, numbered from 0 on. */
   add(count: number, membersOf?: (n: number) => object): Promise<void>
-  produce(messages: Message[], compression?: number): Promise<void>
+  produce(messages: Message[], compression?: number, topic?: string): Promise<void>
+  /** The largest count of skipped records in the stored rows of processes. */
+  skipped(): Promise<number>
   relay(more?: Partial<RelayOptions>): Promise<{ readonly events: RelayEvent[] }>
   /** Not started. */
   consumer(
@@ -159,11 +161,16 @@ export async function kafkaScene(
       })
     },
 
-    async produce(messages, compression = 0) {
+    async produce(messages, compression = 0, to = topic) {
       const producer = plain.producer({ createPartitioner: Partitioners.DefaultPartitioner })
       await producer.connect()
-      await producer.send({ topic, messages, compression })
+      await producer.send({ topic: to, messages, compression })
       await producer.disconnect()
+    },
+
+    async skipped() {
+      const rows = await once.admin.processes({ historyMs: 3_600_000 })
+      return Math.max(0, ...rows.flatMap(({ parts }) => parts.map(({ counts }) => counts['skipped'] ?? 0)))
     },
 
     async relay(more = {}) {

@@ -79,15 +79,16 @@ async function optional<Answer>(ask: () => Promise<Answer>): Promise<Answer | un
 }
 
 /** The clients take no signal, so after an abort the work ends by itself and then closes its connection. */
-function withAdmin<Result>(
+export function withAdmin<Result>(
   { dialect }: SourceSettings,
   signal: AbortSignal,
   work: (admin: Admin) => Promise<Result>,
+  ends?: 'stable',
 ): Promise<Result> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted()
     const abort = () => reject(signal.reason as Error)
-    const admin = dialect.admin()
+    const admin = dialect.admin(ends, signal)
     signal.addEventListener('abort', abort)
     void admin
       .connect()

@@ -44,6 +44,11 @@ export interface TopicPartition {
   readonly partition: number
 }
 
+export interface TopicPartitions {
+  readonly topic: string
+  readonly partitions: number[]
+}
+
 export interface Batch extends TopicPartition {
   readonly messages: readonly IncomingRecord[]
 }
@@ -56,6 +61,8 @@ export interface Position extends TopicPartition {
 export interface Admin extends Connectable {
   fetchTopicMetadata(options: { topics: string[] }): Promise<unknown>
   fetchTopicOffsets(topic: string): Promise<{ partition: number; low: string; high: string }[]>
+  /** The first offset with this time or a later one, or the end. */
+  fetchTopicOffsetsByTimestamp(topic: string, timestamp: number): Promise<{ partition: number; offset: string }[]>
   fetchOffsets(options: {
     groupId: string
     topics: string[]
@@ -78,6 +85,11 @@ export interface Member {
   /** Resolves at the first assignment. */
   join(): Promise<void>
   commit(positions: Position[]): Promise<void>
+  /** Only during `take` of that partition: the client goes on at this position. */
+  seek(position: Position): void
+  /** As `seek` to the end of the batch, but the client fetches the partition only after `resume`. */
+  pause(position: Position): void
+  resume(partition: TopicPartition): void
   leave(): Promise<void>
 }
 
@@ -87,23 +99,29 @@ export interface Membership {
   readonly sessionTimeoutMs: number
   readonly prefetch: number
   readonly session: Session
-  /** The client reads each of these from its committed offset on. */
-  assigned(partitions: readonly TopicPartition[]): void
+  /** The client reads each of these from its committed offset on. A client that never calls `deleted` names that offset. */
+  assigned(partitions: readonly (TopicPartition & { readonly offset?: string | undefined })[]): void
   /** Default: all. Resolves after a last attempt to commit. */
   revoked(partitions?: readonly TopicPartition[]): Promise<void>
-  /** Resolves when the consumer has got all records, or the partition is gone. Call it for one batch at a time. */
-  take(batch: Batch): Promise<void>
-  /** The partition has no more records before this position, only markers of transactions or aborted records. */
-  passed(position: Position): void
+  /**
+   * Resolves when the reader has room for another batch. Call it for one batch at a time.
+   *
+   * @param low - The oldest offset that the partition has, from a client that never calls `deleted`.
+   */
+  take(batch: Batch, low?: number): Promise<void>
+  /** The partition has no more records before this position, only markers of transactions or aborted records. Never rejects. */
+  passed(position: Position, low?: number): Promise<void>
+  /** The client has asked for this position, and goes on at `low` afterwards. Rejects if it must not. */
+  readonly deleted: (position: Position, low: number) => Promise<void>
 }
 
 export interface Dialect {
   /** As `sendsOnce` of the kit's sender. */
   readonly sendsOnce: boolean
-  /** Its members call `passed`. Otherwise a group stays before the marker at the end of a partition. */
-  readonly passesMarkers: boolean
-  admin(): Admin
-  producer(limits: { readonly timeoutMs: number; readonly recordBytesMax: number }): Producer
+  /** With `stable`, a partition ends before its first open transaction. After `signal` aborts, no answer is needed. */
+  admin(ends?: 'stable', signal?: AbortSignal): Admin
+  /** `signal` aborts when the connection is given up. */
+  producer(limits: { readonly timeoutMs: number; readonly recordBytesMax: number }, signal: AbortSignal): Producer
   member(membership: Membership): Member
 }
 

@@ -6,7 +6,9 @@
 
 import { Gate } from '../../../contracts/broker/gate.ts'
 import { bounded, pause } from '../../../shared/waiting.ts'
+import { within } from '../kit/within.ts'
 import {
+  type Admin,
   type Batch,
   type Connectable,
   type Dialect,
@@ -19,7 +21,10 @@ import {
   type NativeClient,
   type Position,
   type TopicPartition,
+  type TopicPartitions,
 } from './client.ts'
+import { Native, type NativeConsumer } from './confluent-native.ts'
+import { Calls, inTurn } from './confluent-threads.ts'
 import { kafkaReason } from './trouble.ts'
 
 interface ConfluentConsumer extends Connectable {
@@ -27,7 +32,19 @@ interface ConfluentConsumer extends Connectable {
   run(options: { eachBatch(payload: { readonly batch: Batch }): Promise<void> }): Promise<void>
   commitOffsets(positions: Position[]): Promise<void>
   committed(partitions: TopicPartition[], timeoutMs: number): Promise<unknown>
-  _getInternalClient?(): { consume?(count: number, done: (error: unknown, records: unknown) => void): void } | null
+  seek(position: Position): void
+  pause(topics: TopicPartitions[]): unknown
+  resume(topics: TopicPartitions[]): void
+  _getInternalClient?(): NativeConsumer | null
+}
+
+interface ConfluentAdmin extends Admin {
+  fetchTopicOffsets(topic: string, options?: object): ReturnType<Admin['fetchTopicOffsets']>
+  fetchTopicOffsetsByTimestamp(
+    topic: string,
+    timestamp: number,
+    options?: object,
+  ): ReturnType<Admin['fetchTopicOffsetsByTimestamp']>
 }
 
 /** librdkafka's ERR__ASSIGN_PARTITIONS. */
@@ -39,6 +56,9 @@ const CACHE_EXPIRY_MS = 1_800_000
 const CACHE_MS = 200
 /** librdkafka only logs an outage. */
 const PROBE_MS = 10_000
+/** The probe may wait this long for its turn, behind calls to the same cluster. */
+const PROBE_TURN_MS = 30_000
+const READ_COMMITTED = 1
 const RECORD_OVERHEAD_BYTES = 1_000
 /** The link tries again, and shows the error in the meantime. */
 const CONNECT_ONCE = { kafkaJS: { retry: { retries: 0 } } }
@@ -47,9 +67,8 @@ export function confluentDialect(given: KafkaClient): Dialect {
   const client = given as NativeClient<ConfluentConsumer>
   return {
     sendsOnce: false,
-    passesMarkers: false,
-    admin: () => client.admin({}),
-    producer({ timeoutMs, recordBytesMax }) {
+    admin: (ends, signal) => adminOf(client, ends === 'stable' ? { isolationLevel: READ_COMMITTED } : {}, signal),
+    producer({ timeoutMs, recordBytesMax }, signal) {
       // librdkafka's own names win over those in `kafkaJS`, also if the user has set either on the `Kafka` object.
       const producer = client.producer({
         ...CONNECT_ONCE,
@@ -64,8 +83,8 @@ export function confluentDialect(given: KafkaClient): Dialect {
         'topic.metadata.refresh.interval.ms': METADATA_AGE_MS,
       })
       return {
-        connect: () => producer.connect(),
-        disconnect: () => producer.disconnect(),
+        connect: () => inTurn(client, () => producer.connect(), signal),
+        disconnect: () => inTurn(client, () => producer.disconnect()),
         // The client writes into the records that it gets.
         send: (topic, records) => producer.send({ topic, messages: records.map((record) => ({ ...record })) }),
       }
@@ -74,11 +93,33 @@ export function confluentDialect(given: KafkaClient): Dialect {
   }
 }
 
+/** Its `connect` and `disconnect` use no thread of the pool. The client writes into the options that it gets. */
+function adminOf(client: NativeClient<ConfluentConsumer>, options: object, signal: AbortSignal | undefined): Admin {
+  const admin: ConfluentAdmin = client.admin({})
+  const calls = new Calls(client)
+  const run = <Result>(call: () => Promise<Result>) => calls.run(call, signal)
+  return {
+    connect: () => admin.connect(),
+    disconnect: () => calls.close(() => admin.disconnect()),
+    fetchTopicMetadata: (asked) => run(() => admin.fetchTopicMetadata(asked)),
+    fetchTopicOffsets: (topic) => run(() => admin.fetchTopicOffsets(topic, { ...options })),
+    fetchTopicOffsetsByTimestamp: (topic, ms) =>
+      run(() => admin.fetchTopicOffsetsByTimestamp(topic, ms, { ...options })),
+    fetchOffsets: (asked) => run(() => admin.fetchOffsets(asked)),
+    describeGroups: (groups) => run(() => admin.describeGroups(groups)),
+  }
+}
+
 function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membership): Member {
   const { topics, group, sessionTimeoutMs, prefetch, session } = membership
   const joining = new Gate()
+  const calls = new Calls(client)
+  const native = new Native(membership)
+  const leaving = new AbortController()
+  const asking = AbortSignal.any([session.signal, leaving.signal])
   let hasJoined = false
-  const consumer = client.consumer({
+  const lose = (error: unknown) => void session.lose(kafkaReason(error))
+  const consumer: ConfluentConsumer = client.consumer({
     ...CONNECT_ONCE,
     'group.id': group,
     'group.protocol': 'classic',
@@ -91,58 +132,68 @@ function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membershi
     'isolation.level': 'read_committed',
     'auto.offset.reset': 'earliest',
     'enable.auto.commit': false,
+    'enable.partition.eof': true,
     'js.consumer.max.batch.size': prefetch,
     'js.consumer.max.cache.size.per.worker.ms': CACHE_MS,
-    // The default keeps 64 MB in memory, and waits a second when that is full.
-    'queued.max.messages.kbytes': 16_384,
+    // The default keeps 64 MB in memory, and waits a second when that is full. A pause throws a partition's share away.
+    'queued.max.messages.kbytes': 2_048,
     'fetch.queue.backoff.ms': 10,
     async rebalance_cb({ code }: { readonly code: number }, partitions: readonly TopicPartition[]) {
       if (code !== ASSIGN) return await membership.revoked(partitions)
-      membership.assigned(partitions)
+      const positions = await withOffsets(adminOf(client, {}, asking), group, partitions).catch(lose)
+      if (positions === undefined) return
+      native.assigned(partitions)
+      membership.assigned(positions)
       hasJoined = true
       joining.wake()
     },
   })
   const eachBatch = async ({ batch }: { readonly batch: Batch }) => {
-    const taken = await bounded(membership.take(batch), TAKE_MS_MAX)
+    const taken = await bounded(membership.take(batch, native.lowOf(batch)), TAKE_MS_MAX)
     if (taken.kind === 'timeout') session.lose(`the consumer had no room for a batch within ${TAKE_MS_MAX} ms`)
+    native.taken(batch)
   }
-  let probing: Promise<void> | undefined
   const probe = async () => {
     const partitions = topics.slice(0, 1).map((topic) => ({ topic, partition: 0 }))
+    const limitMs = sessionTimeoutMs + PROBE_TURN_MS
     for (await pause(PROBE_MS, session.signal); !session.signal.aborted; await pause(PROBE_MS, session.signal)) {
-      await consumer.committed(partitions, sessionTimeoutMs)
+      const answer = calls.run(() => consumer.committed(partitions, sessionTimeoutMs))
+      await within('no answer of Kafka', answer, limitMs, session.signal)
     }
   }
   return {
-    connect: () => consumer.connect(),
+    connect: () => calls.run(() => consumer.connect(), session.signal),
     async join() {
-      followErrors(consumer, membership)
+      native.follow(consumer._getInternalClient?.() ?? undefined)
       await consumer.subscribe({ topics: [...topics] })
       await consumer.run({ eachBatch })
       await joining.until(() => hasJoined, session.signal)
-      probing = probe().catch((error: unknown) => session.lose(kafkaReason(error)))
+      void probe().catch(lose)
     },
-    commit: (positions) => consumer.commitOffsets(positions),
-    async leave() {
-      // `disconnect` frees the native client, and takes no lock against a `committed` that still uses it.
-      await probing
-      await consumer.disconnect()
+    commit: (positions) => calls.run(() => consumer.commitOffsets(positions)),
+    seek: (position) => consumer.seek(position),
+    pause(position) {
+      consumer.pause([{ topic: position.topic, partitions: [position.partition] }])
+      // A pause empties the client's cache, and goes back to the start of the running batch.
+      consumer.seek(position)
+    },
+    resume: ({ topic, partition }) => consumer.resume([{ topic, partitions: [partition] }]),
+    leave() {
+      // `disconnect` waits for a rebalance, so the question of that rebalance must not wait for the next turn.
+      leaving.abort()
+      return calls.close(() => inTurn(client, () => consumer.disconnect()))
     },
   }
 }
 
-/**
- * The client only logs the errors of fetching and joining, such as a missing right, and then looks like an idle consumer. No public
- * member reports them. With a version that lacks this private one, they stay in its log.
- */
-function followErrors(consumer: ConfluentConsumer, { session }: Membership): void {
-  const native = consumer._getInternalClient?.()
-  const consume = native?.consume?.bind(native)
-  if (!native || consume === undefined) return
-  native.consume = (count, done) =>
-    consume(count, (error, records) => {
-      if (error) session.lose(kafkaReason(error))
-      done(error, records)
-    })
+/** The consumer's `committed` returns null for the offset 0, and its `dependentAdmin` copies a lock that may be held, and then hangs. */
+async function withOffsets(admin: Admin, groupId: string, partitions: readonly TopicPartition[]) {
+  if (partitions.length === 0) return []
+  await admin.connect()
+  const topics = [...new Set(partitions.map(({ topic }) => topic))]
+  const ofGroup = await admin.fetchOffsets({ groupId, topics }).finally(() => admin.disconnect())
+  return partitions.map(({ topic, partition }) => {
+    const committed = ofGroup.find((one) => one.topic === topic)?.partitions.find((one) => one.partition === partition)
+    return { topic, partition, offset: committed?.offset }
+  })
 }

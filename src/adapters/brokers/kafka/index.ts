@@ -14,6 +14,7 @@ import type { Dialect, KafkaClient } from './client.ts'
 import { confluentDialect } from './confluent.ts'
 import { kafkajsDialect } from './kafkajs.ts'
 import {
+  checkedStart,
   isTopic,
   KAFKA_OPTIONS,
   KAFKA_TOPIC_OPTIONS,
@@ -23,7 +24,7 @@ import {
 } from './options.ts'
 import { kafkaSender } from './sender.ts'
 import { Stalls } from './stalls.ts'
-import { subscribe } from './subscription.ts'
+import { SILENT_START_MS, subscribe } from './subscription.ts'
 import { advise } from './trouble.ts'
 
 export type { KafkaClient } from './client.ts'
@@ -52,7 +53,7 @@ export function kafka(client: KafkaClient, options: KafkaBrokerOptions): Broker 
 
 /**
  * Creates a source for a consumer: one topic or several, read as a member of a consumer group. A new group starts at the
- * oldest record.
+ * oldest record, or at `startAt`.
  *
  * @throws {TypeError} An option is missing, unknown or out of range.
  * @example
@@ -70,13 +71,14 @@ export function kafkaTopic(
     throw new TypeError(`kafkaTopic needs a topic or a list of them, each of ${TOPIC_RULE}`)
   }
   if (typeof checked.group !== 'string' || checked.group === '') throw new TypeError('kafkaTopic needs group, as text')
-  const settings = { ...checked, dialect, topics: names, name: names.join(',') }
-  const stalls = new Stalls(dialect.passesMarkers ? 0 : 1)
+  const settings = { ...checked, startAt: checkedStart(checked.startAt), dialect, topics: names, name: names.join(',') }
+  const stalls = new Stalls()
   return {
     name: settings.name,
     brokerName: 'kafka',
     places: names.map((topic) => `${topic} as group ${checked.group}`),
     isLog: true,
+    silentStartMs: SILENT_START_MS,
     advise,
     horizon: [{ name: `retention of topic "${settings.name}"`, ms: checked.topicRetentionMs ?? RETENTION_DEFAULT_MS }],
     subscribe: (given, signal) => subscribe(settings, given, signal),

@@ -6,14 +6,16 @@
  */
 
 import { pause } from '../../../shared/waiting.ts'
+import type { Membership, TopicPartition } from './client.ts'
 import { avoidSilentAddresses, type Seeded } from './kafkajs-addresses.ts'
-import { codeOf } from './trouble.ts'
+import { CODES, codeOf } from './trouble.ts'
 
 interface Cluster extends Seeded {
   committedOffsetsByGroup: Map<string, unknown>
   isolationLevel: number
   findBroker(options: unknown): Promise<Node>
   refreshMetadata(): Promise<void>
+  fetchTopicsOffset(topics: object[]): Promise<{ readonly partitions: readonly { readonly offset: string }[] }[]>
 }
 
 interface Node {
@@ -57,8 +59,15 @@ interface FetchedRecord {
 }
 
 /** kafkajs 1 has no pools of connections. */
-const CLUSTER_MEMBERS = ['committedOffsetsByGroup', 'findBroker', 'refreshMetadata', 'connectionPoolBuilder']
+const CLUSTER_MEMBERS = [
+  'committedOffsetsByGroup',
+  'findBroker',
+  'refreshMetadata',
+  'fetchTopicsOffset',
+  'connectionPoolBuilder',
+]
 const READ_UNCOMMITTED = 0
+const READ_COMMITTED = 1
 /** LEADER_NOT_AVAILABLE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH and UNKNOWN_LEADER_EPOCH. */
 const LEADER_MOVED: ReadonlySet<number | undefined> = new Set([5, 6, 74, 75])
 const LEADER_PAUSE_MS = 100
@@ -73,11 +82,12 @@ const EMPTY_BATCH_BYTES = 61
 export function mendedConsumer<Consumer>(
   client: { consumer(config: object): Consumer },
   config: object,
+  deleted: Membership['deleted'],
 ): { readonly consumer: Consumer; readonly isMended: boolean } {
   let isMended = false
   const mend = (cluster: Cluster) => {
     isMended = true
-    mendCluster(cluster)
+    mendCluster(cluster, deleted)
   }
   const consumer = withClusters(client, mend).consumer(config)
   return { consumer, isMended }
@@ -88,9 +98,9 @@ export function mendedProducer<Producer>(client: { producer(config: object): Pro
 }
 
 /** By default the end of a partition is the start of its first open transaction, so the records after that would be no lag. */
-export function mendedAdmin<Admin>(client: { admin(config: object): Admin }, config: object): Admin {
+export function mendedAdmin<Admin>(client: { admin(config: object): Admin }, config: object, isStable: boolean): Admin {
   const mend = (cluster: Cluster) => {
-    cluster.isolationLevel = READ_UNCOMMITTED
+    cluster.isolationLevel = isStable ? READ_COMMITTED : READ_UNCOMMITTED
   }
   return withClusters(client, mend).admin(config)
 }
@@ -109,20 +119,20 @@ function withClusters<Client extends object>(client: Client, mend: (cluster: Clu
   return Object.create(client, { [name]: { value } }) as Client
 }
 
-function mendCluster(cluster: Cluster): void {
+function mendCluster(cluster: Cluster, deleted: Membership['deleted']): void {
   // Consumers of one group and one `Kafka` object share this map. Each empties it when it joins, which crashes the others.
   cluster.committedOffsetsByGroup = new Map()
   const nodes = new WeakSet<Node>()
   const findBroker = cluster.findBroker.bind(cluster)
   cluster.findBroker = async (options) => {
     const node = await findBroker(options)
-    if (!nodes.has(node)) mendFetch(node, cluster)
+    if (!nodes.has(node)) mendFetch(node, cluster, deleted)
     nodes.add(node)
     return node
   }
 }
 
-function mendFetch(node: Node, cluster: Cluster): void {
+function mendFetch(node: Node, cluster: Cluster, deleted: Membership['deleted']): void {
   const fetch = node.fetch.bind(node)
   let probeAt = 0
   node.fetch = async (request) => {
@@ -135,6 +145,7 @@ function mendFetch(node: Node, cluster: Cluster): void {
       }
       return answer
     } catch (error) {
+      if (codeOf(error) === CODES.outOfRange) await reportDeleted(cluster, request, error as TopicPartition, deleted)
       // kafkajs would rebalance the whole group for each partition that gets another leader.
       if (!LEADER_MOVED.has(codeOf(error))) throw error
       await pause(LEADER_PAUSE_MS)
@@ -142,6 +153,21 @@ function mendFetch(node: Node, cluster: Cluster): void {
       return { responses: [] }
     }
   }
+}
+
+/** After this error kafkajs erases the group's offset, and only logs that. */
+async function reportDeleted(
+  cluster: Cluster,
+  request: FetchRequest,
+  { topic, partition }: TopicPartition,
+  deleted: Membership['deleted'],
+): Promise<void> {
+  const wanted = request.topics
+    .find((one) => one.topic === topic)
+    ?.partitions.find((one) => one.partition === partition)
+  if (wanted === undefined) return
+  const [oldest] = await cluster.fetchTopicsOffset([{ topic, partitions: [{ partition }], fromBeginning: true }])
+  await deleted({ topic, partition, offset: wanted.fetchOffset }, Number(oldest?.partitions[0]?.offset ?? 0))
 }
 
 /**

@@ -18,6 +18,7 @@ import {
   type NativeClient,
   type Position,
   type TopicPartition,
+  type TopicPartitions,
 } from './client.ts'
 import { mendedAdmin, mendedConsumer, mendedProducer } from './kafkajs-mends.ts'
 import { createPartitioner } from './partitioner.ts'
@@ -38,6 +39,9 @@ interface KafkajsConsumer extends Connectable {
   subscribe(options: object): Promise<void>
   run(options: { autoCommit: false; eachBatch(payload: BatchPayload): Promise<void> }): Promise<void>
   commitOffsets(positions: Position[]): Promise<void>
+  seek(position: Position): void
+  pause(topics: TopicPartitions[]): void
+  resume(topics: TopicPartitions[]): void
 }
 
 interface BatchPayload {
@@ -57,8 +61,7 @@ export function kafkajsDialect(given: KafkaClient): Dialect {
   const client = given as NativeClient<KafkajsConsumer>
   return {
     sendsOnce: true,
-    passesMarkers: true,
-    admin: () => mendedAdmin(client, { retry: { retries: 0 } }),
+    admin: (ends) => mendedAdmin(client, { retry: { retries: 0 } }, ends === 'stable'),
     producer({ timeoutMs }) {
       // After a lost answer the idempotent producer reuses sequence numbers, and Kafka confirms the next batch without storing it.
       const producer = mendedProducer(client, {
@@ -80,7 +83,7 @@ export function kafkajsDialect(given: KafkaClient): Dialect {
 
 function memberOf(client: NativeClient<KafkajsConsumer>, membership: Membership): Member {
   const { topics, group, sessionTimeoutMs, session } = membership
-  const { consumer, isMended } = mendedConsumer(client, {
+  const config = {
     groupId: group,
     sessionTimeout: sessionTimeoutMs,
     heartbeatInterval: heartbeatMs(sessionTimeoutMs),
@@ -91,7 +94,8 @@ function memberOf(client: NativeClient<KafkajsConsumer>, membership: Membership)
     allowAutoTopicCreation: false,
     readUncommitted: false,
     retry: MEMBER_RETRY,
-  })
+  }
+  const { consumer, isMended } = mendedConsumer(client, config, membership.deleted)
   if (!isMended) session.warn('client', NOT_MENDED)
   follow(consumer, membership)
 
@@ -116,6 +120,9 @@ function memberOf(client: NativeClient<KafkajsConsumer>, membership: Membership)
       await consumer.run({ autoCommit: false, eachBatch })
     },
     commit: (positions) => consumer.commitOffsets(positions),
+    seek: (position) => consumer.seek(position),
+    pause: ({ topic, partition }) => consumer.pause([{ topic, partitions: [partition] }]),
+    resume: ({ topic, partition }) => consumer.resume([{ topic, partitions: [partition] }]),
     leave: () => consumer.disconnect(),
   }
 }
@@ -153,7 +160,9 @@ function follow(consumer: KafkajsConsumer, membership: Membership): void {
     const assignment = Object.entries(payload.memberAssignment)
     membership.assigned(assignment.flatMap(([topic, numbers]) => numbers.map((partition) => ({ topic, partition }))))
   })
-  consumer.on('consumer.end_batch_process', ({ payload: { topic, partition, lastOffset } }) =>
-    membership.passed({ topic, partition, offset: String(Number(lastOffset) + 1) }),
+  consumer.on(
+    'consumer.end_batch_process',
+    ({ payload: { topic, partition, lastOffset } }) =>
+      void membership.passed({ topic, partition, offset: String(Number(lastOffset) + 1) }),
   )
 }

@@ -1,74 +1,50 @@
 /**
  * Losses: records that Kafka has deleted before the group read them. Both clients go on with the oldest record, and at most log it.
  *
- * Compaction and transactions leave gaps too, so a gap counts only if the partition now begins after its start.
+ * The group's offset is the only proof of a loss, so it must not move before the report is stored.
  *
  * @module
  */
 
-import { pause } from '../../../shared/waiting.ts'
-import type { Offsets } from './stalls.ts'
+import { bounded } from '../../../shared/waiting.ts'
+import type { Session } from '../kit/link.ts'
+import { kafkaReason } from './trouble.ts'
 
-/** A topic with transactions has a gap in most batches, and each question opens a connection. */
-const ASK_PAUSE_MS = 10_000
-
-/** The offsets from `from` on, and before `to`. */
-interface Gap {
-  readonly from: number
-  readonly to: number
-}
-
-export interface LossHost {
-  readonly group: string
-  readonly signal: AbortSignal
-  /** Never rejects. Undefined without an answer. */
-  ask(): Promise<readonly Offsets[] | undefined>
-  report(count: number, warning: string): void
-}
+/** kafkajs sends no heartbeat meanwhile. */
+const REPORT_MS = 15_000
 
 export class Losses {
-  readonly #host: LossHost
-  /** For each partition, the largest gap that is not checked yet. */
-  readonly #gaps: Map<string, Gap> = new Map()
-  #isChecking = false
+  readonly #group: string
+  readonly #session: Session
+  readonly #store: (count: number, warning: string) => Promise<void> | void
+  /** For each partition, the end of its last reported loss. */
+  readonly #reported: Map<string, number> = new Map()
+  #reporting: Promise<void> = Promise.resolve()
 
-  constructor(host: LossHost) {
-    this.#host = host
+  constructor(group: string, session: Session, store: (count: number, warning: string) => Promise<void> | void) {
+    this.#group = group
+    this.#session = session
+    this.#store = store
   }
 
-  /** Call it before the client reads the partitions, because kafkajs then resets their offsets. */
-  async checkCommitted(): Promise<void> {
-    for (const { part, offset, low } of (await this.#host.ask()) ?? []) {
-      if (offset >= 0 && offset < low) this.#report(part, { from: offset, to: low })
-    }
-  }
-
-  noteGap(part: string, from: number, to: number): void {
-    const known = this.#gaps.get(part)
-    if (known === undefined || to - from > known.to - known.from) this.#gaps.set(part, { from, to })
-    if (!this.#isChecking) void this.#keepChecking()
-  }
-
-  async #keepChecking(): Promise<void> {
-    const { signal } = this.#host
-    this.#isChecking = true
-    while (this.#gaps.size > 0 && !signal.aborted) {
-      const gaps = new Map(this.#gaps)
-      for (const { part, low } of (await this.#host.ask()) ?? []) {
-        const gap = gaps.get(part)
-        if (gap === undefined) continue
-        if (this.#gaps.get(part) === gap) this.#gaps.delete(part)
-        if (gap.from < low) this.#report(part, { from: gap.from, to: Math.min(gap.to, low) })
-      }
-      await pause(ASK_PAUSE_MS, signal)
-    }
-    this.#isChecking = false
-  }
-
-  #report(part: string, { from, to }: Gap): void {
-    this.#host.report(
-      to - from,
-      `Kafka has deleted offsets ${from} to ${to - 1} of ${part} before group "${this.#host.group}" committed them. Send their messages again, and raise retention.ms or retention.bytes of the topic`,
-    )
+  /**
+   * Reports the offsets from `start` on, and before `end`. Never rejects: if the report is not stored, the session ends, and the
+   * next one finds the loss again.
+   */
+  report(part: string, start: number, end: number): Promise<void> {
+    const from = Math.max(start, this.#reported.get(part) ?? 0)
+    if (start < 0 || from >= end) return this.#reporting
+    this.#reported.set(part, end)
+    const warning = `Kafka has deleted offsets ${from} to ${end - 1} of ${part} before group "${this.#group}" committed them. Send their messages again, and raise retention.ms or retention.bytes of the topic`
+    this.#reporting = this.#reporting
+      .then(async () => {
+        if (this.#session.signal.aborted) return
+        const answer = await bounded(Promise.resolve(this.#store(end - from, warning)), REPORT_MS)
+        if (answer.kind === 'timeout') throw new Error(`no answer within ${REPORT_MS} ms`)
+      })
+      .catch((error: unknown) =>
+        this.#session.lose(`cannot store the report of deleted records: ${kafkaReason(error)}`),
+      )
+    return this.#reporting
   }
 }

@@ -22,6 +22,11 @@ export interface KafkaTopicOptions {
   /** The consumer group. Use one for each `name` of a consumer, or each gets only a part of the records. */
   readonly group: string
   /**
+   * Where a new group begins: `now`, or a time in the past. The first start stores that place, and later ones keep it. A group that
+   * has offsets goes on at them. Default: the oldest record.
+   */
+  readonly startAt?: 'now' | Date | undefined
+  /**
    * A record without an id gets its topic, partition, offset and time as one. That recognises a redelivery, but not a message
    * that its producer has sent twice. Default false: such a record is quarantined.
    */
@@ -40,6 +45,8 @@ export interface SourceSettings {
   readonly name: string
   readonly topics: readonly string[]
   readonly group: string
+  /** A time is in milliseconds since 1970. */
+  readonly startAt: 'now' | number | undefined
   readonly idFromOffset: boolean
   readonly sessionTimeoutMs: number
   readonly topicRetentionMs: number | undefined
@@ -52,14 +59,21 @@ export const KAFKA_OPTIONS: OptionTable<KafkaBrokerOptions> = /* @__PURE__ */ ne
   recordBytesMax: integer(1_000, 100_000_000, 1_000_000),
 }))
 
-export const KAFKA_TOPIC_OPTIONS: OptionTable<KafkaTopicOptions, 'topicRetentionMs'> = /* @__PURE__ */ new OptionTable(
-  () => ({
+export const KAFKA_TOPIC_OPTIONS: OptionTable<KafkaTopicOptions, 'topicRetentionMs' | 'startAt'> =
+  /* @__PURE__ */ new OptionTable(() => ({
     group: AS_GIVEN,
+    startAt: AS_GIVEN,
     idFromOffset: boolean(false),
     sessionTimeoutMs: integer(1_000, 300_000, 30_000),
     topicRetentionMs: integer(0, YEARS_TEN_MS, undefined),
-  }),
-)
+  }))
+
+/** Kafka has no offset for a time that is still to come. */
+export function checkedStart(startAt: unknown): SourceSettings['startAt'] {
+  if (startAt === undefined || startAt === 'now') return startAt
+  if (startAt instanceof Date && startAt.getTime() >= 0 && startAt.getTime() <= Date.now()) return startAt.getTime()
+  throw new TypeError("startAt of kafkaTopic takes 'now', or a Date between 1970 and now")
+}
 
 export const TOPIC_RULE = '1 to 249 letters, digits, dots, hyphens and underscores'
 

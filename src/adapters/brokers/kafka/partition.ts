@@ -7,7 +7,8 @@
  * @module
  */
 
-import type { TopicPartition } from './client.ts'
+import { Backlog } from './backlog.ts'
+import type { IncomingRecord, TopicPartition } from './client.ts'
 
 /** How many times `prefetch` records a partition is read carefully after a crash. */
 const CAREFUL_WINDOWS = 100
@@ -19,6 +20,11 @@ export class Partition implements TopicPartition {
   readonly partition: number
   /** Set when the partition is revoked. */
   isGone = false
+  readonly backlog: Backlog = new Backlog()
+  /** Set while the client does not fetch it: the size of the backlog at which it goes on. */
+  resumeAtBytes: number | undefined
+  /** The group's offset when the partition was assigned; negative if that is unknown. */
+  readonly assignedAt: number
   #isStarted = false
   /** Delivered and not acknowledged, in ascending order. */
   readonly #open = new Set<number>()
@@ -30,7 +36,8 @@ export class Partition implements TopicPartition {
   /** Delivered while careful, and not yet committed. */
   #uncommitted: number[] = []
 
-  constructor({ topic, partition }: TopicPartition) {
+  constructor({ topic, partition }: TopicPartition, assignedAt = -1) {
+    this.assignedAt = assignedAt
     this.topic = topic
     this.partition = partition
   }
@@ -39,7 +46,12 @@ export class Partition implements TopicPartition {
     return this.#isStarted
   }
 
-  /** No record before this offset is expected any more. */
+  /** How many records are delivered and not acknowledged. */
+  get open(): number {
+    return this.#open.size
+  }
+
+  /** No record before this offset is expected from the client any more. */
   get next(): number {
     return this.#next
   }
@@ -58,7 +70,7 @@ export class Partition implements TopicPartition {
 
   /** The position to commit; undefined if Kafka has it. */
   get due(): number | undefined {
-    const [position = this.#next] = this.#open
+    const [position = Number(this.backlog.first?.offset ?? this.#next)] = this.#open
     return position > this.#committed ? position : undefined
   }
 
@@ -69,10 +81,15 @@ export class Partition implements TopicPartition {
     this.#carefulLeft = hasCrashed ? CAREFUL_WINDOWS * prefetch : 0
   }
 
+  fetched(records: readonly IncomingRecord[]): void {
+    this.backlog.add(records)
+    this.pass(Number(records.at(-1)?.offset ?? -1) + 1)
+  }
+
   /** @returns Whether the record may have crashed an earlier owner. */
   deliver(offset: number): boolean {
     this.#open.add(offset)
-    this.#next = offset + 1
+    this.pass(offset + 1)
     if (!this.isCareful) return false
     this.#uncommitted.push(offset)
     this.#carefulLeft -= 1

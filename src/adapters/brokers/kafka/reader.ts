@@ -1,21 +1,31 @@
 /**
- * Reader: one membership in a consumer group. It delivers the records of its partitions while the consumer has room, and commits
- * offsets after the acknowledgements. (R31)
+ * Reader: one membership in a consumer group. It takes the client's batches into the backlogs of their partitions, delivers from
+ * those in turns while the consumer has room, and commits offsets after the acknowledgements. (R31)
  *
  * @module
  */
 
-import type { Delivery, SubscriptionOptions } from '../../../contracts/broker/contract.ts'
-import type { Gate } from '../../../contracts/broker/gate.ts'
+import type { SubscriptionOptions } from '../../../contracts/broker/contract.ts'
+import { Gate } from '../../../contracts/broker/gate.ts'
 import { bounded, pause } from '../../../shared/waiting.ts'
 import type { Held } from '../kit/held.ts'
 import type { Session } from '../kit/link.ts'
 import { askOffsets } from './admin.ts'
-import type { Batch, Member, Position, TopicPartition } from './client.ts'
+import { BACKLOG_BYTES_MAX, backlogLimit, isWithinShare } from './backlog.ts'
+import {
+  type Batch,
+  FETCH_WAIT_MS,
+  type Member,
+  type Membership,
+  type Position,
+  type TopicPartition,
+} from './client.ts'
+import { Inherited } from './inherited.ts'
 import { Losses } from './losses.ts'
 import type { SourceSettings } from './options.ts'
 import { Partition, partName } from './partition.ts'
-import { deliveryOfRecord, hasInheritedHeaders } from './record.ts'
+import { deliveryOfRecord } from './record.ts'
+import { startOffsets } from './start.ts'
 import { CODES, codeOf, kafkaReason } from './trouble.ts'
 
 export interface Handle {
@@ -38,34 +48,51 @@ const LAST_COMMIT_TIMEOUT_MS = 2_000
 
 export class Reader {
   readonly member: Member
-  readonly losses: Losses
   readonly #settings: SourceSettings
   readonly #host: ReaderHost
   readonly #session: Session
   readonly #partitions = new Map<string, Partition>()
+  /** Those with a backlog. */
+  readonly #waiting = new Set<Partition>()
+  /** Woken when backlogs have become shorter. */
+  readonly #drained = new Gate()
+  readonly #losses: Losses
+  readonly #inherited: Inherited
+  #startOffsets: ReadonlyMap<string, number> = new Map()
   #isCommitting = false
-  #hasSeenInherited = false
 
   constructor(settings: SourceSettings, host: ReaderHost, session: Session) {
     this.#settings = settings
     this.#host = host
     this.#session = session
-    this.losses = new Losses({
-      group: settings.group,
-      signal: session.signal,
-      ask: () => askOffsets(settings, session.signal),
-      report: host.options.onSkipped ?? ((_, warning) => session.warn('deleted records', warning)),
-    })
+    const report = host.options.onSkipped ?? ((_: number, warning: string) => session.warn('deleted records', warning))
+    this.#losses = new Losses(settings.group, session, report)
+    this.#inherited = new Inherited(session, host.options)
     this.member = settings.dialect.member({
       ...settings,
       prefetch: host.options.prefetch,
       session,
       assigned: (partitions) => this.#assign(partitions),
       revoked: (partitions) => this.#revoke(partitions),
-      take: (batch) => this.#take(batch),
-      passed: (position) => this.#pass(position),
+      take: (batch, low) => this.#take(batch, low),
+      passed: (position, low) => this.#pass(position, low),
+      deleted: async (position, low) => {
+        await this.#losses.report(partName(position), Number(position.offset), low)
+        session.signal.throwIfAborted()
+      },
     })
     session.signal.addEventListener('abort', () => this.#drop([...this.#partitions.values()]))
+    void this.#keepDelivering().catch((error: unknown) => session.lose(kafkaReason(error)))
+  }
+
+  /** Call it before the member joins. */
+  async readOffsets(): Promise<void> {
+    const { signal } = this.#session
+    this.#startOffsets = await startOffsets(this.#settings, this.#host.options, signal)
+    for (const { part, offset, low } of (await askOffsets(this.#settings, signal)) ?? []) {
+      await this.#losses.report(part, offset, low)
+    }
+    signal.throwIfAborted()
   }
 
   commitSoon(): void {
@@ -79,60 +106,131 @@ export class Reader {
     await bounded(this.#commit(partitions), LAST_COMMIT_TIMEOUT_MS).catch(() => {})
   }
 
-  async #take(batch: Batch): Promise<void> {
-    const { held, room, options } = this.#host
+  // ---- from the client to the backlog
+
+  async #take(batch: Batch, low: number | undefined): Promise<void> {
     const part = partName(batch)
     const partition = this.#partitions.get(part)
-    const [first] = batch.messages
-    if (partition === undefined || first === undefined) return
+    if (partition === undefined || batch.messages.length === 0) return
+    const start = this.#startOf(partition)
+    const records = start === 0 ? batch.messages : batch.messages.filter(({ offset }) => Number(offset) >= start)
+    const [first] = records
+    if (first === undefined) {
+      partition.pass(start)
+      this.member.seek(positionOf(partition))
+      return this.commitSoon()
+    }
     if (Number(first.offset) < partition.next) {
       return this.#session.lose(
         `partition ${part} went back to offset ${first.offset}: it was truncated or created again`,
       )
     }
-    if (partition.next >= 0 && Number(first.offset) > partition.next)
-      this.losses.noteGap(part, partition.next, Number(first.offset))
-    const isReady = () =>
-      partition.isGone ||
-      (held.flow === 'running' && held.handles.size < options.prefetch && partition.hasRoom && this.#host.isOpen())
-    if (!partition.isStarted) {
-      await room.until(isReady)
-      if (partition.isGone) return
-      partition.start((await options.onPart?.(part, first.offset)) ?? false, options.prefetch)
-    }
-    const origin = { source: this.#settings.name, topic: batch.topic, part, idFromOffset: this.#settings.idFromOffset }
-    for (const record of batch.messages) {
-      while (!isReady()) await room.until(isReady)
-      if (partition.isGone) return
-      const offset = Number(record.offset)
-      const delivery = deliveryOfRecord(record, origin, partition.deliver(offset))
-      this.#warnIfInherited(delivery, batch.topic)
-      held.add(delivery, { partition, offset })
-    }
+    if (low !== undefined) await this.#checkGap(partition, Number(first.offset), low)
+    if (partition.isGone) return
+    partition.fetched(records)
+    this.#waiting.add(partition)
+    this.#host.room.wake()
+    await this.#limitBacklog(partition)
   }
 
-  #warnIfInherited(delivery: Delivery, topic: string): void {
-    if (this.#hasSeenInherited || !hasInheritedHeaders(delivery)) return
-    this.#hasSeenInherited = true
-    this.#session.warn(
-      'inherited headers',
-      `Records of topic "${topic}" have another key than their headers say, so a processor such as Kafka Streams has copied the headers. Its outputs for one input share an id, and all but one count as duplicates. Remove the eo- headers in that processor and give each output an id, or set identify.`,
-    )
-  }
-
-  #pass(position: Position): void {
-    const [part, offset] = [partName(position), Number(position.offset)]
-    const partition = this.#partitions.get(part)
-    // A batch may hold only markers, and then it hides the gap before it.
-    if (partition !== undefined && partition.next >= 0 && offset > partition.next + 1)
-      this.losses.noteGap(part, partition.next, offset)
-    partition?.pass(offset)
+  async #pass(position: Position, low: number | undefined): Promise<void> {
+    const offset = Number(position.offset)
+    const partition = this.#partitions.get(partName(position))
+    if (partition === undefined || offset < this.#startOf(partition)) return
+    if (low !== undefined) await this.#checkGap(partition, offset, low)
+    if (partition.isGone) return
+    partition.pass(offset)
     this.commitSoon()
   }
 
-  #assign(partitions: readonly TopicPartition[]): void {
+  #startOf(partition: Partition): number {
+    return partition.next < 0 ? (this.#startOffsets.get(partName(partition)) ?? 0) : 0
+  }
+
+  /** Compaction and transactions leave gaps too, so only the part of a gap before the oldest offset is a loss. */
+  #checkGap(partition: Partition, end: number, low: number): Promise<void> {
+    const expected = partition.next < 0 ? partition.assignedAt : partition.next
+    return this.#losses.report(partName(partition), expected, Math.min(end, low))
+  }
+
+  /**
+   * A resumed partition may wait for the end of a fetch. So it is paused only if half of its limit lasts for that long, and a fast
+   * consumer never runs out of records.
+   */
+  async #limitBacklog(partition: Partition): Promise<void> {
+    const { backlog } = partition
+    const limit = backlogLimit(this.#backlogBytes() - backlog.bytes)
+    if (backlog.bytes <= limit) return
+    const isShort = () => partition.isGone || backlog.bytes <= limit / 2
+    await bounded(this.#drained.until(isShort), FETCH_WAIT_MS)
+    if (!isShort()) {
+      partition.resumeAtBytes = limit / 2
+      this.member.pause(positionOf(partition))
+    }
+    await this.#drained.until(() => this.#backlogBytes() <= BACKLOG_BYTES_MAX)
+  }
+
+  #backlogBytes(): number {
+    let bytes = 0
+    for (const { backlog } of this.#waiting) bytes += backlog.bytes
+    return bytes
+  }
+
+  #resume(partition: Partition): void {
+    if (partition.resumeAtBytes === undefined || this.#session.signal.aborted) return
+    partition.resumeAtBytes = undefined
+    this.member.resume(partition)
+  }
+
+  // ---- from the backlog to the consumer
+
+  async #keepDelivering(): Promise<void> {
+    const { room, options } = this.#host
+    const { signal } = this.#session
+    while (!signal.aborted) {
+      const partition = this.#nextInTurn()
+      if (partition === undefined) {
+        this.#drained.wake()
+        await room.until(() => signal.aborted || this.#nextInTurn() !== undefined)
+      } else if (partition.isStarted) this.#deliver(partition)
+      else {
+        const hasCrashed = await options.onPart?.(partName(partition), partition.backlog.first?.offset ?? '')
+        partition.start(hasCrashed ?? false, options.prefetch)
+      }
+    }
+  }
+
+  /** The partition with the fewest unacknowledged records, and among those the one that has waited longest. */
+  #nextInTurn(): Partition | undefined {
+    const { held, options } = this.#host
+    const free = options.prefetch - held.handles.size
+    if (free <= 0 || held.flow !== 'running' || !this.#host.isOpen()) return undefined
+    let next: Partition | undefined
+    for (const one of this.#waiting) if (one.hasRoom && one.open < (next?.open ?? Number.POSITIVE_INFINITY)) next = one
+    return next !== undefined && (this.#partitions.size === 1 || isWithinShare(next.open, free)) ? next : undefined
+  }
+
+  #deliver(partition: Partition): void {
+    const { backlog, topic } = partition
+    const record = backlog.first
+    this.#waiting.delete(partition)
+    if (record === undefined) return
+    backlog.removeFirst()
+    if (backlog.first !== undefined) this.#waiting.add(partition)
+    if (backlog.bytes <= (partition.resumeAtBytes ?? -1)) this.#resume(partition)
+    const offset = Number(record.offset)
+    const { name: source, idFromOffset } = this.#settings
+    const origin = { source, topic, part: partName(partition), idFromOffset }
+    const delivery = deliveryOfRecord(record, origin, partition.deliver(offset))
+    this.#inherited.note(delivery, topic)
+    this.#host.held.add(delivery, { partition, offset })
+  }
+
+  // ---- assignments and commits
+
+  #assign(partitions: Parameters<Membership['assigned']>[0]): void {
     if (this.#session.signal.aborted) return
-    for (const one of partitions) this.#partitions.set(partName(one), new Partition(one))
+    for (const one of partitions) this.#partitions.set(partName(one), new Partition(one, Number(one.offset ?? -1)))
   }
 
   #revoke(revoked: readonly TopicPartition[] = [...this.#partitions.values()]): Promise<void> {
@@ -146,9 +244,13 @@ export class Reader {
     for (const partition of partitions) {
       partition.isGone = true
       this.#partitions.delete(partName(partition))
+      this.#waiting.delete(partition)
+      // Both clients keep a pause for the next assignment.
+      this.#resume(partition)
     }
     held.lose([...held.handles].flatMap(([delivery, { partition }]) => (partition.isGone ? [delivery] : [])))
     room.wake()
+    this.#drained.wake()
   }
 
   /**
@@ -187,3 +289,5 @@ export class Reader {
     this.#host.room.wake()
   }
 }
+
+const positionOf = ({ topic, partition, next }: Partition): Position => ({ topic, partition, offset: String(next) })

@@ -6,12 +6,14 @@
 
 import { isUtf8 } from 'node:buffer'
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import { deliveryOf, headerText, ORDERING_KEY_HEADER } from '../kit/headers.ts'
+import { deliveryOf, headerText } from '../kit/headers.ts'
 import type { IncomingRecord } from './client.ts'
 
 /** A delivery has no members for these two. */
-const KEY_HEADER = 'eo-kafka-key'
-const POSITION_HEADER = 'eo-kafka-position'
+export const KEY_HEADER = 'eo-kafka-key'
+export const POSITION_HEADER = 'eo-kafka-position'
+/** The Kafka topic to which a relay has sent the record. */
+export const DESTINATION_HEADER = 'eo-kafka-topic'
 const EMPTY = Buffer.alloc(0)
 
 export interface Origin {
@@ -43,12 +45,6 @@ export function deliveryOfRecord(record: IncomingRecord, origin: Origin, redeliv
     sentAtMs: sentAtMs > 0 ? sentAtMs : undefined,
     orderingKey: key === null || key.length === 0 ? undefined : keyText(key),
   })
-}
-
-/** A relay gives a record its ordering key as the key. */
-export function hasInheritedHeaders({ headers }: Delivery): boolean {
-  const orderingKey = headerText(headers[ORDERING_KEY_HEADER])
-  return orderingKey !== undefined && orderingKey !== headerText(headers[KEY_HEADER])
 }
 
 /** Java writes a number as bytes, mostly zeros, and PostgreSQL stores no such text. */

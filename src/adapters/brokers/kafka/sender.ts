@@ -10,6 +10,7 @@ import { headersOf } from '../kit/headers.ts'
 import type { Encoded, Sender } from '../kit/publisher.ts'
 import type { Admin, Dialect, OutgoingRecord, Producer } from './client.ts'
 import { isTopic, type KafkaBrokerOptions, TOPIC_RULE } from './options.ts'
+import { DESTINATION_HEADER } from './record.ts'
 import { CODES, codeOf, kafkaReason, missingTopic } from './trouble.ts'
 
 interface Connection {
@@ -52,7 +53,7 @@ export function kafkaSender(
     batchBytesMax: recordBytesMax,
     openTimeoutMs: 30_000,
     async connect(session) {
-      const producer = dialect.producer({ timeoutMs, recordBytesMax })
+      const producer = dialect.producer({ timeoutMs, recordBytesMax }, session.signal)
       const connection = { producer, admin: dialect.admin(), ended: session.signal, topics: new Set<string>() }
       try {
         await producer.connect()
@@ -88,13 +89,17 @@ function encode(message: OutgoingMessage, settings: Settings<KafkaBrokerOptions>
   const value =
     typeof payload === 'string' ? Buffer.from(payload) : Buffer.from(payload.buffer, payload.byteOffset, payload.length)
   const headers = headersOf(message)
+  const destination = topicOf(message, settings.topic)
   let bytes = RECORD_BYTES + (key?.length ?? 0) + value.length
   for (const name in headers) bytes += HEADER_BYTES + name.length + Buffer.byteLength(headers[name] ?? '')
   if (bytes > settings.recordBytesMax) {
     throw new Error(`the record has ${bytes} bytes, and recordBytesMax is ${settings.recordBytesMax}`)
   }
+  // Not counted above, so that a message that an earlier release has accepted still fits.
+  headers[DESTINATION_HEADER] = destination
+  bytes += HEADER_BYTES + DESTINATION_HEADER.length + destination.length
   const wire = { record: { key, value, headers }, atMostOnce: message.atMostOnce === true }
-  return { wire, bytes, destination: topicOf(message, settings.topic) }
+  return { wire, bytes, destination }
 }
 
 /** The error of the user's function, or its result, may quote the message. */

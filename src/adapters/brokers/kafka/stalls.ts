@@ -15,20 +15,14 @@ export interface Offsets {
 export const lagOf = ({ offset, low, high }: Offsets): number => Math.max(0, high - Math.max(low, offset))
 
 export class Stalls {
-  readonly #idleLag: number
   #standing: Map<string, { readonly offset: number; readonly sinceMs: number }> = new Map()
-
-  /** @param idleLag - The lag that a partition may have although all its records are read. */
-  constructor(idleLag: number) {
-    this.#idleLag = idleLag
-  }
 
   /** Compares the offsets with those of the previous call. */
   longestMs(all: readonly Offsets[], nowMs: number): number {
     const before = this.#standing
     this.#standing = new Map()
     let longestMs = 0
-    for (const { part, offset } of all.filter((one) => lagOf(one) > this.#idleLag)) {
+    for (const { part, offset } of all.filter((one) => lagOf(one) > 0)) {
       const known = before.get(part)
       const sinceMs = known?.offset === offset ? known.sinceMs : nowMs
       this.#standing.set(part, { offset, sinceMs })

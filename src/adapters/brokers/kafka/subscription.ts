@@ -21,15 +21,20 @@ import { kafkaReason } from './trouble.ts'
 
 /** A group takes a new member only after its other members have joined again, or their sessions have ended. */
 const JOIN_MARGIN_MS = 90_000
-/** After 3 s without a state, the consumer warns that the broker does not answer. By default Kafka forms a group in 3 s. */
-const SLOW_START_MS = 2_500
+/** By default Kafka waits 3 s before it forms a group, and 3 s more if other members have come meanwhile. */
+const SLOW_START_MS = 9_500
+/** Later, so that the reason of a slow start comes first. */
+export const SILENT_START_MS: number = SLOW_START_MS + 500
 
-export function subscribe(
+export async function subscribe(
   settings: SourceSettings,
   options: SubscriptionOptions,
   signal: AbortSignal,
 ): Promise<Subscription> {
-  return openedSubscription(() => new KafkaSubscription(settings, options), options, signal)
+  if (settings.startAt !== undefined && options.storedOnce === undefined) {
+    throw new TypeError('startAt of kafkaTopic needs a store with once.chunk, which keeps the start')
+  }
+  return await openedSubscription(() => new KafkaSubscription(settings, options), options, signal)
 }
 
 class KafkaSubscription implements Subscription {
@@ -122,7 +127,7 @@ async function connect(
   try {
     await reader.member.connect()
     await checkTopics(settings, session)
-    await reader.losses.checkCommitted()
+    await reader.readOffsets()
     isJoining = true
     await reader.member.join()
     return reader

@@ -8,6 +8,7 @@ import { reasonOf } from '../kit/reason.ts'
 
 /** Error codes of Kafka's protocol. */
 export const CODES = {
+  outOfRange: 1,
   unknownTopic: 3,
   recordTooLarge: 10,
   batchTooLarge: 18,

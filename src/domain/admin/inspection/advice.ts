@@ -121,7 +121,7 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
     'Consumers with different names read one queue or group, so each misses the messages that the others get. Give each name its own, then send the missed messages again',
   ],
   'records-skipped': [
-    "The broker has deleted records before this consumer read them. Its log names the offsets. Send those messages again, and raise the topic's retention. This entry ends within 6 hours",
+    'The broker has deleted records before this consumer read them, or several records have inherited one id. Its log names the offsets and the cure. Send those messages again. This entry ends within 6 hours',
   ],
   'dead-letters': [
     'The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools',

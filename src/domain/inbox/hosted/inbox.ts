@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { failureOf, tell } from '../../../shared/listener.ts'
 import { checkAtStart } from '../../../shared/loop.ts'
 import { describe } from '../../../shared/options.ts'
@@ -12,6 +11,7 @@ import { Reporter } from '../../../shared/reporter.ts'
 import { waitOptions } from '../../../shared/wait-options.ts'
 import { reportersOf } from '../../standstill/connection-trouble.ts'
 import { refuseNesting } from '../../transaction/running.ts'
+import { allDecoded, isDecoding } from '../dispatch/arrivals.ts'
 import { type Envelope, examine, type Refusal } from '../message/envelope.ts'
 import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
@@ -87,7 +87,10 @@ export class InboxShell<Tx> implements Inbox {
   ) {
     const deliveries = messages.map((message) => incoming(where, message))
     const signal = await this.#begin(where, options)
-    const receipts = await new Call(this.#shared, this.#examined(deliveries))[how](signal)
+    const { settings } = this.#shared
+    const first = deliveries.map((delivery) => examine(delivery, settings))
+    const examined = first.some(isDecoding) ? await allDecoded(first, settings, signal) : first
+    const receipts = await new Call(this.#shared, this.#withSuspects(examined))[how](signal)
     if (signal?.aborted !== true) await this.#trouble.lookForOverdue()
     return receipts
   }
@@ -105,14 +108,14 @@ export class InboxShell<Tx> implements Inbox {
    * A suspect is stored before it runs, and after a crash only `drain` runs it again. So with `throw` the host has
    * `attemptsMax` deliveries to itself. Its count includes outages, so the count alone never quarantines a message. (I15)
    */
-  #examined(deliveries: readonly Delivery[]): (Envelope | Refusal)[] {
+  #withSuspects(all: readonly (Envelope | Refusal)[]): (Envelope | Refusal)[] {
     const { settings } = this.#shared
     // Suspects run first, so one must not overtake an ordinary message of its key. (I8)
     const ordinaryKeys = new Set<string | undefined>()
-    return deliveries.map((delivery) => {
-      const examined = examine(delivery, settings)
+    return all.map((examined) => {
       if ('reason' in examined) return examined
-      if (settings.whenFailed === 'throw') examined.suspect = (delivery.deliveryCount ?? 0) >= settings.attemptsMax
+      if (settings.whenFailed === 'throw')
+        examined.suspect = (examined.delivery?.deliveryCount ?? 0) >= settings.attemptsMax
       if (ordinaryKeys.has(examined.key)) examined.suspect = false
       if (!examined.suspect && examined.key !== undefined) ordinaryKeys.add(examined.key)
       return examined

@@ -16,7 +16,8 @@ import type {
 import { hash } from '../../../shared/crypto.ts'
 import { describeError, inOwnWords } from '../../../shared/error-name.ts'
 import { checkedPartition } from '../../operation/identity.ts'
-import { readJson, UndecodableBody } from './body.ts'
+import { UndecodableBody } from './body.ts'
+import { identityInBody } from './body-identity.ts'
 import { type StructuredEvent, structuredEvent } from './cloud-event.ts'
 import type { BodySettings } from './compression.ts'
 import { type ContentSettings, type MessageContent, messageContent } from './content.ts'
@@ -75,6 +76,8 @@ export interface Refusal {
   readonly thrown?: unknown
   readonly mark: Omit<InboxMark, 'messageId'> & { readonly messageId: string | undefined }
   readonly stored: KeptDelivery
+  /** Set if the refusal is not final: `identify` needs this message's body, and `decode` has returned a promise. */
+  readonly decoding?: DeliveredMessage
 }
 
 export interface EnvelopeSettings extends ContentSettings {
@@ -92,8 +95,16 @@ export interface EnvelopeSettings extends ContentSettings {
 
 export const NAMELESS = 'nothing names the message'
 
-/** Returns an envelope to process, or a refusal to quarantine. Never throws. */
-export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelope | Refusal {
+/**
+ * Returns an envelope to process, or a refusal to quarantine. Never throws.
+ *
+ * @param decoded - `decoding` of an earlier refusal, after its promise has ended.
+ */
+export function examine(
+  delivery: Delivery,
+  settings: EnvelopeSettings,
+  decoded?: DeliveredMessage,
+): Envelope | Refusal {
   let event: StructuredEvent | undefined
   let identity: MessageIdentity | undefined
   let identified = false
@@ -102,7 +113,14 @@ export function examine(delivery: Delivery, settings: EnvelopeSettings): Envelop
     event = structuredEvent(delivery.contentType, body)
     const headers = headersMatter(delivery.headers)
     const framed = framedOf(delivery, event, settings, headers)
-    identity = identityOf(delivery, event, settings.identify, () => readJson(body()), headers, framed)
+    const found =
+      settings.identify === undefined
+        ? identityOf(delivery, event, undefined, undefined, headers, framed)
+        : identityInBody({ delivery, event, headers, framed, decoded }, settings.identify, settings)
+    if (found instanceof DeliveredMessage) {
+      return { ...refusal(delivery, event, settings, undefined, 'no-identity', NAMELESS), decoding: found }
+    }
+    identity = found
     identified = true
     if (settings.constraints !== undefined) identity ??= standInFor(delivery)
     if (identity === undefined) return refusal(delivery, event, settings, undefined, 'no-identity', NAMELESS)

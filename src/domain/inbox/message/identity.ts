@@ -11,6 +11,7 @@
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { headerText } from '../../../contracts/broker/headers.ts'
 import { hash } from '../../../shared/crypto.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
 import {
   cloudEventAttribute,
   isCloudEventHeader,
@@ -32,7 +33,8 @@ export interface MessageIdentity {
  * Returns the id of a message: a string, or an id with its namespace. `undefined`: use the default. An empty, blank or
  * all-zero id sends the message to quarantine.
  *
- * @param body - Returns the body as JSON. If the body cannot be parsed, the message goes to quarantine.
+ * @param body - Returns the body as JSON. If that gives no id, the function is called again with the result of a function
+ *   `decode`, or with null for a tombstone. If the body cannot be read, the message goes to quarantine.
  */
 export type Identify = (
   delivery: Delivery,
@@ -128,6 +130,10 @@ export function identityOf(
 ): MessageIdentity | undefined {
   if (identify !== undefined) {
     const given = identify(delivery, body)
+    if (given instanceof Promise) {
+      given.catch(() => {})
+      throw inOwnWords(new TypeError('identify must not return a promise; its body() returns the result of decode'))
+    }
     if (given !== undefined) {
       return given === null ? undefined : usable(typeof given === 'object' ? given : { id: given })
     }

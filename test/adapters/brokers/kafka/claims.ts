@@ -1,10 +1,10 @@
 /** What the adapter does with either client, through relay and consumer. */
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { Partitioners } from 'kafkajs'
+import { type Message, Partitioners } from 'kafkajs'
 import { test } from 'vitest'
 import { kafka, kafkaTopic } from '../../../../src/adapters/brokers/kafka/index.ts'
-import type { ReceivedMessage } from '../../../../src/index.ts'
+import type { Identify, ReceivedMessage } from '../../../../src/index.ts'
 import { Latch } from '../../../support/http/latch.ts'
 import { createTopic, withAdmin } from '../../../support/kafka.ts'
 import { type ClientName, clientOf } from '../../../support/kafka-clients.ts'
@@ -78,8 +78,6 @@ export function kafkaClaims(name: ClientName, node: KafkaAddresses): void {
 
     await scene.consumer().start()
     await scene.hasApplied(4)
-    // librdkafka does not report the markers after the last record, which would stay as lag.
-    if (name === 'confluent') await scene.produce([numbered(3, { key: Buffer.alloc(4) })])
     await scene.hasNoLag()
     context.expect(await scene.numbers()).toEqual([0, 1, 2, 3])
 
@@ -175,19 +173,66 @@ export function kafkaClaims(name: ClientName, node: KafkaAddresses): void {
     await scene.until('the warning', () => /has copied the headers/.test(consumer.health().warning ?? ''))
   })
 
-  test("Event Hubs' message-id recognises a resend, and idFromOffset keeps its ids", async (context) => {
+  test("outputs that have inherited a relay's headers and key are listed, and a resend is not", async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.add(1)
+    await scene.relay()
+    const outputs = await createTopic()
+    let copy: Message | undefined
+    const handle = ({ message }: Handled) => {
+      const { 'eo-kafka-key': key, 'eo-kafka-position': _, ...headers } = message.headers
+      copy = { key, headers, value: Buffer.from(message.bytes) } as Message
+    }
+    const consumer = scene.consumer({
+      source: kafkaTopic(scene.client, [scene.topic, outputs], { group: outputs }),
+      handle,
+    })
+    await consumer.start()
+    await scene.until('the input', () => copy !== undefined)
+    await scene.produce([copy as Message])
+    await scene.until('the resend', () => consumer.count('duplicate') === 1)
+    context.expect(consumer.health().warning).toBeUndefined()
+    await scene.produce([copy as Message, copy as Message], 0, outputs)
+    await scene.until('the entry', async () => (await scene.skipped()) === 1)
+    context.expect(consumer.health().warning).toContain(`Records ${outputs}/0/0 and ${outputs}/0/1 share an id`)
+  })
+
+  test("Event Hubs' message-id recognises a resend, and with idFromOffset only by the page's identify", async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce(upTo(2).map(() => numbered(0, { headers: { 'message-id': 'payment-7' } })))
-    const appliedBy = async (group: string, idFromOffset: boolean) => {
+    const appliedBy = async (group: string, idFromOffset: boolean, identify?: Identify) => {
       const consumer = scene.consumer({
         name: group,
+        identify,
         source: scene.source({ group: scene.group + group, idFromOffset }),
       })
       await consumer.start()
       await scene.until('both are done', () => consumer.count('applied') + consumer.count('duplicate') === 2)
       return consumer.count('applied')
     }
-    context.expect(await Promise.all([appliedBy('plain', false), appliedBy('by-offset', true)])).toEqual([1, 2])
+    const recipe: Identify = ({ headers }) => headers['message-id'] as string | undefined
+    const applied = [appliedBy('plain', false), appliedBy('by-offset', true), appliedBy('recipe', true, recipe)]
+    context.expect(await Promise.all(applied)).toEqual([1, 2, 1])
+  })
+
+  test("the page's identify finds the id in a decoded body, and a tombstone gets its offset", async (context) => {
+    const scene = await kafkaScene(name, context)
+    const value = Buffer.from([0, 0, 0, 0, 1, ...Buffer.from('e-1')])
+    await scene.produce([{ value }, { value }, { key: 'customer-7', value: null }])
+    const seen: unknown[] = []
+    const consumer = scene.consumer({
+      source: scene.source({ idFromOffset: true }),
+      concurrency: 1,
+      decode: (bytes) => (bytes.length === 0 ? null : Promise.resolve({ eventId: bytes.subarray(5).toString() })),
+      identify: (_, body) => (body() as { eventId: string } | null)?.eventId,
+      handle: ({ message }) => seen.push([message.id.split('@')[0], message.body]),
+    })
+    await consumer.start()
+    await scene.hasNoLag()
+    context.expect(seen).toEqual([
+      ['e-1', { eventId: 'e-1' }],
+      [`${scene.topic}/0/2`, null],
+    ])
   })
 
   test('relay and consumer wait for a missing topic, name it, and go on when it is created', async (context) => {

@@ -27,6 +27,9 @@ describe('Kafka options', () => {
     ['needs a topic', () => kafkaTopic(client, [], { group: 'billing' })],
     ['needs a topic', () => kafkaTopic(client, /orders/ as never, { group: 'billing' })],
     ['needs group', () => kafkaTopic(client, 'orders', undefined as never)],
+    ['startAt', () => kafkaTopic(client, 'orders', { group: 'a', startAt: 'latest' as never })],
+    ['startAt', () => kafkaTopic(client, 'orders', { group: 'a', startAt: new Date(Number.NaN) })],
+    ['startAt', () => kafkaTopic(client, 'orders', { group: 'a', startAt: new Date('2999-01-01') })],
     ['groupId', () => kafkaTopic(client, 'orders', { groupId: 'billing' } as never)],
   ])('a wrong argument is a TypeError that says "%s" (%#)', ([words, call]) => {
     expect(call).toThrow(TypeError)
@@ -48,6 +51,11 @@ describe('Kafka options', () => {
     const wrapper = { consumer: (config: never) => own().consumer(config), producer: () => ({}), admin: () => ({}) }
     const warning = expect.stringContaining('is wrapped, or is not of kafkajs 2')
     expect([own(), bound, wrapper].map(warningsOf)).toEqual([[], [warning], [warning]])
+  })
+
+  test('startAt is refused without a store that keeps it', async ({ signal }) => {
+    const source = kafkaTopic(client, 'orders', { group: 'a', startAt: 'now' })
+    await expect(source.subscribe({ prefetch: 1, onDelivery: unused }, signal)).rejects.toThrow('needs a store')
   })
 
   test("R39: the horizon is the topic's retention", () => {
@@ -138,6 +146,16 @@ describe('Kafka offsets', () => {
     expect([20, 4, 9].map(dueAfter)).toEqual([4, 9, 23])
     partition.committed(23)
     expect(partition.due).toBeUndefined()
+  })
+
+  test('R31: the position never passes a record that is fetched and not delivered', () => {
+    const partition = started(false)
+    partition.fetched(['4', '9'].map((offset) => ({ offset, value: null, timestamp: '0' })))
+    partition.pass(23)
+    partition.backlog.removeFirst()
+    partition.deliver(4)
+    partition.acknowledge(4)
+    expect(partition.due).toBe(9)
   })
 
   test('I15: after a crash, deliveries stay within prefetch of the committed offset', () => {

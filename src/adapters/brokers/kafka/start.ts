@@ -1,0 +1,67 @@
+/**
+ * Start: where a group with `startAt` begins a partition for which Kafka has no offset.
+ *
+ * The first start turns `startAt` into offsets, and stores them in the database, because Kafka forgets those of an idle group. A
+ * partition that was added later has no stored offset, so it is read from its oldest record.
+ *
+ * @module
+ */
+
+import type { SubscriptionOptions } from '../../../contracts/broker/contract.ts'
+import { withAdmin } from './admin.ts'
+import type { Admin } from './client.ts'
+import type { SourceSettings } from './options.ts'
+import { partName } from './partition.ts'
+
+/** Offsets by the number of their partition. */
+type ByPartition = Readonly<Record<number, number>>
+
+/** Stored for each group and topic. */
+interface Start {
+  readonly format: 1
+  readonly atMs: number
+  readonly offsets: ByPartition
+}
+
+/** By `topic/partition`: the first offset to deliver. It lacks the partitions that the client begins at the right place. */
+export async function startOffsets(
+  settings: SourceSettings,
+  { storedOnce }: SubscriptionOptions,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, number>> {
+  const { startAt, group, topics } = settings
+  const offsets = new Map<string, number>()
+  if (startAt === undefined || storedOnce === undefined) return offsets
+  const read = async (admin: Admin) => {
+    const ofGroup = await admin.fetchOffsets({ groupId: group, topics: [...topics] })
+    for (const topic of topics) {
+      const committed = byPartition(ofGroup.find((one) => one.topic === topic)?.partitions ?? [])
+      const start = await storedOnce<Start>(`${topic} ${group}`, async () => {
+        const isNew = Object.keys(committed).length === 0
+        return { format: 1, atMs: Date.now(), offsets: isNew ? await offsetsAt(admin, topic, startAt) : committed }
+      })
+      const open = Object.entries(start.offsets).filter(([partition, at]) => at > 0 && !(partition in committed))
+      if (open.length === 0) continue
+      const later = await offsetsAt(admin, topic, start.atMs)
+      for (const { partition, low, high } of await admin.fetchTopicOffsets(topic)) {
+        const offset = start.offsets[partition]
+        if (offset === undefined || partition in committed) continue
+        // Otherwise the topic was created again, or the records before the start are gone.
+        const hasOlderRecords = (later[partition] ?? 0) > Number(low) && offset <= Number(high)
+        if (hasOlderRecords) offsets.set(partName({ topic, partition }), offset)
+      }
+    }
+  }
+  await withAdmin(settings, signal, read, 'stable')
+  return offsets
+}
+
+async function offsetsAt(admin: Admin, topic: string, time: 'now' | number): Promise<ByPartition> {
+  if (time !== 'now') return byPartition(await admin.fetchTopicOffsetsByTimestamp(topic, time))
+  return byPartition((await admin.fetchTopicOffsets(topic)).map(({ partition, high }) => ({ partition, offset: high })))
+}
+
+function byPartition(all: readonly { readonly partition: number; readonly offset: string }[]): ByPartition {
+  const known = all.filter(({ offset }) => Number(offset) >= 0)
+  return Object.fromEntries(known.map(({ partition, offset }) => [partition, Number(offset)]))
+}

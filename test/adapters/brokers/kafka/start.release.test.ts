@@ -1,0 +1,94 @@
+/** Where a consumer starts: `startAt`, and the page's take-over from another consumer. */
+import { describe, test, vi } from 'vitest'
+import type { KafkaTopicOptions } from '../../../../src/adapters/brokers/kafka/index.ts'
+import { sharedKafka, withAdmin } from '../../../support/kafka.ts'
+import { installedClients } from '../../../support/kafka-clients.ts'
+import { pageCommands, runCommand } from '../../../support/kafka-commands.ts'
+import { type KafkaScene, kafkaScene, numbered, upTo } from '../../../support/scenes/kafka.ts'
+
+const clients = sharedKafka === undefined ? [] : installedClients()
+const brokers = sharedKafka?.brokers ?? []
+const [DESCRIBE = '', RESET = ''] = pageCommands('kafka-consumer-groups.sh')
+
+async function readAll(scene: KafkaScene, startAt?: KafkaTopicOptions['startAt']): Promise<number[]> {
+  const consumer = scene.consumer({ source: scene.source({ startAt }) })
+  await consumer.start()
+  await scene.hasNoLag()
+  await consumer.stop()
+  return await scene.numbers()
+}
+
+/** As after `offsets.retention.minutes`. */
+const forgetOffsets = ({ plain, group }: KafkaScene) =>
+  vi.waitFor(() => withAdmin(plain, (admin) => admin.deleteGroups([group])), { timeout: 60_000 })
+
+describe.concurrent.for(clients)('Kafka with %s', (name) => {
+  test('a consumer that starts now skips the old records, and none after a restart, a new partition or lost offsets', async (context) => {
+    const scene = await kafkaScene(name, context, { partitions: 2 })
+    const { topic } = scene
+    // More than one fetch.
+    const old = (n: number) =>
+      numbered(-1 - n, { partition: 0, value: JSON.stringify({ n: -1, fill: 'x'.repeat(400) }) })
+    for (const _ of upTo(5)) await scene.produce(upTo(1_000).map(old))
+    context.expect(await readAll(scene, 'now')).toEqual([])
+
+    // Its producer's clock is slow.
+    await scene.produce([
+      numbered(0, { partition: 0, timestamp: String(Date.now() - 3_600_000) }),
+      numbered(1, { partition: 1 }),
+    ])
+    await withAdmin(scene.plain, (admin) => admin.createPartitions({ topicPartitions: [{ topic, count: 3 }] }))
+    await vi.waitFor(() => scene.produce([numbered(2, { partition: 2 })]), { timeout: 60_000 })
+    await forgetOffsets(scene)
+    context.expect(await readAll(scene, 'now')).toEqual(upTo(3))
+
+    await scene.produce([numbered(3, { partition: 0 })])
+    context.expect(await readAll(scene, 'now')).toEqual(upTo(4))
+    context.expect(await scene.skipped()).toBe(0)
+  })
+
+  test('a consumer starts at a time, and an operator can still reset it to before that', async (context) => {
+    const scene = await kafkaScene(name, context)
+    const agoMs = (hours: number) => Date.now() - hours * 3_600_000
+    await scene.produce([5, 4, 2, 1].map((hours, n) => numbered(n, { timestamp: String(agoMs(hours)) })))
+    context.expect(await readAll(scene, new Date(agoMs(3)))).toEqual([2, 3])
+    const reset = { groupId: scene.group, topic: scene.topic, partitions: [{ partition: 0, offset: '0' }] }
+    await withAdmin(scene.plain, (admin) => admin.setOffsets(reset))
+    context.expect(await readAll(scene, new Date(agoMs(3)))).toEqual(upTo(4))
+  })
+
+  test('the stored start does not count for a topic that is created again', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(2).map((n) => numbered(-1 - n)))
+    context.expect(await readAll(scene, 'now')).toEqual([])
+    await withAdmin(scene.plain, (admin) => admin.deleteTopics({ topics: [scene.topic] }))
+    await vi.waitFor(scene.create, { timeout: 60_000 })
+    await scene.produce(upTo(3).map((n) => numbered(n)))
+    context.expect(await readAll(scene, 'now')).toEqual(upTo(3))
+  })
+
+  test("the page's take-over applies the records that the old consumer has left, also after lost offsets", async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(5).map((n) => numbered(n)))
+    const old = scene.plain.consumer({ groupId: scene.group, maxWaitTimeInMs: 100 })
+    await old.subscribe({ topic: scene.topic, fromBeginning: true })
+    await old.run({ eachMessage: async () => {} })
+    await scene.hasNoLag()
+    await old.disconnect()
+    await scene.produce([numbered(5), numbered(6)])
+    const described = await runCommand(DESCRIBE, brokers, scene)
+    context.expect(described).toMatch(/has no active members/)
+    context.expect(described).toMatch(/CURRENT-OFFSET.*\n\S+ +\S+ +0 +5 /)
+    context.expect(await readAll(scene, 'now')).toEqual([5, 6])
+    await forgetOffsets(scene)
+    context.expect(await readAll(scene, 'now')).toEqual([5, 6])
+  })
+
+  test("the page's command sets the offsets for an old consumer that has kept none in Kafka", async (context) => {
+    const scene = await kafkaScene(name, context, { partitions: 2 })
+    await scene.produce(upTo(4).map((n) => numbered(n, { partition: n % 2 })))
+    await runCommand(RESET, brokers, scene)
+    await scene.produce([numbered(4)])
+    context.expect(await readAll(scene)).toEqual([4])
+  })
+})
