@@ -185,7 +185,8 @@ export class ConsumerShell<Tx> implements Consumer {
       },
     }
     const onSlow = () => {
-      if (this.#state !== 'disconnected') this.#connections.brokerIsSilent(this.#cannotRead())
+      if (this.#state !== 'disconnected')
+        this.#connections.brokerIsSilent(this.#cannotRead(), undefined, source.silentStartMs)
     }
     const subscription = await watched(source.subscribe(options, signal), onSlow, source.silentStartMs)
     if (whenMismatch === 'quarantine' || subscription.reject !== undefined) return subscription

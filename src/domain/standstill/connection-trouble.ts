@@ -90,8 +90,8 @@ export class ConnectionTrouble {
     this.#brokerFails(this.#reporters[to], step, `${this.#subject} ${effect}: ${reason}. ${step}`, afterMs)
   }
 
-  brokerIsSilent(effect: string, step: string = CHECK_BROKER): void {
-    const cause = `${this.#subject} ${effect}: the broker has not answered for ${WARN_AFTER_MS / 1_000} s`
+  brokerIsSilent(effect: string, step: string = CHECK_BROKER, silentMs: number = WARN_AFTER_MS): void {
+    const cause = `${this.#subject} ${effect}: the broker has not answered for ${silentMs / 1_000} s`
     this.#brokerFails(this.#reporters.always, CHECK_BROKER, `${cause}. ${step}`)
   }
 

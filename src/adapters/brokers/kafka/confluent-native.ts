@@ -20,6 +20,9 @@ export interface NativeConsumer {
   getWatermarkOffsets?(topic: string, partition: number): { readonly lowOffset?: number }
 }
 
+/** The client sizes its cache by the pace of `take`, which is high while a backlog fills. A pause throws that cache away. */
+const CACHE_RECORDS_MAX = 1_000
+
 export class Native {
   readonly #membership: Membership
   #consumer: NativeConsumer | undefined
@@ -38,7 +41,7 @@ export class Native {
     this.#consumer = consumer
     consumer.on?.('partition.eof', (end) => this.#ends.set(partName(end), { ...end, offset: String(end.offset) }))
     consumer.consume = (count, done) =>
-      consume(count, (error, records) => {
+      consume(Math.min(count, CACHE_RECORDS_MAX), (error, records) => {
         // The client only logs the errors of fetching and joining, such as a missing right, and then looks like an idle consumer.
         if (error) this.#membership.session.lose(kafkaReason(error))
         for (const record of records ?? []) this.#cached.set(partName(record), record.offset)

@@ -137,6 +137,7 @@ function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membershi
     'js.consumer.max.cache.size.per.worker.ms': CACHE_MS,
     // The default keeps 64 MB in memory, and waits a second when that is full. A pause throws a partition's share away.
     'queued.max.messages.kbytes': 2_048,
+    'queued.min.messages': 5_000,
     'fetch.queue.backoff.ms': 10,
     async rebalance_cb({ code }: { readonly code: number }, partitions: readonly TopicPartition[]) {
       if (code !== ASSIGN) return await membership.revoked(partitions)

@@ -51,6 +51,8 @@ const STEPS: readonly (readonly [RegExp, string])[] = [
     /recordBytesMax|Kafka error (10|18)\)/,
     'Send smaller messages, or raise both recordBytesMax and max.message.bytes of the topic',
   ],
+  // kafkajs drops the broker's error code.
+  [/Failed to find group coordinator/, 'Check that the brokers run, and that the user has Read on the group'],
   [/waits for its members/, 'The consumer starts by itself after that'],
   [/Kafka error 87\)/, 'Give the message an orderingKey if its topic is compacted'],
   [
