@@ -1,7 +1,7 @@
 /** Trouble in one partition: it stays there, and a loss in it is stored. */
 import { Partitioners } from 'kafkajs'
 import { describe, test } from 'vitest'
-import type { Delivery } from '../../../../src/index.ts'
+import type { ConnectionState, Delivery } from '../../../../src/index.ts'
 import { Latch } from '../../../support/http/latch.ts'
 import { sharedKafka, withAdmin } from '../../../support/kafka.ts'
 import { installedClients } from '../../../support/kafka-clients.ts'
@@ -28,7 +28,7 @@ async function produceMany(scene: KafkaScene): Promise<void> {
 /** A subscription whose deliveries of partition 0 stay unacknowledged until `release`. */
 async function holding(scene: KafkaScene, signal: AbortSignal) {
   const [offsets, others, held] = [[] as number[], [] as Delivery[], [] as Delivery[]]
-  const states: string[] = []
+  const failures: string[] = []
   let isHolding = true
   const onDelivery = (delivery: Delivery) => {
     const [, partition, offset] = String(delivery.headers['eo-kafka-position']).split('/')
@@ -37,14 +37,15 @@ async function holding(scene: KafkaScene, signal: AbortSignal) {
     if (partition === '0' && isHolding) held.push(delivery)
     else setImmediate(() => void subscribed.then((subscription) => subscription.ack([delivery])))
   }
-  const options = { prefetch: 100, onDelivery, onState: ({ kind }: { kind: string }) => void states.push(kind) }
-  const subscribed = scene.source({ sessionTimeoutMs: 10_000 }).subscribe(options, signal)
+  const onState = (state: ConnectionState) => void ('reason' in state && failures.push(state.reason))
+  const options = { prefetch: 100, onDelivery, onState }
+  const subscribed = scene.source().subscribe(options, signal)
   const subscription = await subscribed
   const release = () => {
     isHolding = false
     subscription.ack(held.splice(0))
   }
-  return { subscription, offsets, others, states, release }
+  return { subscription, offsets, others, failures, release }
 }
 
 describe.for(clients)('Kafka with %s', (name) => {
@@ -77,8 +78,9 @@ describe.for(clients)('Kafka with %s', (name) => {
     context.expect((await scene.committed())?.[0]).toBeLessThanOrEqual(0)
     reader.release()
     await scene.hasNoLag()
-    context.expect(reader.offsets).toEqual(upTo(MANY))
-    context.expect(reader.states).not.toContain('closed')
+    context.expect(reader.failures).toEqual([])
+    const misplaced = reader.offsets.flatMap((offset, at) => (offset === at ? [] : [[at, offset]]))
+    context.expect([reader.offsets.length, misplaced.slice(0, 3)]).toEqual([MANY, []])
   })
 
   test('a partition that was paused for its backlog is read again after a rebalance', async (context) => {

@@ -1,9 +1,11 @@
 /** A Kafka of its own with ACLs, and users who have only the rights that the guide names. */
 import { type AclEntry, AclOperationTypes, AclPermissionTypes, AclResourceTypes, ResourcePatternTypes } from 'kafkajs'
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest'
-import { kafka } from '../../../../src/adapters/brokers/kafka/index.ts'
+import { kafka, kafkaTopic } from '../../../../src/adapters/brokers/kafka/index.ts'
+import { advise } from '../../../../src/adapters/brokers/kafka/trouble.ts'
 import { createTopic, withAdmin } from '../../../support/kafka.ts'
 import { type ClientName, clientOf, installedClients } from '../../../support/kafka-clients.ts'
+import { pageCommands, runCommand } from '../../../support/kafka-commands.ts'
 import { kafkaScene, upTo } from '../../../support/scenes/kafka.ts'
 import { installedServer } from '../../../support/services/installed.ts'
 import { KAFKA_LOGIN, type KafkaService, startKafka } from '../../../support/services/kafka.ts'
@@ -26,7 +28,13 @@ describe.skipIf(clients.length === 0)('Kafka with ACLs', () => {
   let server: KafkaService
   beforeAll(async () => {
     const authorizer = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
-    server = await startKafka({ settings: { 'authorizer.class.name': authorizer, 'super.users': 'User:ANONYMOUS' } })
+    const users = `user_${KAFKA_LOGIN.username}="${KAFKA_LOGIN.password}" user_relay="relay" user_billing="billing"`
+    const settings = {
+      'authorizer.class.name': authorizer,
+      'super.users': 'User:ANONYMOUS',
+      'listener.name.sasl.plain.sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required ${users};`,
+    }
+    server = await startKafka({ settings })
   }, 600_000)
   afterAll(() => server.stop())
 
@@ -38,13 +46,38 @@ describe.skipIf(clients.length === 0)('Kafka with ACLs', () => {
     return scene
   }
 
-  test.for(clients)('%s: Write on the topic, and Read on topic and group, carry a message', async (name, context) => {
-    const scene = await sceneOf(name, context)
-    await scene.add(3)
-    await Promise.all([scene.relay(), scene.consumer().start()])
-    await scene.hasApplied(3)
-    context.expect(await scene.numbers()).toEqual(upTo(3))
-  })
+  test.for(clients)(
+    "R59, %s: the page's ACLs carry a message, and neither user can do the other's work",
+    async (name, context) => {
+      const scene = await kafkaScene(name, context, { brokers: server.brokers })
+      for (const command of pageCommands('kafka-acls.sh')) await runCommand(command, server.brokers, scene)
+      const as = (username: string) =>
+        clientOf(name, server.saslBrokers, { mechanism: 'plain', username, password: username })
+      const { topic, group } = scene
+      const consumer = scene.consumer({ source: kafkaTopic(as('billing'), topic, { group, startAt: new Date(0) }) })
+      const reading = scene.consumer({ name: 'other', source: kafkaTopic(as('relay'), topic, { group }) })
+      reading.start().catch(() => {})
+      await scene.until('the relay cannot read', () =>
+        /Read on the .*group/.test(advise(reading.health().reason ?? '') ?? ''),
+      )
+      await reading.stop()
+      await scene.add(3)
+      const writing = scene.once.relay({
+        broker: kafka(as('billing'), { topic }),
+        backoff: { minMs: 50, maxMs: 200 },
+        onEvent: ({ event }) => void events.push(event),
+      })
+      const events: string[] = []
+      await writing.start()
+      await scene.until('the consumer cannot write', () => events.includes('waiting'))
+      await writing.stop()
+      context.expect(events).not.toContain('published')
+      await Promise.all([scene.relay({ broker: kafka(as('relay'), { topic }) }), consumer.start()])
+      await scene.hasApplied(3)
+      await scene.until('it has no lag', async () => (await consumer.depth?.(context.signal))?.lag === 0)
+      context.expect(await scene.numbers()).toEqual(upTo(3))
+    },
+  )
 
   test.for(clients)('%s: a topic whose right is removed parks no message of another', async (name, context) => {
     const scene = await sceneOf(name, context)
