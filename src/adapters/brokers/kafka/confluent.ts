@@ -118,7 +118,7 @@ function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membershi
   const leaving = new AbortController()
   const asking = AbortSignal.any([session.signal, leaving.signal])
   let hasJoined = false
-  const lose = (error: unknown) => void session.lose(kafkaReason(error))
+  const lose = (error: unknown) => session.lose(kafkaReason(error))
   const consumer: ConfluentConsumer = client.consumer({
     ...CONNECT_ONCE,
     'group.id': group,
@@ -191,10 +191,13 @@ function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membershi
 async function withOffsets(admin: Admin, groupId: string, partitions: readonly TopicPartition[]) {
   if (partitions.length === 0) return []
   await admin.connect()
-  const topics = [...new Set(partitions.map(({ topic }) => topic))]
-  const ofGroup = await admin.fetchOffsets({ groupId, topics }).finally(() => admin.disconnect())
-  return partitions.map(({ topic, partition }) => {
-    const committed = ofGroup.find((one) => one.topic === topic)?.partitions.find((one) => one.partition === partition)
-    return { topic, partition, offset: committed?.offset }
-  })
+  try {
+    const ofGroup = await admin.fetchOffsets({ groupId, topics: [...new Set(partitions.map(({ topic }) => topic))] })
+    return partitions.map(({ topic, partition }) => {
+      const committed = ofGroup.find((one) => one.topic === topic)?.partitions ?? []
+      return { topic, partition, offset: committed.find((one) => one.partition === partition)?.offset }
+    })
+  } finally {
+    await admin.disconnect()
+  }
 }

@@ -1,7 +1,7 @@
 /** Trouble in one partition: it stays there, and a loss in it is stored. */
 import { Partitioners } from 'kafkajs'
 import { describe, test } from 'vitest'
-import type { ConnectionState, Delivery } from '../../../../src/index.ts'
+import type { ConnectionState, Delivery } from '../../../../src/contracts/broker/contract.ts'
 import { Latch } from '../../../support/http/latch.ts'
 import { sharedKafka, withAdmin } from '../../../support/kafka.ts'
 import { installedClients } from '../../../support/kafka-clients.ts'
