@@ -27,7 +27,13 @@ export interface CosmosContainerSettings {
 }
 
 export interface CosmosBatchResponse extends CosmosResponse {
-  readonly result?: readonly { readonly statusCode: number; readonly eTag?: string | undefined }[] | undefined
+  readonly result?:
+    | readonly {
+        readonly statusCode: number
+        readonly subStatusCode?: number | undefined
+        readonly eTag?: string | undefined
+      }[]
+    | undefined
 }
 
 export interface CosmosQuery {
@@ -36,12 +42,15 @@ export interface CosmosQuery {
 }
 
 export interface CosmosFeed {
-  readNext(): Promise<{ readonly result: unknown; readonly statusCode: number; readonly continuationToken: string }>
+  readNext(): Promise<
+    CosmosResponse & { readonly result: unknown; readonly statusCode: number; readonly continuationToken: string }
+  >
 }
 
 /** The class `ChangeFeedStartFrom`. */
 export interface CosmosFeedStart {
   Beginning(): object
+  Now?(): object
   Continuation(token: string): object
 }
 

@@ -9,9 +9,11 @@ import type { InboxPart, OperationPart, PartialStore } from '../../../contracts/
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import type { CosmosContainer } from './client.ts'
 import { Account } from './connection/account.ts'
+import { OwnPartition } from './connection/own.ts'
 import { CosmosInbox } from './inbox/store.ts'
 import { CosmosOperations } from './operations.ts'
 import { COSMOS_OPTIONS, type CosmosOptions } from './options.ts'
+import { Feed } from './outbox/feed.ts'
 import { cosmosOutbox } from './outbox/store.ts'
 import type { CosmosTx } from './transaction/handle.ts'
 
@@ -59,13 +61,20 @@ export function cosmos(container: CosmosContainer, options: CosmosOptions): Cosm
     throw new TypeError('cosmos ChangeFeedStartFrom must be the export of that name from @azure/cosmos')
   }
   const account = new Account(container, own)
+  const outbox = new OwnPartition(account, 'outbox')
+  const feed = new Feed(account, outbox, ChangeFeedStartFrom)
   return {
     name: 'cosmos',
     traits: TRAITS,
     operations: new CosmosOperations(account),
     inbox: new CosmosInbox(account, markInDocument),
-    outbox: cosmosOutbox(account, ChangeFeedStartFrom),
-    migrate: (migrateOptions) => account.migrate(migrateOptions),
+    outbox: cosmosOutbox(account, outbox, feed),
+    async migrate(migrateOptions) {
+      const report = await account.migrate(migrateOptions)
+      // A role that only migrates may not read documents. The relay tries again at its start, and reports a failure.
+      if (!report.dryRun) await feed.skipOld().catch(() => {})
+      return report
+    },
     check: async () => void (await account.check()),
   }
 }

@@ -1,4 +1,4 @@
-/** Two processes of a shop on Cosmos DB, which are killed in turn while answers get lost and a replica lags. */
+/** Two processes of a shop on Cosmos DB, which has old documents and a quota. They are killed in turn while answers get lost and a replica lags. */
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once as next } from 'node:events'
@@ -38,6 +38,9 @@ test.skipIf(isRealAccount)(
     const { database, stored } = await cosmosScene(context)
     const { namespace, queue, holds } = await busScene(context, { requiresSession: true })
     const { standIn, orders, own } = database
+    standIn.container(orders).addOld(500)
+    standIn.throughput.unitsPerSecond = 400
+    standIn.delayMs = 5
     const program = await programOf('cosmos-shop.ts')
     const start = async () => {
       const name = randomUUID().slice(0, 8)

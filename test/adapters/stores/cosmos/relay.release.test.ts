@@ -143,11 +143,11 @@ describe.skipIf(isRealAccount)('faults', () => {
     ['a failed read of the feed', ({ kind }) => kind === 'feed', [(apply) => apply(), () => failure(500)]],
     ['a failed read of the ranges', ({ kind }) => kind === 'ranges', [() => failure(500)]],
   ])('I7: after %s each message is sent once', async ([, matches, faults], context) => {
-    const { once, database } = await cosmosScene(context)
+    const { once, another, database } = await cosmosScene(context)
     const { broker, sent } = recording()
     await add(once, 'o-1', 0, 120)
     database.standIn.next(matches, ...faults)
-    const relay = once.relay({ broker, ...FAST })
+    const relay = another().relay({ broker, ...FAST })
     await relay.start()
     await eventually('all are sent', () => sent.length >= 120, WAIT_MS)
     await relay.drain(AbortSignal.timeout(WAIT_MS))
@@ -169,8 +169,26 @@ describe.skipIf(isRealAccount)('faults', () => {
     expect(sent.map(({ n }) => n)).toEqual(range(600))
   })
 
-  test('behind old documents of the application, the oldest pending message is not 0 ms old', async (context) => {
-    const { database } = await cosmosScene(context)
+  test('at 400 request units a second and with slow answers, a backlog keeps its lane and is sent once', async (context) => {
+    const { once, database } = await cosmosScene(context)
+    const { standIn } = database
+    await add(once, 'o-1', 0, 400)
+    standIn.throughput.unitsPerSecond = 400
+    standIn.delayMs = 10
+    const { broker, sent } = recording()
+    const events: string[] = []
+    const relay = once.relay({ broker, ...FAST, onEvent: ({ event }) => void events.push(event) })
+    await relay.start()
+    await relay.drain(AbortSignal.timeout(3 * WAIT_MS))
+    expect(sent.map(({ n }) => n)).toEqual(range(400))
+    expect(events).not.toContain('laneLost')
+    expect(standIn.throughput.throttled).toBeGreaterThan(0)
+  })
+
+  test('behind an import of the application, the oldest pending message is not 0 ms old', async (context) => {
+    const { once, database } = await cosmosScene(context)
+    database.standIn.container(database.orders).addOld(1)
+    await once.migrate()
     for (const page of range(45)) {
       const creates = range(100).map((n) => ({
         operationType: 'Create',

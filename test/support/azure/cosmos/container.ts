@@ -48,6 +48,8 @@ export class Container {
   lsn = 0
   /** If set, the replica that serves reads has only the batches up to this one. */
   replicaLsn: number | undefined
+  /** The service has 20 GB. A partition that has reached it takes only deletes. */
+  partitionBytesMax: number = Number.POSITIVE_INFINITY
   readonly #partitions = new Map<string, Map<string, Version[]>>()
   readonly #nowMs: () => number
   #nextRange = 3
@@ -87,6 +89,20 @@ export class Container {
     this.#partitions.set(partition, documents)
     for (const [id, document] of staged) documents.set(id, [...(documents.get(id) ?? []), { lsn: this.lsn, document }])
     return results
+  }
+
+  /** Documents of the application from before the package, in seven partitions. */
+  addOld(count: number): void {
+    const member = this.settings.partitionKey.paths[0]?.slice(1) ?? ''
+    for (let n = 0; n < count; n += 1) {
+      const key = `old-${n % 7}`
+      this.batch(JSON.stringify([key]), [{ operationType: 'Create', resourceBody: { id: `old-${n}`, [member]: key } }])
+    }
+  }
+
+  isFull(partition: string): boolean {
+    const { partitionBytesMax } = this
+    return Number.isFinite(partitionBytesMax) && JSON.stringify(this.documents(partition)).length >= partitionBytesMax
   }
 
   /** The latest version of each document that has changed after `from`. A page never ends inside a batch. */

@@ -5,8 +5,10 @@
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { BYTES_MAX, Container, type Json, type Operation, type Settings } from './container.ts'
 import { runQuery } from './query.ts'
+import { Throughput } from './throughput.ts'
 
 export interface Request {
   readonly kind: 'settings' | 'ranges' | 'plan' | 'read' | 'write' | 'batch' | 'query' | 'feed'
@@ -52,6 +54,10 @@ export class CosmosStandIn {
   aheadMs = 0
   /** Unlike the service it then dates its responses to the millisecond, for tests that move the clock by such steps. */
   hasExactDate = false
+  /** Each answer takes this long. */
+  delayMs = 0
+  /** Of each container. A new one has 400 in the service. */
+  readonly throughput: Throughput = new Throughput()
   /** Every request that was carried out. */
   readonly log: (Request & { readonly reply: Reply })[] = []
   readonly #containers = new Map<string, Container>()
@@ -61,6 +67,7 @@ export class CosmosStandIn {
       const bytes = Buffer.concat(await incoming.toArray())
       const request = requestOf(incoming.method ?? '', incoming.url ?? '', incoming.headers, bytes)
       const reply = bytes.length > BYTES_MAX ? failure(413) : await this.#answer(request)
+      if (this.delayMs > 0) await sleep(this.delayMs)
       if (reply === 'cut') return void incoming.socket.destroy()
       const headers = {
         'content-type': 'application/json',
@@ -129,14 +136,30 @@ export class CosmosStandIn {
     if (LEVELS.indexOf(level) > LEVELS.indexOf(this.account.consistency)) return failure(400)
     const key = headers['x-ms-documentdb-partitionkey']
     const partition = key === undefined ? undefined : JSON.stringify([JSON.parse(String(key))].flat())
-    if (kind === 'feed') return feed(container, request, container.replicaLsn ?? container.lsn)
-    if (partition === undefined) return failure(400)
-    const range = container.rangeOf(partition)
+    const waitMs = this.throughput.waitMs(container)
+    if (waitMs > 0) return { ...failure(429), headers: { 'x-ms-substatus': 3200, 'x-ms-retry-after-ms': waitMs } }
+    const reply = this.#carryOut(container, partition, request, isStale ? 'Eventual' : level)
+    this.throughput.charge(container, request, reply)
+    return reply
+  }
+
+  #carryOut(container: Container, partition: string | undefined, request: Request, level: string): Reply {
+    const { kind, headers } = request
+    if (partition === undefined && kind !== 'feed' && kind !== 'query') return failure(400)
+    // One count serves all ranges, so a query across them follows the token of any.
+    const range =
+      partition === undefined
+        ? String(headers['x-ms-documentdb-partitionkeyrangeid'] ?? container.ranges[0]?.id)
+        : container.rangeOf(partition)
     const session = new RegExp(`(?:^|,)${range}:-?\\d+#(\\d+)`).exec(String(headers['x-ms-session-token']))?.[1]
-    const seen = level === 'Session' && !isStale ? Number(session ?? 0) : 0
-    const isWrite = kind === 'batch' || kind === 'write'
+    const seen = level === 'Session' && kind !== 'feed' ? Number(session ?? 0) : 0
+    const isWrite = partition !== undefined && (kind === 'batch' || kind === 'write')
     const readLsn = level === 'Strong' ? container.lsn : Math.max(container.replicaLsn ?? container.lsn, seen)
-    const reply = isWrite ? write(container, partition, request) : read(container, partition, request, readLsn)
+    const reply = isWrite
+      ? write(container, partition, request)
+      : kind === 'feed'
+        ? feed(container, request, readLsn)
+        : read(container, partition, request, readLsn)
     const token = `${range}:0#${isWrite ? container.lsn : readLsn}`
     return { ...reply, headers: { ...reply.headers, 'x-ms-session-token': token, 'x-ms-content-path': container.rid } }
   }
@@ -196,6 +219,8 @@ function requestOf(method: string, url: string, headers: IncomingHttpHeaders, by
 }
 
 function write(container: Container, partition: string, { kind, method, id, headers, body }: Request): Reply {
+  const types = kind === 'batch' ? (body as Operation[]).map((one) => one.operationType) : [POINT_WRITES[method]]
+  if (types.some((type) => type !== 'Delete') && container.isFull(partition)) return failure(403, 1014)
   if (kind === 'batch') {
     const operations = body as Operation[]
     if (operations.length === 0 || operations.length > 100 || headers['x-ms-cosmos-batch-atomic'] !== 'true')
@@ -215,9 +240,10 @@ function write(container: Container, partition: string, { kind, method, id, head
   return statusCode >= 400 ? failure(statusCode) : { status: statusCode, body: resourceBody, headers: { etag: eTag } }
 }
 
-function read(container: Container, partition: string, { kind, id = '', headers, body }: Request, lsn: number): Reply {
+function read(container: Container, partition: string | undefined, request: Request, lsn: number): Reply {
+  const { kind, id = '', headers, body } = request
   if (kind === 'read') {
-    const document = container.get(partition, id, lsn)
+    const document = container.get(partition ?? '', id, lsn)
     return document === undefined ? failure(404) : { status: 200, body: document, headers: { etag: document._etag } }
   }
   const { query, parameters = [] } = body as { query: string; parameters?: Json[] }

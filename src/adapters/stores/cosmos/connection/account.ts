@@ -8,7 +8,7 @@ import type { MigrateOptions, MigrationReport } from '../../../../contracts/stor
 import { bounded } from '../../../../shared/waiting.ts'
 import type { CosmosContainer, CosmosResponse } from '../client.ts'
 import { FORMAT } from '../documents.ts'
-import { errorOf, statusOf } from './classify.ts'
+import { errorOf, errorOfCreating, statusOf } from './classify.ts'
 import { checkOwn, type Layout, layoutOf, OWN_SETTINGS } from './settings.ts'
 
 /** The client alone would wait a minute for each of eleven tries. The service ends a request after five seconds. */
@@ -55,7 +55,7 @@ export class Account {
     signal?.throwIfAborted()
     if (isMissing && !dryRun) {
       await this.call((options) => this.own.database.containers.create(settings, options)).catch((error: unknown) => {
-        if (statusOf(error).code !== 409) throw errorOf(statusOf(error), error)
+        if (statusOf(error).code !== 409) throw errorOfCreating(this.own.id, error)
       })
     }
     if (!(isMissing && dryRun)) await this.check()

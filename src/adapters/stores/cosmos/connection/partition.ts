@@ -9,7 +9,15 @@ import { type Backoff, backoffMs, pause } from '../../../../shared/waiting.ts'
 import type { CosmosContainer, CosmosQuery } from '../client.ts'
 import { ID_PREFIX } from '../documents.ts'
 import type { Account } from './account.ts'
-import { errorOf, isCertain, NO_CONTAINER, SESSION_BEHIND, type Status, statusOf } from './classify.ts'
+import {
+  errorOf,
+  isCertain,
+  isPartitionFull,
+  PARTITION_FULL,
+  partitionIsFull,
+  type Status,
+  statusOf,
+} from './classify.ts'
 
 export interface Body {
   readonly id: string
@@ -57,8 +65,8 @@ export class Partition {
       this.#container.item(id, this.key).read({ ...options, ...reading, bypassIntegratedCache: true }),
     )
     if (statusCode !== 404) return resource as Document
-    // The client returns every 404 as a missing document.
-    if (substatus === SESSION_BEHIND || substatus === NO_CONTAINER) throw errorOf({ code: 404, substatus })
+    // The client returns every 404 as a missing document. With a substatus, the container is missing or the replica is behind.
+    if (substatus) throw errorOf({ code: 404, substatus })
     return undefined
   }
 
@@ -86,6 +94,8 @@ export class Partition {
       const end = await this.#send(writes)
       if ('kind' in end) return end
       if (!isCertain(end.status)) return { kind: 'unknown', error: errorOf(end.status, end.cause) }
+      // A full partition of `own` stops the whole consumer or relay.
+      if (isPartitionFull(end.status) && this.#container !== this.#account.own) throw partitionIsFull(end.cause)
       const mayRepeat = end.status.code === 449 || (end.status.code === 429 && end.cause === undefined)
       if (!mayRepeat || sends === SENDS_MAX) throw errorOf(end.status, end.cause)
       await pause(backoffMs(sends, AGAIN))
@@ -119,9 +129,10 @@ export class Partition {
         return { kind: 'done', etags: result.map(({ eTag = NO_ETAG }) => eTag) }
       }
       const index = result.findIndex(({ statusCode }) => statusCode >= 400 && statusCode !== FAILED_DEPENDENCY)
-      const code = result[index]?.statusCode
+      const { statusCode: code, subStatusCode } = result[index] ?? {}
       if (code !== undefined && (isRace(code) || code === 400 || code === 413)) return { kind: 'refused', index, code }
-      return { status: { code } }
+      // Key, role and firewall refuse a request as a whole, so a 403 of one write is about the partition's size.
+      return { status: { code, substatus: subStatusCode ?? (code === 403 ? PARTITION_FULL : undefined) } }
     } catch (cause) {
       const status = statusOf(cause)
       // The documentation does not say whether a batch of one write fails with 207 or with the status of that write.

@@ -18,6 +18,7 @@ import { Partition, type Write } from '../connection/partition.ts'
 import { idOf, type Messages, readable, type Stored } from '../documents.ts'
 import { bytesIn, WRITES_MAX } from '../limits.ts'
 import { type Entry, type FeedProgress, messageId } from './documents.ts'
+import { firstPosition, NOT_MODIFIED, nextPage } from './start.ts'
 
 const PAGE_DOCUMENTS = 200
 /** Pages of one pull. The relay renews its lease between two pulls. */
@@ -28,7 +29,6 @@ const COPIES_BYTES_MAX = 1_000_000
 const SAVE_EVERY_MS = 30_000
 /** Sends of one delete whose answer is lost. */
 const DELETES_MAX = 3
-const NOT_MODIFIED = 304
 
 interface Known {
   progress: FeedProgress
@@ -87,12 +87,26 @@ export class Feed {
     return { progress, etag: stored?._etag, isForeign: progress.container !== container }
   }
 
-  /** Starts again at the beginning, if the position is that of another container. @returns false after a lost race. */
+  /** Forgets the position, if it is that of another container. @returns false after a lost race. */
   async adopt(audit: Write): Promise<boolean> {
     const { resourceId: container } = await this.#account.layout()
     const { progress, etag, isForeign } = await this.known()
     const next = isForeign ? { ...progress, container, position: null } : progress
-    return typeof (await this.#own.swap([this.#own.put('feed', 'feed', { progress: next }, etag), audit])) !== 'number'
+    return typeof (await this.#own.swap([this.#put(next, etag), audit])) !== 'number'
+  }
+
+  /** If no position is stored, stores one after the application's old documents. @returns The progress after that. */
+  async skipOld(): ReturnType<Feed['known']> {
+    const known = await this.known()
+    if (known.isForeign || known.progress.position !== null) return known
+    const position = await firstPosition(this.#account, this.#start)
+    // After a lost race another process has stored its own position.
+    if (position !== null) await this.#own.swap([this.#put({ ...known.progress, position }, known.etag)])
+    return await this.known()
+  }
+
+  #put(progress: FeedProgress, etag: string | undefined): Write {
+    return this.#own.put('feed', 'feed', { progress }, etag)
   }
 
   async #pull(wanted: number): Promise<Pulled> {
@@ -106,7 +120,7 @@ export class Feed {
     for (let pages = 0; more && pages < PAGES_MAX && reader.progress.nextSeq - from < wanted; pages += 1) {
       let { page } = reader
       if (page === undefined) {
-        const { statusCode, result, continuationToken: position } = await this.#next(reader)
+        const { statusCode, result, continuationToken: position } = await nextPage(this.#account, reader.feed)
         more = statusCode !== NOT_MODIFIED
         reader.hasMoved ||= more
         page = {
@@ -127,7 +141,7 @@ export class Feed {
   }
 
   async #open(): Promise<Reader | undefined> {
-    const { progress, etag, isForeign } = await this.known()
+    const { progress, etag, isForeign } = await this.skipOld()
     if (isForeign) return undefined
     await this.#deleteSpent(progress)
     const { position } = progress
@@ -136,17 +150,6 @@ export class Feed {
       changeFeedStartFrom: position === null ? this.#start.Beginning() : this.#start.Continuation(position),
     })
     return { progress, etag, feed, savedAtMs: this.#account.nowMs(), hasMoved: false }
-  }
-
-  async #next({ feed }: Reader): ReturnType<CosmosFeed['readNext']> {
-    try {
-      return await this.#account.ask(() => feed.readNext())
-    } catch (error) {
-      // The client caches its request for the container's ranges even if it failed, and would never read the feed again.
-      const cache: unknown = Reflect.get(this.#account.container.items, 'partitionKeyRangeCache')
-      if (typeof cache === 'object' && cache !== null) Reflect.set(cache, 'collectionRoutingMapByCollectionId', {})
-      throw error
-    }
   }
 
   /**
@@ -164,7 +167,7 @@ export class Feed {
     let bytes = 0
     const save = async (end?: Pick<FeedProgress, 'position' | 'spent'>): Promise<boolean> => {
       const progress = { ...reader.progress, nextSeq, lanes: [...lanes], copied: { ...copied }, spent: [], ...end }
-      const etags = await this.#own.swap([this.#own.put('feed', 'feed', { progress }, reader.etag), ...copies])
+      const etags = await this.#own.swap([this.#put(progress, reader.etag), ...copies])
       if (typeof etags === 'number') return false
       Object.assign(reader, { progress, etag: etags[0], savedAtMs: this.#account.nowMs(), hasMoved: false })
       copies = []

@@ -16,12 +16,11 @@ import type {
 import { LocalBell } from '../../../../domain/outbox/bell.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { inGroups } from '../../documents/in-groups.ts'
-import type { CosmosFeedStart } from '../client.ts'
 import type { Account } from '../connection/account.ts'
-import { OwnPartition } from '../connection/own.ts'
+import type { OwnPartition } from '../connection/own.ts'
 import { ADVICE_ON_COSMOS } from './advice.ts'
 import { type Entry, messageId, moved } from './documents.ts'
-import { Feed } from './feed.ts'
+import type { Feed } from './feed.ts'
 import { Lanes, mustWin, RACED, untilWon } from './lanes.ts'
 import { dueNow, followersOf, headsOf, keyOf, parked, published, quarantined, redriven } from './parking.ts'
 import { type Aside, type Move, Table } from './table.ts'
@@ -33,10 +32,8 @@ const UNSENT = "c.entry.lane = @lane and c.entry.state = 'pending' and not array
 const IN_STATE = 'c.entry.state = @state'
 const WITH_IDS = 'array_contains(@ids, c.entry.id)'
 
-export function cosmosOutbox(account: Account, start: CosmosFeedStart): OutboxStore {
-  const own = new OwnPartition(account, 'outbox')
+export function cosmosOutbox(account: Account, own: OwnPartition, feed: Feed): OutboxStore {
   const table = new Table(own)
-  const feed = new Feed(account, own, start)
   const lanes = new Lanes(account, table, feed)
   const bell = new LocalBell()
   const progressed = (progress: boolean) => (progress ? { deaths: 0 } : {})
