@@ -88,17 +88,21 @@ export class InboxShell<Tx> implements Inbox {
     const deliveries = messages.map((message) => incoming(where, message))
     const signal = await this.#begin(where, options)
     const receipts = await new Call(this.#shared, this.#examined(deliveries))[how](signal)
-    if (signal?.aborted !== true) await this.#trouble.lookForOverdue()
+    await unlessAborted(signal, () => this.#trouble.lookForOverdue())
     return receipts
   }
 
   async #begin(where: string, options: InboxCallOptions | undefined): Promise<AbortSignal | undefined> {
     const { signal } = waitOptions(where, options, ['signal'])
     refuseNesting(where)
-    const { host, settings } = this.#shared
-    if (!this.#isProbed && signal?.aborted !== true) await checkAtStart(() => probeStore(host.store, settings))
-    this.#isProbed ||= signal?.aborted !== true
+    await unlessAborted(signal, () => this.#probeOnce())
     return signal
+  }
+
+  async #probeOnce(): Promise<void> {
+    const { host, settings } = this.#shared
+    if (!this.#isProbed) await checkAtStart(() => probeStore(host.store, settings))
+    this.#isProbed = true
   }
 
   /**
@@ -118,4 +122,9 @@ export class InboxShell<Tx> implements Inbox {
       return examined
     })
   }
+}
+
+/** After its signal a call starts no check of the store, because the time of its host may be nearly over. */
+async function unlessAborted(signal: AbortSignal | undefined, check: () => Promise<unknown>): Promise<void> {
+  if (signal?.aborted !== true) await check()
 }

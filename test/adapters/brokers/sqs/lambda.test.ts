@@ -38,32 +38,39 @@ test('with batchItemFailures the failed messages are named by their ids in SQS',
 
 test('I8: a failure in a FIFO queue fails the rest of its group, and other groups go on', async () => {
   const { handler, ids } = lambda({ batchItemFailures: true })
-  const groups = { a: 'g', b: 'g', c: 'other', d: 'g', e: 'other' }
+  const groups = { z: 'g', a: 'g', b: 'g', y: 'other', c: 'other', d: 'g', e: 'other' }
   const Records = Object.entries(groups).map(([id, group]) => sqsRecord(id, { group }))
   expect(await handler({ Records })).toEqual(failures('b', 'd'))
-  expect(ids().toSorted()).toEqual(['a', 'c', 'e'])
+  const appliedIn = (group: string) => ids().filter((id) => Reflect.get(groups, id) === group)
+  expect([appliedIn('g'), appliedIn('other')]).toEqual([
+    ['z', 'a'],
+    ['y', 'c', 'e'],
+  ])
 })
 
 test.each([
   ['standard', {}, ['hangs']],
   ['FIFO', { hangs: 'g', a: 'other', b: 'third', later: 'g' }, ['hangs', 'later']],
 ])("before the function's time ends, only the unfinished messages of a %s queue fail", async (_, groups, failed) => {
-  const [hanging, applied, warnings] = [new Latch(), new Set<string>(), [] as string[]]
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  const [hanging, others, applied, warnings] = [new Latch(), new Latch(), new Set<string>(), [] as string[]]
   const inbox = createOnce({ store: memory(), onEvent: ({ message }) => void warnings.push(message) }).inbox({
     name: 'billing',
+    handlerTimeoutMs: 600_000,
     handle: ({ message }) => (message.id === 'hangs' ? hanging.wait() : undefined),
-    onEvent: (event) => void (event.event === 'applied' && applied.add(event.id)),
+    onEvent(event) {
+      if (event.event === 'applied' && applied.add(event.id).size === 4 - failed.length) void others.wait()
+    },
   })
-  const timers = vi.spyOn(globalThis, 'setTimeout')
-  onTestFinished(() => timers.mockRestore())
   const Records = ['hangs', 'a', 'b', 'later'].map((id) =>
     sqsRecord(id, id in groups ? { group: Reflect.get(groups, id) } : {}),
   )
-  const answer = sqsLambda(inbox, { batchItemFailures: true })({ Records }, { getRemainingTimeInMillis: () => 900_000 })
-  const [endTime] = timers.mock.calls.find(([, ms]) => ms === 898_000) ?? []
-  await hanging.reached
-  await expect.poll(() => applied.size, { timeout: 60_000 }).toBe(4 - failed.length)
-  endTime?.()
+  const answer = sqsLambda(inbox, { batchItemFailures: true })({ Records }, { getRemainingTimeInMillis: () => 300_000 })
+  await Promise.all([hanging.reached, others.reached])
+  await vi.advanceTimersByTimeAsync(297_999)
+  expect(await Promise.race([answer, Promise.resolve('running')])).toBe('running')
+  await vi.advanceTimersByTimeAsync(1)
   expect(await answer).toEqual(failures(...failed))
   expect(warnings.join()).toContain("Raise the function's timeout")
 })
