@@ -42,11 +42,13 @@ const payments = {
   retry: { strategy: 'fixedDelay' as const, maxRetryCount: -1, delayInterval: 10_000 },
   async handler(bodies: unknown, { triggerMetadata: about = {} }: Context) {
     const properties = about.propertiesArray as Properties[]
-    const keys = about.partitionKeyArray as (string | null)[]
+    // The host may leave empty entries out of its lists. An event would then get the id of its neighbour.
+    if (properties.length !== (bodies as unknown[]).length)
+      throw new Error('an event of the batch has no body')
     const events = (bodies as unknown[]).map((body, index) => ({
       id: properties[index]?.eventId as string, // your sender sets it
       headers: properties[index],
-      orderingKey: keys[index],
+      orderingKey: properties[index]?.orderingKey as string | undefined, // partitionKeyArray may have such gaps too
       body,
     }))
     await hubInbox.receiveAll(events)
@@ -65,8 +67,7 @@ const bodies = [
   { orderId: 'o-3', cents: 300 },
 ]
 const triggerMetadata = {
-  propertiesArray: [{ eventId: 'event-2' }, { eventId: 'event-3' }],
-  partitionKeyArray: ['o-2', null],
+  propertiesArray: [{ eventId: 'event-2', orderingKey: 'o-2' }, { eventId: 'event-3' }],
 }
 await payments.handler(bodies, { triggerMetadata })
 await payments.handler(bodies, { triggerMetadata })

@@ -1,4 +1,5 @@
 /** Orders from the Service Bus queue `orders`, each stored once in Cosmos DB. */
+import { setTimeout } from 'node:timers/promises'
 import { ChangeFeedStartFrom, CosmosClient } from '@azure/cosmos'
 import { ServiceBusClient } from '@azure/service-bus'
 import { createOnce } from 'effectively-once'
@@ -19,32 +20,49 @@ const { container: orders } = await database.containers.createIfNotExists({
 
 const own = database.container('once')
 const store = cosmos(orders, { own, ChangeFeedStartFrom, markInDocument: ['orders'] })
-const once = createOnce({ store, quiet: true })
+const once = createOnce({ store })
 await once.migrate()
 
-let next = (_end: string) => {}
+const alert = (text: string) => console.log(`ALERT: ${text}`) // page a person here
+const failsOnce = new Set(['order-8'])
+let ended = () => {}
 const consumer = once.consumer({
   name: 'orders',
   source: serviceBusQueue(bus, { queue: 'orders' }), // PeekLock
-  partition: (message) => message.id, // the MessageId
-  whenMismatch: 'dead-letter',
-  // After a 409 the store reads the order, and compares its hash with the message's.
-  handle: ({ tx, message }) => tx.create({ ...(message.body as object), id: message.id }),
-  onEvent: ({ event }) => {
-    if (event !== 'state') next(event) // alert on `mismatch`
+  partition: (message) => message.id, // step 1
+  whenMismatch: 'dead-letter', // step 6
+  handle({ tx, message }) {
+    if (failsOnce.delete(message.id)) throw new Error('a transient failure') // step 7
+    tx.create({ ...(message.body as object), id: message.id }) // steps 2 to 5
+  },
+  onEvent(event) {
+    if (event.event === 'state') return
+    console.log('id' in event ? event.id : '', event.event)
+    if (event.event === 'mismatch' && event.deadLetter) alert(`${event.id} has other content, and is a dead letter`)
+    if (event.event === 'quarantined') alert(`${event.id} is in quarantine`)
+    if (event.event !== 'waiting') ended()
   },
 })
 await consumer.start()
 
-for (const cents of [1200, 1200, 9900]) {
-  const end = new Promise<string>((resolve) => (next = resolve))
-  await bus.createSender('orders').sendMessages({ messageId: 'order-7', body: { cents } })
-  console.log(cents, await end)
-}
+const sender = bus.createSender('orders')
+const send = (messageId: string, cents: number) => sender.sendMessages({ messageId, body: { cents } })
+const sendAndWait = (messageId: string, cents: number) =>
+  Promise.all([new Promise<void>((resolve) => (ended = resolve)), send(messageId, cents)])
+
+await sendAndWait('order-7', 1200)
+await send('order-7', 1200) // duplicate detection drops it
+await sendAndWait('order-8', 500)
+await setTimeout(30_000) // the queue forgets both ids after 20 seconds
+await sendAndWait('order-7', 1200)
+await sendAndWait('order-8', 9900)
 await consumer.stop()
 await bus.close()
 
 // Output:
-// 1200 applied
-// 1200 duplicate
-// 9900 mismatch
+// order-7 applied
+// order-8 waiting
+// order-8 applied
+// order-7 duplicate
+// order-8 mismatch
+// ALERT: order-8 has other content, and is a dead letter

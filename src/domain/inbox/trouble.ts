@@ -131,7 +131,10 @@ export class ConsumerTrouble {
       reporter.trouble('reply-unsent', `${cause}. ${step}`, subject + step, factsOf(event))
     } else if (event.event === 'applied' && event.ignored === true) {
       const cause = `${subject} has no handler for the type ${quoted(event.type)} and ignores its messages (otherTypes)`
-      reporter.report('type-ignored', `${cause}. If you need them, add a handler; otherwise unbind the topic`)
+      reporter.report(
+        'type-ignored',
+        `${cause}. If you need them, add a handler; otherwise stop sending them to its queue or topic`,
+      )
     }
   }
 

@@ -74,7 +74,14 @@ export function rethrow(error: unknown): never {
 
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/^MessagingEntityNotFound/, 'Create the queue, topic or subscription; the adapter creates none.'],
-  [/^UnauthorizedAccess/, 'A relay needs the right Send, and a consumer the right Listen.'],
+  [
+    /^UnauthorizedAccess/,
+    'A relay needs the right Send, and a consumer the right Listen. With Entra ID, these are the roles Azure Service Bus Data Sender and Data Receiver.',
+  ],
+  [
+    /^ServiceBusy/,
+    'The namespace is throttled. The Standard tier allows 1,000 operations a second; Premium has no such limit.',
+  ],
   [/^QuotaExceeded/, 'The entity may be full. Its dead letters count too.'],
   [/^InvalidOperationError.*session/i, 'Set the option sessions if, and only if, the entity requires sessions.'],
   [/^no (connection|confirm) within/, "The client's retries hide the cause. Give it retryOptions: { maxRetries: 0 }."],

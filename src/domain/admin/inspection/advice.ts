@@ -124,7 +124,7 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
     "The broker has deleted records before this consumer read them. Its log names the offsets. Send those messages again, and raise the topic's retention. This entry ends within 6 hours",
   ],
   'dead-letters': [
-    'The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools',
+    "The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools: keep each message's id and headers, or it may be applied twice",
     actCommand('resend --dead-letters NAME'),
   ],
 }

@@ -154,7 +154,7 @@ export const MESSAGE_REFUSED: Readonly<Record<Futility | 'busy' | 'notFound' | '
     'It has no message id, so a duplicate could not be detected. Send it again with an id, and discard this one.',
   behind: `It waits for an earlier message with its ordering key. Redrive that one. ${LIST}`,
   mismatch:
-    'The consumer has processed other content under its message id, and would quarantine it again. Send it with a new id, and discard this one.',
+    'The consumer has processed other content under its message id, and would quarantine it again. Discard it. Send it with a new id only if it is another event: a changed copy of the first would be applied twice.',
   needsOverride:
     'The consumer processed its message id long ago, and would quarantine it again. Add --override (`override: true`) to apply it a second time.',
 }

@@ -1,36 +1,64 @@
-import { expect, test } from 'vitest'
+import type { CreateQueueOptions } from '@azure/service-bus'
+import { expect, type TestContext, test } from 'vitest'
 import { isRealAccount, openDatabase } from '../../../support/azure/cosmos/account.ts'
 import { openNamespace } from '../../../support/azure/namespace.ts'
 import { runExample } from '../../../support/example.ts'
 import { versionsOf } from '../../../support/frozen/programs.ts'
 import { isCommit, isRead } from '../../../support/scenes/cosmos.ts'
 
-test.for(versionsOf('examples/azure/cosmos-orders.ts'))(
-  '%s creates an order, compares the hash after each 409, and dead-letters other content',
-  async (file, { onTestFinished }) => {
-    const [database, namespace] = [await openDatabase(), await openNamespace()]
-    await namespace.admin.createQueue('orders')
-    onTestFinished(async () => {
-      await namespace.admin.deleteQueue('orders')
-      await Promise.all([database.close(), namespace.close()])
-    })
-    const env = {
-      SERVICE_BUS: namespace.connectionString,
-      COSMOS: database.connectionString,
-      DATABASE: database.orders.database.id,
-    }
-    expect(await runExample(file, env)).toBe('1200 applied\n1200 duplicate\n9900 mismatch')
-    expect(await database.documents('order-7')).toMatchObject([{ id: 'order-7', orderId: 'order-7', cents: 1200 }])
-    expect(await namespace.admin.getQueueRuntimeProperties('orders')).toMatchObject({
-      activeMessageCount: 0,
-      deadLetterMessageCount: 1,
-    })
-    if (isRealAccount) return
-    const steps = database.standIn.log
-      .filter((request) => isCommit(request) || (isRead(request) && request.id === 'order-7'))
+const EXAMPLE = 'examples/azure/cosmos-orders.ts'
+
+/** Runs a program that leaves an empty queue and one dead letter. */
+async function run({ onTestFinished }: TestContext, file: string, queue: CreateQueueOptions = {}) {
+  const [database, namespace] = [await openDatabase(), await openNamespace()]
+  await namespace.admin.createQueue('orders', queue)
+  onTestFinished(async () => {
+    await namespace.admin.deleteQueue('orders')
+    await Promise.all([database.close(), namespace.close()])
+  })
+  const output = await runExample(file, {
+    SERVICE_BUS: namespace.connectionString,
+    COSMOS: database.connectionString,
+    DATABASE: database.orders.database.id,
+  })
+  expect(await database.documents('order-7')).toMatchObject([{ id: 'order-7', orderId: 'order-7', cents: 1200 }])
+  expect(await namespace.admin.getQueueRuntimeProperties('orders')).toMatchObject({
+    activeMessageCount: 0,
+    deadLetterMessageCount: 1,
+  })
+  /** The statuses of an order's commits, and its reads. */
+  const stepsOf = (id: string) =>
+    database.standIn.log
+      .filter(({ headers }) => headers['x-ms-documentdb-partitionkey'] === `["${id}"]`)
+      .filter((request) => isCommit(request) || (isRead(request) && request.id === id))
       .map(({ kind, reply }) =>
         kind === 'read' ? 'read' : (reply.body as { statusCode: number }[]).map((one) => one.statusCode).join(),
       )
-    expect(steps).toEqual(['201', '409', 'read', '409', 'read'])
+  return { output, database, stepsOf }
+}
+
+test('with duplicate detection the example retries a failure, compares the hash after each 409, and alerts', async (context) => {
+  const queue = { requiresDuplicateDetection: true, duplicateDetectionHistoryTimeWindow: 'PT20S' }
+  const { output, database, stepsOf } = await run(context, EXAMPLE, queue)
+  expect(output.split('\n')).toEqual([
+    'order-7 applied',
+    'order-8 waiting',
+    'order-8 applied',
+    'order-7 duplicate',
+    'order-8 mismatch',
+    'ALERT: order-8 has other content, and is a dead letter',
+  ])
+  expect(await database.documents('order-8')).toMatchObject([{ cents: 500 }])
+  if (isRealAccount) return
+  expect(stepsOf('order-7')).toEqual(['201', '409', 'read'])
+  expect(stepsOf('order-8').slice(-3)).toEqual(['201', '409', 'read'])
+})
+
+test.for(versionsOf(EXAMPLE).filter((file) => file !== EXAMPLE))(
+  '%s creates an order, compares the hash after each 409, and dead-letters other content',
+  async (file, context) => {
+    const { output, stepsOf } = await run(context, file)
+    expect(output).toBe('1200 applied\n1200 duplicate\n9900 mismatch')
+    if (!isRealAccount) expect(stepsOf('order-7')).toEqual(['201', '409', 'read', '409', 'read'])
   },
 )
