@@ -201,6 +201,7 @@ async function judge(buyers: Buyers, from: number): Promise<readonly string[]> {
   const facts = await factsOf(server, stored, provider, { arrivals, brokerMayHold })
   const kept = await keptOf(server, stored, provider, history.entries, from)
   console.log(`${arrivals.length} messages of orders reached the broker, and ${facts.projected.length} were applied`)
+  if (broker.throttled !== undefined) console.log(`the broker throttled ${broker.throttled()} requests`)
   const { appliesInOrder } = broker
   const tickets = ticketsOf(buyers.asked, stored, facts)
   const paths = Object.entries(pathsOf(tickets))

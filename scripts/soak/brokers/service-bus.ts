@@ -4,10 +4,13 @@ import { serviceBus, serviceBusQueue } from '../../../src/adapters/brokers/servi
 import type { Broker, Source } from '../../../src/contracts/broker/contract.ts'
 import { connectionStringOf, startStandIn } from '../../../test/support/azure/stand-in.ts'
 import { BROKER_LEASE_MS, EXCHANGE, PROJECTION, RECORD } from '../names.ts'
-import type { Arrival, BrokerServer } from './server.ts'
+import { type Arrival, BAD_DAY, type BrokerServer } from './server.ts'
 
 /** Each death of a consumer counts as a delivery of its messages. */
 const DELIVERIES_MAX = 1_000
+
+/** Other applications in the namespace use the rest of its 1,000 credits a second. */
+const CREDITS_LEFT = 20
 
 const clientOf = (address: string) => new ServiceBusClient(address, { retryOptions: { maxRetries: 0 } })
 const pathOf = (subscription: string) => `${EXCHANGE}/subscriptions/${subscription}`
@@ -26,11 +29,19 @@ export async function startServer(): Promise<BrokerServer> {
     deliveriesMax: DELIVERIES_MAX,
   })
   entities.create('queue', pathOf(RECORD))
+  standIn.credits.perSecond = CREDITS_LEFT
+  standIn.delayMs = BAD_DAY.delayMs
+  const { count, ageMs, type } = BAD_DAY.old
+  for (let n = 0; n < count; n += 1) {
+    const message = { message_id: `old-${n}`, subject: type, group_id: `old-${n % 5}`, body: '{}' }
+    entities.queue(pathOf(PROJECTION))?.add(message, ageMs)
+  }
   const recorded = () => [...(entities.queue(pathOf(RECORD))?.messages ?? [])]
   return {
     address: connectionStringOf(standIn.port),
     appliesInOrder: true,
     arrivals: async () => recorded().map(({ message }) => JSON.parse(String(message.body.content)) as Arrival),
+    throttled: () => standIn.credits.throttled,
     stop: () => standIn.close(),
   }
 }

@@ -1,5 +1,6 @@
 /** The stand-in's side of a link on which a client receives. It needs some private members of rhea. */
 import rhea, { type AmqpError, type Delivery, type EventContext, type Sender } from 'rhea'
+import type { Quota } from '../quota.ts'
 import { type Entities, notFound, pathOf } from './entities.ts'
 import type { Queue, Reader } from './queue.ts'
 import type { Answer } from './requests.ts'
@@ -34,14 +35,17 @@ export function answer(delivery: Delivery, error: AmqpError | undefined): void {
   else setImmediate(update)
 }
 
-type Fault = (operation: 'settle' | 'accept-session') => Answer | undefined
+export interface Service {
+  readonly credits: Quota
+  refusal(operation: 'settle' | 'accept-session'): Answer | undefined
+}
 
 export const errorOf = ({ condition = '', description = '' }: Answer): AmqpError => ({ condition, description })
 
 /** Returns the function that ends the link's part in its entity. */
-export function serveReader(entities: Entities, sender: Sender, fault: Fault): () => void {
+export function serveReader(entities: Entities, sender: Sender, service: Service): () => void {
   const path = pathOf(sender.source.address)
-  const reader = readerOf(sender)
+  const reader: Reader = readerOf(sender, service.credits, () => entity?.pump())
   const hub = entities.hubs.get(path.split('/')[0] ?? '')
   const queue = entities.queue(path)
   const entity = hub ?? queue
@@ -59,8 +63,8 @@ export function serveReader(entities: Entities, sender: Sender, fault: Fault): (
     const description = `The entity ${queue.settings.sessions ? 'requires' : 'does not have'} sessions.`
     sender.close({ condition: 'amqp:not-allowed', description })
   } else {
-    settleOn(sender, queue, fault)
-    const failure = queue.settings.sessions ? fault('accept-session') : undefined
+    settleOn(sender, queue, service)
+    const failure = queue.settings.sessions ? service.refusal('accept-session') : undefined
     if (failure !== undefined) sender.close(errorOf(failure))
     else if (queue.settings.sessions) acceptSession(sender, reader, queue, filter[SESSION_FILTER])
     else {
@@ -71,7 +75,9 @@ export function serveReader(entities: Entities, sender: Sender, fault: Fault): (
   return () => entity?.detach(reader)
 }
 
-function readerOf(sender: Sender): Reader {
+/** Without credits of the namespace, messages wait for the next second. */
+function readerOf(sender: Sender, credits: Quota, pump: () => void): Reader {
+  let timer: NodeJS.Timeout | undefined
   const inner = sender as unknown as Private
   // rhea answers a drain only while credit is left, but the last message may have crossed the request.
   inner._get_drain = () => {
@@ -83,11 +89,19 @@ function readerOf(sender: Sender): Reader {
   return {
     connection: sender.connection,
     credit() {
+      if (!credits.hasLeft()) {
+        clearTimeout(timer)
+        timer = setTimeout(pump, credits.waitMs).unref()
+        return 0
+      }
       // rhea counts the credit down when it writes a message.
       const { next_delivery_id, next_pending_delivery } = inner.session.outgoing
       return sender.is_open() && sender.sendable() ? inner.credit - (next_delivery_id - next_pending_delivery) : 0
     },
-    send: (message, token) => void sender.send(message, swapped(Buffer.from(token, 'hex'))),
+    send(message, token) {
+      credits.take(1)
+      sender.send(message, swapped(Buffer.from(token, 'hex')))
+    },
     end(condition, description) {
       if (!inner.state.local_open) Reflect.apply(Reflect.get(sender, 'open'), sender, [])
       sender.close({ condition, description })
@@ -95,12 +109,12 @@ function readerOf(sender: Sender): Reader {
   }
 }
 
-function settleOn(sender: Sender, queue: Queue, fault: Fault): void {
+function settleOn(sender: Sender, queue: Queue, service: Service): void {
   const words = { accepted: 'completed', modified: 'abandoned', rejected: 'suspended' }
   for (const [event, word] of Object.entries(words)) {
     sender.on(event, ({ delivery }: EventContext) => {
       if (delivery === undefined || delivery.remote_settled) return
-      const failure = fault('settle')
+      const failure = service.refusal('settle')
       if (failure !== undefined) return answer(delivery, errorOf(failure))
       const token = swapped(Buffer.from(delivery.tag)).toString('hex')
       const isDone = queue.settle(token, word, delivery.remote_state?.['error']?.info?.DeadLetterReason)

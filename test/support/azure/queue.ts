@@ -51,9 +51,10 @@ export class Queue {
     this.dead = hasDeadLetters ? new Queue(ofDead, false) : undefined
   }
 
-  add(message: Message): void {
+  /** @param ageMs - For a message from before the test. */
+  add(message: Message, ageMs = 0): void {
     this.#sequence += 1
-    this.messages.add({ message, sequence: this.#sequence, enqueuedAt: new Date(), failures: 0 })
+    this.messages.add({ message, sequence: this.#sequence, enqueuedAt: new Date(Date.now() - ageMs), failures: 0 })
     this.pumpSoon()
   }
 

@@ -10,6 +10,12 @@ export interface Answer {
   readonly body?: unknown
 }
 
+export const THROTTLED: Answer = {
+  status: 503,
+  condition: 'com.microsoft:server-busy',
+  description: 'The entity is being throttled. Error code: 50009. Please wait 2 seconds and try again.',
+}
+
 const LOCK_LOST: Answer = {
   status: 410,
   condition: 'com.microsoft:message-lock-lost',

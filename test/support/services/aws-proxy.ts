@@ -3,6 +3,8 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, request, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { Quota } from '../quota.ts'
 
 export interface Entry {
   readonly Id: string
@@ -36,6 +38,12 @@ export interface AwsProxy {
   readonly calls: (action: string) => Call[]
   /** Replaces the fault of an action, for its next `times` requests. @returns A function that ends it. */
   on(action: string, fault: Fault, times?: number): () => void
+  /** Of each action on each FIFO queue. SQS allows 300 requests a second (the guide's page troubleshooting-fifo-throttling-issues). */
+  readonly requests: Quota
+  /** Each answer takes this long. */
+  delayMs: number
+  /** The messages that SQS has now count as sent so much earlier. */
+  age(ms: number): void
   disconnect(): void
   close(): Promise<void>
 }
@@ -68,6 +76,8 @@ export const loseAnswer: Fault = ({ forward }) => forward().then(() => 'cut')
 export async function awsProxy(motoPort?: number): Promise<AwsProxy> {
   const calls: Call[] = []
   const faults = new Map<string, { readonly fault: Fault; times: number }>()
+  const requests = new Quota()
+  let aged = { untilMs: 0, ms: 0 }
 
   async function serve(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const body = await text(incoming)
@@ -82,12 +92,20 @@ export async function awsProxy(motoPort?: number): Promise<AwsProxy> {
     const call = { action, input, entries, forward }
     calls.push(call)
     const set = faults.get(action)
-    const answer = await (set !== undefined && set.times-- > 0 ? set.fault(call) : forward())
+    const isThrottled = String(input.QueueUrl).endsWith('.fifo') && !requests.take(1, `${action} ${input.QueueUrl}`)
+    const fault = isThrottled
+      ? refuse('ThrottlingException')
+      : set !== undefined && set.times-- > 0
+        ? set.fault
+        : undefined
+    const answer = await (fault?.(call) ?? forward())
+    if (proxy.delayMs > 0) await sleep(proxy.delayMs)
+    const earlier = (at: string) => String(Number(at) - (Number(at) <= aged.untilMs ? aged.ms : 0))
     if (answer === 'cut') response.destroy()
     else if (answer !== 'hang') {
       response
         .writeHead(answer.status, { 'content-type': answer.type ?? 'application/x-amz-json-1.0' })
-        .end(answer.body)
+        .end(answer.body.replaceAll(/(?<="SentTimestamp": ?")\d+/g, earlier))
     }
   }
 
@@ -95,7 +113,10 @@ export async function awsProxy(motoPort?: number): Promise<AwsProxy> {
   // An idle connection that ends would be one more fault.
   server.keepAliveTimeout = 0
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  return {
+  const proxy: AwsProxy = {
+    requests,
+    delayMs: 0,
+    age: (ms) => void (aged = { untilMs: Date.now(), ms }),
     port: (server.address() as AddressInfo).port,
     calls: (action) => calls.filter((call) => call.action === action),
     on(action, fault, times = Number.POSITIVE_INFINITY) {
@@ -108,6 +129,7 @@ export async function awsProxy(motoPort?: number): Promise<AwsProxy> {
       await once(server, 'close')
     },
   }
+  return proxy
 }
 
 async function ask(port: number, { url: path, headers }: IncomingMessage, body: string): Promise<Answer> {
