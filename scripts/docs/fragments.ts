@@ -72,6 +72,9 @@ const report = once.define('report.make', { handler: handlerOfVersion2 })`,
   'docs/reference/jobs.md': `
 declare const tx: pg.PoolClient, id: number
 const index = once.define('index', { handler: async (_op, _payload: { id: number }) => {} })`,
+  'docs/integrations/rabbitmq.md': `
+import amqp from 'amqplib'
+declare const urls: string[]`,
   'docs/integrations/cosmos.md': `
 declare const store: import('effectively-once/cosmos').CosmosStore, key: string, orderId: string`,
   'docs/guides/inbox.md': `

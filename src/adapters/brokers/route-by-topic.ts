@@ -127,7 +127,8 @@ class RoutingPublisher implements Publisher {
   publish(message: OutgoingMessage, settled: (result: PublishResult) => void): void {
     const target = this.#opened.get(this.#brokerOf(message.topic)) as Opened
     target.publisher.publish(message, (result) => {
-      if (result.kind === 'confirmed') return settled(result)
+      // A withheld message has only waited in the adapter, and its broker works.
+      if (result.kind === 'confirmed' || 'isWithheld' in result) return settled(result)
       // A message that is sent at most once pauses no relay, and `refused` would say that it has not arrived.
       const parks = result.kind === 'disconnected' && message.atMostOnce !== true && this.#hasOpenBeside(target)
       settled({ kind: parks ? 'refused' : result.kind, reason: target.label + result.reason })

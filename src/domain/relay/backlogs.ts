@@ -9,6 +9,8 @@
 
 /** A slow answer is not always caused by the line, so the limit does not fall below this. */
 export const BACKLOG_MIN = 128
+/** For large messages it falls to this many bytes, because they take long on a slow network. */
+const BACKLOG_BYTES_MIN = 1_048_576
 /** The share of the time limit that a line may take. */
 const SHARE = 0.5
 /** With more lines, those without a message in flight are forgotten. */
@@ -53,10 +55,12 @@ export class Backlogs {
   }
 
   /** @param tookMs - Undefined if the broker has not answered. */
-  landed(name: string, place: number, tookMs: number | undefined): void {
+  landed(name: string, place: number, bytes: number, tookMs: number | undefined): void {
     const line = this.#lines.get(name) as Line
     line.flights -= 1
-    if (tookMs !== undefined) line.flightsMax = Math.max(BACKLOG_MIN, Math.floor((place * this.#allowedMs) / tookMs))
+    if (tookMs === undefined) return
+    const least = Math.min(BACKLOG_MIN, Math.ceil(BACKLOG_BYTES_MIN / bytes))
+    line.flightsMax = Math.max(least, Math.floor((place * this.#allowedMs) / tookMs))
   }
 
   #add(name: string, topic: string): Line {

@@ -415,9 +415,9 @@ export class Window {
     this.#pace.landed(flight.topic, now, isAnswer ? flight.sentAt : undefined)
     this.#skipped.answered(flight.topic)
     const tookMs = isAnswer ? now - flight.sentAt : undefined
-    this.#ofTopics.landed(flight.topic, flight.placeInTopic, tookMs)
+    this.#ofTopics.landed(flight.topic, flight.placeInTopic, flight.bytes, tookMs)
     if (flight.orderingKey === null) return
-    this.#ofKeys.landed(flight.orderingKey, flight.placeInKey, tookMs)
+    this.#ofKeys.landed(flight.orderingKey, flight.placeInKey, flight.bytes, tookMs)
     this.#busyKeys.delete(flight.orderingKey)
   }
 }

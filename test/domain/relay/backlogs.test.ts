@@ -13,15 +13,19 @@ const COUNT = 4_000
 const REQUEST_MS = 100
 
 /** @param answered - Chooses the flights that one request confirms. */
-async function relayAll(keyOf: (index: number) => Message['orderingKey'], answered: (flights: Flight[]) => Flight[]) {
+async function relayAll(
+  keyOf: (index: number) => Message['orderingKey'],
+  answered: (flights: Flight[]) => Flight[],
+  { count = COUNT, text = '' } = {},
+) {
   const { outbox } = memory()
-  const messages = Array.from({ length: COUNT }, (_, payload) => ({
+  const messages = Array.from({ length: count }, (_, index) => ({
     topic: 'sold',
-    orderingKey: keyOf(payload),
-    payload,
+    orderingKey: keyOf(index),
+    payload: text + index,
   }))
   outbox.insert(messages.map((message) => toRow(message, outboxLimits())))
-  const broker: Broker = memoryBroker()
+  const broker: Broker = Object.assign(memoryBroker(), text === '' ? {} : { burstMax: 8 })
   const settings = relaySettings({ broker, store: outbox })
   const window = new Window(settings)
   window.take((await outbox.read(0, [], COUNT, 1e9)).rows)
@@ -29,7 +33,7 @@ async function relayAll(keyOf: (index: number) => Message['orderingKey'], answer
   onTestFinished(() => clock.mockRestore())
   const flights = new Set<Flight>()
   const seen = { slowestMs: 0, requests: 0 }
-  for (let now = 0; window.confirmed < COUNT && seen.requests < COUNT; seen.requests += 1) {
+  for (let now = 0; window.confirmed < count && seen.requests < COUNT; seen.requests += 1) {
     for (const row of window.sendable(settings.windowMax - flights.size, now)) flights.add(window.fly(row, now, false))
     now += REQUEST_MS
     clock.mockReturnValue(now)
@@ -62,6 +66,17 @@ test('a slow topic without keys stays within the time limit', async () => {
     (flights) => flights.slice(0, 15),
   )
   expect(confirmed).toBe(COUNT)
+  expect(slowestMs).toBeLessThan(limitMs)
+})
+
+test('large messages on a slow network stay within the time limit', async () => {
+  const large = { count: 200, text: 'x'.repeat(50_000) }
+  const { confirmed, slowestMs, limitMs } = await relayAll(
+    () => 'busy',
+    (flights) => flights.slice(0, 1),
+    large,
+  )
+  expect(confirmed).toBe(large.count)
   expect(slowestMs).toBeLessThan(limitMs)
 })
 

@@ -65,10 +65,18 @@ interface Request<Wire> {
 interface Destination<Wire> {
   waiting: Entry<Wire>[]
   readonly requests: Set<Request<Wire>>
+  /** Its last request that has ended was answered. */
+  isAnswering?: boolean
 }
 
 const RETRIES = "it is sent at most once, and this broker's client repeats requests by itself"
 const OVERTAKEN = 'not confirmed in time, and later messages were: its destination does not answer'
+/** The relay sends it again and counts no attempt. With `isWithheld` it does not warn of the broker either. */
+const NOT_SENT: PublishResult & { readonly isWithheld: true } = {
+  kind: 'disconnected',
+  reason: 'not sent, because earlier messages for its destination took most of its time',
+  isWithheld: true,
+}
 
 /** Use it as `openPublisher: (options) => batchPublisher(sender, options)`. */
 export function batchPublisher<Connection, Wire>(
@@ -156,7 +164,13 @@ class BatchPublisher<Connection, Wire> implements Publisher {
     for (const [name, destination] of this.#destinations) {
       while (destination.requests.size < (this.#sender.requestsMax ?? 1)) {
         const entries = this.#nextBatch(destination)
-        if (entries.length === 0) break
+        const [oldest] = entries
+        if (oldest === undefined) break
+        // Waiting here is not the broker's silence. The later messages go back too, or they would overtake these. (I8)
+        if (destination.isAnswering === true && this.#unconfirmed.isLate(oldest)) {
+          for (const entry of [...entries, ...destination.waiting.splice(0)]) this.#unconfirmed.settle(entry, NOT_SENT)
+          break
+        }
         void this.#send(open, name, destination, { entries, ending: new AbortController() })
       }
       if (destination.requests.size === 0) this.#destinations.delete(name)
@@ -189,6 +203,7 @@ class BatchPublisher<Connection, Wire> implements Publisher {
     try {
       const batch = entries.map(({ wire }) => wire)
       const results = await this.#sender.send(open.connection, batch, { destination: name, signal: ending.signal })
+      to.isAnswering ||= !ending.signal.aborted
       if (!ending.signal.aborted) this.#settle(open, entries, results)
     } catch (error) {
       if (!ending.signal.aborted) open.session.lose(reasonOf(error))
@@ -219,7 +234,11 @@ class BatchPublisher<Connection, Wire> implements Publisher {
     const lineOf = ({ destination, key }: Entry<Wire>) => `${destination}\n${key}`
     for (const entry of overdue) {
       entry.request?.ending.abort(new Error(reason))
-      if (entry.request !== undefined) this.#destinations.get(entry.destination)?.requests.delete(entry.request)
+      const destination = this.#destinations.get(entry.destination)
+      if (destination !== undefined && entry.request !== undefined) {
+        destination.requests.delete(entry.request)
+        destination.isAnswering = false
+      }
       for (const one of entry.request?.entries ?? [entry]) {
         if (one.key !== null) stopped.add(lineOf(one))
         this.#unconfirmed.settle(one, { kind: 'refused', reason: OVERTAKEN })

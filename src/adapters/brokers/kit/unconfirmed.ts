@@ -13,6 +13,9 @@ export interface Ticket {
   readonly deadlineMs: number
 }
 
+/** The share of the time limit that is kept for a message's own request. */
+const REQUEST_SHARE = 0.25
+
 export class Unconfirmed<Entry extends Ticket> {
   /** In the order of their deadlines, so one timer serves all. */
   readonly #entries = new Set<Entry>()
@@ -31,6 +34,11 @@ export class Unconfirmed<Entry extends Ticket> {
   /** The deadline of a message that is accepted now. */
   get deadlineMs(): number {
     return performance.now() + this.#timeoutMs
+  }
+
+  /** Whether so little of its time is left that a request which began now could be cut off. */
+  isLate({ deadlineMs }: Entry): boolean {
+    return deadlineMs - performance.now() < this.#timeoutMs * REQUEST_SHARE
   }
 
   has(entry: Entry): boolean {

@@ -25,6 +25,7 @@ import { peerFacts } from './amqp.ts'
 import { Channels } from './channels.ts'
 import { type Blame, blameOf, isDamagedAddress } from './classify.ts'
 import { assertTopology } from './declare.ts'
+import { ForbiddenTopics } from './forbidden-topics.ts'
 import { encode, type WireLimits } from './message.ts'
 import { Nacks } from './nacks.ts'
 import type { ConnectOptions } from './options.ts'
@@ -34,6 +35,8 @@ interface Entry extends Ticket {
   readonly id: string
   readonly topic: string
   readonly queue: string | undefined
+  /** Its topic was forbidden, so it travels alone. */
+  readonly isTrial: boolean
   /** Both are 0 until it is written. */
   tag: number
   bytes: number
@@ -49,6 +52,8 @@ interface Waiting {
 const CONFIRMED: PublishResult = { kind: 'confirmed' }
 const SOME_MESSAGE: Blame = { kind: 'message' }
 const FRAME_BYTES_DEFAULT = 131_072
+/** A trial holds later messages up until the window is empty, so none begins behind a message that has waited this long. */
+const TRIAL_BEHIND_MS_MAX = 1_000
 
 export class RabbitPublisher implements Publisher {
   readonly #exchange: string
@@ -59,13 +64,15 @@ export class RabbitPublisher implements Publisher {
   readonly #link: Link<AmqpConfirmChannel>
   /** Sent and not confirmed, by delivery tag, in the order of sending. */
   readonly #window = new Map<number, Entry>()
-  /** Accepted and not yet written, because the write buffer is full. All are younger than those in the window. */
+  /** Accepted and not yet written, because the write buffer is full or one must travel alone. All are younger than those in the window. */
   readonly #waiting: Waiting[] = []
   readonly #nacks = new Nacks()
+  readonly #forbidden = new ForbiddenTopics()
   #channel: AmqpConfirmChannel | undefined
   #lastTag = 0
   /** Highest tag that was confirmed on this channel. */
   #confirmedTag = 0
+  #trialTag = 0
   #writable = true
   #limits: WireLimits = { payloadBytesMax: Number.POSITIVE_INFINITY, frameBytesMax: FRAME_BYTES_DEFAULT }
   /** Messages still to be sent one at a time, to find the one that the broker closes the channel for. */
@@ -97,10 +104,13 @@ export class RabbitPublisher implements Publisher {
       return
     }
     const { id, topic, queue } = message
+    const reason = this.#forbidden.reasonOf(topic)
+    const isTrial = reason !== undefined
+    if (isTrial && !this.#takeTrial(topic)) return settleSoon(settled, { kind: 'refused', reason })
     const { deadlineMs } = this.#unconfirmed
-    const entry = { settled, deadlineMs, id, topic, queue, tag: 0, bytes: 0, returned: undefined }
+    const entry = { settled, deadlineMs, id, topic, queue, isTrial, tag: 0, bytes: 0, returned: undefined }
     this.#unconfirmed.add(entry)
-    if (this.#waiting.length === 0 && this.#mayWrite) this.#write(entry, message)
+    if (this.#waiting.length === 0 && this.#mayWrite(entry)) this.#write(entry, message)
     else this.#waiting.push({ entry, message })
   }
 
@@ -138,11 +148,20 @@ export class RabbitPublisher implements Publisher {
     this.#nacks.forget()
     this.#lastTag = 0
     this.#confirmedTag = 0
+    this.#trialTag = 0
     this.#writable = true
   }
 
-  get #mayWrite(): boolean {
-    return this.#writable && (this.#suspects === 0 || this.#window.size === 0)
+  #takeTrial(topic: string): boolean {
+    const now = performance.now()
+    const [oldest] = this.#window.values()
+    const waitedMs = oldest === undefined ? 0 : now - (oldest.deadlineMs - this.#options.publishTimeoutMs)
+    return waitedMs < TRIAL_BEHIND_MS_MAX && this.#forbidden.takeTrial(topic, now)
+  }
+
+  #mayWrite({ isTrial }: Entry): boolean {
+    if (!this.#writable) return false
+    return this.#window.size === 0 || !(this.#suspects > 0 || isTrial || this.#trialTag === this.#lastTag)
   }
 
   #write(entry: Entry, message: OutgoingMessage): void {
@@ -154,6 +173,7 @@ export class RabbitPublisher implements Publisher {
       this.#writable = this.#channel.publish(this.#exchange, entry.queue ?? entry.topic, content, options)
       this.#lastTag += 1
       entry.tag = this.#lastTag
+      if (entry.isTrial) this.#trialTag = entry.tag
       entry.bytes = content.length
       this.#window.set(entry.tag, entry)
     } catch (error) {
@@ -168,9 +188,8 @@ export class RabbitPublisher implements Publisher {
   }
 
   #flush(): void {
-    while (this.#mayWrite) {
-      const next = this.#waiting.shift()
-      if (next === undefined) return
+    for (let [next] = this.#waiting; next !== undefined && this.#mayWrite(next.entry); [next] = this.#waiting) {
+      this.#waiting.shift()
       this.#write(next.entry, next.message)
     }
   }
@@ -198,6 +217,7 @@ export class RabbitPublisher implements Publisher {
     if (entry === undefined) return
     this.#window.delete(tag)
     if (this.#suspects > 0) this.#suspects -= 1
+    if (entry.isTrial) this.#forbidden.allowed(entry.topic)
     const { returned } = entry
     const isReturned = returned !== undefined && result === CONFIRMED
     this.#unconfirmed.settle(entry, isReturned ? { kind: 'returned', reason: returned } : result)
@@ -239,6 +259,7 @@ export class RabbitPublisher implements Publisher {
       this.#limits = { ...this.#limits, payloadBytesMax: blame.bytesMax }
       for (const entry of sent) if (entry.bytes > blame.bytesMax) put(entry, 'invalid')
     } else if (blame.kind === 'topic') {
+      this.#forbidden.refused(blame.topic, reason, performance.now())
       for (const entry of sent) if (entry.topic === blame.topic) put(entry, 'refused')
     }
     if (blame.kind === 'none' || faults.size > 0) return faults
@@ -264,6 +285,7 @@ export class RabbitPublisher implements Publisher {
   #onOverdue(overdue: readonly Entry[], reason: string): void {
     for (const entry of overdue) {
       const { state } = this.#link
+      if (entry.isTrial && entry.tag !== 0) this.#forbidden.allowed(entry.topic)
       const isOvertaken = entry.tag !== 0 && entry.tag < this.#confirmedTag
       if (!isOvertaken && state.kind !== 'blocked') return this.#channels.abandon(reason)
       this.#window.delete(entry.tag)
@@ -272,6 +294,8 @@ export class RabbitPublisher implements Publisher {
         this.#unconfirmed.settle(entry, { kind: 'disconnected', reason: `${reason}; ${state.reason}` })
       }
     }
+    // A trial may have waited for the last of these.
+    if (this.#link.state.kind === 'open') this.#flush()
   }
 }
 

@@ -36,6 +36,10 @@ const STEPS: readonly (readonly [RegExp, string])[] = [
     /closed during the handshake/,
     'Check that the broker runs and whether its port needs amqps://. RabbitMQ 4.1 and later need amqplib 0.10.7 or later, or ?frameMax=131072 in the AMQP URL',
   ],
+  [
+    /^no connection within/,
+    'Check that the broker runs. If connect has several addresses, let each call begin with another one, because one may accept and stay silent',
+  ],
   [/Invalid URL|as the protocol/, 'Check the AMQP URL: it starts with amqp:// or amqps://'],
   [/certificate|SSL routines/, 'Check that the port speaks TLS, and the certificates given to amqp.connect'],
 ]

@@ -3,16 +3,22 @@
  *
  * The client does not fail a token request that was in flight at a cut, and reconnects only after that request has ended (60 s).
  * So a cut aborts the call. But an abort while the client opens its connection leaves that connection half open, and each later
- * call then times out. So an abort waits until the opening has ended.
+ * call then times out. So an abort waits until the opening has ended. If an address accepts and stays silent, the client's own
+ * time limit leaves it half open too, so the socket of an opening that lasts is cut, after which the client makes a new connection.
  *
  * @module
  */
 
 import { setMaxListeners } from 'node:events'
-import { type BusClient, connectionOf } from './client.ts'
+import { type BusClient, type BusConnection, connectionOf } from './client.ts'
 
 /** In this time a call that notices the cut fails by itself, with the better reason. */
 const DELAY_MS = 10
+/** From the first abort that has waited for it. */
+const OPENING_MS_MAX = 10_000
+
+/** When an abort first waited for each connection. The client opens one only once, and then replaces it. */
+const awaitedSince = new WeakMap<BusConnection, number>()
 
 export interface ClientCall {
   readonly abortSignal: AbortSignal
@@ -31,7 +37,10 @@ export function beginCall(client: BusClient, signal: AbortSignal): ClientCall {
   }
   const abort = () => {
     const current = connectionOf(client)
-    if (current?.isOpen() === false && current.actionInitiated > 0) return abortSoon()
+    if (current?.isOpen() === false && current.actionInitiated > 0) {
+      cutIfSilent(current)
+      return abortSoon()
+    }
     end()
     aborting.abort()
   }
@@ -47,6 +56,13 @@ export function beginCall(client: BusClient, signal: AbortSignal): ClientCall {
     connection?.setMaxListeners(0).on('disconnected', abortSoon)
   }
   return { abortSignal: aborting.signal, end }
+}
+
+function cutIfSilent(connection: BusConnection): void {
+  const since = awaitedSince.get(connection) ?? performance.now()
+  awaitedSince.set(connection, since)
+  if (performance.now() - since < OPENING_MS_MAX) return
+  connection._connection?.socket?.destroy?.(new Error('the address of Service Bus does not answer'))
 }
 
 export async function called<T>(

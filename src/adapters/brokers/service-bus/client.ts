@@ -103,10 +103,11 @@ export function neverRetries(client: BusClient): boolean {
 }
 
 /** A connection of rhea-promise. It emits `disconnected`, and the client then replaces it. */
-interface BusConnection extends EventEmitter {
+export interface BusConnection extends EventEmitter {
   isOpen(): boolean
   /** Calls of `open` and `close` that have not ended. */
   readonly actionInitiated: number
+  readonly _connection?: { readonly socket?: { destroy?(error: Error): unknown } }
 }
 
 /** Private too. If it is renamed, only the stalls of ./abort.ts return. */

@@ -8,10 +8,11 @@
  */
 
 import type { OutgoingMessage, Publisher, PublisherOptions, PublishResult } from '../../../contracts/broker/contract.ts'
+import { pause } from '../../../shared/waiting.ts'
 import { ORDERING_KEY_HEADER } from '../kit/headers.ts'
 import { batchPublisher } from '../kit/publisher.ts'
 import { called } from './abort.ts'
-import { isAboutMessages, resultOf, rethrow } from './classify.ts'
+import { isAboutMessages, isThrottled, resultOf, rethrow } from './classify.ts'
 import { type BusClient, type BusMessage, type BusSender, neverRetries } from './client.ts'
 import { bytesOf, toBusMessage } from './message.ts'
 
@@ -22,6 +23,8 @@ const REQUESTS_MAX = 4
 /** Each is a link of the connection, and replies may go to any number of queues. */
 const SENDERS_MAX = 100
 const NAME_LENGTH_MAX = 260
+/** The service grants new credits each second. The pause must also fit into the time limit. */
+const THROTTLED = { pauseMs: 1_000, share: 0.1 }
 const CONFIRMED: PublishResult = { kind: 'confirmed' }
 const TOO_LARGE: PublishResult = { kind: 'invalid', reason: 'MessageSizeExceeded: larger than the entity allows' }
 
@@ -34,6 +37,8 @@ type Senders = Map<string, { readonly sender: BusSender; requests: number }>
 
 export function openPublisher(client: BusClient, { entity, sessions }: Target, options: PublisherOptions): Publisher {
   const isOnlyEntity = typeof entity === 'string'
+  const pauseMs = Math.min(THROTTLED.pauseMs, options.publishTimeoutMs * THROTTLED.share)
+  const atMostOnce = new WeakSet<BusMessage>()
   return batchPublisher<Senders, BusMessage>(
     {
       connect: async ({ signal }) => (isOnlyEntity ? await opened(client, entity, signal) : new Map()),
@@ -42,14 +47,16 @@ export function openPublisher(client: BusClient, { entity, sessions }: Target, o
         const destination = isOnlyEntity ? entity : entity(message)
         if (!isEntityName(destination)) throw new TypeError('its entity is not the name of a queue or topic')
         const wire = toBusMessage(message, sessions)
+        if (message.atMostOnce === true) atMostOnce.add(wire)
         return { wire, destination, bytes: bytesOf(wire) }
       },
       async send(senders, batch, { destination, signal }) {
         const used = senders.get(destination) ?? { sender: client.createSender(destination), requests: 0 }
         senders.set(destination, used)
         used.requests += 1
+        const againAfterMs = batch.some((message) => atMostOnce.has(message)) ? undefined : pauseMs
         const results = await called(client, signal, (abortSignal) =>
-          new Request(used.sender, abortSignal, isOnlyEntity).send(batch),
+          new Request(used.sender, abortSignal, isOnlyEntity, againAfterMs).send(batch),
         )
         used.requests -= 1
         closeIdle(senders)
@@ -91,12 +98,15 @@ class Request {
   readonly #sender: BusSender
   readonly #options: { readonly abortSignal: AbortSignal }
   readonly #isOnlyEntity: boolean
+  readonly #againAfterMs: number | undefined
   readonly #results = new Map<BusMessage, PublishResult>()
 
-  constructor(sender: BusSender, abortSignal: AbortSignal, isOnlyEntity: boolean) {
+  /** @param againAfterMs - The pause before a throttled send is repeated. Undefined if it must not be. */
+  constructor(sender: BusSender, abortSignal: AbortSignal, isOnlyEntity: boolean, againAfterMs: number | undefined) {
     this.#sender = sender
     this.#options = { abortSignal }
     this.#isOnlyEntity = isOnlyEntity
+    this.#againAfterMs = againAfterMs
   }
 
   async send(batch: readonly BusMessage[]): Promise<PublishResult[]> {
@@ -104,11 +114,23 @@ class Request {
     return batch.map((message) => this.#results.get(message) as PublishResult)
   }
 
+  /** Repeats a throttled send once. Throttling that lasts is an outage, which gives the other requests up too. */
+  async #put(messages: BusMessage | BusMessage[]): Promise<void> {
+    try {
+      await this.#sender.sendMessages(messages, this.#options)
+    } catch (error) {
+      if (this.#againAfterMs === undefined || !isThrottled(error)) throw error
+      await pause(this.#againAfterMs, this.#options.abortSignal)
+      if (this.#options.abortSignal.aborted) throw error
+      await this.#sender.sendMessages(messages, this.#options)
+    }
+  }
+
   async #together(group: BusMessage[]): Promise<void> {
     if (group.length === 1) return await this.#inOrder(group)
     let result = CONFIRMED
     try {
-      await this.#sender.sendMessages(group, this.#options)
+      await this.#put(group)
     } catch (error) {
       if (isAboutMessages(error)) {
         const keys = groupsOf(group, (message) => message.applicationProperties[ORDERING_KEY_HEADER] ?? message)
@@ -135,7 +157,7 @@ class Request {
         const trial = await this.#sender.createMessageBatch(this.#options)
         if (!trial.tryAddMessage(message)) return TOO_LARGE
       }
-      await this.#sender.sendMessages(message, this.#options)
+      await this.#put(message)
       return CONFIRMED
     } catch (error) {
       return resultOf(error, this.#isOnlyEntity)

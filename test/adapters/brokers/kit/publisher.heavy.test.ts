@@ -256,3 +256,68 @@ describe('batch publisher', () => {
     },
   )
 })
+
+describe('trouble stays where it is', () => {
+  test('a silent address gets one attempt at a time, and no message waits for it', async () => {
+    let attempts = 0
+    const connect = () => (++attempts === 1 ? new Promise<number>(() => {}) : Promise.resolve(attempts))
+    const { publish, confirm, results } = await opened({ connect, openTimeoutMs: 100 })
+    publish('a')
+    await pass()
+    expect([results, attempts]).toEqual([['a disconnected'], 1])
+    await pass(200)
+    publish('b')
+    await pass()
+    await confirm(0)
+    expect([results.at(-1), attempts]).toEqual(['b confirmed', 2])
+  })
+
+  test('a topic without rights fails alone, beside a request in flight', async () => {
+    const { publish, requests, confirm, results, closed } = await opened()
+    publish('a')
+    publish('b', { topic: 'forbidden' })
+    await pass()
+    requests[1]?.answer([{ kind: 'refused', reason: 'access denied' }])
+    await pass()
+    await confirm(0)
+    expect([results, closed]).toEqual([['b refused', 'a confirmed'], []])
+  })
+
+  test("one partition's refusal fails only its part of a request", async () => {
+    const { publish, requests, confirm, results, closed } = await opened()
+    for (const id of 'abcd') publish(id, { orderingKey: id })
+    await pass()
+    requests[0]?.answer([CONFIRMED, { kind: 'refused', reason: 'no leader' }, CONFIRMED])
+    await pass()
+    await confirm(1)
+    expect([results, closed]).toEqual([['a confirmed', 'b refused', 'c confirmed', 'd confirmed'], []])
+  })
+
+  test('a busy key takes one request at a time, and leaves the others to later keys', async () => {
+    const { publish, confirm, results, sent } = await opened({ requestsMax: 2 })
+    publish('abcdefghi', { orderingKey: 'busy' })
+    for (const [index, id] of ['x', 'y'].entries()) {
+      publish(id, { orderingKey: id })
+      await pass()
+      await confirm(index + 1)
+    }
+    expect([sent(), results]).toEqual([
+      ['abc', 'x', 'y'],
+      ['x confirmed', 'y confirmed'],
+    ])
+  })
+
+  test('I8: messages that have waited too long in our own queue go back unsent, and the connection stays', async () => {
+    const { publish, confirm, results, sent, closed } = await opened({ batchMax: 1 })
+    publish('abc', { orderingKey: 'k' })
+    await pass(0.4 * TIMEOUT_MS)
+    await confirm(0)
+    publish('d', { orderingKey: 'k' })
+    await pass(0.4 * TIMEOUT_MS)
+    await confirm(1)
+    expect(results).toEqual(['a confirmed', 'b confirmed', 'c disconnected', 'd disconnected'])
+    publish('cd', { orderingKey: 'k' })
+    await pass(0.4 * TIMEOUT_MS)
+    expect([sent(), closed]).toEqual([['a', 'b', 'c'], []])
+  })
+})

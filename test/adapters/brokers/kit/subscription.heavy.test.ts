@@ -72,6 +72,16 @@ test('the acknowledgements of one turn travel together, make room after their an
   expect([lost, receives[1]?.given.count]).toEqual([['b'], 2])
 })
 
+test('a throttled settlement loses only its delivery, and the other locks are still renewed', async () => {
+  const { subscription, deliver, deliveries, asked, acts, lost, closed } = await subscribed()
+  await deliver('abc', LOCK_MS)
+  subscription.ack(deliveries.slice(0, 1))
+  await pass()
+  acts[0]?.answer(['a'])
+  await pass(LOCK_MS / 3)
+  expect([lost, asked(), closed]).toEqual([['a'], ['ack a', 'renew bc'], []])
+})
+
 test('SC43: a settlement without an answer ends the connection, and each of its deliveries is lost once', async () => {
   const { subscription, deliver, deliveries, lost, closed } = await subscribed()
   await deliver('abc')

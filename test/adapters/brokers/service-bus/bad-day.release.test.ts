@@ -1,0 +1,91 @@
+/** Azure's client against the stand-in, with the credits of the Standard tier. */
+import { describe, expect, test } from 'vitest'
+import { serviceBus } from '../../../../src/adapters/brokers/service-bus/index.ts'
+import { createOnce } from '../../../../src/index.ts'
+import { kindsOf } from '../../../../tools/conformance/broker/scene.ts'
+import { memory } from '../../../../tools/memory/store/index.ts'
+import { tcpProxy } from '../../../../tools/services/tcp-proxy.ts'
+import { isRealNamespace, openNamespace } from '../../../support/azure/namespace.ts'
+import { THROTTLED } from '../../../support/azure/requests.ts'
+import { connectionStringOf } from '../../../support/azure/stand-in.ts'
+import { busScene } from '../../../support/scenes/service-bus.ts'
+import { BAD, badDayClaims, GOOD } from '../bad-day.ts'
+
+const FORBIDDEN = { status: 401, condition: 'amqp:unauthorized-access', description: "'Send' claim(s) are required." }
+const FULL = { status: 403, condition: 'amqp:resource-limit-exceeded', description: 'The entity is full.' }
+
+describe.skipIf(isRealNamespace)('Service Bus', () => {
+  badDayClaims(async (trouble, { onTestFinished }) => {
+    const namespace = await openNamespace()
+    const { standIn } = namespace
+    const proxy = await tcpProxy({ target: { port: standIn.port } })
+    onTestFinished(() => namespace.close().then(() => proxy.close()))
+    for (const topic of [GOOD, BAD]) standIn.entities.create('queue', topic)
+    standIn.credits.perSecond = 1_000
+    standIn.delayMs = trouble === 'slow' ? 250 : 10
+    standIn.fault = (operation, path) =>
+      operation === 'send' && path === BAD ? (trouble === 'forbidden' ? FORBIDDEN : FULL) : undefined
+    const silence = trouble === 'silent' ? proxy.hold(() => true) : undefined
+    return {
+      broker: serviceBus(namespace.client(undefined, connectionStringOf(proxy.port)), { entity: ({ topic }) => topic }),
+      stored: async (topic) =>
+        [...(standIn.entities.queue(topic)?.messages ?? [])].map(({ message }) => String(message.message_id)),
+      isAwaited: () => (silence?.count ?? 0) > 0,
+      async mend() {
+        standIn.fault = undefined
+        silence?.disarm()
+      },
+    }
+  })
+
+  test('I8: one throttled request is sent again, and gives no other request up', async (context) => {
+    const { scene, namespace, queue } = await busScene(context)
+    const publisher = await scene.publisher()
+    let sends = 0
+    namespace.standIn.fault = (operation) => (operation === 'send' && ++sends === 1 ? THROTTLED : undefined)
+    const messages = [...scene.messages(150, 't', { orderingKey: 'a' }), ...scene.messages(150, 't')]
+    expect(new Set(await kindsOf(publisher, messages))).toEqual(new Set(['confirmed']))
+    const stored = [...(namespace.standIn.entities.queue(queue)?.messages ?? [])].map(
+      ({ message }) => message.message_id,
+    )
+    const ofKey = messages.slice(0, 150).map(({ id }) => id)
+    expect([stored.length, stored.filter((id) => ofKey.includes(String(id)))]).toEqual([300, ofKey])
+  })
+
+  test.for([false, true])(
+    'a consumer that uses its credits up applies each message, and makes no dead letter (sessions: %s)',
+    async (requiresSession, context) => {
+      const { scene, source, namespace, holds } = await busScene(context, { requiresSession, lockDuration: 'PT5S' })
+      const ids = await scene.fill(200)
+      namespace.standIn.credits.perSecond = 70
+      const once = createOnce({ store: memory(), quiet: true })
+      const applied: string[] = []
+      const consumer = once.consumer({
+        name: 'billing',
+        source,
+        eager: true,
+        handle: ({ message }) => void applied.push(message.id),
+      })
+      context.onTestFinished(() => consumer.stop())
+      await consumer.start()
+      await holds(0)
+      expect(applied.toSorted()).toEqual(ids.toSorted())
+      expect(namespace.standIn.credits.throttled).toBeGreaterThan(0)
+    },
+  )
+
+  test('a busy session does not keep the messages of another one waiting', async (context) => {
+    const { scene, source } = await busScene(context, { requiresSession: true })
+    await scene.fill(200, { orderingKey: 'busy' })
+    const { subscription, deliveries, has } = await scene.read(source, 20)
+    await has(20)
+    await scene.fill(1, { orderingKey: 'other' })
+    const isServed = () => deliveries.some(({ orderingKey }) => orderingKey === 'other')
+    // One acknowledgement for each look, as from a slow handler.
+    let settled = 0
+    await scene.eventually('the other session is served', () => {
+      if (settled < 150) settled += subscription.ack(deliveries.slice(settled, settled + 1))
+      return isServed()
+    })
+  })
+})
