@@ -31,10 +31,11 @@ export async function hadLock(request: Promise<unknown>): Promise<boolean> {
  * False also if the service has throttled the settlement. The client cannot repeat that, because the refusal has ended the
  * delivery. The message comes again after its lock, and a new link would cost every other held message a delivery too.
  */
-export function isSettled(request: Promise<unknown>): Promise<boolean> {
+export function isSettled(request: Promise<unknown>, onThrottled?: () => void): Promise<boolean> {
   return hadLock(request).catch((error: unknown) => {
-    if (isThrottled(error)) return false
-    throw error
+    if (!isThrottled(error)) throw error
+    onThrottled?.()
+    return false
   })
 }
 

@@ -94,17 +94,20 @@ export function lockMsUntil(end: Date | undefined): number {
  * Different outcomes go out in different turns of the event loop. The client's AMQP library (rhea 3.0, `write_dispositions`) joins
  * two neighbours of one turn under the outcome of the first, so it would complete a message that was to be abandoned.
  */
-export function settlerOf(receiver: BusReceiver): (message: BusReceived, outcome: Outcome) => Promise<boolean> {
+export function settlerOf(
+  receiver: BusReceiver,
+  onThrottled?: () => void,
+): (message: BusReceived, outcome: Outcome) => Promise<boolean> {
   let last: Outcome | undefined
   let turn: Promise<unknown> = Promise.resolve()
   return async (message, outcome) => {
     if (outcome !== last) turn = turn.then(() => nextTurn())
     last = outcome
     await turn
-    if (outcome === 'ack') return await isSettled(receiver.completeMessage(message))
-    if (outcome === 'release') return await isSettled(receiver.abandonMessage(message))
+    if (outcome === 'ack') return await isSettled(receiver.completeMessage(message), onThrottled)
+    if (outcome === 'release') return await isSettled(receiver.abandonMessage(message), onThrottled)
     const deadLetterErrorDescription = 'rejected by a consumer of effectively-once'
     const why = { deadLetterReason: outcome.reason, deadLetterErrorDescription }
-    return await isSettled(receiver.deadLetterMessage(message, why))
+    return await isSettled(receiver.deadLetterMessage(message, why), onThrottled)
   }
 }

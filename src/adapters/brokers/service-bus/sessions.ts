@@ -24,12 +24,22 @@ const ACCEPT_AGAIN_MS = 250
 const THROTTLED_MS = 2_000
 /** Unsettled messages of one session. */
 const CREDIT_MAX = 32
+/**
+ * After a throttled settlement, new sessions take one message at a time for this long. That settlement has closed its session,
+ * and receiving all its messages again could use up the credits that their settlements need, in every second anew.
+ */
+const SPARING_MS = 10_000
 const FIRST_MESSAGE_MS = 5_000
 const IDLE_MS = 100
 /** A session that is never idle makes room for others after this time. */
 const TURN_MS = 30_000
 
 type Read = (message: BusReceived) => Promise<Delivery>
+
+/** Shared by the sessions of one connection. Monotonic milliseconds. */
+interface Throttling {
+  sparingUntil: number
+}
 
 export function takeSessions(entity: Entity, into: BusSubscription, session: Session, sessionsMax: number): Receivers {
   const owned = new Set<OwnedSession>()
@@ -45,6 +55,7 @@ export function takeSessions(entity: Entity, into: BusSubscription, session: Ses
   const { signal } = stopping
   setMaxListeners(0, signal)
   session.signal.addEventListener('abort', () => stopping.abort())
+  const throttling: Throttling = { sparingUntil: 0 }
   let accepts = 0
   const hasRoom = () =>
     owned.size + accepts < sessionsMax && into.held.flow === 'running' && into.held.withheld.size === 0
@@ -63,7 +74,7 @@ export function takeSessions(entity: Entity, into: BusSubscription, session: Ses
   const acceptOne = async () => {
     const receiver = await entity.nextSession(signal)
     if (signal.aborted) return await receiver.close()
-    const one: OwnedSession = new OwnedSession(read, receiver, into, () => {
+    const one: OwnedSession = new OwnedSession(read, receiver, into, throttling, () => {
       owned.delete(one)
       into.gate.wake()
     })
@@ -118,17 +129,26 @@ class OwnedSession implements Lock {
   #isLeaving = false
   #closing: Promise<void> | undefined
 
-  constructor(read: Read, receiver: BusSessionReceiver, into: BusSubscription, onClosed: () => void) {
+  constructor(
+    read: Read,
+    receiver: BusSessionReceiver,
+    into: BusSubscription,
+    throttling: Throttling,
+    onClosed: () => void,
+  ) {
     this.#receiver = receiver
     this.lockMs = lockMsUntil(receiver.sessionLockedUntilUtc)
     this.#into = into
     this.#onClosed = onClosed
-    this.#settle = settlerOf(receiver)
+    this.#settle = settlerOf(receiver, () => {
+      throttling.sparingUntil = performance.now() + SPARING_MS
+    })
+    const credit = performance.now() < throttling.sparingUntil ? 1 : Math.min(into.options.prefetch, CREDIT_MAX)
     // As a promise, because `subscribe` throws if the session is lost already.
     const subscribe = async () =>
       receiver.subscribe(
         { processMessage: (message) => this.#take(read, message), processError: () => this.close() },
-        { autoCompleteMessages: false, maxConcurrentCalls: Math.min(into.options.prefetch, CREDIT_MAX) },
+        { autoCompleteMessages: false, maxConcurrentCalls: credit },
       )
     subscribe().catch(() => this.close())
   }

@@ -74,6 +74,21 @@ describe.skipIf(isRealNamespace)('Service Bus', () => {
     },
   )
 
+  test('a session whose messages alone would use up the credits of each second is still settled', async (context) => {
+    const { scene, source, namespace, holds } = await busScene(context, { requiresSession: true })
+    await scene.fill(40, { orderingKey: 'k' })
+    namespace.standIn.credits.perSecond = 20
+    const consumer = createOnce({ store: memory(), quiet: true }).consumer({
+      name: 'a',
+      source,
+      prefetch: 50,
+      handle() {},
+    })
+    context.onTestFinished(() => consumer.stop())
+    await consumer.start()
+    await holds(0)
+  })
+
   test('a busy session does not keep the messages of another one waiting', async (context) => {
     const { scene, source } = await busScene(context, { requiresSession: true })
     await scene.fill(200, { orderingKey: 'busy' })
