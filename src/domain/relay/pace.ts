@@ -15,6 +15,8 @@ import type { Flight } from './flight.ts'
 
 /** A slow answer is not always caused by the line, so its limit does not fall below this. A key starts with it. */
 const LINE_MIN = 128
+/** For large messages it falls to this many bytes, because they take long on a slow network. */
+const LINE_BYTES_MIN = 1_048_576
 /** The share of the time limit that a line may take. */
 const SHARE = 0.5
 /** Unconfirmed messages that each answer allows a topic. */
@@ -43,7 +45,7 @@ interface Topic extends Line {
   patienceMs: number
 }
 
-type Landed = Pick<Flight, 'topic' | 'orderingKey' | 'placeInKey' | 'placeInTopic' | 'sentAt'>
+type Landed = Pick<Flight, 'topic' | 'orderingKey' | 'placeInKey' | 'placeInTopic' | 'sentAt' | 'bytes'>
 
 export class Pace {
   readonly #topics: Map<string, Topic> = new Map()
@@ -104,8 +106,9 @@ export class Pace {
   landed(flight: Landed, now: number, isAnswer: boolean): void {
     const tookMs = isAnswer ? now - flight.sentAt : undefined
     const topic = this.#topics.get(flight.topic) as Topic
-    this.#leave(topic, flight.placeInTopic, tookMs)
-    if (flight.orderingKey !== null) this.#leave(this.#keys.get(flight.orderingKey) as Key, flight.placeInKey, tookMs)
+    this.#leave(topic, flight.placeInTopic, flight.bytes, tookMs)
+    if (flight.orderingKey !== null)
+      this.#leave(this.#keys.get(flight.orderingKey) as Key, flight.placeInKey, flight.bytes, tookMs)
     if (tookMs === undefined) {
       topic.answers = 0
       topic.answersBefore = 0
@@ -116,9 +119,11 @@ export class Pace {
     topic.patienceMs = Math.min(STALL.maxMs, Math.max(STALL.minMs, STALL.trips * tookMs))
   }
 
-  #leave(line: Line, place: number, tookMs: number | undefined): void {
+  #leave(line: Line, place: number, bytes: number, tookMs: number | undefined): void {
     line.flights -= 1
-    if (tookMs !== undefined) line.flightsMax = Math.max(LINE_MIN, Math.floor((place * this.#allowedMs) / tookMs))
+    if (tookMs === undefined) return
+    const least = Math.min(LINE_MIN, Math.ceil(LINE_BYTES_MIN / bytes))
+    line.flightsMax = Math.max(least, Math.floor((place * this.#allowedMs) / tookMs))
   }
 }
 

@@ -31,10 +31,11 @@ export async function hadLock(request: Promise<unknown>): Promise<boolean> {
  * False also if the service has throttled the settlement. The client cannot repeat that, because the refusal has ended the
  * delivery. The message comes again after its lock, and a new link would cost every other held message a delivery too.
  */
-export function isSettled(request: Promise<unknown>): Promise<boolean> {
+export function isSettled(request: Promise<unknown>, onThrottled?: () => void): Promise<boolean> {
   return hadLock(request).catch((error: unknown) => {
-    if (isThrottled(error)) return false
-    throw error
+    if (!isThrottled(error)) throw error
+    onThrottled?.()
+    return false
   })
 }
 
@@ -74,7 +75,14 @@ export function rethrow(error: unknown): never {
 
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [/^MessagingEntityNotFound/, 'Create the queue, topic or subscription; the adapter creates none.'],
-  [/^UnauthorizedAccess/, 'A relay needs the right Send, and a consumer the right Listen.'],
+  [
+    /^UnauthorizedAccess/,
+    'A relay needs the right Send, and a consumer the right Listen. With Entra ID, these are the roles Azure Service Bus Data Sender and Data Receiver.',
+  ],
+  [
+    /^ServiceBusy/,
+    'The namespace is throttled. The Standard tier allows 1,000 operations a second; Premium has no such limit.',
+  ],
   [/^QuotaExceeded/, 'The entity may be full. Its dead letters count too.'],
   [/^InvalidOperationError.*session/i, 'Set the option sessions if, and only if, the entity requires sessions.'],
   [/^no (connection|confirm) within/, "The client's retries hide the cause. Give it retryOptions: { maxRetries: 0 }."],

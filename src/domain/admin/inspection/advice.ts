@@ -131,7 +131,7 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
     "Debezium does not read this slot, so events wait in the database's log, which grows. Read the status and the log of its connector, and restart it. Dropping the slot loses those events",
   ],
   'dead-letters': [
-    'The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools',
+    "The broker has given up these messages, and no consumer gets them. Fix the cause, then put them back. Other brokers than RabbitMQ need their own tools: keep each message's id and headers, or it may be applied twice",
     actCommand('resend --dead-letters NAME'),
   ],
 }

@@ -91,17 +91,21 @@ export class InboxShell<Tx> implements Inbox {
     const first = deliveries.map((delivery) => examine(delivery, settings))
     const examined = first.some(isDecoding) ? await allDecoded(first, settings, signal) : first
     const receipts = await new Call(this.#shared, this.#withSuspects(examined))[how](signal)
-    if (signal?.aborted !== true) await this.#trouble.lookForOverdue()
+    await unlessAborted(signal, () => this.#trouble.lookForOverdue())
     return receipts
   }
 
   async #begin(where: string, options: InboxCallOptions | undefined): Promise<AbortSignal | undefined> {
     const { signal } = waitOptions(where, options, ['signal'])
     refuseNesting(where)
-    const { host, settings } = this.#shared
-    if (!this.#isProbed && signal?.aborted !== true) await checkAtStart(() => probeStore(host.store, settings))
-    this.#isProbed ||= signal?.aborted !== true
+    await unlessAborted(signal, () => this.#probeOnce())
     return signal
+  }
+
+  async #probeOnce(): Promise<void> {
+    const { host, settings } = this.#shared
+    if (!this.#isProbed) await checkAtStart(() => probeStore(host.store, settings))
+    this.#isProbed = true
   }
 
   /**
@@ -121,4 +125,9 @@ export class InboxShell<Tx> implements Inbox {
       return examined
     })
   }
+}
+
+/** After its signal a call starts no check of the store, because the time of its host may be nearly over. */
+async function unlessAborted(signal: AbortSignal | undefined, check: () => Promise<unknown>): Promise<void> {
+  if (signal?.aborted !== true) await check()
 }
