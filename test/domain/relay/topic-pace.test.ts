@@ -157,7 +157,7 @@ test('B45: a new owner sends only a few of the parked rows of a silent queue', a
 
 test('each answer gives a topic more room, which it loses after a pause', () => {
   const pace = new Pace(8, 10_000)
-  const flight = { topic: 't', orderingKey: null, placeInKey: 0, placeInTopic: 8, sentAt: 1_000 }
+  const flight = { topic: 't', orderingKey: null, bytes: 100, placeInKey: 0, placeInTopic: 8, sentAt: 1_000 }
   for (let count = 0; count < 8; count += 1) pace.sentOfTopic('t', 1_000)
   expect(pace.roomOfTopic('t', 1_000)).toBe(0)
   for (let count = 0; count < 8; count += 1) pace.landed(flight, 1_005, true)
