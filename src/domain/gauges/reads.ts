@@ -10,7 +10,7 @@ import { findingsIn } from '../admin/inspection/process-findings.ts'
 import { purgeLag } from '../admin/purge/lag.ts'
 import { refusedBacklog } from '../admin/refused/list.ts'
 import type { Engine } from '../operation/engine.ts'
-import { ALL_RUNNING, processes } from '../process/read.ts'
+import { ALL_RUNNING, formerRows, processes } from '../process/read.ts'
 import { scheduleLateness } from '../schedule/lateness.ts'
 import { CAPTURE_STATES, captureFindings } from '../standstill/capture-findings.ts'
 import { pausesIn } from '../standstill/pauses.ts'
@@ -95,7 +95,8 @@ async function pauses({ store }: Engine<unknown>): Promise<Reading[]> {
 
 async function queues({ store }: Engine<unknown>): Promise<Reading[]> {
   const rows = await processes(store, ALL_RUNNING)
-  const findings = findingsIn(rows, [], Number.POSITIVE_INFINITY)
+  // Only one row counts a skip, and its process may have written the next one or died.
+  const findings = findingsIn(rows, await formerRows(store), Number.POSITIVE_INFINITY)
   const states = QUEUE_STATES.map((state): Reading => {
     const value = findings.filter((finding) => finding.state === state).length
     return { gauge: 'queue_troubles', labels: { state }, value }

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { hostname } from 'node:os'
 import type { Depth } from '../../contracts/broker/contract.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { RunningPart } from '../../shared/registry.ts'
@@ -24,6 +25,9 @@ export async function rivalsOf(
   if (rivals.length === 0) return []
   const counted = await depth().catch((): Depth => ({}))
   const rows = (store && (await processes(store, ALL_RUNNING).catch(() => []))) ?? []
-  const others = rows.filter(({ parts }) => parts.some(({ part, name }) => part === 'consumer' && name === own.name))
+  // The row of this process may name the consumer already.
+  const others = rows
+    .filter(({ host, pid }) => pid !== process.pid || host !== hostname())
+    .filter(({ parts }) => parts.some(({ part, name }) => part === 'consumer' && name === own.name))
   return hasOnlyOwn(counted.consumers, others.length + 1) ? [] : rivals
 }

@@ -21,11 +21,13 @@ async function open({ onTestFinished }: TestContext, sample?: Sample) {
   const store = database.store({ markInDocument: ['orders'] })
   const once = onceOn(store)
   onTestFinished(() => once.stop().then(() => database.close()))
+  const orders = database.standIn.container(database.orders)
+  // The store remembers the container's id from `migrate` on.
+  if (sample !== undefined) Object.assign(orders, { rid: sample.rid, lsn: 1_000 })
   await once.migrate()
-  const [orders, own] = [database.standIn.container(database.orders), database.standIn.container(database.own)]
+  const own = database.standIn.container(database.own)
   if (sample !== undefined) {
     database.standIn.aheadMs = sample.nowMs - Date.now()
-    Object.assign(orders, { rid: sample.rid, lsn: 1_000 })
     for (const one of sample.orders) await database.orders.items.create(one)
     for (const one of sample.own) await database.own.items.create(one)
   }
