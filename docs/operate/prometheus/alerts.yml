@@ -171,7 +171,7 @@ groups:
           summary: A partition has unread records, and its offset has not moved for five minutes.
           runbook: docs/operate/prometheus.md#oncequeuestalled
 
-      # A loss is in one report only, which the next one replaces after a minute.
+      # A shared queue leaves the reports when one of its consumers stops, and its messages are still missed.
       - alert: OnceMessagesMissed
         expr: max without (instance, pod) (max_over_time(effectively_once_queue_troubles{state!="queue-stalled"}[1h])) > 0
         labels: { severity: warning }
