@@ -79,7 +79,7 @@ describe.each([
       const log = (name: string, depth: NonNullable<Source['depth']>, skipped = 0): Source => {
         broker.queue(name, { topics: [] })
         const subscribe: Source['subscribe'] = (options, signal) => {
-          if (skipped > 0) options.onSkipped?.(skipped, 'Raise the retention.')
+          if (skipped > 0) void options.onSkipped?.(skipped, 'Raise the retention.')
           return broker.source(name).subscribe(options, signal)
         }
         return { name, brokerName: 'kafka', isLog: true, subscribe, depth }
