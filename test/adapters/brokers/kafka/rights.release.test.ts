@@ -47,7 +47,7 @@ describe.skipIf(clients.length === 0)('Kafka with ACLs', () => {
   }
 
   test.for(clients)(
-    "R59, %s: the page's ACLs carry a message, and neither user can do the other's work",
+    "%s: the page's ACLs carry a message, and neither user can do the other's work",
     async (name, context) => {
       const scene = await kafkaScene(name, context, { brokers: server.brokers })
       for (const command of pageCommands('kafka-acls.sh')) await runCommand(command, server.brokers, scene)

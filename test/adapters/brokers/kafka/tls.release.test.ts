@@ -47,7 +47,7 @@ describe.skipIf(clients.length === 0)('Kafka over TLS', () => {
     return clientOf(name, brokers, sasl, { 'security.protocol': 'sasl_ssl', 'ssl.ca.location': path })
   }
 
-  test.for(clients)('R59, %s: relay and consumer carry messages', async (name, context) => {
+  test.for(clients)('%s: relay and consumer carry messages', async (name, context) => {
     const scene = await kafkaScene(name, context, { brokers: server.brokers, client: await trusting(name, 'own') })
     await scene.add(3)
     await scene.relay()
