@@ -191,15 +191,15 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
     expect([await applied('a'), await waiting()]).toMatchObject([[0], [{ attempts: 0, claimed: false }]])
   })
 
-  test.skipIf(name === 'memory')(
-    'a call whose signal has aborted does not check the store, so the next call does',
-    async () => {
+  // The memory store has no constraints to check.
+  if (name !== 'memory') {
+    test('a call whose signal has aborted does not check the store, so the next call does', async () => {
       const inbox = make({ handle, alreadyDone: { constraint: 'missing' } })
       await expect(inbox.receive(paid('a'), { signal: AbortSignal.abort(BROKEN) })).rejects.toBe(BROKEN)
       await expect(inbox.receive(paid('a'))).rejects.toThrow('missing')
       expect(ran).toEqual([])
-    },
-  )
+    })
+  }
 
   // A pool of pg has a timer for each idle connection.
   if (name === 'memory') {
