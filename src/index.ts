@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once`: one intent, one outcome.
+ * The core: `createOnce`, and the types of its transactions, jobs, messages and repairs.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/client`: sends an operation until there is an answer, with one key and the same bytes.
+ * Sends an operation until there is an answer, with one key and the same bytes.
  *
  * Web APIs only: the built files run unchanged in browsers and in Node.js.
  *

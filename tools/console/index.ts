@@ -1,5 +1,5 @@
 /**
- * `effectively-once/console`: the page for operators, inside your application.
+ * The page for operators, inside your application.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/testing`: conformance suites for authors of a store or a broker adapter, the in-memory
+ * Conformance suites for authors of a store or a broker adapter, the in-memory
  * reference of both, and private servers for tests.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/ledger`: movements that are only ever added, balances as their sums, and rows that only a newer
+ * Movements that are only ever added, balances as their sums, and rows that only a newer
  * version replaces. For PostgreSQL through `pg`.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/prometheus`: metrics in the application's own `prom-client` or `@prometheus-io/client`.
+ * Metrics in the application's own `prom-client` or `@prometheus-io/client`.
  *
  * @module
  */

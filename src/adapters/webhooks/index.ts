@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/webhooks`: the providers for `webhook(once, { from }, handler)` of each framework.
+ * The providers for `webhook(once, { from }, handler)` of each framework.
  *
  * @module
  */

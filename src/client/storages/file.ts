@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/client/file`: operations as files, for Node.js. The rest of the client uses web APIs only.
+ * Operations as files, for Node.js. The rest of the client uses web APIs only.
  *
  * @module
  */

@@ -15,6 +15,7 @@ const DATABASE = 'effectively-once'
 const ENTRIES = 'operations'
 const TURNS = 'turns'
 
+/** Creates a storage that keeps the client's operations in IndexedDB. Prefer it in browsers. */
 export function indexedDbStorage(options: IndexedDbOptions = {}): OperationStorage {
   const name = options.name ?? 'operations'
   const { indexedDB } = globalThis as { readonly indexedDB?: Factory }

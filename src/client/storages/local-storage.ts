@@ -28,6 +28,7 @@ export interface LocalStorageOptions {
 /** Two tabs that write at the same moment see each other after this time, milliseconds. */
 const SETTLE_MS = 25
 
+/** Creates a storage in `localStorage`, for a few small operations. A crash of the browser can lose the last writes. */
 export function localStorageStorage(options: LocalStorageOptions = {}): OperationStorage {
   const name = options.name ?? 'operations'
   const area = options.area ?? (globalThis as { readonly localStorage?: StorageArea }).localStorage

@@ -11,6 +11,7 @@ export interface MemoryStorageOptions {
   readonly name?: string | undefined
 }
 
+/** Creates a storage in memory. Its operations are lost when the page or the process ends. */
 export function memoryStorage(options: MemoryStorageOptions = {}): OperationStorage {
   const entries = new Map<string, string>()
   const turns = new Map<string, Turn>()

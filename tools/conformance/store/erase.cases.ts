@@ -166,4 +166,5 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
+/** A store's conformance cases for erasing stored data. */
 export const eraseCases: readonly StoreCase[] = suite(['eraser', 'jobs'], cases)

@@ -366,6 +366,7 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
+/** A store's conformance cases for applying a message or a batch once. */
 export const inboxCases: readonly StoreCase[] = suite(['inbox'], cases)
 
 /** A wrapper from before results passes on `readResult` of our store, but not this member. */

@@ -41,4 +41,5 @@ const cases: readonly StoreCase[] = [
   ...jobDigestCases,
 ]
 
+/** A store's conformance cases for jobs and their leases. */
 export const jobCases: readonly StoreCase[] = suite(['jobs'], cases)

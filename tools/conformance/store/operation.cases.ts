@@ -357,4 +357,5 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
+/** A store's conformance cases for keys and their stored outcomes. */
 export const operationCases: readonly StoreCase[] = suite([], cases)

@@ -11,4 +11,5 @@ import { type StoreCase, suite } from './suite.ts'
 
 const cases: readonly StoreCase[] = [...outboxLaneCases, ...outboxRowCases, ...outboxParkedCases]
 
+/** A store's conformance cases for the outbox. */
 export const outboxCases: readonly StoreCase[] = suite(['outbox'], cases)

@@ -103,4 +103,5 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
+/** A store's conformance cases for chunks and checkpoints. */
 export const progressCases: readonly StoreCase[] = suite(['progress'], cases)

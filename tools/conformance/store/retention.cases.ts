@@ -182,4 +182,5 @@ const cases: readonly StoreCase[] = [
   },
 ]
 
+/** A store's conformance cases for purging expired data. */
 export const retentionCases: readonly StoreCase[] = suite(['purges'], cases)

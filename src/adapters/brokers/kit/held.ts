@@ -7,7 +7,11 @@
 import type { Delivery, SubscriptionOptions } from '../../../contracts/broker/contract.ts'
 import { callApart } from './reason.ts'
 
-/** @typeParam Handle - What the client needs to settle a delivery. */
+/**
+ * Tracks the deliveries that a subscription has received, until each is settled or lost.
+ *
+ * @typeParam Handle - What the client needs to settle a delivery.
+ */
 export class Held<Handle> {
   readonly #options: SubscriptionOptions
   readonly #limit: () => number

@@ -51,6 +51,7 @@ export interface Open<Connection> {
   readonly session: Session
 }
 
+/** Keeps one connection to a broker, and reconnects with backoff after it is lost. */
 export class Link<Connection> {
   readonly #connector: Connector<Connection>
   readonly #listener: LinkListener

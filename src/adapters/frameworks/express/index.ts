@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/express`: guarded routes on Express 4 and 5.
+ * Guarded routes on Express 4 and 5.
  *
  * @module
  */

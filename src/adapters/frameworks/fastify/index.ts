@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/fastify`: guarded routes on Fastify 4 and 5.
+ * Guarded routes on Fastify 4 and 5.
  *
  * @module
  */

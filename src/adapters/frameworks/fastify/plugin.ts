@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/fastify/plugin`: a plugin that guards the routes with `config: { idempotent: true }`.
+ * A plugin that guards the routes with `config: { idempotent: true }`.
  *
  * It is a door of its own because it adds to Fastify's type of `config`. After that TypeScript refuses other members that
  * are not declared, which must not happen to users of the hooks.

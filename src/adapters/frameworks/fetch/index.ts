@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/fetch`: guarded handlers from `Request` to `Response`: Next.js route handlers, Bun, Deno and
+ * Guarded handlers from `Request` to `Response`: Next.js route handlers, Bun, Deno and
  * other hosts of fetch handlers.
  *
  * @module

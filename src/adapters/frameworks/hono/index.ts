@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/hono`: guarded routes on Hono 4 and 5.
+ * Guarded routes on Hono 4 and 5.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/koa`: guarded routes on Koa 2 and 3.
+ * Guarded routes on Koa 2 and 3.
  *
  * @module
  */

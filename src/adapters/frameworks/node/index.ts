@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/node`: guarded handlers on node's own HTTP server.
+ * Guarded handlers on node's own HTTP server.
  *
  * @module
  */

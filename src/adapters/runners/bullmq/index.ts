@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/bullmq`: processors for BullMQ 5 and 6 whose jobs are done once.
+ * Processors for BullMQ 5 and 6 whose jobs are done once.
  *
  * BullMQ renews a job's lock while its worker lives, and gives the job to another worker once the lock has run out. The
  * lease of `mode: 'run'` is no longer than the lock, so the next worker finds the operation free, or finds an owner

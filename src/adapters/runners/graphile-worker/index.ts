@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/graphile-worker`: tasks for Graphile Worker 0.16 to 0.18 whose jobs are done once.
+ * Tasks for Graphile Worker 0.16 to 0.18 whose jobs are done once.
  *
  * Graphile Worker locks a job for four hours and does not renew that: afterwards, or if an operator unlocks the jobs of
  * a dead worker, the job starts again. So a handler is stopped shortly before the four hours are over, and a lease is

@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/pg-boss`: handlers for pg-boss 10 to 12 whose jobs are done once.
+ * Handlers for pg-boss 10 to 12 whose jobs are done once.
  *
  * pg-boss stops waiting for a handler when the job's `expireInSeconds` are over, and starts the job again, while the first
  * handler runs on. Here a handler is stopped shortly before: its signal aborts, its transaction is rolled back or its lease

@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/mongodb`: the store on the MongoDB client that the application already has.
+ * The store on the MongoDB client that the application already has.
  *
  * @module
  */

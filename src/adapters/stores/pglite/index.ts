@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/pglite`: PostgreSQL inside the process, for a first route, unit tests and examples.
+ * PostgreSQL inside the process, for a first route, unit tests and examples.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/postgres-js`: the PostgreSQL store on the driver postgres.js, versions 3 and 4.
+ * The PostgreSQL store on the driver postgres.js, versions 3 and 4.
  *
  * Reading order: ./guard.ts (decides where a query goes), ./scope.ts (`sql.begin`), ./run.ts (a query becomes statements),
  * ./client.ts (sends them), ./version-3.ts and ./version-4.ts (the driver's internals).

@@ -1,5 +1,5 @@
 /**
- * The door `effectively-once/postgres`: the store on the PostgreSQL pool that the application already has.
+ * The store on the PostgreSQL pool that the application already has.
  *
  * @module
  */

@@ -108,7 +108,7 @@ export interface ProviderProfile {
   readonly key: KeyPlace
   /**
    * How long the provider remembers a key, milliseconds since its first use; null: without limit. Leave it out if this is
-   * not published or differs between calls; see {@link keyLifetimeOf}.
+   * not published or differs between calls; three hours are then assumed.
    */
   readonly keyLifetimeMs?: number | null | undefined
   /**

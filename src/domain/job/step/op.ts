@@ -11,10 +11,10 @@ import type { StepResult } from '../../operation/storable.ts'
 import type { LiveWorkContext, WorkContext } from '../../transaction/context.ts'
 import type { StepTransactionOptions } from '../settings.ts'
 
-/** The argument of a handler: the steps of an operation. Later releases add members. */
+/** The argument of a handler: the steps of an operation, which {@link OpMembers} lists. Later releases add members. */
 export type LiveOp<Tx> = Required<OpMembers<Tx>>
 
-/** New members go here. An interface, unlike its alias, does not fit `Record<string, unknown>`. */
+/** The members of `op`; new ones go here. An interface, unlike its alias, does not fit `Record<string, unknown>`. */
 export interface OpMembers<Tx> extends Required<Op<Tx>> {
   transaction<W>(
     name: string,

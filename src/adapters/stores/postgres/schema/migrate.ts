@@ -30,7 +30,7 @@ import { type Place, serverAt } from '../connection/place.ts'
 import { statements } from './migrate.sql.ts'
 import { firstLook, lookAtSchema, refuseSchema, type SchemaPlace, shippedMigrations, withClient } from './schema.ts'
 
-/** Options of {@link migrate}. */
+/** Options of `migrate` on PostgreSQL. */
 export interface PostgresMigrateOptions extends MigrateOptions {
   /** Schema of the tables, created if it is missing. Default `effectively_once`. */
   readonly schema?: string | undefined
