@@ -1,0 +1,39 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    # .ci/run ends its steps after 80 minutes.
+    timeout-minutes: 90
+    container:
+      # Debian 12 with Node.js 20, as root.
+      image: node:20-bookworm
+      # Tests kill processes, and an init must reap the orphans. PostgreSQL needs more shared memory than Docker's 64 MB.
+      options: --init --shm-size 2g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The tests of upgrades build earlier releases from their commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Let root use the checkout, which belongs to the runner's user
+        run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - name: Install npm 11, which wrote the lock file
+        run: npm install --global npm@11
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: bash .ci/run
