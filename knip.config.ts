@@ -14,6 +14,8 @@ const config: KnipConfig = {
     'scripts/check/*.ts',
     'scripts/ci/select.ts',
     'scripts/docs/{check,write,freeze}-*.ts',
+    // Read by VitePress.
+    'scripts/site/.vitepress/{config,theme/index}.ts',
     // Read by Vitest in the copies that npm run mutants makes; bundled by npm run soak.
     'scripts/mutants/{vitest.config,server}.ts',
     'scripts/soak/child.ts',
@@ -42,6 +44,8 @@ const config: KnipConfig = {
     'dependency-cruiser',
     'publint',
     'typescript-7',
+    // Loaded by name in scripts/site/api.ts.
+    'typedoc-plugin-missing-exports',
     // Looked up in the user's project, where tsx brings it.
     'esbuild',
     // Loaded by name in test/support/http/vendors.ts, and what they need themselves.

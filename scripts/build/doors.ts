@@ -17,6 +17,7 @@ export interface Door {
 interface Manifest {
   readonly name: string
   readonly version: string
+  readonly description: string
   readonly repository?: { readonly url: string }
   readonly bin: Readonly<Record<string, string>>
   readonly exports: Readonly<Record<string, string | { readonly types: string; readonly default: string }>>

@@ -27,6 +27,7 @@ const steps: readonly Step[] = [
   { name: 'lint', command: 'oxlint --type-aware --deny-warnings', after: ['build'] },
   { name: 'types', command: `${TSC} -p tsconfig.json` },
   { name: 'console', command: `${TSC} -p console` },
+  { name: 'site', command: `${TSC} -p scripts/site` },
   { name: 'format', command: 'biome ci --diagnostic-level=error .' },
   {
     name: 'layers',

@@ -9,6 +9,7 @@ const BY_PATH: Readonly<Record<string, RegExp>> = {
   probe: /\/probe\//,
   console: /console/,
   cli: /\/cli\//,
+  docs: /\/scripts\/site\//,
   upgrades: /\/released\//,
   postgres: /\/postgres/,
   http: /\/(http|frameworks|webhooks|client)\//,

@@ -32,16 +32,20 @@ function prose(markdown: string): string {
     .replaceAll(/`[^`\n]+`/g, blank)
 }
 
-/** Anchors as GitHub makes them from headings. */
+/** The anchor that GitHub makes from the text of a heading. */
+export function slugOf(text: string): string {
+  return text
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
+    .replaceAll(/\s/g, '-')
+}
+
+/** The anchors of a page. A repeated heading gets a number, as on GitHub. */
 export function anchorsOf(markdown: string): ReadonlySet<string> {
   const anchors = new Set<string>()
   const withoutFences = markdown.replaceAll(/^( *)```[\s\S]*?^\1```/gm, '')
   for (const [, heading = ''] of withoutFences.matchAll(/^#{1,6}\s+(.+?)\s*#*$/gm)) {
-    const slug = heading
-      .toLowerCase()
-      .replaceAll(/\[([^\]]*)\]\([^)]*\)/g, '$1')
-      .replaceAll(/[^\p{L}\p{N}\s_-]/gu, '')
-      .replaceAll(/\s/g, '-')
+    const slug = slugOf(heading.replaceAll(/\[([^\]]*)\]\([^)]*\)/g, '$1'))
     let anchor = slug
     for (let n = 1; anchors.has(anchor); n += 1) anchor = `${slug}-${n}`
     anchors.add(anchor)
