@@ -61,13 +61,16 @@ export interface OnceOptions<Tx> {
   /** Secrets for the stored fingerprints (HMAC-SHA-256). Without them, short payloads can be guessed from the table. */
   readonly secrets?: FingerprintSecrets | undefined
   /**
-   * Encrypts the users' data that is stored with AES-256-GCM: outcomes, responses, jobs, steps, messages and error texts.
-   * Every process needs the keys, also relays. Set `secrets` too. Default: no encryption.
+   * Encrypts stored data with AES-256-GCM: outcomes, responses, jobs, steps, messages and error texts. Every process needs
+   * the keys, also relays. Set `secrets` too. Default: no encryption.
    */
   readonly encryption?: EncryptionKeys | undefined
   /** Lanes and size limits of messages. */
   readonly outbox?: OutboxOptions | undefined
-  /** How late your senders can repeat. A shorter retention is reported. Default: nothing is known. */
+  /**
+   * How long after the first attempt your clients and senders can send a duplicate. A retention shorter than that causes a
+   * warning. Default: nothing is known.
+   */
   readonly horizon?: HorizonOptions | undefined
   /**
    * Whether a process with a worker, relay, consumer or listener deletes expired rows by itself. With `{ historyMs }` it also

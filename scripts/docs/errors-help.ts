@@ -9,7 +9,7 @@ export const HELP: Readonly<Record<ErrorCode, string>> = {
   IDEMPOTENCY_KEY_MISSING: `
 **Cause.** The client did not send the header \`Idempotency-Key\`, or \`key\` of the operation is undefined.
 
-**What to do.** Let the client create one key for each intent, for instance \`crypto.randomUUID()\` when the form opens, and
+**What to do.** Let the client create one key for each action of the user, for instance \`crypto.randomUUID()\` when the form opens, and
 send the same key with every retry. \`effectively-once/client\` does this. If a route also serves clients without keys, set
 \`required: false\`; their requests are not protected against repeats.`,
 
@@ -26,15 +26,15 @@ route also refuses a key without quotes. The response of a route has a \`reason\
 - The request contains a value that changes with every attempt, such as a time stamp or a counter.
 - Two kinds of operations share a scope, or a job with this key exists under another kind.
 
-**What to do.** Create a new key for each intent. Leave values that change out of the payload: give \`fingerprint\` to the route,
-or only the fields that matter as \`payload\`. [Fingerprints](reference/fingerprint.md) explains which payloads are equal.`,
+**What to do.** Create a new key for each new request. If a field changes between retries, name it in \`ignoreMembers\`. Or select the
+fields that matter, with the route's option \`fingerprint\` or by passing only those as \`payload\`. [Fingerprints](reference/fingerprint.md) explains which payloads are equal.`,
 
   OPERATION_IN_PROGRESS: `
 **Cause.** An earlier attempt is still running. If its process crashed, the key becomes free when the lease or \`timeoutMs\`
 ends, after 30 seconds by default.
 
 **What to do.** Retry with the same key after \`retryAfterMs\`. To let the second caller wait for the result instead, set
-\`whenInProgress: 'wait'\`. If it lasts longer, see which jobs and calls of \`once.run\` are running:
+\`whenInProgress: 'wait'\`. If the error persists, see which jobs and calls of \`once.run\` are running:
 
 \`\`\`sh
 npx --no effectively-once list --only operations --state processing
@@ -48,8 +48,8 @@ not be asked in time.
 committed.`,
 
   OUTCOME_UNKNOWN: `
-**Cause.** A call to a provider got no clear response, and the effect may not be repeated: \`reconcile\` has no result yet, or there
-is none.
+**Cause.** A call to a provider got no clear response, and it is not safe to repeat the call. The effect has no \`reconcile\`, or
+\`reconcile\` has no result yet.
 
 **What to do.** Find the operation and the provider's key:
 
@@ -91,15 +91,15 @@ key stays in use until its retention ends, whatever the payload of the retry is.
 - During a deploy that introduces or rotates a key, the old processes do not have it yet.
 - A key was removed while records that were written with it are still stored.
 
-**What to do.** During a deploy, nothing: callers retry and reach a process that has the key. Otherwise add the removed key to
+**What to do.** During a deploy, do nothing: callers retry and reach a process that has the key. Otherwise add the removed key to
 \`secrets.keys\` or \`encryption.keys\` again.`,
 
   KEY_EXPIRED: `
 **Cause.** The key is older than \`retentionMs\` and has no record, so the record of an earlier attempt may have been removed.
 [\`whenExpired\`](operate/late-repeats.md#keys) is \`keep\` or \`refuse\`, or the route has \`timeOrderedKeys: 'check'\`.
 
-**What to do.** Check whether the operation took place. Only if it did not, send it with a new key, or with \`keep\` redrive it
-and retry.`,
+**What to do.** Check whether the operation took place. Only if it did not, send it with a new key. With \`whenExpired: 'keep'\` you
+can instead redrive the parked key, and then retry with the same key.`,
 
   STORE_UNAVAILABLE: `
 **Cause.** The message names the server, the database and the variable or option that they came from. Often one of these:
@@ -114,11 +114,11 @@ and retry.`,
 psql "$DATABASE_URL" -c 'select 1'
 \`\`\`
 
-Retry with the same key. Nothing runs while the database is away, and nothing is done twice afterwards.`,
+Retry with the same key. Nothing runs while the database is unavailable, and nothing is done twice afterwards.`,
 
   TOO_BUSY: `
 **Cause.** The message names the limit: \`transactionsMax\`, \`acquireTimeoutMs\`, \`timeoutMs\`, \`inProgressMax\` or another one. A
-handler that never ends its response also gets here.
+handler that never ends its response also causes this error.
 
 **What to do.** Retry with the same key. If it happens often, look for slow statements and for handlers that wait for other
 services inside a transaction; then raise the limit, or the \`max\` of the pool.`,
@@ -131,7 +131,8 @@ over. Or \`once.stop()\` ended the work because this process shuts down, or the 
 event loop.`,
 
   OPERATION_PARKED: `
-**Cause.** The operation crashed its process 10 times (\`claimsMax\`) or failed 20 times (\`failuresMax\`).
+**Cause.** The operation crashed its process 10 times (\`claimsMax\`) or failed 20 times (\`failuresMax\`). An operation can
+also be parked after [12 hours of waiting for a provider](reference/effects.md#outages), or after a [refused call](reference/refused.md).
 
 **What to do.** See the reason, fix the cause, and let the operation continue (\`$ID\` is its id from \`list\`):
 
@@ -140,10 +141,10 @@ npx --no effectively-once list --state parked
 npx --no effectively-once redrive "$ID" --actor ann --reason 'the address was corrected'
 \`\`\`
 
-Completed steps stay done. A job then runs by itself; an HTTP request or a \`once.run\` needs a retry of its caller.`,
+Completed steps stay done. A job then runs by itself; an HTTP request or a \`once.run\` continues when its caller retries.`,
 
   STEP_CHANGED: `
-**Cause.** An operation was started by other code: a step was renamed, removed or moved, or a call now has another request.
+**Cause.** The code has changed since the operation started: a step was renamed, removed or moved, or a call now has another request.
 Or the handler has left the path that it took after [a failed step](guides/compensation.md#catch-the-error-of-a-step).
 
 **What to do.** Deploy the former code until its operations are finished. For jobs, raise \`version\` and keep the former handler
@@ -162,8 +163,9 @@ in \`earlier\`. If steps run in parallel, set \`unordered: true\`. If only [a re
 - \`once.in()\` got a pool, or a client on which \`BEGIN\` has not run.
 - The callback ran \`COMMIT\` or \`ROLLBACK\` on \`tx\`, or used \`tx\` after it had returned.
 - A statement failed and the callback caught the error. PostgreSQL cannot continue such a transaction.
+- A query on a guarded pool ran [after its request had failed](reference/guarded-pool.md#queries-after-the-end).
 
-**What to do.** Let errors leave the callback. To continue after an error, run the statement inside a savepoint. Await every
+**What to do.** Do not swallow the errors of statements. To continue after an error, run the statement inside a savepoint. Await every
 statement before the callback returns.`,
 
   NESTED_OPERATION: `
@@ -188,7 +190,7 @@ an operation of \`once.run\` stays open, and a retry continues it.`,
 
   SCHEMA_MISSING: `
 **Cause.** \`migrate\` has not run on this database since the last update, the application is connected to another database, or its
-role lacks rights.
+role lacks rights. MongoDB also causes this error if the server is older than 6.0, or is a standalone server without transactions.
 
 **What to do.** The message names the database. See what is missing, then create it:
 
@@ -219,7 +221,7 @@ differs, an installed package was changed: install it again.`,
 **Cause.** The pool is connected to a standby, to a server that is read-only after a failover, or with a role that has
 \`default_transaction_read_only\`.
 
-**What to do.** After a [fail-over](operate/database.md#fail-overs) nothing: the connection is replaced, and a retry succeeds. If
+**What to do.** After a [fail-over](operate/database.md#fail-overs), do nothing: the connection is replaced, and a retry succeeds. If
 the error lasts, connect to the primary. This query must return \`f\`:
 
 \`\`\`sh
@@ -227,8 +229,9 @@ psql "$DATABASE_URL" -c 'select pg_is_in_recovery()'
 \`\`\``,
 
   HORIZON_TOO_SHORT: `
-**Cause.** A repeat [can come later](operate/late-repeats.md) than \`retentionMs\`, and would be applied twice. A consumer refuses
-that for its \`horizonMs\`, and every entry point does with \`whenShort: 'refuse'\`.
+**Cause.** A repeat [can come later](operate/late-repeats.md) than \`retentionMs\`, and would be applied twice. A consumer always
+throws this error if its retention is too short for its own \`horizonMs\`. Other parts throw it if the \`horizon\` of \`createOnce\` has
+\`whenShort: 'refuse'\`.
 
 **What to do.** Raise \`retentionMs\`, or lower \`horizonMs\` if repeats really cannot come back that late.`,
 

@@ -41,6 +41,8 @@ interface Section {
   readonly title: string
   /** File and name of the interface, and the table that its docstrings must agree with. */
   readonly options?: readonly [file: string, name: string, table?: Table]
+  /** Leaves out the other options, which another section has. */
+  readonly only?: readonly string[]
   readonly events?: readonly [file: string, name: string]
   readonly text?: string
 }
@@ -52,7 +54,13 @@ const SECTIONS: readonly Section[] = [
     title: 'The `horizon` of createOnce',
     options: ['src/domain/retention/horizon.ts', 'HorizonOptions', HORIZON_OPTIONS],
   },
-  { title: 'postgres', options: ['src/adapters/stores/postgres/options.ts', 'PostgresOptions', postgresOptions({})] },
+  {
+    title: 'postgres',
+    text: '`postgresJs` takes the same options.',
+    options: ['src/adapters/stores/postgres/options.ts', 'PostgresOptions', postgresOptions({})],
+  },
+  { title: 'pglite', options: ['src/adapters/stores/pglite/index.ts', 'PgliteOptions'] },
+  { title: 'mongodb', options: ['src/adapters/stores/mongodb/index.ts', 'MongoOptions'] },
   {
     title: 'joinMongoose',
     options: ['src/adapters/stores/mongodb/transaction/mongoose.ts', 'JoinMongooseOptions', JOIN_MONGOOSE_OPTIONS],
@@ -139,6 +147,24 @@ const SECTIONS: readonly Section[] = [
   },
   { title: 'once.admin.purge', options: ['src/domain/admin/purge/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
   { title: 'once.admin.erase', options: ['src/domain/admin/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },
+  { title: 'createLedger', options: ['src/adapters/ledger/contract.ts', 'LedgerOptions'] },
+  {
+    title: 'createOperation',
+    text: 'This and the following sections are about [the client](../guides/client.md), `effectively-once/client`. The client does not refuse unknown options.',
+    options: ['src/client/operation.ts', 'OperationOptions'],
+  },
+  { title: 'The `backoff` of createOperation', options: ['src/client/backoff.ts', 'BackoffOptions'] },
+  {
+    title: 'resumeOperations',
+    text: 'It also takes the options of [`createOperation`](#createoperation) from `storage` on. `pendingOperations` takes those and `origins`.',
+    options: ['src/client/resume.ts', 'ResumeOptions'],
+    only: ['atOnce', 'origins', 'signal'],
+  },
+  {
+    title: 'retryBudget',
+    text: '`retryBudget()` makes a value for the option `budget`. Each retry costs tokens, and each response that is not a server failure refunds some, so the client stops retrying while most requests fail. First attempts are free.',
+    options: ['src/client/budget.ts', 'RetryBudgetOptions'],
+  },
 ]
 
 const INTRODUCTION = `# Options and events
@@ -148,6 +174,9 @@ const INTRODUCTION = `# Options and events
 An unknown option, or one out of its bounds, is a \`TypeError\` that names it. Names say the unit: \`...Ms\` is milliseconds,
 \`...Bytes\` is bytes. An \`onEvent\` callback gets one of the events listed below the options; its name is in the field
 \`event\`. Names of earlier versions still work: see [Upgrading](../operate/upgrading.md).
+
+An option that is "only for the horizon" changes no setting of the broker. The package uses it to calculate
+[how late a duplicate can arrive](../operate/late-repeats.md). The [glossary](glossary.md) explains words such as lane, lease and mark.
 `
 
 const files = [...new Set(SECTIONS.flatMap(({ options, events }) => [options?.[0], events?.[0]]))].filter(
@@ -186,11 +215,12 @@ function lineOf(docstring: string): string {
 const DEFAULT = /(?:^|(?<=\. ))Default:? (?<value>.+?(?:\. [\d,]+ to .+?)?)\.(?= |$)/
 const NAMED = /(`[^`]+`) \(default\)/
 
-function optionRows([file, name, table]: NonNullable<Section['options']>): string {
+function optionRows([file, name, table]: NonNullable<Section['options']>, only: Section['only']): string {
   const type = checker.getTypeAtLocation(declarationOf(file, name))
   const current = checker
     .getPropertiesOfType(type)
     .filter((option) => !option.getJsDocTags().some((tag) => tag.name === 'deprecated'))
+    .filter((option) => only?.includes(option.name) ?? true)
   const rows = current.map((option) => {
     const docstring = ts.displayPartsToString(option.getDocumentationComment(checker))
     const missing = table === undefined ? '' : missingFacts(table, option.name, docstring).join('; ')
@@ -233,8 +263,13 @@ function literalsOf(type: ts.Type): readonly string[] {
 
 /** The expected text of docs/reference/options.md. */
 export function optionsDoc(): string {
-  return SECTIONS.reduce((page, { title, text, options, events }) => {
-    const parts = [`## ${title}\n`, text && `${text}\n`, options && optionRows(options), events && eventRows(events)]
+  return SECTIONS.reduce((page, { title, text, options, only, events }) => {
+    const parts = [
+      `## ${title}\n`,
+      text && `${text}\n`,
+      options && optionRows(options, only),
+      events && eventRows(events),
+    ]
     return `${page}\n${parts.filter((part) => part !== undefined).join('\n')}`
   }, INTRODUCTION)
 }

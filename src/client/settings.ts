@@ -24,8 +24,8 @@ export interface ClientOptions {
   readonly owner?: string | undefined
   /**
    * Distinguishes responses of the service from those of a proxy, gateway or login page. Called for responses that no
-   * guarded route marked: true: this is the final answer; false: it comes from something else; undefined: use the
-   * client's own rules. For services that do not use this package.
+   * guarded route has marked. Return true for the service's final answer, false for a response from something else, or
+   * undefined to use the client's own rules. For services that do not use this package.
    */
   readonly isAnswer?: ((response: Response) => boolean | undefined) | undefined
   /**
@@ -45,6 +45,7 @@ export interface ClientOptions {
   readonly deadlineMs?: number | undefined
   /** Largest response body to keep, bytes. Default 16 MiB. */
   readonly responseBytesMax?: number | undefined
+  /** Pauses between attempts, as `{ baseMs, capMs }`. */
   readonly backoff?: BackoffOptions | undefined
   /** Budget for retries. Default: one for each host, shared by all operations of this page or process. */
   readonly budget?: RetryBudget | undefined
@@ -53,9 +54,9 @@ export interface ClientOptions {
    * GET. Use it only for services that redirect after the work is done.
    */
   readonly redirect?: 'manual' | 'follow' | undefined
-  /** Default: `globalThis.fetch`. */
+  /** The function that sends requests. Default: `globalThis.fetch`. */
   readonly fetch?: Fetch | undefined
-  /** Default: the system clock. */
+  /** The source of time and timers, for tests. Default: the system clock. */
   readonly clock?: Clock | undefined
   /** Returns a number from 0 up to, but not including, 1. Default `Math.random`. */
   readonly random?: (() => number) | undefined

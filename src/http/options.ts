@@ -109,8 +109,8 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
    */
   readonly finish?: FinishOptions<Req> | undefined
   /**
-   * Only for Cosmos DB and other partitioned stores, which need it: returns the partition that the handler writes to. Every
-   * retry must get the same, because the key in another partition is another operation.
+   * Only for Cosmos DB and other partitioned stores, which need it: returns the partition that the handler writes to. It
+   * must be the same for every retry, because the same key in another partition counts as a new operation.
    */
   readonly partition?: ((request: Req, body: FingerprintBody) => string) | undefined
   /**
@@ -223,7 +223,7 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
   readonly retentionMs?: number | undefined
   /**
    * Returns a short text that identifies the result, at most 2_048 characters. Retries get it when the response is not
-   * stored any more. Default: the `Location` header. A name that the handler gives to `resource` comes first.
+   * stored any more. Default: the `Location` header. A name that the handler gives to `resource` takes precedence.
    */
   readonly reference?: ((response: WholeResponse) => string | undefined) | undefined
   /** Makes the response for a retry if the first response is not stored (any more). */

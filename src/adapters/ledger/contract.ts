@@ -116,6 +116,6 @@ export interface Ledger {
 export interface LedgerOptions {
   /** Schema of the tables. Default `effectively_once`. */
   readonly schema?: string | undefined
-  /** How long a question about the past waits for open transactions, milliseconds. Default 10_000; 0 to 600_000. */
+  /** How long a query about a past time waits for open transactions, milliseconds. Default 10_000; 0 to 600_000. */
   readonly settleMs?: number | undefined
 }

@@ -5,9 +5,9 @@
  */
 
 export interface Act {
-  /** Who acts; stored in the audit log. */
+  /** The person who acts; stored in the audit log. */
   readonly actor: string
-  /** Why; stored in the audit log. */
+  /** The reason for the act; stored in the audit log. */
   readonly reason: string
 }
 

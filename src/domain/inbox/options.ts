@@ -106,9 +106,9 @@ export interface ConsumerOptions<Tx> {
   /** Handlers by message type. For a message without a handler, see `otherTypes`. */
   readonly handlers?: Readonly<Record<string, HandlerOf<HandlerContext<Tx>>>> | undefined
   /**
-   * With `handlers`: what happens to a message whose type has no handler, also of one that already waits. `wait`: until a
-   * process has a handler for it. `ignore`: it counts as processed, permanently. `quarantine`: it waits for a person, and
-   * later messages of its key continue. Default `wait`.
+   * With `handlers`: what happens to a message whose type has no handler, even if that message is already waiting. `wait`:
+   * it waits until a process has a handler for it. `ignore`: it counts as processed, permanently. `quarantine`: it waits for
+   * a person, and later messages of its key continue. Default `wait`.
    */
   readonly otherTypes?: 'wait' | 'ignore' | 'quarantine' | undefined
   /** Processes several messages in one transaction. */
@@ -172,10 +172,10 @@ export interface ConsumerOptions<Tx> {
   readonly inflatedBytesMax?: number | undefined
 
   /**
-   * True: check that the message is new before the handler starts, which costs one round trip. False: check together
-   * with its first statement. For a duplicate, the handler's code before that statement then runs, but nothing is
-   * written; if a batch contains a duplicate, the handler is called again with the other messages. Redelivered messages
-   * are always checked first. Kafka does not mark them, so there it is true unless you set it. Default false.
+   * True: check that the message is new before the handler starts, which costs one round trip. False: check together with
+   * its first statement. For a duplicate, the handler's code before that statement then runs, but nothing is written; if a
+   * batch contains a duplicate, the handler is called again with the other messages. Redelivered messages are always checked
+   * first. Kafka does not mark redeliveries, so with Kafka this option is true unless you set it. Default false.
    */
   readonly eager?: boolean | undefined
 
@@ -215,7 +215,7 @@ export interface ConsumerOptions<Tx> {
    * 1_000 to 3_600_000.
    */
   readonly leaseMs?: number | undefined
-  /** Pause between two looks for waiting messages, milliseconds, with jitter. Default 1_000; 10 to 60_000. */
+  /** Pause between two polls for waiting messages, milliseconds, with jitter. Default 1_000; 10 to 60_000. */
   readonly pollMs?: number | undefined
   /**
    * How long the consumer remembers a message id, milliseconds. Default 14 days; 1 to 10 years, and at least
@@ -228,18 +228,18 @@ export interface ConsumerOptions<Tx> {
    */
   readonly horizonMs?: number | undefined
   /**
-   * For a message without a mark that is older than `retentionMs`, and so may be a repeat. `report` (default): process it and
-   * warn. `keep`: put it in quarantine as `expired`, until a redrive. `ignore`: process it.
+   * How to treat a message that is older than `retentionMs` and has no mark, so that it may be a duplicate. `report`
+   * (default): process it and warn. `keep`: put it in quarantine as `expired`, until a redrive. `ignore`: process it.
    */
   readonly whenExpired?: 'report' | 'keep' | 'ignore' | undefined
   /**
-   * Where a message goes whose id was used before with other content: to `quarantine` (default), or with `dead-letter` to the
-   * broker's dead letters. Then `start` refuses a source that has none.
+   * Where a message goes whose id was used before with other content: to `quarantine` (default), or with `dead-letter` to
+   * the broker's dead letters. With `dead-letter`, `start` refuses a source without a dead-letter queue.
    */
   readonly whenMismatch?: 'quarantine' | 'dead-letter' | undefined
   /** How long `stop` waits for running handlers, milliseconds. Default 30_000; 0 to 3_600_000. */
   readonly stopTimeoutMs?: number | undefined
-  /** Called with events, in place of warnings on stderr. They contain no payloads. Its first error causes a warning. */
+  /** Called with events, in place of warnings on stderr. They contain no payloads. If it throws, that is reported once. */
   readonly onEvent?: ((event: ConsumerEvent) => void) | undefined
 }
 

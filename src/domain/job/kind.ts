@@ -56,11 +56,12 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
    * the whole kind. `kind.run` is neither limited nor counted. Default none.
    */
   readonly limit?: KindLimit | undefined
-  /** Workers take the due jobs of this kind as if they had waited so much longer, milliseconds. Default 0; 0 to 30 days. */
+  /** Workers take the due jobs of this kind as if they had waited this much longer, milliseconds. Default 0; 0 to 30 days. */
   readonly headStartMs?: number | undefined
   /**
-   * If `latest` or a schedule replaces a job that has begun: `end` rejects it at once with `REPLACED` and skips its work of
-   * `op.onRejected`; `cancel` always cancels it, also after a call. Default: it compensates if it has such work.
+   * If `latest` or a schedule replaces a job that has begun: `end` rejects it at once with `REPLACED` and skips its
+   * compensation (`op.onRejected`); `cancel` always cancels it, also after a call. Default: the job runs its compensation,
+   * if it has one.
    */
   readonly whenReplaced?: 'end' | 'cancel' | undefined
   /**

@@ -35,8 +35,8 @@ export interface LeaseOptions extends LateRepeatOptions {
    */
   readonly claimsMax?: number | undefined
   /**
-   * Park the operation after this many failed attempts without a new finished step. Unless you set it, up to 12 hours of waiting
-   * for a provider count as one. Default 20; 1 to 1_000.
+   * Park the operation after this many failed attempts without a new finished step. Unless you set it, up to 12 hours of
+   * waiting for a provider count as one failure. Default 20; 1 to 1_000.
    */
   readonly failuresMax?: number | undefined
   /**

@@ -11,13 +11,13 @@ import { choice, integer, OptionTable, type Settings } from '../../shared/option
 /** Lanes and limits of messages. */
 export interface OutboxOptions {
   /**
-   * `debezium` deletes each message in its own transaction, so only the database's log has it. Relays, listeners,
-   * encryption, bytes and at-most-once messages are then refused. Default `relay`.
+   * With `debezium`, each message is deleted in the transaction that adds it, so only the database's log has it. Relays,
+   * listeners, encryption, bytes and at-most-once messages are then refused. Default `relay`.
    */
   readonly readBy?: 'relay' | 'debezium' | undefined
   /**
-   * Debezium's `slot.name`. Messages are kept while this slot is missing. Without it, any other logical slot of the
-   * database hides a missing one, and a connector that has stopped.
+   * Debezium's `slot.name`. Messages are kept while this slot is missing. Set it if the database has other logical slots, or
+   * a missing slot and a stopped connector go unnoticed.
    */
   readonly slot?: string | undefined
   /**

@@ -31,8 +31,8 @@ export interface RelayOptions {
   /** Payload bytes to read ahead. Default 32 MiB; 1 to 1_024 MiB. */
   readonly bytesMax?: number | undefined
   /**
-   * Pause between two looks for new messages in an idle lane, milliseconds. Grows to five times this value, with
-   * jitter. Default 1_000; 10 to 60_000.
+   * Pause between two polls for new messages in an idle lane, milliseconds. Grows to five times this value, with jitter.
+   * Default 1_000; 10 to 60_000.
    */
   readonly pollMs?: number | undefined
   /**
@@ -51,7 +51,7 @@ export interface RelayOptions {
   readonly backoff?: Backoff | undefined
   /** How long `stop` waits for confirmations, milliseconds. Default: `publishTimeoutMs`; 0 to 600_000. */
   readonly stopTimeoutMs?: number | undefined
-  /** Called with each event, in place of warnings on stderr. Its first error causes a warning. */
+  /** Called with each event, in place of warnings on stderr. If it throws, that is reported once. */
   readonly onEvent?: ((event: RelayEvent) => void) | undefined
 }
 

@@ -11,14 +11,14 @@ export type WhenExpired = 'report' | 'keep' | 'refuse' | 'ignore'
 
 export interface LateRepeatOptions {
   /**
-   * For a key without a record that is older than `retentionMs` (a UUIDv7, a ULID, or by `madeAt`). `report` (default): run
-   * it and warn. `keep`: park it as `expired` until a redrive; a caller that waits gets KEY_EXPIRED. `refuse`: only throw
-   * KEY_EXPIRED. `ignore`: run it.
+   * How to treat a key that is older than `retentionMs` and has no record. Its age is known from `madeAt`, or if it is a
+   * UUIDv7 or a ULID. `report` (default): run it and warn. `keep`: park it as `expired` until a redrive; a caller that waits
+   * gets KEY_EXPIRED. `refuse`: only throw KEY_EXPIRED. `ignore`: run it.
    */
   readonly whenExpired?: WhenExpired | undefined
   /**
-   * How late a repeat can come, milliseconds. A shorter `retentionMs` is reported. Default: the `horizon` of `createOnce`; 0
-   * to 10 years.
+   * How long after the first attempt a duplicate can arrive, milliseconds. A shorter `retentionMs` causes a warning.
+   * Default: the `horizon` of `createOnce`; 0 to 10 years.
    */
   readonly horizonMs?: number | undefined
 }

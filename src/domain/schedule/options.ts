@@ -40,7 +40,7 @@ export interface SchedulerOptions<Tx, Payload> {
   /** How far back to look for missed ticks, milliseconds. Default 86_400_000; 60_000 to 30 days. */
   readonly catchUpMaxMs?: number | undefined
   /**
-   * Longest pause between two looks at the clock, milliseconds. Many schedules share their looks, about ten in a second.
+   * Longest pause between two checks for due ticks, milliseconds. Many schedules together check about ten times a second.
    * Default 30_000; 10 to 3_600_000.
    */
   readonly pollMs?: number | undefined

@@ -70,12 +70,12 @@ export interface WebhookOptions<Payload = unknown> {
   readonly partition?: ((event: WebhookEvent<Payload>) => string) | undefined
   /**
    * How long a repeat is recognised, milliseconds; 1_000 to 10 years. Less than the provider's `repeatsForMs` is refused.
-   * Default: 5 days more than that, and at least 35 days.
+   * Default: 5 days more than the provider's `repeatsForMs`, and at least 35 days.
    */
   readonly retentionMs?: number | undefined
   /**
-   * For an event without a record that is older than `retentionMs`. `report` (default): run it and warn. `keep`: acknowledge
-   * it, and park it as a job until a redrive. `ignore`: run it.
+   * How to treat an event that is older than `retentionMs` and has no record. `report` (default): run it and warn. `keep`:
+   * acknowledge it, and park it as a job until a redrive. `ignore`: run it.
    */
   readonly whenExpired?: 'report' | 'keep' | 'ignore' | undefined
   /** Largest body, also after decompression, bytes; larger posts get 413. Default 25 MiB; 1 to 64 MiB. */

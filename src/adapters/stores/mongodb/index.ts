@@ -18,9 +18,15 @@ export { type JoinMongooseOptions, joinMongoose } from './transaction/mongoose.t
 export interface MongoOptions {
   /** How long to wait for the answer to a call of this package, milliseconds. Default 10_000; 100 to 300_000. */
   readonly answerTimeoutMs?: number | undefined
-  /** How long this process may be silent before another rolls its transactions back, milliseconds. Default 5_000; 3_000 to 3_600_000. */
+  /**
+   * How long this process may go without a heartbeat before another process rolls its transactions back, milliseconds.
+   * Default 5_000; 3_000 to 3_600_000.
+   */
   readonly deadAfterMs?: number | undefined
-  /** Transactions that run at the same time. One that has waited for a document no longer counts. Default 256; 1 to 10_000. */
+  /**
+   * Transactions that run at the same time. A transaction that has had to wait for a document no longer counts towards this
+   * limit. Default 256; 1 to 10_000.
+   */
   readonly transactionsMax?: number | undefined
 }
 

@@ -31,7 +31,8 @@ export interface PostgresOptions {
   readonly preparedStatements?: boolean | undefined
   /**
    * The environment of this process, for example `production`. The database remembers the first name. Relays, consumers,
-   * workers and schedules of another environment refuse it, so a copy does not continue the work of its original.
+   * workers and schedules of another environment refuse to use that database, so a copy does not continue the work of its
+   * original.
    */
   readonly environment?: string | undefined
 }

@@ -13,7 +13,7 @@ export interface CompareOptions {
   readonly fromMs: number
   /** End of that period, which is not part of it. */
   readonly toMs: number
-  /** The field of the stored result that holds the `id` of a row, with points for a path: `charge.id`. Default `id`. */
+  /** The field of the stored result that holds the `id` of a row, with dots for a path: `charge.id`. Default `id`. */
   readonly resultField?: string | undefined
   /** Which rows are compared: `negative` for refunds that the statement shows with a minus. Default `positive`. */
   readonly sign?: 'positive' | 'negative' | undefined

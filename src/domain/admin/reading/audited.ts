@@ -13,7 +13,7 @@ import { type ActOptions, checkAct } from '../act.ts'
 export interface ReadOptions {
   /** Who reads; stored in the audit log. Default: the database's role. */
   readonly actor?: string | undefined
-  /** Why; stored in the audit log. Default `not given`. */
+  /** The reason for the read; stored in the audit log. Default `not given`. */
   readonly reason?: string | undefined
   /** Gets a notice if the audit log cannot be written. Default: the warning `read-not-audited`. */
   readonly onNotice?: ActOptions['onNotice']

@@ -17,7 +17,10 @@ export interface WorkerOptions<Tx> extends StopOptions {
   readonly kinds: readonly WorkableKind<Tx>[]
   /** Jobs that run at the same time. Default 10; 1 to 1_000. */
   readonly concurrency?: number | undefined
-  /** Longest pause between two looks for due jobs, milliseconds; shorter after work. Default 1_000; 10 to 60_000. */
+  /**
+   * Longest pause between two polls for due jobs, milliseconds. The pause is shorter after the worker has found jobs.
+   * Default 1_000; 10 to 60_000.
+   */
   readonly pollMs?: number | undefined
   /** Called with each event. Failures that it gets are not written to stderr. If it throws, that is reported once. */
   readonly onEvent?: ((event: WorkerEvent) => void) | undefined

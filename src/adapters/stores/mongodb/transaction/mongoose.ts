@@ -22,8 +22,9 @@ import { allowFilter } from './unawaited.ts'
 
 export interface JoinMongooseOptions {
   /**
-   * Gives a warning instead of an unhandled rejection if a call that is not awaited fails only because of the guarded transaction.
-   * It wraps `process.emit` at the first such error. One `false` holds for the whole process. Default true.
+   * Gives a warning instead of an unhandled rejection if a call that is not awaited fails only because of the guarded
+   * transaction. It wraps `process.emit` at the first such error. If any call passes `false`, the filter is off in the whole
+   * process. Default true.
    */
   readonly filterRejections?: boolean | undefined
 }
