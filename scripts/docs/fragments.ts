@@ -54,11 +54,6 @@ declare class PrismaPg { constructor(pool: pg.Pool) }
 declare class PrismaClient { constructor(options: { adapter: PrismaPg }); $connect(): Promise<void> }
 declare const req: import('express').Request, order: { id: number }
 const sendReceipt = once.define('receipt.send', { handler: async () => {} })`,
-  'docs/guides/http.md': `
-import { idempotency, onceOf } from 'effectively-once/express'
-declare function chargeCard(request: { cents: number }, key: string): Promise<{ id: string }>
-declare function insertOrder(tx: pg.PoolClient, charge: string): Promise<{ id: number }>
-declare const app: import('express').Express, scope: () => string`,
   'docs/reference/guarded-pool.md': `
 import { outside } from 'effectively-once/postgres'
 declare const reason: string`,
