@@ -9,18 +9,25 @@ export const processTerm = (term: string): string | null => {
   const word = term.toLowerCase()
   if (/^(an?|and|are|be|can|do|does|for|how|i|if|in|is|it|my|of|on|or|should|the|to|what|when|why|with)$/.test(word))
     return null
-  return word
+  const wordsOfTheManual = new Map(
+    Object.entries({ dlq: 'quarantine', gdpr: 'erase', overhead: 'cost', performance: 'benchmark', ttl: 'retention' }),
+  )
+  return (wordsOfTheManual.get(word) ?? word)
     .replace(/(?<=...)ie[sd]$/, 'y')
     .replace(/(?<=..[^su])s$/, '')
-    .replace(/(?<=....)(ing|ed|e)$/, '')
+    .replace(/(?<=....)(ing|ion|ure|ed|e)$/, '')
 }
 
-/** Ranks guides above the reference, and both above the API reference, which has ten times as many pages. */
+/** Ranks the first pages and the guides highest, and the API reference, which has ten times as many pages, lowest. */
 export const boostDocument = (id: string): number => {
   if (id.startsWith('/api/')) return 0.2
   if (/CHANGELOG|upgrading/.test(id)) return 0.5
+  if (id.startsWith('/#') || id.startsWith('/docs/start/')) return 1.2
   return id.startsWith('/docs/reference/') ? 0.8 : 1
 }
+
+/** The weights of a section's heading, of the headings above it, and of its text. */
+export const boost = { title: 3, titles: 2, text: 2 }
 
 /** Only the last word may be unfinished. */
 export const prefix = (_term: string, at: number, terms: readonly string[]): boolean => at === terms.length - 1

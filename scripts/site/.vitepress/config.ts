@@ -4,7 +4,7 @@ import { defineConfig } from 'vitepress'
 import { doors, manifest } from '../../build/doors.ts'
 import { slugOf } from '../../docs/markdown.ts'
 import { PAGES, SITE } from '../folders.ts'
-import { boostDocument, fuzzy, prefix, processTerm } from '../search.ts'
+import { boost, boostDocument, fuzzy, prefix, processTerm } from '../search.ts'
 import { sidebarOf } from '../sidebar.ts'
 
 const { name, version, description } = manifest()
@@ -57,7 +57,7 @@ export default defineConfig({
       provider: 'local',
       options: {
         detailedView: true,
-        miniSearch: { options: { processTerm }, searchOptions: { boostDocument, fuzzy, prefix } },
+        miniSearch: { options: { processTerm }, searchOptions: { boost, boostDocument, fuzzy, prefix } },
         async _render(source, env, md) {
           if (!SEARCHED.test(env.relativePath)) return ''
           const html = await md.renderAsync(source, env)
@@ -68,6 +68,6 @@ export default defineConfig({
   },
   transformPageData({ relativePath, frontmatter }) {
     // API pages have no reading order.
-    if (relativePath.startsWith('api/')) Object.assign(frontmatter, { prev: false, next: false })
+    if (relativePath.startsWith('api/')) Object.assign(frontmatter, { prev: false, next: false, pageClass: 'api' })
   },
 })

@@ -52,12 +52,15 @@ test('a missing page, a missing anchor and a script from another host are report
   ])
 })
 
-test.for(['Retry retries retried retrying', 'charge charges charged charging', 'process processes', 'job jobs'])(
-  'the search takes "%s" for one word',
-  (forms) => {
-    expect([...new Set(forms.split(' ').map(processTerm))]).toEqual([expect.any(String)])
-  },
-)
+test.for([
+  'Retry retries retried retrying',
+  'charge charges charged charging',
+  'process processes',
+  'fail failed failures',
+  'migrate migrations',
+])('the search takes "%s" for one word', (forms) => {
+  expect([...new Set(forms.split(' ').map(processTerm))]).toEqual([expect.any(String)])
+})
 
 function folderWith(files: Readonly<Record<string, string>>): string {
   const folder = mkdtempSync(join(tmpdir(), 'site-'))
