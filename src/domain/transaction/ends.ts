@@ -11,7 +11,7 @@ import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { conflictFactsOf, withConflictFacts } from './contention.ts'
 
-// ARCHITECTURE.md has the table of ends, with each kind's reaction.
+// ./README.md has the table of ends, with each kind's reaction.
 /** How a transaction ended. */
 export type End<Verdict, Record> =
   | { readonly kind: 'committed'; readonly record: Record; readonly outputs: number }

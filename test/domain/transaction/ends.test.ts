@@ -1,4 +1,4 @@
-/** The table of ends in ARCHITECTURE.md: the same fault in every kind of transaction. */
+/** The table of ends in src/domain/transaction/README.md: the same fault in every kind of transaction. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
