@@ -18,14 +18,14 @@ const wordsOf = (pages: readonly string[]): number =>
   pages.reduce((sum, page) => sum + (readFileSync(page, 'utf8').match(/\S+/g)?.length ?? 0), 0)
 
 test.for(['express', 'fastify', 'hono', 'koa', 'nestjs', 'nextjs', 'node-http'])(
-  'one route with an ORM on %s takes at most 3,300 words of reading',
+  'one route with an ORM on %s takes at most 3,250 words of reading',
   (framework) => {
-    expect(wordsOf([...ONE_ROUTE, `docs/integrations/${framework}.md`])).toBeLessThanOrEqual(3_300)
+    expect(wordsOf([...ONE_ROUTE, `docs/integrations/${framework}.md`])).toBeLessThanOrEqual(3_250)
   },
 )
 
-test('a shop with payments, webhooks, listeners and a schedule takes at most 9,500 words of reading', () => {
-  expect(wordsOf(SHOP)).toBeLessThanOrEqual(9_500)
+test('a shop with payments, webhooks, listeners and a schedule takes at most 9,000 words of reading', () => {
+  expect(wordsOf(SHOP)).toBeLessThanOrEqual(9_000)
 })
 
 test('a checkout that waits for its webhook takes at most 4,000 words of reading', () => {
