@@ -18,6 +18,10 @@ const { files: listed } = JSON.parse(readFileSync('package.json', 'utf8')) as { 
 const isPacked = (path: string): boolean =>
   [...listed, 'README.md', 'LICENSE', 'package.json'].includes(path.split('/')[0] ?? '')
 
+/** The README is also the first page of the repository, so it may lead to the pages for contributors. */
+const mayLink = (path: string, leads: string): boolean =>
+  !isPacked(path) || isPacked(leads) || (path === 'README.md' && ['ARCHITECTURE.md', 'CONTRIBUTING.md'].includes(leads))
+
 const problems: string[] = []
 for (const path of files) {
   for (const { target, line } of linksOf(readFileSync(path, 'utf8'))) {
@@ -27,7 +31,7 @@ for (const path of files) {
     const where = `${path}:${line}`
     if (relative('.', leads).startsWith('..')) problems.push(`${where}: ${target} leaves the repository`)
     else if (!existsSync(leads)) problems.push(`${where}: ${target} does not exist`)
-    else if (isPacked(path) && !isPacked(leads)) problems.push(`${where}: ${target} is not in the package`)
+    else if (!mayLink(path, leads)) problems.push(`${where}: ${target} is not in the package`)
     else if (anchor !== undefined && statSync(leads).isFile() && leads.endsWith('.md')) {
       if (!anchorsOf(readFileSync(leads, 'utf8')).has(anchor)) problems.push(`${where}: ${target} has no such heading`)
     }

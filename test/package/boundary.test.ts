@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 
 const BOUNDARY = /within the retention of (the|its) record, per scope, for effects inside the transaction/
 const IN_PLAIN_WORDS =
-  /For 30 days, one customer's key writes once\. Outside calls happen once if the provider supports keys/
+  /If a customer repeats a key within 30 days, your writes commit only once\. Outside calls happen once if the provider supports keys/
 const documents = readdirSync('docs', { recursive: true, encoding: 'utf8' }).filter((path) => path.endsWith('.md'))
 const pages = ['README.md', 'ARCHITECTURE.md', ...documents.map((path) => join('docs', path))]
 const text = (path: string) => readFileSync(path, 'utf8').replaceAll(/\s+/g, ' ')

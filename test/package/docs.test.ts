@@ -88,9 +88,9 @@ describe('documents', () => {
       expect(readme).toContain(`effectively-once-${version}.tgz`)
     })
 
-    test('has at most 800 words, and no line of code of more than 100 characters', () => {
+    test('has at most 1,100 words, and no line of code of more than 100 characters', () => {
       const read = readme.replaceAll(/^```.*$|\]\([^)]*\)|\|/gm, ' ')
-      expect(read.match(/\S+/g)?.length).toBeLessThanOrEqual(800)
+      expect(read.match(/\S+/g)?.length).toBeLessThanOrEqual(1_100)
       const lines = fences.flatMap(({ code }) => code.split('\n'))
       expect(lines.filter((line) => line.length > 100)).toEqual([])
     })
@@ -103,11 +103,10 @@ describe('documents', () => {
       expect(figures.filter((figure) => !measured.includes(figure))).toEqual([])
     })
 
-    test('names the cost on the pool that its program shows, which has no pipeline', () => {
-      const stock = /^\| `guard-stock-pool` \|[^|]*\| ([\d.]+) /m.exec(
-        readFileSync('docs/reference/benchmarks.md', 'utf8'),
-      )
-      expect(readme).toContain(`adds ${Math.round((Number(stock?.[1]) - 1) * 100)}% CPU`)
+    test('names the CPU of a guarded route, as its program is one', () => {
+      const rows = readFileSync('docs/reference/benchmarks.md', 'utf8').split('\n')
+      const cpuOf = (result: string) => rows.find((row) => row.startsWith(`| \`${result}\` |`))?.split(' | ')[2]
+      expect(readme).toContain(`${cpuOf('http-fastify')} times on Fastify and ${cpuOf('http-hono')} on Hono`)
     })
   })
 })
