@@ -175,10 +175,23 @@ export interface SubscriptionOptions {
    * for `list`, and rejects during an outage of the store.
    */
   readonly onSkipped?: ((count: number, warning: string) => Promise<void>) | undefined
-  /** @internal Returns the JSON that is stored under this name. The first call of all processes stores the result of `make`. */
-  readonly storedOnce?: (<Value>(name: string, make: () => Promise<Value>) => Promise<Value>) | undefined
+  /** @internal Absent if the store cannot keep them. */
+  readonly positions?: LogPositions | undefined
   /** @internal The consumer has `identify`, so two deliveries with one `messageId` may be two messages. */
   readonly identifies?: boolean | undefined
+}
+
+/** @internal Positions in a log, by the number of their part. */
+export type PartPositions = Readonly<Record<number, number>>
+
+/** @internal The positions that the store keeps for the readers of a log. Each method rejects during an outage of the store. */
+export interface LogPositions {
+  /** Returns the JSON that is stored under this name. The first call of all processes stores the result of `make`. */
+  start<Value>(name: string, make: () => Promise<Value>): Promise<Value>
+  /** Undefined before the first `reach`. */
+  reached(name: string): Promise<PartPositions | undefined>
+  /** Replaces the positions of these parts, and leaves the others. */
+  reach(name: string, positions: PartPositions): Promise<void>
 }
 
 export interface Subscription {

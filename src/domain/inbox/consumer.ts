@@ -9,6 +9,7 @@ import type {
   ConnectionState,
   Delivery,
   Depth,
+  LogPositions,
   Subscription,
   SubscriptionOptions,
 } from '../../contracts/broker/contract.ts'
@@ -31,6 +32,7 @@ import { Arrivals } from './dispatch/arrivals.ts'
 import { Dispatcher } from './dispatch/dispatcher.ts'
 import { Poller } from './dispatch/poller.ts'
 import type { ConsumerReport } from './events.ts'
+import { logPositions } from './log-positions.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
 import { rivalsOf } from './rivals.ts'
 import type { ConsumerSettings } from './settings.ts'
@@ -57,6 +59,7 @@ export class ConsumerShell<Tx> implements Consumer {
   readonly #outages: StoreOutages
   readonly #arrivals: Arrivals
   readonly #takeovers: Takeovers<Tx> | undefined
+  readonly #positions: LogPositions | undefined
   readonly #onEventFailed: (error: unknown) => void
   readonly #events: EventStream
   readonly #trouble: ConsumerTrouble
@@ -90,10 +93,10 @@ export class ConsumerShell<Tx> implements Consumer {
     const readable = readableRows(host.store, this.#trouble)
     const { consumer, prefetch, whenMismatch } = settings
     this.#acks = new Acks(prefetch, (count) => this.#emit({ event: 'lateAck', consumer, count }))
-    this.#takeovers =
-      host.engine === undefined || host.engine.parts.missing.includes('progress')
-        ? undefined
-        : new Takeovers(host.engine, settings, (error) => this.#trouble.takeoverFailed(error))
+    if (host.engine !== undefined && !host.engine.parts.missing.includes('progress')) {
+      this.#takeovers = new Takeovers(host.engine, settings, (error) => this.#trouble.takeoverFailed(error))
+      this.#positions = logPositions(host.engine, (error) => this.#trouble.takeoverFailed(error))
+    }
     this.#dispatcher = new Dispatcher(this.#settings, host, {
       outlet: this.#acks,
       emit: (event) => this.#emit(event),
@@ -185,7 +188,7 @@ export class ConsumerShell<Tx> implements Consumer {
       onLost: (deliveries) => this.#onLost(deliveries),
       onPart: this.#takeovers?.isSuspected.bind(this.#takeovers),
       onSkipped: (count, warning) => this.#onSkipped(count, warning),
-      storedOnce: this.#takeovers?.storedOnce.bind(this.#takeovers),
+      positions: this.#positions,
       identifies: this.#settings.identify !== undefined,
       onState: (state) => {
         // The signal of `start` no longer counts after the start.

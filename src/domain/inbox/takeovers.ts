@@ -3,7 +3,7 @@
  * consumer and part keeps the position at which its last owner began. (I15)
  *
  * Suspects run one by one, so a part is only suspected if two owners in a row began at one position, and the first of
- * them did not stop cleanly. A further stream keeps the place at which a new reader of the log has begun.
+ * them did not stop cleanly.
  *
  * @module
  */
@@ -11,7 +11,7 @@
 import { OnceError } from '../../shared/errors.ts'
 import { bounded } from '../../shared/waiting.ts'
 import type { Engine } from '../operation/engine.ts'
-import { readCheckpoint, runChunk } from '../progress/chunk.ts'
+import { runChunk } from '../progress/chunk.ts'
 import { markId } from './message/identity.ts'
 import type { ConsumerSettings } from './settings.ts'
 
@@ -66,20 +66,6 @@ export class Takeovers<Tx> {
     const parts = [...this.#written.keys()]
     const cleared = parts.map((part) => this.#change(part, (_, isOwn) => (isOwn ? STOPPED : undefined)))
     await bounded(Promise.allSettled(cleared), ANSWER_MS)
-  }
-
-  /** `storedOnce` of the contract. It does not depend on the consumer's name, so a renamed consumer keeps its start. */
-  async storedOnce<Value>(name: string, make: () => Promise<Value>): Promise<Value> {
-    const stream = { scope: 'effectively-once', name: `start ${markId('', '', name)}` }
-    const known = await readCheckpoint<Tx, Value>(this.#engine, stream)
-    if (known.position !== undefined) return known.position
-    const made = await make()
-    const { position } = await runChunk<Tx, Value>(
-      this.#engine,
-      { ...stream, whenInProgress: 'wait', waitMs: ANSWER_MS, timeoutMs: ANSWER_MS },
-      (at) => (at.position === undefined ? made : undefined),
-    )
-    return position ?? made
   }
 
   async #change(part: string, next: (last: Takeover, isOwn: boolean) => Takeover | undefined) {

@@ -180,7 +180,7 @@ export class ConsumerTrouble {
 
   takeoverFailed(error: unknown): void {
     const { subject } = this.#part
-    const cause = `${subject} cannot record that it took over a partition, so its first messages run one by one`
+    const cause = `${subject} cannot record its position in a partition, so the first messages run one by one, and deleted records may go unnoticed`
     const step = 'If this lasts, check its rights on the tables progress and operation'
     this.#reporters.always.trouble('takeover-unrecorded', `${cause}: ${causeOf(error)}. ${step}`, subject, { error })
   }

@@ -1,4 +1,4 @@
-/** The consumer's side of the optional members of the broker contract: `onPart`, `reject`, `depth`, and `onLost` after `ack`. */
+/** The consumer's side of the optional members of the broker contract: `onPart`, `positions`, `reject`, `depth`, and `onLost` after `ack`. */
 import { randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { Delivery } from '../../../src/contracts/broker/contract.ts'
@@ -87,7 +87,8 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     const own = ownSource()
     const consumer = make(own.source, options, more)
     await consumer.start()
-    return { consumer, takes: (position: number, part = 'orders/0') => own.options().onPart?.(part, String(position)) }
+    const { onPart, positions } = own.options()
+    return { consumer, positions, takes: (position: number, part = 'orders/0') => onPart?.(part, String(position)) }
   }
 
   test('I15: the second takeover at one position is suspected, until the position has moved by the prefetch', async () => {
@@ -119,6 +120,19 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     const { admin } = createOnce({ store: opened.store })
     const report = await admin.erase({ scope: 'effectively-once' }, { actor: 'ann', reason: 'test' })
     expect(JSON.stringify(report)).not.toContain('"stream"')
+  })
+
+  test('processes share the positions of a log, with or without keys, and an erasure leaves them', async () => {
+    const encryption = { current: 'a', keys: { a: randomBytes(32) } }
+    const [first, second] = [await owner({}, { encryption }), await owner({ name: 'renamed' })]
+    expect(await first.positions?.start('orders', async () => 5)).toBe(5)
+    expect(await second.positions?.reached('orders')).toBeUndefined()
+    await Promise.all([first.positions?.reach('orders', { 0: 7, 1: 3 }), second.positions?.reach('orders', { 2: 9 })])
+    await first.positions?.reach('orders', { 1: 4 })
+    const { admin } = createOnce({ store: opened.store })
+    await admin.erase({ scope: 'effectively-once' }, { actor: 'ann', reason: 'test' })
+    expect(await second.positions?.start('orders', async () => 6)).toBe(5)
+    expect(await second.positions?.reached('orders')).toEqual({ 0: 7, 1: 4, 2: 9 })
   })
 
   test('a takeover that cannot be recorded is suspected, with a warning', async () => {

@@ -16,7 +16,7 @@ import {
   type ConsumerEvent,
   type ConsumerOptions,
   createOnce,
-  type Once,
+  type LiveOnce,
   type RelayEvent,
   type RelayOptions,
   type Source,
@@ -39,7 +39,7 @@ export interface KafkaSceneOptions extends TopicOptions {
 }
 
 export interface KafkaScene {
-  readonly once: Once<pg.PoolClient>
+  readonly once: LiveOnce<pg.PoolClient>
   readonly pool: pg.Pool
   readonly client: KafkaClient
   /** Always of kafkajs, for looking and for other producers. */
@@ -63,6 +63,8 @@ export interface KafkaScene {
   /** Adds messages `{ n }` to the outbox, numbered from 0 on. */
   add(count: number, membersOf?: (n: number) => object): Promise<void>
   produce(messages: Message[], compression?: number, topic?: string): Promise<void>
+  /** As the topic's retention does. */
+  deleteBefore(offset: number, partitions?: readonly number[]): Promise<void>
   /** The largest count of skipped records in the stored rows of processes. */
   skipped(): Promise<number>
   relay(more?: Partial<RelayOptions>): Promise<{ readonly events: RelayEvent[] }>
@@ -171,6 +173,13 @@ export async function kafkaScene(
       await producer.send({ topic: to, messages, compression })
       await producer.disconnect()
     },
+
+    deleteBefore: (offset, numbers = [0]) =>
+      withAdmin(plain, async (admin) => {
+        await admin.fetchTopicOffsets(topic)
+        const partitions = numbers.map((partition) => ({ partition, offset: String(offset) }))
+        await admin.deleteTopicRecords({ topic, partitions })
+      }),
 
     async skipped() {
       const rows = await once.admin.processes({ historyMs: 3_600_000 })

@@ -9,7 +9,7 @@ import type { Depth } from '../../../contracts/broker/contract.ts'
 import { duration } from '../../../shared/duration.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import type { Session } from '../kit/link.ts'
-import type { Admin } from './client.ts'
+import type { Admin, TopicPartition } from './client.ts'
 import type { SourceSettings } from './options.ts'
 import { partName } from './partition.ts'
 import { lagOf, type Offsets, type Stalls } from './stalls.ts'
@@ -54,19 +54,34 @@ export function depthOf(settings: SourceSettings, stalls: Stalls, signal: AbortS
   })
 }
 
-/** Undefined if Kafka does not answer in time. */
-export function askOffsets(settings: SourceSettings, signal: AbortSignal): Promise<Offsets[] | undefined> {
-  return optional(() => withAdmin(settings, signal, (admin) => offsetsOf(admin, settings)))
+/**
+ * Empty if Kafka does not answer in time, as for a partition without a leader: the clients notice deleted records later too. They
+ * cannot if Kafka has forgotten the group's offsets for one of the topics `readBefore`, so then this waits for the answer or rejects.
+ */
+export async function askOffsets(
+  settings: SourceSettings,
+  readBefore: string[],
+  signal: AbortSignal,
+): Promise<(Offsets & TopicPartition)[]> {
+  const offsets = await optional(() => withAdmin(settings, signal, (admin) => offsetsOf(admin, settings)))
+  if (offsets !== undefined || readBefore.length === 0) return offsets ?? []
+  return await withAdmin(settings, signal, async (admin) => {
+    const ofGroup = await admin.fetchOffsets({ groupId: settings.group, topics: readBefore })
+    const known = ofGroup.filter(({ partitions }) => partitions.some(({ offset }) => Number(offset) >= 0))
+    const topics = readBefore.filter((topic) => !known.some((one) => one.topic === topic))
+    return topics.length === 0 ? [] : await offsetsOf(admin, { ...settings, topics })
+  })
 }
 
-async function offsetsOf(admin: Admin, { group, topics }: SourceSettings): Promise<Offsets[]> {
+async function offsetsOf(admin: Admin, { group, topics }: SourceSettings): Promise<(Offsets & TopicPartition)[]> {
   const ofGroup = await admin.fetchOffsets({ groupId: group, topics: [...topics] })
-  const offsets: Offsets[] = []
+  const offsets: (Offsets & TopicPartition)[] = []
   for (const topic of topics) {
     const committed = ofGroup.find((one) => one.topic === topic)?.partitions ?? []
     for (const { partition, low, high } of await admin.fetchTopicOffsets(topic)) {
       const offset = Number(committed.find((one) => one.partition === partition)?.offset ?? -1)
-      offsets.push({ part: partName({ topic, partition }), offset, low: Number(low), high: Number(high) })
+      const part = partName({ topic, partition })
+      offsets.push({ topic, partition, part, offset, low: Number(low), high: Number(high) })
     }
   }
   return offsets

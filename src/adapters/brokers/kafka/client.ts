@@ -120,8 +120,7 @@ export interface Dialect {
   readonly sendsOnce: boolean
   /** With `stable`, a partition ends before its first open transaction. After `signal` aborts, no answer is needed. */
   admin(ends?: 'stable', signal?: AbortSignal): Admin
-  /** `signal` aborts when the connection is given up. */
-  producer(limits: { readonly timeoutMs: number; readonly recordBytesMax: number }, signal: AbortSignal): Producer
+  producer(limits: { readonly timeoutMs: number; readonly recordBytesMax: number }, session: Session): Producer
   member(membership: Membership): Member
 }
 

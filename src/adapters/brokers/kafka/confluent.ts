@@ -63,12 +63,16 @@ const RECORD_OVERHEAD_BYTES = 1_000
 /** The link tries again, and shows the error in the meantime. */
 const CONNECT_ONCE = { kafkaJS: { retry: { retries: 0 } } }
 
+/** Programs of release 0.3.0 delete keys in this way, so these records are still sent. */
+const emptyPayload = (topic: string) =>
+  `Confluent's client sends an empty payload as a tombstone, which deletes its key if topic "${topic}" is compacted. Set tombstone: true where you mean that, and give other messages at least one byte.`
+
 export function confluentDialect(given: KafkaClient): Dialect {
   const client = given as NativeClient<ConfluentConsumer>
   return {
     sendsOnce: false,
     admin: (ends, signal) => adminOf(client, ends === 'stable' ? { isolationLevel: READ_COMMITTED } : {}, signal),
-    producer({ timeoutMs, recordBytesMax }, signal) {
+    producer({ timeoutMs, recordBytesMax }, session) {
       // librdkafka's own names win over those in `kafkaJS`, also if the user has set either on the `Kafka` object.
       const producer = client.producer({
         ...CONNECT_ONCE,
@@ -83,10 +87,14 @@ export function confluentDialect(given: KafkaClient): Dialect {
         'topic.metadata.refresh.interval.ms': METADATA_AGE_MS,
       })
       return {
-        connect: () => inTurn(client, () => producer.connect(), signal),
+        connect: () => inTurn(client, () => producer.connect(), session.signal),
         disconnect: () => inTurn(client, () => producer.disconnect()),
-        // The client writes into the records that it gets.
-        send: (topic, records) => producer.send({ topic, messages: records.map((record) => ({ ...record })) }),
+        send(topic, records) {
+          if (records.some(({ key, value }) => key !== null && value?.length === 0))
+            session.warn('empty', emptyPayload(topic))
+          // The client writes into the records that it gets.
+          return producer.send({ topic, messages: records.map((record) => ({ ...record })) })
+        },
       }
     },
     member: (membership) => memberOf(client, membership),

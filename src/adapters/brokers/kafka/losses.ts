@@ -1,7 +1,7 @@
 /**
  * Losses: records that Kafka has deleted before the group read them. Both clients go on with the oldest record, and at most log it.
  *
- * The group's offset is the only proof of a loss, so it must not move before the report is stored.
+ * The group's offset, or its copy, is the only proof of a loss, so it must not move before the report is stored.
  *
  * @module
  */
@@ -12,6 +12,8 @@ import { kafkaReason } from './trouble.ts'
 
 /** kafkajs sends no heartbeat meanwhile. */
 const REPORT_MS = 15_000
+/** Marks may have expired since, so sending all of them could apply some twice. */
+const STEP = 'Send those messages again that were not applied, and raise retention.ms or retention.bytes of the topic'
 
 export class Losses {
   readonly #group: string
@@ -31,11 +33,15 @@ export class Losses {
    * Reports the offsets from `start` on, and before `end`. Never rejects: if the report is not stored, the session ends, and the
    * next one finds the loss again.
    */
-  report(part: string, start: number, end: number): Promise<void> {
+  report(part: string, start: number, end: number, known?: 'by the copy'): Promise<void> {
     const from = Math.max(start, this.#reported.get(part) ?? 0)
     if (start < 0 || from >= end) return this.#reporting
     this.#reported.set(part, end)
-    const warning = `Kafka has deleted offsets ${from} to ${end - 1} of ${part} before group "${this.#group}" committed them. Send their messages again, and raise retention.ms or retention.bytes of the topic`
+    const cause =
+      known === undefined
+        ? ` before group "${this.#group}" committed them`
+        : `, and has no offset of group "${this.#group}" there, which was last seen before them`
+    const warning = `Kafka has deleted offsets ${from} to ${end - 1} of ${part}${cause}. ${STEP}`
     this.#reporting = this.#reporting
       .then(async () => {
         if (this.#session.signal.aborted) return

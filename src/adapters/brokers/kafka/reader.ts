@@ -22,6 +22,7 @@ import {
 } from './client.ts'
 import { Inherited } from './inherited.ts'
 import { Losses } from './losses.ts'
+import type { OffsetCopy } from './offset-copy.ts'
 import type { SourceSettings } from './options.ts'
 import { Partition, partName } from './partition.ts'
 import { deliveryOfRecord } from './record.ts'
@@ -38,6 +39,7 @@ export interface ReaderHost {
   readonly held: Held<Handle>
   /** Woken when there may be room. */
   readonly room: Gate
+  readonly copy: OffsetCopy
   isOpen(): boolean
 }
 
@@ -88,10 +90,21 @@ export class Reader {
   /** Call it before the member joins. */
   async readOffsets(): Promise<void> {
     const { signal } = this.#session
-    this.#startOffsets = await startOffsets(this.#settings, this.#host.options, signal)
-    for (const { part, offset, low } of (await askOffsets(this.#settings, signal)) ?? []) {
-      await this.#losses.report(part, offset, low)
+    const { options, copy } = this.#host
+    this.#startOffsets = await startOffsets(this.#settings, options, signal)
+    const copies = await copy.read()
+    const readBefore = [...copies].flatMap(([topic, all]) => (Object.values(all).some((at) => at > 0) ? [topic] : []))
+    for (const one of await askOffsets(this.#settings, readBefore, signal)) {
+      const { topic, partition, part, offset, low } = one
+      const copied = copies.get(topic)
+      if (offset >= 0) await this.#losses.report(part, offset, low)
+      // A partition that the copy lacks was added after it.
+      else if (copied !== undefined) await this.#losses.report(part, copied[partition] ?? 0, low, 'by the copy')
+      signal.throwIfAborted()
+      const next = Math.max(offset, low, this.#startOffsets.get(part) ?? 0)
+      if (next !== copied?.[partition]) copy.note(one, next)
     }
+    await copy.write()
     signal.throwIfAborted()
   }
 
@@ -222,7 +235,7 @@ export class Reader {
     const { name: source, idFromOffset } = this.#settings
     const origin = { source, topic, part: partName(partition), idFromOffset }
     const delivery = deliveryOfRecord(record, origin, partition.deliver(offset))
-    this.#inherited.note(delivery, topic)
+    this.#inherited.note(delivery, origin, record.timestamp)
     this.#host.held.add(delivery, { partition, offset })
   }
 
@@ -285,7 +298,10 @@ export class Reader {
     await this.member.commit(
       due.map(({ one: { topic, partition }, offset }) => ({ topic, partition, offset: String(offset) })),
     )
-    for (const { one, offset } of due) one.committed(offset)
+    for (const { one, offset } of due) {
+      one.committed(offset)
+      this.#host.copy.note(one, offset)
+    }
     this.#host.room.wake()
   }
 }

@@ -54,7 +54,7 @@ export function kafkaSender(
     batchBytesMax: recordBytesMax,
     openTimeoutMs: 30_000,
     async connect(session) {
-      const producer = dialect.producer({ timeoutMs, recordBytesMax }, session.signal)
+      const producer = dialect.producer({ timeoutMs, recordBytesMax }, session)
       const connection = { producer, admin: dialect.admin(), ended: session.signal, topics: new Set<string>() }
       try {
         await producer.connect()

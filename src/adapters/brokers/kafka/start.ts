@@ -7,36 +7,33 @@
  * @module
  */
 
-import type { SubscriptionOptions } from '../../../contracts/broker/contract.ts'
+import type { PartPositions, SubscriptionOptions } from '../../../contracts/broker/contract.ts'
 import { withAdmin } from './admin.ts'
 import type { Admin } from './client.ts'
 import type { SourceSettings } from './options.ts'
 import { partName } from './partition.ts'
 
-/** Offsets by the number of their partition. */
-type ByPartition = Readonly<Record<number, number>>
-
 /** Stored for each group and topic. */
 interface Start {
   readonly format: 1
   readonly atMs: number
-  readonly offsets: ByPartition
+  readonly offsets: PartPositions
 }
 
 /** By `topic/partition`: the first offset to deliver. It lacks the partitions that the client begins at the right place. */
 export async function startOffsets(
   settings: SourceSettings,
-  { storedOnce }: SubscriptionOptions,
+  { positions }: SubscriptionOptions,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, number>> {
   const { startAt, group, topics } = settings
   const offsets = new Map<string, number>()
-  if (startAt === undefined || storedOnce === undefined) return offsets
+  if (startAt === undefined || positions === undefined) return offsets
   const read = async (admin: Admin) => {
     const ofGroup = await admin.fetchOffsets({ groupId: group, topics: [...topics] })
     for (const topic of topics) {
       const committed = byPartition(ofGroup.find((one) => one.topic === topic)?.partitions ?? [])
-      const start = await storedOnce<Start>(`${topic} ${group}`, async () => {
+      const start = await positions.start<Start>(`${topic} ${group}`, async () => {
         const isNew = Object.keys(committed).length === 0
         return { format: 1, atMs: Date.now(), offsets: isNew ? await offsetsAt(admin, topic, startAt) : committed }
       })
@@ -56,12 +53,12 @@ export async function startOffsets(
   return offsets
 }
 
-async function offsetsAt(admin: Admin, topic: string, time: 'now' | number): Promise<ByPartition> {
+async function offsetsAt(admin: Admin, topic: string, time: 'now' | number): Promise<PartPositions> {
   if (time !== 'now') return byPartition(await admin.fetchTopicOffsetsByTimestamp(topic, time))
   return byPartition((await admin.fetchTopicOffsets(topic)).map(({ partition, high }) => ({ partition, offset: high })))
 }
 
-function byPartition(all: readonly { readonly partition: number; readonly offset: string }[]): ByPartition {
+function byPartition(all: readonly { readonly partition: number; readonly offset: string }[]): PartPositions {
   const known = all.filter(({ offset }) => Number(offset) >= 0)
   return Object.fromEntries(known.map(({ partition, offset }) => [partition, Number(offset)]))
 }

@@ -15,6 +15,7 @@ import { Held } from '../kit/held.ts'
 import { Link, type Session } from '../kit/link.ts'
 import { openedSubscription } from '../kit/opened.ts'
 import { checkTopics } from './admin.ts'
+import { OffsetCopy } from './offset-copy.ts'
 import type { SourceSettings } from './options.ts'
 import { type Handle, Reader, type ReaderHost } from './reader.ts'
 import { kafkaReason } from './trouble.ts'
@@ -31,7 +32,7 @@ export async function subscribe(
   options: SubscriptionOptions,
   signal: AbortSignal,
 ): Promise<Subscription> {
-  if (settings.startAt !== undefined && options.storedOnce === undefined) {
+  if (settings.startAt !== undefined && options.positions === undefined) {
     throw new TypeError('startAt of kafkaTopic needs a store with once.chunk, which keeps the start')
   }
   return await openedSubscription(() => new KafkaSubscription(settings, options), options, signal)
@@ -40,12 +41,15 @@ export async function subscribe(
 class KafkaSubscription implements Subscription {
   readonly #held: Held<Handle>
   readonly #room = new Gate()
+  readonly #copy: OffsetCopy
   readonly #link: Link<Reader>
   #closing: Promise<void> | undefined
 
   constructor(settings: SourceSettings, options: SubscriptionOptions) {
     this.#held = new Held(options)
-    const host = { options, held: this.#held, room: this.#room, isOpen: () => this.#link.open !== undefined }
+    this.#copy = new OffsetCopy(settings, options.positions)
+    const isOpen = () => this.#link.open !== undefined
+    const host = { options, held: this.#held, room: this.#room, copy: this.#copy, isOpen }
     let attempts = 0
     this.#link = new Link(
       {
@@ -107,7 +111,7 @@ class KafkaSubscription implements Subscription {
     this.#held.stop()
     this.release([...this.#held.handles.keys()])
     await this.#link.open?.connection.commitLast()
-    await this.#link.stop()
+    await Promise.all([this.#link.stop(), this.#copy.close()])
   }
 }
 

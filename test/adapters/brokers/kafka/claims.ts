@@ -214,6 +214,46 @@ export function kafkaClaims(name: ClientName, node: KafkaAddresses): void {
     context.expect(consumer.health().warning).toContain(`Records ${outputs}/0/0 and ${outputs}/0/1 share an id`)
   })
 
+  test('outputs for a record of Debezium or 0.3.0 are listed by their equal time, and a resend is not', async (context) => {
+    const scene = await kafkaScene(name, context)
+    const nowMs = Date.now()
+    const copy = (id: string, afterMs: number) => {
+      const headers = { 'eo-id': id, 'eo-created-at': String(nowMs) }
+      return numbered(0, { key: 'o-1', headers, timestamp: String(nowMs + afterMs) })
+    }
+    await scene.produce([copy('resent', 0), copy('resent', 5), copy('other', 5)])
+    const consumer = scene.consumer()
+    await consumer.start()
+    await scene.hasNoLag()
+    context.expect(consumer.health().warning).toBeUndefined()
+    await scene.produce([copy('split', 9), copy('split', 9)])
+    await scene.until('the entry', async () => (await scene.skipped()) === 1)
+    context.expect(consumer.health().warning).toContain(`${scene.topic}/0/3 and ${scene.topic}/0/4 share an id`)
+  })
+
+  test('with identify, as the warning advises, all outputs are applied without a warning', async (context) => {
+    const scene = await kafkaScene(name, context)
+    const headers = { 'eo-id': 'order-1', 'eo-ordering-key': 'o-1' }
+    await scene.produce(upTo(2).map((n) => numbered(n, { key: `article-${n}`, headers })))
+    const consumer = scene.consumer({ identify: (_, body) => `line-${(body() as { n: number }).n}` })
+    await consumer.start()
+    await scene.hasNoLag()
+    context.expect([await scene.numbers(), consumer.health().warning]).toEqual([[0, 1], undefined])
+  })
+
+  test('a relay warns if its client turns an empty payload into a tombstone', async (context) => {
+    const scene = await kafkaScene(name, context)
+    const warnings: unknown[] = []
+    const broker = kafka(scene.client, { topic: scene.topic })
+    scene.once.subscribe((event) => void (event.event === 'warning.raised' && warnings.push(event.name)))
+    await scene.add(1, () => ({ orderingKey: 'k', payload: new Uint8Array(), contentType: 'application/x-protobuf' }))
+    await scene.relay({ broker })
+    const [record] = await scene.recordsInLog()
+    context
+      .expect([record?.value === null, warnings.includes('broker-setup')])
+      .toEqual([name === 'confluent', name === 'confluent'])
+  })
+
   test("Event Hubs' message-id recognises a resend, and with idFromOffset only by the page's identify", async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce(upTo(2).map(() => numbered(0, { headers: { 'message-id': 'payment-7' } })))

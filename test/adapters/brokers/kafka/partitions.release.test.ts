@@ -12,13 +12,6 @@ const clients = sharedKafka === undefined ? [] : installedClients()
 /** More than the adapter and either client keep in memory. */
 const MANY = 60_000
 
-const deleteBefore = (scene: KafkaScene, offset: number, partitions = [0]) =>
-  withAdmin(scene.plain, async (admin) => {
-    await admin.fetchTopicOffsets(scene.topic)
-    const all = partitions.map((partition) => ({ partition, offset: String(offset) }))
-    await admin.deleteTopicRecords({ topic: scene.topic, partitions: all })
-  })
-
 async function produceMany(scene: KafkaScene): Promise<void> {
   for (const round of upTo(MANY / 5_000)) {
     await scene.produce(upTo(5_000).map((n) => numbered(round * 5_000 + n, { key: 'bulk', partition: 0 })))
@@ -117,7 +110,7 @@ describe.for(clients)('Kafka with %s', (name) => {
       await consumer.start()
       await scene.produce(upTo(20).map((n) => numbered(n, { partition: n % 2 })))
       await scene.until('one partition is done', async () => (await scene.committed())?.includes(10) === true)
-      await deleteBefore(scene, low, [0, 1])
+      await scene.deleteBefore(low, [0, 1])
       context.expect(await scene.skipped()).toBe(0)
       await idle.close()
       await scene.until('the stored report', async () => (await scene.skipped()) > 0)
@@ -132,7 +125,7 @@ describe.for(clients)('Kafka with %s', (name) => {
     await scene.produce(upTo(10).map((n) => numbered(n)))
     const partitions = [{ partition: 0, offset: '2' }]
     await withAdmin(scene.plain, (admin) => admin.setOffsets({ groupId: scene.group, topic: scene.topic, partitions }))
-    await deleteBefore(scene, 6)
+    await scene.deleteBefore(6)
     const lock = await scene.pool.connect()
     await lock.query('begin; lock effectively_once.process in share mode')
     const consumer = scene.consumer()

@@ -1,4 +1,4 @@
-/** Where a consumer starts: `startAt`, and the page's take-over from another consumer. */
+/** Where a consumer starts: `startAt`, offsets that Kafka has forgotten, and the page's take-over from another consumer. */
 import { describe, test, vi } from 'vitest'
 import type { KafkaTopicOptions } from '../../../../src/adapters/brokers/kafka/index.ts'
 import { sharedKafka, withAdmin } from '../../../support/kafka.ts'
@@ -45,6 +45,41 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     await scene.produce([numbered(3, { partition: 0 })])
     context.expect(await readAll(scene, 'now')).toEqual(upTo(4))
     context.expect(await scene.skipped()).toBe(0)
+  })
+
+  test.for([
+    { read: 4, deleted: 7, skipped: 3 },
+    { read: 4, deleted: 10, skipped: 6 },
+    { read: 0, deleted: 7, skipped: 7 },
+    { read: 4, deleted: 4, skipped: 0 },
+  ])(
+    'a group reads $read of 10 records and loses its offsets, and $deleted are deleted: $skipped are listed, once',
+    async ({ read, deleted, skipped }, context) => {
+      const scene = await kafkaScene(name, context)
+      const records = upTo(10).map((n) => numbered(n))
+      if (read > 0) await scene.produce(records.slice(0, read))
+      await readAll(scene)
+      await scene.produce(records.slice(read))
+      await forgetOffsets(scene)
+      await scene.deleteBefore(deleted)
+      context.expect(await readAll(scene)).toHaveLength(10 - skipped)
+      context.expect(await scene.skipped()).toBe(skipped)
+      const next = scene.consumer()
+      await next.start()
+      context.expect(next.health().warning).toBeUndefined()
+    },
+  )
+
+  test('records that were deleted before the first start are no loss, but those of a partition added later are', async (context) => {
+    const scene = await kafkaScene(name, context)
+    const { topic } = scene
+    await scene.produce(upTo(5).map((n) => numbered(n)))
+    await scene.deleteBefore(3)
+    context.expect([await readAll(scene), await scene.skipped()]).toEqual([[3, 4], 0])
+    await withAdmin(scene.plain, (admin) => admin.createPartitions({ topicPartitions: [{ topic, count: 2 }] }))
+    await vi.waitFor(() => scene.produce([5, 6, 7].map((n) => numbered(n, { partition: 1 }))), { timeout: 60_000 })
+    await scene.deleteBefore(2, [1])
+    context.expect([await readAll(scene), await scene.skipped()]).toEqual([[3, 4, 7], 2])
   })
 
   test('a consumer starts at a time, and an operator can still reset it to before that', async (context) => {

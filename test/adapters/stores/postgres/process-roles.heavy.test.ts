@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Message, type Source } from '../../../../src/index.ts'
+import { createOnce, type Message, type Source, type SubscriptionOptions } from '../../../../src/index.ts'
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
 import { startPostgres } from '../../../../tools/services/postgres.ts'
 import { eventually } from '../../../support/eventually.ts'
@@ -49,6 +49,18 @@ function processOf(role: string) {
 const add = (...messages: Message[]) =>
   app.transaction({ scope: 'shop', key: randomUUID(), payload: null }, ({ outbox }) => outbox.add(messages))
 const count = async (table: string) => (await root.query(`select from effectively_once.${table}`)).rowCount
+
+function logSource(beforeSubscribing: (options: SubscriptionOptions) => Promise<void>): Source {
+  const broker = memoryBroker()
+  broker.queue('log', { topics: [] })
+  return {
+    name: 'log',
+    async subscribe(options, signal) {
+      await beforeSubscribing(options)
+      return await broker.source('log').subscribe(options, signal)
+    },
+  }
+}
 
 async function expectClosed(pool: pg.Pool, statements: readonly string[]): Promise<void> {
   for (const statement of statements) {
@@ -123,19 +135,24 @@ test("a consumer's role applies, retries and quarantines, and reads no event or 
   await expectClosed(pool, ['delete from @control', 'table @audit'])
 })
 
-test('with the grant for Kafka, it records the takeover of a partition', async () => {
+test('without the grant for Kafka, a position that it cannot record is a warning, and it starts', async () => {
+  const { once } = processOf('shop_consumer')
+  const warnings: unknown[] = []
+  once.subscribe(({ event, name }) => event === 'warning.raised' && warnings.push(name))
+  const source = logSource(async ({ positions }) => await positions?.reach('log', { 0: 7 }))
+  await once.consumer({ name: 'log', source, handle() {} }).start()
+  expect(warnings).toContain('takeover-unrecorded')
+})
+
+test('with the grant for Kafka, it records the takeover of a partition, and its position', async () => {
   await root.query(blockOf(PAGE, '#kafka'))
   const { once, end } = processOf('shop_consumer')
-  const broker = memoryBroker()
-  broker.queue('log', { topics: [] })
   const suspected: unknown[] = []
-  const source: Source = {
-    name: 'log',
-    async subscribe(options, signal) {
-      for (const position of ['1', '2']) suspected.push(await options.onPart?.('log/0', position))
-      return await broker.source('log').subscribe(options, signal)
-    },
-  }
+  const source = logSource(async ({ onPart, positions }) => {
+    for (const position of ['1', '2']) suspected.push(await onPart?.('log/0', position))
+    await positions?.reach('log', { 0: 7 })
+    expect(await positions?.reached('log')).toEqual({ 0: 7 })
+  })
   await once.consumer({ name: 'log', source, handle() {} }).start()
   await end()
   expect(suspected).toEqual([false, false])
