@@ -46,8 +46,6 @@ const config: KnipConfig = {
     'typescript-7',
     // Loaded by name in scripts/site/api.ts.
     'typedoc-plugin-missing-exports',
-    // Looked up in the user's project, where tsx brings it.
-    'esbuild',
     // Loaded by name in test/support/http/vendors.ts, and what they need themselves.
     'express4',
     // Read as a file by test/console/visit.ts.
