@@ -41,8 +41,9 @@ export type ConsumerReport =
    */
   | (About & { readonly event: 'mismatch'; readonly differences?: readonly string[]; readonly deadLetter?: true })
   /**
-   * The message waits in the database for its next attempt. `behind`: an earlier message of its key waits, or another
-   * process works on this one. `errorName` is the name or code of the error, and `cause` describes it.
+   * The message waits in the database for its next attempt. `behind`: an earlier message of its key waits, another
+   * process works on this one, or its partition is throttled. `errorName` is the name or code of the error,
+   * and `cause` describes it.
    */
   | (About & {
       readonly event: 'waiting'

@@ -5,6 +5,7 @@
  */
 
 import type { InboxStore } from '../../contracts/store/inbox.ts'
+import { isPartitionThrottled } from '../../contracts/store/throttled.ts'
 import { requireConstraints } from './apply/already-done.ts'
 import type { PollerHost } from './dispatch/poller.ts'
 import { withoutUnreadable } from './fallback/unreadable.ts'
@@ -14,11 +15,16 @@ import type { ConsumerTrouble } from './trouble.ts'
 /** @throws The error of a store that is unavailable, or that lacks something which the settings need. */
 export async function probeStore<Tx>(store: InboxStore<Tx>, settings: ConsumerSettings<Tx>): Promise<void> {
   const { constraints, replies, probe } = settings
-  await store.lookup([probe])
+  // The probe may share a throttled partition. The waiting rows then show whether the rest of the store works.
+  const askElsewhere = async (error: unknown) => {
+    if (!isPartitionThrottled(error)) throw error
+    await store.listWaiting({ consumer: settings.consumer, limit: 1 })
+  }
+  await store.lookup([probe]).catch(askElsewhere)
   await store.admit?.()
   if (replies) {
     if (store.readResult === undefined) throw new TypeError('replies needs a store with readResult')
-    await store.readResult(probe.id)
+    await store.readResult(probe.id).catch(askElsewhere)
   }
   if (constraints !== undefined) await requireConstraints(store, constraints)
 }

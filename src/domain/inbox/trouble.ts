@@ -5,6 +5,7 @@
  */
 
 import type { InboxQuarantineReason, WaitingEntry } from '../../contracts/store/inbox.ts'
+import { isPartitionThrottled } from '../../contracts/store/throttled.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { LIST } from '../../shared/command.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
@@ -100,6 +101,7 @@ export class ConsumerTrouble {
     if (event.event === 'waiting') {
       if (event.reason === 'failed') this.#failed(event)
       else if (event.reason === 'no-handler') this.#noHandler(event.type)
+      else if (isPartitionThrottled(FAILURES.get(event)?.error)) this.#throttled(event)
       else if (event.errorName !== undefined) this.#notDecoded(event)
       else this.#mayHaveStoppedKey = this.#settings.stopKeyOnWaiting
     } else if (event.event === 'quarantined') {
@@ -226,6 +228,14 @@ export class ConsumerTrouble {
     const failed = `${subject} failed on a message of type ${quoted(type)}`
     const message = `${failed} (attempt ${attempt} of ${this.#settings.attemptsMax}) and tries again: ${cause}. ${step}`
     this.#reporters.unlessHeard.trouble(failedCode, message, failed + errorName, factsOf(event))
+  }
+
+  /** Also reported beside `onEvent`, for the same reason as `#notDecoded`. */
+  #throttled(event: Extract<ConsumerReport, { event: 'waiting' }>): void {
+    const waits = `${this.#part.subject} lets a message of type ${quoted(event.type)} wait, because its partition is throttled or silent`
+    const step =
+      'It counts no attempt and keeps trying. If this lasts, raise the throughput or look for a hot partition'
+    this.#reporters.always.trouble(this.#part.failedCode, `${waits}: ${event.cause}. ${step}`, waits, factsOf(event))
   }
 
   /** Also reported beside `onEvent`: the message waits without a limit of attempts. */

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isPartitionThrottled } from '../../../contracts/store/throttled.ts'
 import { type Disposition, DUPLICATE } from '../fallback/disposition.ts'
 import type { Fallback } from '../fallback/fallback.ts'
 import type { Envelope } from '../message/envelope.ts'
@@ -73,7 +74,8 @@ export class Suspects<Tx> {
       this.#queue.removeSuspects(duplicates)
       this.#host.finish(duplicates, DUPLICATE)
     } catch (error) {
-      this.#host.storeFailed(error)
+      // The claim of each message looks for its mark again.
+      if (!isPartitionThrottled(error)) this.#host.storeFailed(error)
     }
   }
 

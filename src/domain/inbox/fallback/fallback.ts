@@ -14,6 +14,7 @@ import type {
   NewQuarantine,
   NewWaiting,
 } from '../../../contracts/store/inbox.ts'
+import { isPartitionThrottled } from '../../../contracts/store/throttled.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
 import { originalOf } from '../../../shared/error-channel.ts'
@@ -56,7 +57,7 @@ export const LOSSES_MAX = 3
 const UNRESOLVED_PAUSE_MS = 200
 /** A row without a type may be claimed although no handler takes it (`typesToClaim`). */
 const UNTYPED_PAUSE_MS = 60_000
-/** Longest pause of a message that the store rejects, or that waits for `decode`. */
+/** Longest pause of a message that the store rejects or throttles, or that waits for `decode`. */
 const REJECTED_PAUSE_MS_MAX = 5_000
 
 export class Fallback<Tx> {
@@ -74,7 +75,7 @@ export class Fallback<Tx> {
 
   /** Never rejects. */
   settle(envelope: Envelope, result: NotApplied): Promise<Disposition> {
-    return this.#settle(envelope, result).catch((error: unknown) => this.#storeFailed(error, envelope))
+    return this.#settle(envelope, result).catch((error: unknown) => this.#failedFor(envelope, error))
   }
 
   /** Whether the message is only done after its reply. */
@@ -152,7 +153,7 @@ export class Fallback<Tx> {
       if (answer.kind === 'quarantined') return QUARANTINED
       return await this.#verdict(envelope, answer.kind)
     } catch (error) {
-      return this.#storeFailed(error, envelope)
+      return await this.#failedFor(envelope, error)
     }
   }
 
@@ -194,15 +195,26 @@ export class Fallback<Tx> {
         return this.#fenced(envelope)
       case 'trouble':
       case 'unfit':
-        return this.#storeFailed(result.error, envelope)
+        return await this.#failedFor(envelope, result.error)
       case 'stopped':
         return { kind: 'stopped' }
     }
   }
 
+  /** The message of a throttled partition moves to the store, because it would use up the prefetch here. Never rejects. */
+  async #failedFor(envelope: Envelope, error: unknown): Promise<Disposition> {
+    if (!isPartitionThrottled(error)) return this.#storeFailed(error, envelope)
+    return await this.#waitUncounted(envelope, error).catch((other: unknown) => this.#storeFailed(other, envelope))
+  }
+
+  #waitUncounted(envelope: Envelope, error: unknown): Promise<Disposition> {
+    const dueInMs = Math.min(REJECTED_PAUSE_MS_MAX, this.#settings.backoff.maxMs)
+    return this.#wait(envelope, { kind: 'wait', reason: 'behind', dueInMs }, error)
+  }
+
   /** If the store is available and rejects one message, only that message is delayed. */
   #storeFailed(error: unknown, envelope?: Envelope): Disposition {
-    if (isTrouble(error)) return { kind: 'trouble', error }
+    if (isTrouble(error) && !isPartitionThrottled(error)) return { kind: 'trouble', error }
     if (envelope !== undefined) this.#events.error(envelope, error)
     if (this.#settings.whenFailed !== undefined) return { kind: 'returned', error }
     return { kind: 'again', afterMs: Math.min(REJECTED_PAUSE_MS_MAX, this.#settings.backoff.maxMs) }
@@ -269,11 +281,11 @@ export class Fallback<Tx> {
   }
 
   async #failed(envelope: Envelope, error: unknown): Promise<Disposition> {
+    if (isPartitionThrottled(error)) return await this.#failedFor(envelope, error)
     this.#events.threw(envelope, error)
     const { undecodable, notDecoded, attempt } = envelope.message
     if (notDecoded !== undefined && (notDecoded.isLate === true || isOutage(notDecoded.error))) {
-      const dueInMs = Math.min(REJECTED_PAUSE_MS_MAX, this.#settings.backoff.maxMs)
-      return await this.#wait(envelope, { kind: 'wait', reason: 'behind', dueInMs }, notDecoded.error)
+      return await this.#waitUncounted(envelope, notDecoded.error)
     }
     const limits = limitsFor(envelope, this.#settings)
     const isUndecodable = undecodable !== undefined || (notDecoded !== undefined && attempt >= limits.attemptsMax)

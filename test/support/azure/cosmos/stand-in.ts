@@ -136,7 +136,7 @@ export class CosmosStandIn {
     if (LEVELS.indexOf(level) > LEVELS.indexOf(this.account.consistency)) return failure(400)
     const key = headers['x-ms-documentdb-partitionkey']
     const partition = key === undefined ? undefined : JSON.stringify([JSON.parse(String(key))].flat())
-    const waitMs = this.throughput.waitMs(container)
+    const waitMs = this.throughput.waitMs(container, request)
     if (waitMs > 0) return { ...failure(429), headers: { 'x-ms-substatus': 3200, 'x-ms-retry-after-ms': waitMs } }
     const reply = this.#carryOut(container, partition, request, isStale ? 'Eventual' : level)
     this.throughput.charge(container, request, reply)

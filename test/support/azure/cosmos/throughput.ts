@@ -10,14 +10,17 @@ const UNITS = { read: 1, page: 3, documentInPage: 0.1, write: 10 }
 
 export class Throughput {
   unitsPerSecond: number = Number.POSITIVE_INFINITY
+  /** The wait that a request gets whatever its container has left, as in a hot partition. 0 lets it pass. */
+  hotMs: ((request: Request) => number) | undefined
   /** Requests that were refused. */
   throttled = 0
   /** When each container will have earned back all that it has spent. */
   readonly #evenAtMs = new WeakMap<Container, number>()
 
   /** 0 if the container takes a request now. */
-  waitMs(container: Container): number {
-    const waitMs = Math.max(0, Math.ceil((this.#evenAtMs.get(container) ?? 0) - performance.now() - 1_000))
+  waitMs(container: Container, request: Request): number {
+    const hotMs = this.hotMs?.(request) ?? 0
+    const waitMs = Math.max(hotMs, Math.ceil((this.#evenAtMs.get(container) ?? 0) - performance.now() - 1_000))
     if (waitMs > 0) this.throttled += 1
     return waitMs
   }

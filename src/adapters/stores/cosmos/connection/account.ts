@@ -8,7 +8,7 @@ import type { MigrateOptions, MigrationReport } from '../../../../contracts/stor
 import { bounded } from '../../../../shared/waiting.ts'
 import type { CosmosContainer, CosmosResponse } from '../client.ts'
 import { FORMAT } from '../documents.ts'
-import { errorOf, errorOfCreating, statusOf } from './classify.ts'
+import { errorOf, errorOfCreating, Overdue, statusOf } from './classify.ts'
 import { checkOwn, type Layout, layoutOf, OWN_SETTINGS } from './settings.ts'
 
 /** The client alone would wait a minute for each of eleven tries. The service ends a request after five seconds. */
@@ -74,7 +74,7 @@ export class Account {
     const answer = await bounded(send({ abortSignal: abort.signal }), REQUEST_MS_MAX)
     if (answer.kind === 'timeout') {
       abort.abort()
-      throw new Error(`no response within ${REQUEST_MS_MAX} ms`)
+      throw new Overdue(`no response within ${REQUEST_MS_MAX} ms`)
     }
     const dateMs = Date.parse(String((answer.value as CosmosResponse).headers?.['date']))
     if (!Number.isNaN(dateMs)) {

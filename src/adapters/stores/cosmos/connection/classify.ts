@@ -55,6 +55,14 @@ export function isCertain({ code }: Status): boolean {
   return code !== undefined && [400, 401, 403, 404, 413, 429, 449].includes(code)
 }
 
+/** A request has passed our time limit. */
+export class Overdue extends Error {}
+
+/** The client waits and repeats after each 429, so long waits reach our time limit before it shows the status. */
+export function mayBeThrottled({ code }: Status, cause: unknown): boolean {
+  return code === 429 || cause instanceof Overdue
+}
+
 /** Whether the application's partition refuses a write, while its other partitions work. */
 export function isPartitionFull({ code, substatus }: Status): boolean {
   return code === 403 && substatus === PARTITION_FULL
@@ -67,8 +75,8 @@ export function partitionIsFull(cause: unknown): Error {
 }
 
 /**
- * Only 400 and 413 are about one request. Every other status would meet each message alike, so a consumer pauses and counts
- * no attempts. `SCHEMA_MISSING` needs a person, and so fails a start.
+ * Only 400 and 413 are about one request. After another status a consumer counts no attempt, and pauses unless ./partition.ts
+ * finds that one partition is throttled. `SCHEMA_MISSING` needs a person, and so fails a start.
  */
 export function errorOf({ code, substatus = 0 }: Status, cause?: unknown): Error {
   const status = substatus ? `${code}/${substatus}` : String(code)

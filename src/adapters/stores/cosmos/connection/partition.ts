@@ -5,6 +5,7 @@
  * @module
  */
 
+import { ofThrottledPartition } from '../../../../contracts/store/throttled.ts'
 import { type Backoff, backoffMs, pause } from '../../../../shared/waiting.ts'
 import type { CosmosContainer, CosmosQuery } from '../client.ts'
 import { ID_PREFIX } from '../documents.ts'
@@ -13,6 +14,7 @@ import {
   errorOf,
   isCertain,
   isPartitionFull,
+  mayBeThrottled,
   PARTITION_FULL,
   partitionIsFull,
   type Status,
@@ -61,7 +63,7 @@ export class Partition {
 
   async read<Document>(id: string): Promise<Document | undefined> {
     const { reading } = await this.#account.layout()
-    const { resource, statusCode, substatus } = await this.#account.ask((options) =>
+    const { resource, statusCode, substatus } = await this.#ask((options) =>
       this.#container.item(id, this.key).read({ ...options, ...reading, bypassIntegratedCache: true }),
     )
     if (statusCode !== 404) return resource as Document
@@ -77,8 +79,7 @@ export class Partition {
     const options = { ...reading, partitionKey: this.key, maxItemCount: PAGE_ITEMS, bypassIntegratedCache: true }
     const iterator: CosmosQuery = this.#container.items.query({ query, parameters }, options)
     // A page may be empty although more follow.
-    while (iterator.hasMoreResults())
-      yield ((await this.#account.ask(() => iterator.fetchNext())).resources ?? []) as Row[]
+    while (iterator.hasMoreResults()) yield ((await this.#ask(() => iterator.fetchNext())).resources ?? []) as Row[]
   }
 
   async query<Row>(query: string, values: Readonly<Record<string, unknown>> = {}): Promise<Row[]> {
@@ -97,7 +98,7 @@ export class Partition {
       // A full partition of `own` stops the whole consumer or relay.
       if (isPartitionFull(end.status) && this.#container !== this.#account.own) throw partitionIsFull(end.cause)
       const mayRepeat = end.status.code === 449 || (end.status.code === 429 && end.cause === undefined)
-      if (!mayRepeat || sends === SENDS_MAX) throw errorOf(end.status, end.cause)
+      if (!mayRepeat || sends === SENDS_MAX) throw this.#errorOf(end.status, end.cause)
       await pause(backoffMs(sends, AGAIN))
     }
   }
@@ -115,6 +116,16 @@ export class Partition {
     if (end.kind === 'unknown') throw end.error
     if (isRace(end.code)) return end.index
     throw errorOf(end)
+  }
+
+  #ask<Response extends object>(send: (options: { abortSignal: AbortSignal }) => Promise<Response>): Promise<Response> {
+    return this.#account.call(send).catch((error: unknown) => Promise.reject(this.#errorOf(statusOf(error), error)))
+  }
+
+  /** A 429 does not say how far it reaches. All messages need `own`, so there it is an outage. */
+  #errorOf(status: Status, cause: unknown): Error {
+    const error = errorOf(status, cause)
+    return mayBeThrottled(status, cause) && this.#container !== this.#account.own ? ofThrottledPartition(error) : error
   }
 
   async #send(writes: readonly Write[]): Promise<BatchEnd | { readonly status: Status; readonly cause?: unknown }> {
