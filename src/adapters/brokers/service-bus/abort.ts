@@ -11,6 +11,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { type BusClient, type BusConnection, connectionOf } from './client.ts'
+import { watchForSilence } from './silence.ts'
 
 /** In this time a call that notices the cut fails by itself, with the better reason. */
 const DELAY_MS = 10
@@ -34,6 +35,8 @@ export function beginCall(client: BusClient, signal: AbortSignal): ClientCall {
     clearTimeout(timer)
     signal.removeEventListener('abort', abortSoon)
     connection?.off('disconnected', abortSoon)
+    // The call may have opened a new connection.
+    watchForSilence(client)
   }
   const abort = () => {
     const current = connectionOf(client)

@@ -5,6 +5,7 @@
  */
 
 import type { EventEmitter } from 'node:events'
+import type { Socket } from 'node:net'
 
 interface Abortable {
   readonly abortSignal?: Pick<AbortSignal, 'aborted' | 'addEventListener' | 'removeEventListener'>
@@ -108,10 +109,13 @@ export interface BusConnection extends EventEmitter {
   isOpen(): boolean
   /** Calls of `open` and `close` that have not ended. */
   readonly actionInitiated: number
-  readonly _connection?: { readonly socket?: { destroy?(error: Error): unknown } }
+  readonly _connection?: {
+    readonly socket?: Partial<Pick<Socket, 'bytesRead' | 'writableLength' | 'destroyed' | 'destroy'>>
+    create_session?(): EventEmitter & { open(): void; close(): void }
+  }
 }
 
-/** Private too. If it is renamed, only the stalls of ./abort.ts return. */
+/** Private too. If it is renamed, only the stalls of ./abort.ts and ./silence.ts return. */
 export function connectionOf(client: BusClient): BusConnection | undefined {
   return (client as { _connectionContext?: { connection?: BusConnection } })._connectionContext?.connection
 }

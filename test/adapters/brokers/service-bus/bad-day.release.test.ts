@@ -1,6 +1,6 @@
 /** Azure's client against the stand-in, with the credits of the Standard tier. */
-import { describe, expect, test } from 'vitest'
-import { serviceBus } from '../../../../src/adapters/brokers/service-bus/index.ts'
+import { describe, expect, type TestContext, test } from 'vitest'
+import { serviceBus, serviceBusQueue } from '../../../../src/adapters/brokers/service-bus/index.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { kindsOf } from '../../../../tools/conformance/broker/scene.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
@@ -13,6 +13,8 @@ import { BAD, badDayClaims, GOOD } from '../bad-day.ts'
 
 const FORBIDDEN = { status: 401, condition: 'amqp:unauthorized-access', description: "'Send' claim(s) are required." }
 const FULL = { status: 403, condition: 'amqp:resource-limit-exceeded', description: 'The entity is full.' }
+/** The descriptor of the frame that ends an AMQP session. */
+const END_FRAME = Buffer.from([0x00, 0x53, 0x17])
 
 describe.skipIf(isRealNamespace)('Service Bus', () => {
   badDayClaims(async (trouble, { onTestFinished }) => {
@@ -102,5 +104,52 @@ describe.skipIf(isRealNamespace)('Service Bus', () => {
       if (settled < 150) settled += subscription.ack(deliveries.slice(settled, settled + 1))
       return isServed()
     })
+  })
+})
+
+describe.skipIf(isRealNamespace).concurrent('an open connection to Service Bus', () => {
+  async function behindProxy(context: TestContext, requiresSession = false) {
+    const bus = await busScene(context, { requiresSession, lockDuration: 'PT5S' })
+    const proxy = bus.scene.owns(await tcpProxy({ target: bus.namespace.standIn }))
+    return { ...bus, proxy, client: bus.namespace.client(undefined, connectionStringOf(proxy.port)) }
+  }
+
+  test.for([false, true])(
+    'is reported and replaced if it falls silent under an idle consumer (sessions: %s)',
+    async (sessions, context) => {
+      const { scene, client, queue, proxy, namespace } = await behindProxy(context, sessions)
+      const { states, has } = await scene.read(serviceBusQueue(client, { queue, sessions }), 1)
+      const before = states.length
+      proxy.silence()
+      namespace.standIn.cut()
+      await scene.fill(1)
+      await has(1)
+      expect(states.slice(before)).toContain('closed')
+    },
+  )
+
+  test('is replaced if it falls silent under a relay', async (context) => {
+    const { scene, client, queue, proxy } = await behindProxy(context)
+    const publisher = scene.owns(serviceBus(client, { entity: queue }).openPublisher({ publishTimeoutMs: 10_000 }))
+    await publisher.ready(scene.signal())
+    proxy.silence()
+    expect(await kindsOf(publisher, scene.messages(1, 't'))).toEqual(['disconnected'])
+    await publisher.ready(scene.signal())
+    expect(await kindsOf(publisher, scene.messages(1, 't'))).toEqual(['confirmed'])
+  })
+
+  test('stays if it is idle and answers', async (context) => {
+    const { scene, client, queue, proxy } = await behindProxy(context)
+    const { states, has } = await scene.read(serviceBusQueue(client, { queue }), 1)
+    const before = [...states]
+    let ends = 0
+    proxy.hold((packet) => {
+      if (packet.includes(END_FRAME)) ends += 1
+      return false
+    })
+    for (const count of [1, 2, 3]) await scene.eventually(`ping ${count} has ended`, () => ends >= count)
+    await scene.fill(1)
+    await has(1)
+    expect(states).toEqual(before)
   })
 })
