@@ -290,3 +290,31 @@ describe.skipIf(isRealAccount)('faults', () => {
     expect((await next.read(0, [], 10, 1e9)).rows).toHaveLength(1)
   })
 })
+
+test.skipIf(isRealAccount)(
+  'a partition that throttles its deletes stops no event, and a later relay deletes there',
+  async (context) => {
+    const { once, another, database } = await cosmosScene(context)
+    const { broker, sent } = recording()
+    const originals = async (key: string) =>
+      (await database.documents(key, 'ours')).filter(({ id }) => String(id).includes('messages'))
+    await add(once, 'hot', 0, 1)
+    const { throughput } = database.standIn
+    throughput.hotMs = ({ headers }) => (String(headers['x-ms-documentdb-partitionkey']).includes('"hot"') ? 1 : 0)
+    const relay = once.relay({ broker, ...FAST })
+    await relay.start()
+    for (const n of range(2, 1)) {
+      await add(once, 'other', n, 1)
+      await eventually('the event is sent', () => sent.length === n + 1, WAIT_MS)
+    }
+    await relay.stop()
+    throughput.hotMs = undefined
+    expect([(await originals('hot')).length, await originals('other')]).toEqual([1, []])
+
+    await another()
+      .relay({ broker, ...FAST })
+      .start()
+    await eventually('the original is deleted', async () => (await originals('hot')).length === 0, WAIT_MS)
+    expect(sent.map(({ n }) => n).sort((a, b) => a - b)).toEqual([0, 1, 2])
+  },
+)

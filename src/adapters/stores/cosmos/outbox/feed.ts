@@ -9,6 +9,7 @@
  */
 
 import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
+import { isPartitionThrottled } from '../../../../contracts/store/throttled.ts'
 import { inGroups } from '../../documents/in-groups.ts'
 import type { CosmosFeed, CosmosFeedStart } from '../client.ts'
 import type { Account } from '../connection/account.ts'
@@ -29,6 +30,13 @@ const COPIES_BYTES_MAX = 1_000_000
 const SAVE_EVERY_MS = 30_000
 /** Sends of one delete whose answer is lost. */
 const DELETES_MAX = 3
+/**
+ * Originals that may wait for throttled partitions; with more the relay waits too. The progress names each original, and each
+ * partition costs a step the client's retries.
+ */
+const UNDELETED_MAX = { originals: 100, partitions: 4 }
+
+type Spent = FeedProgress['spent']
 
 interface Known {
   progress: FeedProgress
@@ -44,6 +52,9 @@ interface Reader extends Known {
   readonly feed: CosmosFeed
   /** The page whose messages are only partly copied. */
   page?: Page | undefined
+  /** Originals whose partition has throttled their delete. They are tried again from `deleteAtMs` on. */
+  undeleted: Spent
+  deleteAtMs: number
   savedAtMs: number
   hasMoved: boolean
 }
@@ -114,6 +125,10 @@ export class Feed {
     if (reader === undefined) return { copied: 0, more: false }
     // After an error or a lost race the iterator is ahead of the stored position, so it must not be used again.
     this.#reader = undefined
+    if (this.#account.nowMs() >= reader.deleteAtMs) {
+      reader.undeleted = await this.#deleteSpent(reader.undeleted, [])
+      reader.deleteAtMs = this.#account.nowMs() + SAVE_EVERY_MS
+    }
     const from = reader.progress.nextSeq
     this.#behindSinceMs ??= this.#account.nowMs()
     let more = true
@@ -133,7 +148,8 @@ export class Feed {
       const end = await this.#copy(reader, page, from + wanted)
       if (end === 'raced') return { copied: 1, more: true }
       reader.page = end === 'enough' ? page : undefined
-      await this.#deleteSpent(reader.progress)
+      const { progress, undeleted } = reader
+      reader.undeleted = await this.#deleteSpent(progress.spent.slice(undeleted.length), undeleted)
     }
     if (!more) this.#behindSinceMs = undefined
     this.#reader = reader
@@ -143,13 +159,12 @@ export class Feed {
   async #open(): Promise<Reader | undefined> {
     const { progress, etag, isForeign } = await this.skipOld()
     if (isForeign) return undefined
-    await this.#deleteSpent(progress)
-    const { position } = progress
+    const { position, spent: undeleted } = progress
     const feed = this.#account.container.items.getChangeFeedIterator({
       maxItemCount: PAGE_DOCUMENTS,
       changeFeedStartFrom: position === null ? this.#start.Beginning() : this.#start.Continuation(position),
     })
-    return { progress, etag, feed, savedAtMs: this.#account.nowMs(), hasMoved: false }
+    return { progress, etag, feed, undeleted, deleteAtMs: 0, savedAtMs: this.#account.nowMs(), hasMoved: false }
   }
 
   /**
@@ -166,7 +181,8 @@ export class Feed {
     let copies: Write[] = []
     let bytes = 0
     const save = async (end?: Pick<FeedProgress, 'position' | 'spent'>): Promise<boolean> => {
-      const progress = { ...reader.progress, nextSeq, lanes: [...lanes], copied: { ...copied }, spent: [], ...end }
+      const spent = [...reader.undeleted, ...(end?.spent ?? [])]
+      const progress = { ...reader.progress, nextSeq, lanes: [...lanes], copied: { ...copied }, ...end, spent }
       const etags = await this.#own.swap([this.#put(progress, reader.etag), ...copies])
       if (typeof etags === 'number') return false
       Object.assign(reader, { progress, etag: etags[0], savedAtMs: this.#account.nowMs(), hasMoved: false })
@@ -210,16 +226,30 @@ export class Feed {
     return this.#own.put(messageId(seq), 'message', { entry, content: { payload, encoding, contentType, headers } })
   }
 
-  /** After a failure the next pull starts the list again, so a long list would never end if one lost answer failed it. */
-  async #deleteSpent({ spent }: FeedProgress): Promise<void> {
+  /** @returns `undeleted`, and after them those of `spent` whose partition is throttled. */
+  async #deleteSpent(spent: Spent, undeleted: Spent): Promise<Spent> {
+    const left = [...undeleted]
+    const throttled = new Set(left.map(([, key]) => key))
+    const hasRoom = () => left.length < UNDELETED_MAX.originals && throttled.size <= UNDELETED_MAX.partitions
     await inGroups(spent, async ([id, key]) => {
-      const partition = new Partition(this.#account, this.#account.container, key)
-      for (let sends = 1; ; sends += 1) {
-        const end = await partition.batch([{ operationType: 'Delete', id }])
-        if (end.kind === 'done' || (end.kind === 'refused' && end.code === 404)) return
-        if (end.kind === 'refused') throw errorOf(end)
-        if (sends === DELETES_MAX) throw end.error
-      }
+      if (throttled.has(key) && hasRoom()) return void left.push([id, key])
+      await this.#delete(id, key).catch((error: unknown) => {
+        throttled.add(key)
+        if (!isPartitionThrottled(error) || !hasRoom()) throw error
+        left.push([id, key])
+      })
     })
+    return left
+  }
+
+  /** After a failure the next pull starts the list again, so a long list would never end if one lost answer failed it. */
+  async #delete(id: string, key: string): Promise<void> {
+    const partition = new Partition(this.#account, this.#account.container, key)
+    for (let sends = 1; ; sends += 1) {
+      const end = await partition.batch([{ operationType: 'Delete', id }])
+      if (end.kind === 'done' || (end.kind === 'refused' && end.code === 404)) return
+      if (end.kind === 'refused') throw errorOf(end)
+      if (sends === DELETES_MAX) throw end.error
+    }
   }
 }
