@@ -20,7 +20,8 @@ const inbox = once.inbox({
   },
 })
 export const handler = sqsLambda(inbox)
-export const everyMinute = () => inbox.drain()
+// Keep this time below the function's time limit.
+export const everyMinute = () => inbox.drain({ signal: AbortSignal.timeout(50_000) })
 // #endregion
 
 const record = {
