@@ -1,5 +1,5 @@
 /**
- * A server of the suites http and compare: the same handlers guarded and bare, on Hono and on Fastify, in its own process.
+ * A server of the suites http and compare: the same handlers guarded and bare, on Hono, Fastify and Express, in its own process.
  * Started with DATABASE_URL, and with REDIS_URL for the routes of other guards; reports its ports, and its memory on request.
  *
  * @module
@@ -7,8 +7,10 @@
 
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
+import express from 'express'
 import { fastify } from 'fastify'
 import pg from 'pg'
+import type * as ExpressDoor from '../src/adapters/frameworks/express/index.ts'
 import type * as FastifyDoor from '../src/adapters/frameworks/fastify/index.ts'
 import type * as HonoDoor from '../src/adapters/frameworks/hono/index.ts'
 import type * as WebhooksDoor from '../src/adapters/webhooks/index.ts'
@@ -20,6 +22,7 @@ import { core, DIST, stores } from './subject.ts'
 
 const honoDoor = (await import(new URL('frameworks/hono/index.js', DIST).href)) as typeof HonoDoor
 const fastifyDoor = (await import(new URL('frameworks/fastify/index.js', DIST).href)) as typeof FastifyDoor
+const expressDoor = (await import(new URL('frameworks/express/index.js', DIST).href)) as typeof ExpressDoor
 const { stripe } = (await import(new URL('webhooks/index.js', DIST).href)) as typeof WebhooksDoor
 
 /** How long the handler of the hot key works, milliseconds. */
@@ -37,7 +40,7 @@ const once = core.createOnce({ store: stores.postgres(pool) })
 type Context = HandlerContext<pg.PoolClient>
 
 const insert = async ({ tx }: Context) => ({ orderId: String((await tx.query(orderInsert('c-7'))).rows[0].id) })
-const bare = async () => ({ orderId: String(await bareTransaction(pool)) })
+const bare = async (on = pool) => ({ orderId: String(await bareTransaction(on)) })
 const select = async () => {
   const { rows } = await pool.query({ name: 'prepared', text: 'select body from prepared where id = $1', values: [1] })
   return JSON.parse(rows[0].body) as object
@@ -87,6 +90,19 @@ app.post(
 )
 const honoServer = http.createServer(getRequestListener(app.fetch)).listen(0, '127.0.0.1')
 
+// The route of the README: its options, and a pool with pg's defaults.
+const stockPool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] })
+const stockOnce = core.createOnce({ store: stores.postgres(stockPool) })
+const expressServer = express()
+  .use(express.json())
+  .post('/guarded', expressDoor.idempotency(stockOnce, { scope, whenInProgress: 'wait' }), async (req, res) => {
+    res.status(201).json(await insert(expressDoor.onceOf(stockOnce, req)))
+  })
+  .post('/bare', async (_req, res) => {
+    res.status(201).json(await bare(stockPool))
+  })
+  .listen(0, '127.0.0.1')
+
 const other = fastify()
 other.post('/guarded', { ...fastifyDoor.idempotency(once, { scope }) }, async (request, reply) =>
   reply.code(201).send(await insert(fastifyDoor.onceOf(once, request))),
@@ -106,5 +122,6 @@ process.on('message', (message) => {
 process.on('disconnect', () => process.exit(0))
 process.send?.({
   hono: (honoServer.address() as AddressInfo).port,
+  express: (expressServer.address() as AddressInfo).port,
   fastify: (other.server.address() as AddressInfo).port,
 })

@@ -14,6 +14,7 @@ const BODY = JSON.stringify({ customer: 'c-7', amountCents: 4_200 })
 interface Ports {
   readonly hono: number
   readonly fastify: number
+  readonly express: number
 }
 
 export interface Server extends Ports {

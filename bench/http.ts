@@ -91,6 +91,13 @@ export async function httpSuite({ say, pairs = 9, only }: SuiteOptions): Promise
       }
     }
     if (wanted('http-rss')) results.push(await memory(agent, one, say))
+    // The last use of this server: Express replaces the prototypes of requests, which may slow the other frameworks down.
+    await compare(
+      'http-express',
+      () => post(agent, one.express, '/guarded', randomUUID()),
+      () => post(agent, one.express, '/bare', undefined),
+      {},
+    )
     if (wanted('http-mismatch-timing')) results.push(await mismatchTiming(say))
     if (wanted('http-fuzz-growth')) results.push(await fuzzGrowth(say))
     return { ...aboutDatabase(database), results }
