@@ -16,6 +16,7 @@ import { partName } from './partition.ts'
 /** Stored for each group and topic. */
 interface Start {
   readonly format: 1
+  /** The oldest records were older than this. Those of a topic that is created again are not. */
   readonly atMs: number
   readonly offsets: PartPositions
 }
@@ -35,7 +36,8 @@ export async function startOffsets(
       const committed = byPartition(ofGroup.find((one) => one.topic === topic)?.partitions ?? [])
       const start = await positions.start<Start>(`${topic} ${group}`, async () => {
         const isNew = Object.keys(committed).length === 0
-        return { format: 1, atMs: Date.now(), offsets: isNew ? await offsetsAt(admin, topic, startAt) : committed }
+        const first = isNew ? await offsetsAt(admin, topic, startAt) : committed
+        return { format: 1, atMs: await timeAfterOldest(admin, topic, first), offsets: first }
       })
       const open = Object.entries(start.offsets).filter(([partition, at]) => at > 0 && !(partition in committed))
       if (open.length === 0) continue
@@ -51,6 +53,19 @@ export async function startOffsets(
   }
   await withAdmin(settings, signal, read, 'stable')
   return offsets
+}
+
+/** Now, unless a producer's clock is ahead of ours. Kafka has no request for a record's time, so this searches in growing steps. */
+async function timeAfterOldest(admin: Admin, topic: string, start: PartPositions): Promise<number> {
+  const all = await admin.fetchTopicOffsets(topic)
+  const skipping = all.filter(({ partition, low, high }) => Math.min(start[partition] ?? 0, Number(high)) > Number(low))
+  let atMs = Date.now()
+  for (let stepMs = 1_000; skipping.length > 0 && Number.isSafeInteger(atMs + stepMs); stepMs *= 2) {
+    const later = await offsetsAt(admin, topic, atMs)
+    if (skipping.every(({ partition, low }) => later[partition] !== Number(low))) break
+    atMs += stepMs
+  }
+  return atMs
 }
 
 async function offsetsAt(admin: Admin, topic: string, time: 'now' | number): Promise<PartPositions> {

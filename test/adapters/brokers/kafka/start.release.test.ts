@@ -92,6 +92,15 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     context.expect(await readAll(scene, new Date(agoMs(3)))).toEqual(upTo(4))
   })
 
+  test("a consumer that starts now skips old records whose producer's clock is ahead, also after lost offsets", async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce([numbered(-1, { timestamp: String(Date.now() + 1_800_000) }), numbered(-2)])
+    context.expect(await readAll(scene, 'now')).toEqual([])
+    await scene.produce([numbered(0)])
+    await forgetOffsets(scene)
+    context.expect(await readAll(scene, 'now')).toEqual([0])
+  })
+
   test('the stored start does not count for a topic that is created again', async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce(upTo(2).map((n) => numbered(-1 - n)))
