@@ -68,6 +68,7 @@ async function refused({ store, parts }: Engine<unknown>): Promise<Reading[]> {
 }
 
 async function debezium({ store }: Engine<unknown>): Promise<Reading[]> {
+  if (store.outbox.capture === undefined) return []
   const all = await captureFindings(store.outbox)
   return CAPTURE_STATES.flatMap((state): Reading[] => {
     const found = all.filter((finding) => finding.state === state)
