@@ -67,6 +67,7 @@ const consumer = (queue?: ProcessPart['queue'], name = 'billing'): ProcessPart =
 })
 const route = (hangingMs: number): ProcessPart => ({ part: 'route', name: 'POST /a', counts: {}, hangingMs })
 const read = { name: 'q', ready: 30, consumers: 1 }
+const away = { ...consumer(), state: 'disconnected' }
 
 test.for<readonly [string, ProcessRow[], ProcessRow[], string[]]>([
   ['a backlog with a consumer is no finding', [row(0, consumer(read))], [], []],
@@ -86,6 +87,15 @@ test.for<readonly [string, ProcessRow[], ProcessRow[], string[]]>([
   ],
   ['also without counts of its queue', [], [row(9, consumer())], ['queue-unread of consumer billing']],
   ['a broker that did not answer hides no consumer', [row(0, consumer())], [row(9, consumer(read))], []],
+  ['a consumer that has just lost its connection is no finding', [row(0, away)], [row(1, consumer(read))], []],
+  ['one that stays without it is', [row(0, away)], [row(1, away), row(2, consumer(read))], ['queue-unread q']],
+  ['unless another instance reads', [row(0, away), { ...row(0, consumer(read)), pid: 99 }], [row(1, away)], []],
+  [
+    'a consumer that is joining is no finding',
+    [row(0, { ...consumer({ ...read, consumers: 0 }), state: 'starting' })],
+    [],
+    [],
+  ],
   ['a renamed consumer reads its queue', [row(0, consumer(read, 'new'))], [row(9, consumer(read))], []],
   [
     'a partition that has not moved for five minutes is stalled',

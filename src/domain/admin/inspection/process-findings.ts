@@ -27,7 +27,10 @@ export function findingsIn(living: readonly ProcessRow[], history: readonly Proc
   return [
     ...hanging(now, stillMs),
     ...waiting(consumers),
-    ...lost(former, consumers),
+    ...lost(
+      former,
+      consumers.filter((report) => !isCutOff(report, former)),
+    ),
     ...shared(consumers),
     ...skipped([...living, ...history]),
   ]
@@ -59,9 +62,9 @@ function hanging(reports: readonly Report[], stillMs: number): Finding[] {
 }
 
 function waiting(consumers: readonly Report[]): Finding[] {
-  return newestOfEach(consumers.filter(({ queue }) => queue !== undefined)).flatMap(({ queue, from }) => {
+  return newestOfEach(consumers.filter(({ queue }) => queue !== undefined)).flatMap(({ queue, state, from }) => {
     const { name = '', ready, lag, consumers: readers, stalledMs = 0, deadLetters = 0 } = queue ?? {}
-    const unread = readers === 0 ? (ready ?? lag ?? 0) : 0
+    const unread = readers === 0 && state !== 'starting' ? (ready ?? lag ?? 0) : 0
     const stalled = readers !== 0 && stalledMs >= STALLED_MS ? (lag ?? 0) : 0
     const all = [
       { of: 'inbox', state: 'queue-unread', name, count: unread, ...from },
@@ -117,6 +120,13 @@ function lost(former: readonly Report[], living: readonly Report[]): Finding[] {
   return newestOfEach(former.filter(({ name, queue }) => queue !== undefined || !named.has(name)))
     .filter((report) => !isRead(report))
     .map((report) => ({ of: 'inbox', state: 'queue-unread', name: queueOf(report), ...report.from }))
+}
+
+/** Two reports in a row have neither a connection nor counts, so the broker cannot say that the queue lacks this consumer. */
+function isCutOff({ name, state, queue, from }: Report, former: readonly Report[]): boolean {
+  if (state !== 'disconnected' || queue !== undefined) return false
+  const [, previous] = former.filter((one) => one.name === name && one.from.process === from.process)
+  return previous?.state === 'disconnected'
 }
 
 function newestOfEach(reports: readonly Report[]): Report[] {
