@@ -11,9 +11,9 @@ import { sized } from '../../support/sized.ts'
 const HOUR_MS = 3_600_000
 const ZEROS = Object.fromEntries([
   ...['refused', 'needs-caller', 'job-fails', 'call-fails'].map((state) => [`operations ${state}`, 0]),
-  ...['not-captured', 'connector-stopped'].map((state) => [`outbox ${state}`, 0]),
   ...['blocking', 'left-open', 'read-only'].map((state) => [`transactions ${state}`, 0]),
 ])
+const DEBEZIUM = { 'outbox not-captured': 0, 'outbox connector-stopped': 0 }
 const job = (key: string) => ({ scope: 'acme', key, payload: null })
 const samplerOf = (once: object, cacheMs = 0) => new Sampler(engineOf('test', once), cacheMs)
 
@@ -89,7 +89,9 @@ test.for(Object.entries(await sized(inQuickRun, onMongo)()))(
       expect(aboveZero(ages).sort()).toEqual(Object.keys(counts).sort())
       expect(Math.max(...Object.values(ages))).toBeLessThan(HOUR_MS / 1_000)
       expect(await valuesOf(sampler, 'standstills')).toEqual(
-        name === 'memory' ? ZEROS : { ...counts, ...ZEROS, 'effects unaccounted': 0 },
+        name === 'memory'
+          ? ZEROS
+          : { ...counts, ...ZEROS, ...(name === 'PostgreSQL' && DEBEZIUM), 'effects unaccounted': 0 },
       )
       expect(aboveZero(await valuesOf(sampler, 'sample_failed'))).toEqual([])
     }, UNTIL)
