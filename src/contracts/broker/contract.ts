@@ -175,6 +175,8 @@ export interface SubscriptionOptions {
    * for `list`, and rejects during an outage of the store.
    */
   readonly onSkipped?: ((count: number, warning: string) => Promise<void>) | undefined
+  /** @internal When the application called `start`, milliseconds since 1970. An outage may have delayed the subscription since. */
+  readonly startedAtMs?: number | undefined
   /** @internal Absent if the store cannot keep them. */
   readonly positions?: LogPositions | undefined
   /** @internal The consumer has `identify`, so two deliveries with one `messageId` may be two messages. */

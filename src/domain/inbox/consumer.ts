@@ -34,7 +34,7 @@ import { Poller } from './dispatch/poller.ts'
 import type { ConsumerReport } from './events.ts'
 import { logPositions } from './log-positions.ts'
 import type { Consumer, ConsumerDrainOptions, ConsumerHealth, ConsumerHost } from './options.ts'
-import { rivalsOf } from './rivals.ts'
+import { type Candidate, ELSEWHERE_AFTER_MS, readersElsewhere, rivalsOf } from './rivals.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { probeStore, readableRows } from './store-checks.ts'
 import { StoreOutages } from './store-outages.ts'
@@ -142,11 +142,19 @@ export class ConsumerShell<Tx> implements Consumer {
     })
   }
 
-  /** Never rejects. */
-  async warnOfRivals(own: Reader, running: readonly RunningPart[]): Promise<void> {
-    const depth = () => this.depth(AbortSignal.any([this.#loop.signal, AbortSignal.timeout(DEPTH_BOUND_MS)]))
-    const rivals = await rivalsOf(own, running, depth, this.#engine?.store)
-    if (!this.#loop.signal.aborted) for (const { name, place } of rivals) this.#trouble.sharesWith(name, place)
+  /** Looks in this process at once, and in the others when they have written their rows. */
+  warnOfRivals(own: Reader, running: readonly RunningPart[]): void {
+    const { signal } = this.#loop
+    const store = this.#engine?.store
+    const depth = () => this.depth(AbortSignal.any([signal, AbortSignal.timeout(DEPTH_BOUND_MS)]))
+    const warn = async (readers: readonly Candidate[]) => {
+      const rivals = await rivalsOf(own, readers, depth, store)
+      if (!signal.aborted) for (const { name, place } of rivals) this.#trouble.sharesWith(name, place)
+    }
+    void warn(running)
+    if (store === undefined || own.places.length === 0 || signal.aborted) return
+    const later = setTimeout(() => void readersElsewhere(store).then(warn), ELSEWHERE_AFTER_MS).unref()
+    signal.addEventListener('abort', () => clearTimeout(later), { once: true })
   }
 
   get unacknowledged(): number {
@@ -167,8 +175,9 @@ export class ConsumerShell<Tx> implements Consumer {
 
   async #connect(signal: AbortSignal): Promise<void> {
     this.#become('starting')
+    const startedAtMs = Date.now()
     await this.#outages.waitAtStart(() => this.#probeAtStart(), signal)
-    this.#subscription = await this.#subscribe(signal)
+    this.#subscription = await this.#subscribe(startedAtMs, signal)
     this.#acks.subscription = this.#subscription
     this.#dispatcher.schedule()
     // A `stop` in the meantime has not seen this subscription, which would keep its messages.
@@ -179,7 +188,7 @@ export class ConsumerShell<Tx> implements Consumer {
     this.#watch(this.#loop.signal)
   }
 
-  async #subscribe(signal: AbortSignal): Promise<Subscription> {
+  async #subscribe(startedAtMs: number, signal: AbortSignal): Promise<Subscription> {
     const { source, prefetch, whenMismatch } = this.#settings
     const options: SubscriptionOptions = {
       prefetch,
@@ -188,6 +197,7 @@ export class ConsumerShell<Tx> implements Consumer {
       onLost: (deliveries) => this.#onLost(deliveries),
       onPart: this.#takeovers?.isSuspected.bind(this.#takeovers),
       onSkipped: (count, warning) => this.#onSkipped(count, warning),
+      startedAtMs,
       positions: this.#positions,
       identifies: this.#settings.identify !== undefined,
       onState: (state) => {

@@ -42,7 +42,7 @@ export function createConsumer<Tx>(
       inBackground(async () => {
         const shell = await consumer.get()
         await shell.start(...given)
-        void shell.warnOfRivals(reader, registry?.parts ?? [])
+        shell.warnOfRivals(reader, registry?.parts ?? [])
       }),
     drain: (...given) => inBackground(async () => await (await consumer.get()).drain(...given)),
     stop: async (...given) => await (await consumer.get()).stop(...given),

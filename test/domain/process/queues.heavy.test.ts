@@ -6,6 +6,7 @@ import { rabbitmqQueue } from '../../../src/adapters/brokers/rabbitmq/index.ts'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { READS } from '../../../src/domain/gauges/reads.ts'
+import { ELSEWHERE_AFTER_MS } from '../../../src/domain/inbox/rivals.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { ROW_MS } from '../../../src/domain/process/timer.ts'
 import type { Once, Source, Warning } from '../../../src/index.ts'
@@ -16,7 +17,7 @@ import { migratedDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
 import { Latch } from '../../support/http/latch.ts'
 import { freshDatabase, sharedMongo } from '../../support/mongodb.ts'
-import { sampleNow } from '../../support/process-rows.ts'
+import { sampleNow, writeRow } from '../../support/process-rows.ts'
 import { amqpUrl, uniqueName } from '../../support/rabbitmq.ts'
 import { codeOf } from '../../support/released-code.ts'
 import { onceOn } from './rows.ts'
@@ -145,6 +146,25 @@ describe.skipIf(amqpUrl === null)('on RabbitMQ', () => {
     await expect.poll(all, { timeout: 60_000 }).toEqual([4, 6])
     slow.open()
     await expect.poll(all, { timeout: 60_000 }).toEqual([0, 0])
+  })
+
+  test('a name in another process is warned of after that process has written its row', async () => {
+    const [[store], queue, warnings] = [await onPostgres(), await queueWith(0), [] as Warning[]]
+    const options = { source: rabbitmqQueue(connect, queue), handle() {} }
+    const first = onceOn(store)
+    await first.consumer({ name: 'invoices', ...options }).start()
+    await sampleNow(first)
+    const [row] = await first.admin.processes()
+    await writeRow(store, { parts: row?.parts ?? [] })
+    const second = onceOn(store, { onEvent: (one: Warning) => one.code === 'queue-shared' && warnings.push(one) })
+    // Fake timers would also end the heartbeats of RabbitMQ.
+    const timers = vi.spyOn(globalThis, 'setTimeout')
+    await second.consumer({ name: 'mails', ...options }).start()
+    const [look] = timers.mock.calls.find(([, ms]) => ms === ELSEWHERE_AFTER_MS) ?? []
+    timers.mockRestore()
+    look?.()
+    await eventually('the warning', () => warnings.length > 0)
+    expect(warnings).toMatchObject([{ message: expect.stringMatching(/"mails".*"invoices"/) }])
   })
 
   test('two names on one queue are warned of and listed, but not beside a namesake on another broker', async () => {

@@ -9,7 +9,7 @@ import type { Depth } from '../../../contracts/broker/contract.ts'
 import { duration } from '../../../shared/duration.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import type { Session } from '../kit/link.ts'
-import type { Admin, TopicPartition } from './client.ts'
+import type { Admin, Commit } from './client.ts'
 import type { SourceSettings } from './options.ts'
 import { partName } from './partition.ts'
 import { lagOf, type Offsets, type Stalls } from './stalls.ts'
@@ -19,6 +19,8 @@ import { CODES, codeOf, missingTopic } from './trouble.ts'
 export const RETENTION_DEFAULT_MS: number = 7 * 86_400_000
 const TOPIC_RESOURCE = 2
 const OPTIONAL_MS = 5_000
+
+export type PartitionOffsets = Offsets & Commit
 
 /** Rejects if a topic is missing. Warns if one keeps its records for longer than the horizon assumes. */
 export function checkTopics(settings: SourceSettings, session: Session): Promise<void> {
@@ -62,7 +64,7 @@ export async function askOffsets(
   settings: SourceSettings,
   readBefore: string[],
   signal: AbortSignal,
-): Promise<(Offsets & TopicPartition)[]> {
+): Promise<PartitionOffsets[]> {
   const offsets = await optional(() => withAdmin(settings, signal, (admin) => offsetsOf(admin, settings)))
   if (offsets !== undefined || readBefore.length === 0) return offsets ?? []
   return await withAdmin(settings, signal, async (admin) => {
@@ -73,15 +75,21 @@ export async function askOffsets(
   })
 }
 
-async function offsetsOf(admin: Admin, { group, topics }: SourceSettings): Promise<(Offsets & TopicPartition)[]> {
+/** False also if Kafka does not say. */
+export async function hasNoMembers(settings: SourceSettings, signal: AbortSignal): Promise<boolean> {
+  const described = await optional(() => withAdmin(settings, signal, (admin) => admin.describeGroups([settings.group])))
+  return described?.groups[0]?.members.length === 0
+}
+
+async function offsetsOf(admin: Admin, { group, topics }: SourceSettings): Promise<PartitionOffsets[]> {
   const ofGroup = await admin.fetchOffsets({ groupId: group, topics: [...topics] })
-  const offsets: (Offsets & TopicPartition)[] = []
+  const offsets: PartitionOffsets[] = []
   for (const topic of topics) {
     const committed = ofGroup.find((one) => one.topic === topic)?.partitions ?? []
     for (const { partition, low, high } of await admin.fetchTopicOffsets(topic)) {
-      const offset = Number(committed.find((one) => one.partition === partition)?.offset ?? -1)
+      const { offset = -1, metadata } = committed.find((one) => one.partition === partition) ?? {}
       const part = partName({ topic, partition })
-      offsets.push({ topic, partition, part, offset, low: Number(low), high: Number(high) })
+      offsets.push({ topic, partition, part, metadata, offset: Number(offset), low: Number(low), high: Number(high) })
     }
   }
   return offsets

@@ -58,6 +58,11 @@ export interface Position extends TopicPartition {
   readonly offset: string
 }
 
+/** The group's last commit for a partition. */
+export interface Commit extends TopicPartition {
+  readonly metadata?: string | null | undefined
+}
+
 export interface Admin extends Connectable {
   fetchTopicMetadata(options: { topics: string[] }): Promise<unknown>
   fetchTopicOffsets(topic: string): Promise<{ partition: number; low: string; high: string }[]>
@@ -66,7 +71,7 @@ export interface Admin extends Connectable {
   fetchOffsets(options: {
     groupId: string
     topics: string[]
-  }): Promise<{ topic: string; partitions: { partition: number; offset: string }[] }[]>
+  }): Promise<{ topic: string; partitions: { partition: number; offset: string; metadata?: string | null }[] }[]>
   describeGroups(groups: string[]): Promise<{ groups: { members: unknown[] }[] }>
   /** Confluent's client lacks it. */
   describeConfigs?(options: {
@@ -84,7 +89,9 @@ export interface Member {
   connect(): Promise<void>
   /** Resolves at the first assignment. */
   join(): Promise<void>
-  commit(positions: Position[]): Promise<void>
+  commit(positions: (Position & Commit)[]): Promise<void>
+  /** Of a client whose admin leaves the metadata out. */
+  committed?(partitions: readonly TopicPartition[]): Promise<readonly Commit[]>
   /** Only during `take` of that partition: the client goes on at this position. */
   seek(position: Position): void
   /** As `seek` to the end of the batch, but the client fetches the partition only after `resume`. */

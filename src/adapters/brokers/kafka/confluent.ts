@@ -10,6 +10,7 @@ import { within } from '../kit/within.ts'
 import {
   type Admin,
   type Batch,
+  type Commit,
   type Connectable,
   type Dialect,
   FETCH_WAIT_MS,
@@ -31,7 +32,7 @@ interface ConfluentConsumer extends Connectable {
   subscribe(options: object): Promise<void>
   run(options: { eachBatch(payload: { readonly batch: Batch }): Promise<void> }): Promise<void>
   commitOffsets(positions: Position[]): Promise<void>
-  committed(partitions: TopicPartition[], timeoutMs: number): Promise<unknown>
+  committed(partitions: TopicPartition[], timeoutMs: number): Promise<Commit[]>
   seek(position: Position): void
   pause(topics: TopicPartitions[]): unknown
   resume(topics: TopicPartitions[]): void
@@ -180,6 +181,10 @@ function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membershi
       void probe().catch(lose)
     },
     commit: (positions) => calls.run(() => consumer.commitOffsets(positions)),
+    committed(partitions) {
+      const asked = partitions.map(({ topic, partition }) => ({ topic, partition }))
+      return calls.run(() => consumer.committed(asked, sessionTimeoutMs), session.signal)
+    },
     seek: (position) => consumer.seek(position),
     pause(position) {
       consumer.pause([{ topic: position.topic, partitions: [position.partition] }])

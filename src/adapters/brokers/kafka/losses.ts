@@ -1,5 +1,5 @@
 /**
- * Losses: records that Kafka has deleted before the group read them. Both clients go on with the oldest record, and at most log it.
+ * Losses: records that the group will never read. If Kafka has deleted them, both clients go on with the oldest record, and at most log it.
  *
  * The group's offset, or its copy, is the only proof of a loss, so it must not move before the report is stored.
  *
@@ -13,7 +13,16 @@ import { kafkaReason } from './trouble.ts'
 /** kafkajs sends no heartbeat meanwhile. */
 const REPORT_MS = 15_000
 /** Marks may have expired since, so sending all of them could apply some twice. */
-const STEP = 'Send those messages again that were not applied, and raise retention.ms or retention.bytes of the topic'
+const RESEND = 'Send those messages again that were not applied'
+const RETAIN = `${RESEND}, and raise retention.ms or retention.bytes of the topic`
+const WARNINGS = {
+  deleted: (offsets: string, group: string): string =>
+    `Kafka has deleted ${offsets} before group "${group}" committed them. ${RETAIN}`,
+  forgotten: (offsets: string, group: string): string =>
+    `Kafka has deleted ${offsets}, and has no offset of group "${group}" there, which was last seen before them. ${RETAIN}`,
+  moved: (offsets: string, group: string): string =>
+    `A reset, another program or release 0.3.0 has moved group "${group}" past ${offsets}. If their messages were not applied and you need them, reset the group to the first of these offsets`,
+}
 
 export class Losses {
   readonly #group: string
@@ -33,19 +42,24 @@ export class Losses {
    * Reports the offsets from `start` on, and before `end`. Never rejects: if the report is not stored, the session ends, and the
    * next one finds the loss again.
    */
-  report(part: string, start: number, end: number, known?: 'by the copy'): Promise<void> {
+  report(part: string, start: number, end: number, cause: keyof typeof WARNINGS = 'deleted'): Promise<void> {
     const from = Math.max(start, this.#reported.get(part) ?? 0)
     if (start < 0 || from >= end) return this.#reporting
     this.#reported.set(part, end)
-    const cause =
-      known === undefined
-        ? ` before group "${this.#group}" committed them`
-        : `, and has no offset of group "${this.#group}" there, which was last seen before them`
-    const warning = `Kafka has deleted offsets ${from} to ${end - 1} of ${part}${cause}. ${STEP}`
+    return this.#keep(end - from, WARNINGS[cause](`offsets ${from} to ${end - 1} of ${part}`, this.#group))
+  }
+
+  /** The partition ends before the offset that the group had reached. Its unread records cannot be counted. */
+  reportReplaced(part: string, reached: number): Promise<void> {
+    const cause = `Partition ${part} was created again or truncated after group "${this.#group}" had reached offset ${reached}`
+    return this.#keep(1, `${cause}. If it had later records, they are lost. ${RESEND}`)
+  }
+
+  #keep(count: number, warning: string): Promise<void> {
     this.#reporting = this.#reporting
       .then(async () => {
         if (this.#session.signal.aborted) return
-        const answer = await bounded(Promise.resolve(this.#store(end - from, warning)), REPORT_MS)
+        const answer = await bounded(Promise.resolve(this.#store(count, warning)), REPORT_MS)
         if (answer.kind === 'timeout') throw new Error(`no answer within ${REPORT_MS} ms`)
       })
       .catch((error: unknown) =>

@@ -2,7 +2,7 @@
  * Offset copy: the group's offsets, kept in the database too. Kafka forgets those of an idle group after a week by default, which
  * is also when it deletes records. Without the copy such a group would look like a new one, and its loss would go unnoticed.
  *
- * The copy only proves a loss. It never decides where the group reads, so deleting a group still replays its topic.
+ * The group does not go on at the copy, so deleting a group still replays its topic.
  *
  * @module
  */

@@ -10,7 +10,6 @@ import { Gate } from '../../../contracts/broker/gate.ts'
 import { bounded, pause } from '../../../shared/waiting.ts'
 import type { Held } from '../kit/held.ts'
 import type { Session } from '../kit/link.ts'
-import { askOffsets } from './admin.ts'
 import { BACKLOG_BYTES_MAX, backlogLimit, isWithinShare } from './backlog.ts'
 import {
   type Batch,
@@ -22,6 +21,7 @@ import {
 } from './client.ts'
 import { Inherited } from './inherited.ts'
 import { Losses } from './losses.ts'
+import { OWN_COMMIT, reportMissed } from './missed.ts'
 import type { OffsetCopy } from './offset-copy.ts'
 import type { SourceSettings } from './options.ts'
 import { Partition, partName } from './partition.ts'
@@ -91,18 +91,15 @@ export class Reader {
   async readOffsets(): Promise<void> {
     const { signal } = this.#session
     const { options, copy } = this.#host
-    this.#startOffsets = await startOffsets(this.#settings, options, signal)
     const copies = await copy.read()
-    const readBefore = [...copies].flatMap(([topic, all]) => (Object.values(all).some((at) => at > 0) ? [topic] : []))
-    for (const one of await askOffsets(this.#settings, readBefore, signal)) {
-      const { topic, partition, part, offset, low } = one
-      const copied = copies.get(topic)
-      if (offset >= 0) await this.#losses.report(part, offset, low)
-      // A partition that the copy lacks was added after it.
-      else if (copied !== undefined) await this.#losses.report(part, copied[partition] ?? 0, low, 'by the copy')
-      signal.throwIfAborted()
-      const next = Math.max(offset, low, this.#startOffsets.get(part) ?? 0)
-      if (next !== copied?.[partition]) copy.note(one, next)
+    this.#startOffsets = await startOffsets(this.#settings, options, copies, signal)
+    const all = await reportMissed(
+      { settings: this.#settings, member: this.member, losses: this.#losses, copies },
+      signal,
+    )
+    for (const one of all) {
+      const next = Math.max(one.offset, one.low, this.#startOffsets.get(one.part) ?? 0)
+      if (next !== copies.get(one.topic)?.[one.partition]) copy.note(one, next)
     }
     await copy.write()
     signal.throwIfAborted()
@@ -296,7 +293,12 @@ export class Reader {
     const due = partitions.flatMap((one) => (one.due === undefined ? [] : [{ one, offset: one.due }]))
     if (due.length === 0) return
     await this.member.commit(
-      due.map(({ one: { topic, partition }, offset }) => ({ topic, partition, offset: String(offset) })),
+      due.map(({ one: { topic, partition }, offset }) => ({
+        topic,
+        partition,
+        offset: String(offset),
+        metadata: OWN_COMMIT,
+      })),
     )
     for (const { one, offset } of due) {
       one.committed(offset)

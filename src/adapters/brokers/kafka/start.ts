@@ -24,7 +24,8 @@ interface Start {
 /** By `topic/partition`: the first offset to deliver. It lacks the partitions that the client begins at the right place. */
 export async function startOffsets(
   settings: SourceSettings,
-  { positions }: SubscriptionOptions,
+  { positions, startedAtMs = Date.now() }: SubscriptionOptions,
+  copies: ReadonlyMap<string, PartPositions>,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, number>> {
   const { startAt, group, topics } = settings
@@ -35,8 +36,10 @@ export async function startOffsets(
     for (const topic of topics) {
       const committed = byPartition(ofGroup.find((one) => one.topic === topic)?.partitions ?? [])
       const start = await positions.start<Start>(`${topic} ${group}`, async () => {
-        const isNew = Object.keys(committed).length === 0
-        const first = isNew ? await offsetsAt(admin, topic, startAt) : committed
+        // A group whose offsets Kafka has forgotten is not new either.
+        const known = Object.keys(committed).length > 0 ? committed : copies.get(topic)
+        const first =
+          known ?? (await (startAt === 'now' ? endsAt(admin, topic, startedAtMs) : offsetsAt(admin, topic, startAt)))
         return { format: 1, atMs: await timeAfterOldest(admin, topic, first), offsets: first }
       })
       const open = Object.entries(start.offsets).filter(([partition, at]) => at > 0 && !(partition in committed))
@@ -68,9 +71,21 @@ async function timeAfterOldest(admin: Admin, topic: string, start: PartPositions
   return atMs
 }
 
-async function offsetsAt(admin: Admin, topic: string, time: 'now' | number): Promise<PartPositions> {
-  if (time !== 'now') return byPartition(await admin.fetchTopicOffsetsByTimestamp(topic, time))
-  return byPartition((await admin.fetchTopicOffsets(topic)).map(({ partition, high }) => ({ partition, offset: high })))
+/** The ends, without the records that have arrived since `atMs`. A record from the future may be old, so its time proves nothing. */
+async function endsAt(admin: Admin, topic: string, atMs: number): Promise<PartPositions> {
+  const ends = await admin.fetchTopicOffsets(topic)
+  const since = await offsetsAt(admin, topic, atMs + 1)
+  const future = await offsetsAt(admin, topic, Date.now() + 1)
+  return Object.fromEntries(
+    ends.map(({ partition, high }) => {
+      const first = since[partition] === future[partition] ? undefined : since[partition]
+      return [partition, Math.min(Number(high), first ?? Number(high))]
+    }),
+  )
+}
+
+async function offsetsAt(admin: Admin, topic: string, atMs: number): Promise<PartPositions> {
+  return byPartition(await admin.fetchTopicOffsetsByTimestamp(topic, atMs))
 }
 
 function byPartition(all: readonly { readonly partition: number; readonly offset: string }[]): PartPositions {

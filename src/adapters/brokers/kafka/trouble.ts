@@ -77,7 +77,7 @@ const STEPS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /transport failure/,
-    "Check brokers, ssl, and the user and password in sasl; Confluent's client names the cause only in its log",
+    "Check that the brokers run. If they do, check brokers, ssl, and the user and password in sasl; Confluent's client names the cause only in its log",
   ],
 ]
 

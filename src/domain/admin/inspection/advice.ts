@@ -118,10 +118,10 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
     "A partition has unread records, and the group's offset does not move. Read the consumer's log. If it has no warning, look for a producer's open transaction with kafka-transactions.sh",
   ],
   'queue-shared': [
-    'Consumers with different names read one queue or group, so each misses the messages that the others get. Give each name its own, then send the missed messages again',
+    'Consumers with different names read one queue or group, so each misses the messages that the others get. Give each name its own, then deliver the messages of that period again with their ids: marks skip the applied ones. On Kafka, reset the offsets of each group to when the sharing began. Elsewhere, resend needs a relay with history: true',
   ],
   'records-skipped': [
-    'The broker has deleted records before this consumer read them, or several records have inherited one id. Its log names the offsets and the cure. Send only those messages again that were not applied. This entry ends within 6 hours',
+    'The broker has deleted records before this consumer read them, its offsets were moved past records, or several records have inherited one id. Its log names the offsets and the cure. Send only those messages again that were not applied. This entry ends within 6 hours',
   ],
   'not-captured': [
     'Debezium had no slot or publication for these events, so they are kept. Start its connector, or set outbox.slotOn if it reads a standby. A process then inserts them again at its next check. If none has added events since its start',

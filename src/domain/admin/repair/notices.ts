@@ -151,7 +151,7 @@ export const MESSAGE_REFUSED: Readonly<Record<Futility | 'busy' | 'notFound' | '
   notFound: `It is not in quarantine. ${LIST}`,
   waiting: 'Another delivery with its message id is waiting. Try again after that one is processed.',
   'no-identity':
-    'It has no message id, so a duplicate could not be detected. Send it again with an id, and discard this one.',
+    'It has no message id, so a duplicate could not be detected. Send it again with an id, and discard this one. If identify or decode failed to find its id, correct that and deliver it again unchanged.',
   behind: `It waits for an earlier message with its ordering key. Redrive that one. ${LIST}`,
   mismatch:
     'The consumer has processed other content under its message id, and would quarantine it again. Discard it. Send it with a new id only if it is another event: a changed copy of the first would be applied twice.',

@@ -1,6 +1,7 @@
 /** Where a consumer starts: `startAt`, offsets that Kafka has forgotten, and the page's take-over from another consumer. */
 import { describe, test, vi } from 'vitest'
 import type { KafkaTopicOptions } from '../../../../src/adapters/brokers/kafka/index.ts'
+import type { Delivery } from '../../../../src/contracts/broker/contract.ts'
 import { sharedKafka, withAdmin } from '../../../support/kafka.ts'
 import { installedClients } from '../../../support/kafka-clients.ts'
 import { pageCommands, runCommand } from '../../../support/kafka-commands.ts'
@@ -101,6 +102,61 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     context.expect(await readAll(scene, 'now')).toEqual([0])
   })
 
+  test('now is the call of start, also if the database delays the consumer', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce([numbered(-1)])
+    const lock = await scene.pool.connect()
+    await lock.query('begin; lock effectively_once.progress')
+    const consumer = scene.consumer({ source: scene.source({ startAt: 'now' }) })
+    const starting = consumer.start()
+    await scene.until('it is starting', () => consumer.health().state !== 'idle')
+    await scene.produce([numbered(0)])
+    await lock.query('commit')
+    lock.release()
+    await starting
+    await scene.hasNoLag()
+    context.expect(await scene.numbers()).toEqual([0])
+  })
+
+  test('a group that gets startAt after it has lost its offsets skips nothing', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce([numbered(0)])
+    await readAll(scene)
+    await scene.produce([numbered(1)])
+    await forgetOffsets(scene)
+    context.expect(await readAll(scene, 'now')).toEqual([0, 1])
+  })
+
+  test('records that a reset has skipped are listed, and those of a member that left no copy are not', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await readAll(scene)
+    await scene.produce(upTo(2).map((n) => numbered(n)))
+    // Without a store, like a process that is killed before it writes the copy.
+    const deliveries: Delivery[] = []
+    const options = { prefetch: 10, onDelivery: (delivery: Delivery) => void deliveries.push(delivery) }
+    const member = await scene.source().subscribe(options, context.signal)
+    await scene.until('both are delivered', () => deliveries.length === 2)
+    member.ack(deliveries)
+    await scene.hasNoLag()
+    await member.close()
+    await readAll(scene)
+    context.expect(await scene.skipped()).toBe(0)
+
+    await scene.produce([2, 3, 4].map((n) => numbered(n)))
+    await runCommand(RESET, brokers, scene)
+    context.expect([await readAll(scene), await scene.skipped()]).toEqual([[], 3])
+  })
+
+  test('a topic that is created again while its group is away is listed', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(2).map((n) => numbered(n)))
+    await readAll(scene)
+    await withAdmin(scene.plain, (admin) => admin.deleteTopics({ topics: [scene.topic] }))
+    await vi.waitFor(scene.create, { timeout: 60_000 })
+    await readAll(scene)
+    context.expect(await scene.skipped()).toBe(1)
+  })
+
   test('the stored start does not count for a topic that is created again', async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce(upTo(2).map((n) => numbered(-1 - n)))
@@ -118,14 +174,15 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     await old.subscribe({ topic: scene.topic, fromBeginning: true })
     await old.run({ eachMessage: async () => {} })
     await scene.hasNoLag()
+    const stoppedAt = new Date()
     await old.disconnect()
     await scene.produce([numbered(5), numbered(6)])
     const described = await runCommand(DESCRIBE, brokers, scene)
     context.expect(described).toMatch(/has no active members/)
     context.expect(described).toMatch(/CURRENT-OFFSET.*\n\S+ +\S+ +0 +5 /)
-    context.expect(await readAll(scene, 'now')).toEqual([5, 6])
+    context.expect(await readAll(scene, stoppedAt)).toEqual([5, 6])
     await forgetOffsets(scene)
-    context.expect(await readAll(scene, 'now')).toEqual([5, 6])
+    context.expect(await readAll(scene, stoppedAt)).toEqual([5, 6])
   })
 
   test("the page's command sets the offsets for an old consumer that has kept none in Kafka", async (context) => {

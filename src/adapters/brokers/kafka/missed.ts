@@ -1,0 +1,60 @@
+/**
+ * Missed: the records that a group has lost while it had no member. Before it joins, a reader compares the group's offsets with the
+ * ends of the partitions, and with the copy in the database.
+ *
+ * @module
+ */
+
+import type { PartPositions } from '../../../contracts/broker/contract.ts'
+import { askOffsets, hasNoMembers, type PartitionOffsets } from './admin.ts'
+import type { Member } from './client.ts'
+import type { Losses } from './losses.ts'
+import type { SourceSettings } from './options.ts'
+import { partName } from './partition.ts'
+
+/** The metadata of our commits. A reset of the offsets has none, which tells it from a member that crashed before it copied them. */
+export const OWN_COMMIT = 'effectively-once'
+
+interface Group {
+  readonly settings: SourceSettings
+  readonly member: Member
+  readonly losses: Losses
+  /** By topic. */
+  readonly copies: ReadonlyMap<string, PartPositions>
+}
+
+/** Resolves after the reports are stored, with the offsets that it has compared. */
+export async function reportMissed(group: Group, signal: AbortSignal): Promise<readonly PartitionOffsets[]> {
+  const { settings, losses, copies } = group
+  const readBefore = [...copies].flatMap(([topic, all]) => (Object.values(all).some((at) => at > 0) ? [topic] : []))
+  const all = await askOffsets(settings, readBefore, signal)
+  const moved = await movedByOthers(group, all, signal)
+  for (const one of all) {
+    const { part, offset, low, high } = one
+    const copied = copiedOf(group, one)
+    if (copied !== undefined && moved.has(part)) await losses.report(part, copied, offset, 'moved')
+    if (offset >= 0 || copied === undefined) await losses.report(part, offset, low)
+    else if (copied > high) await losses.reportReplaced(part, copied)
+    else await losses.report(part, copied, low, 'forgotten')
+  }
+  signal.throwIfAborted()
+  return all
+}
+
+/** Kafka resets only a group without members. Members of 0.3.0 move the offsets without metadata too. */
+async function movedByOthers(
+  group: Group,
+  all: readonly PartitionOffsets[],
+  signal: AbortSignal,
+): Promise<Set<string>> {
+  const ahead = all.filter((one) => one.offset > (copiedOf(group, one) ?? one.offset))
+  if (ahead.length === 0 || !(await hasNoMembers(group.settings, signal))) return new Set()
+  const commits = (await group.member.committed?.(ahead)) ?? ahead
+  return new Set(commits.filter(({ metadata }) => !metadata).map(partName))
+}
+
+/** A partition that the copy of its topic lacks was added later. */
+function copiedOf({ copies }: Group, { topic, partition }: PartitionOffsets): number | undefined {
+  const copy = copies.get(topic)
+  return copy === undefined ? undefined : (copy[partition] ?? 0)
+}
