@@ -15,7 +15,7 @@ export const kafkaTraits = (name: ClientName): BrokerTraits => ({
   marksRedeliveries: false,
   reportsDisconnects: false,
   asksForParts: true,
-  depth: ['lag', 'consumers'],
+  depth: name === 'kafkajs' ? ['lag', 'consumers'] : ['lag'],
   atMostOnce: name === 'kafkajs' ? 'sends' : 'refuses',
   timeoutMs: 90_000,
 })

@@ -71,7 +71,8 @@ export interface Admin extends Connectable {
   fetchOffsets(options: {
     groupId: string
     topics: string[]
-  }): Promise<{ topic: string; partitions: { partition: number; offset: string; metadata?: string | null }[] }[]>
+  }): Promise<{ topic: string; partitions: Omit<Position & Commit, 'topic'>[] }[]>
+  /** With Confluent's client, it leaves out the groups that have members. */
   describeGroups(groups: string[]): Promise<{ groups: { members: unknown[] }[] }>
   /** Confluent's client lacks it. */
   describeConfigs?(options: {
@@ -90,8 +91,6 @@ export interface Member {
   /** Resolves at the first assignment. */
   join(): Promise<void>
   commit(positions: (Position & Commit)[]): Promise<void>
-  /** Of a client whose admin leaves the metadata out. */
-  committed?(partitions: readonly TopicPartition[]): Promise<readonly Commit[]>
   /** Only during `take` of that partition: the client goes on at this position. */
   seek(position: Position): void
   /** As `seek` to the end of the batch, but the client fetches the partition only after `resume`. */

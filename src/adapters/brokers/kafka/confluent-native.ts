@@ -1,11 +1,12 @@
 /**
  * Native: the facts that Confluent's consumer keeps to itself. Only this file uses its private members. With a version that lacks
- * them, errors stay in its log, markers count as lag, and deleted records are only noticed at a connect.
+ * them, errors stay in its log, markers count as lag, the offset 0 counts as none, and deleted records are only noticed at a connect.
  *
  * @module
  */
 
-import type { Batch, Membership, Position, TopicPartition } from './client.ts'
+import { promisify } from 'node:util'
+import type { Batch, Commit, Membership, Position, TopicPartition } from './client.ts'
 import { partName } from './partition.ts'
 import { kafkaReason } from './trouble.ts'
 
@@ -13,7 +14,19 @@ interface At extends TopicPartition {
   readonly offset: number
 }
 
-export interface NativeConsumer {
+type Committed = Commit & { readonly offset?: number | string | null }
+
+export interface CommitReader {
+  committed(partitions: TopicPartition[], timeoutMs: number): Promise<Committed[]>
+  _getInternalClient?(): NativeConsumer | null
+}
+
+interface NativeConsumer {
+  committed?(
+    partitions: TopicPartition[],
+    timeoutMs: number,
+    done: (error: unknown, all: (Committed | Error)[]) => void,
+  ): void
   consume?(count: number, done: (error: unknown, records?: readonly At[]) => void): void
   on?(event: 'partition.eof', listener: (end: At) => void): unknown
   /** From the last answer to a fetch, without a request. */
@@ -22,6 +35,23 @@ export interface NativeConsumer {
 
 /** The client sizes its cache by the pace of `take`, which is high while a backlog fills. A pause throws that cache away. */
 const CACHE_RECORDS_MAX = 1_000
+
+/** The offset is -1 if the group has none. The public `committed` returns null for that, for the offset 0, and for an error. */
+export async function commitsOf(
+  consumer: CommitReader,
+  partitions: readonly TopicPartition[],
+  timeoutMs: number,
+): Promise<(Position & Commit)[]> {
+  if (partitions.length === 0) return []
+  const asked = partitions.map(({ topic, partition }) => ({ topic, partition }))
+  const native = consumer._getInternalClient?.()
+  const ask =
+    native?.committed === undefined ? consumer.committed.bind(consumer) : promisify(native.committed.bind(native))
+  return (await ask(asked, timeoutMs)).map((one) => {
+    if (one instanceof Error) throw one
+    return { topic: one.topic, partition: one.partition, offset: String(one.offset ?? -1), metadata: one.metadata }
+  })
+}
 
 export class Native {
   readonly #membership: Membership

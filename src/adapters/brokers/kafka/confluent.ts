@@ -8,9 +8,7 @@ import { Gate } from '../../../contracts/broker/gate.ts'
 import { bounded, pause } from '../../../shared/waiting.ts'
 import { within } from '../kit/within.ts'
 import {
-  type Admin,
   type Batch,
-  type Commit,
   type Connectable,
   type Dialect,
   FETCH_WAIT_MS,
@@ -24,28 +22,18 @@ import {
   type TopicPartition,
   type TopicPartitions,
 } from './client.ts'
-import { Native, type NativeConsumer } from './confluent-native.ts'
+import { type AskMember, adminOf, CONNECT_ONCE } from './confluent-admin.ts'
+import { type CommitReader, commitsOf, Native } from './confluent-native.ts'
 import { Calls, inTurn } from './confluent-threads.ts'
 import { kafkaReason } from './trouble.ts'
 
-interface ConfluentConsumer extends Connectable {
+interface ConfluentConsumer extends Connectable, CommitReader {
   subscribe(options: object): Promise<void>
   run(options: { eachBatch(payload: { readonly batch: Batch }): Promise<void> }): Promise<void>
   commitOffsets(positions: Position[]): Promise<void>
-  committed(partitions: TopicPartition[], timeoutMs: number): Promise<Commit[]>
   seek(position: Position): void
   pause(topics: TopicPartitions[]): unknown
   resume(topics: TopicPartitions[]): void
-  _getInternalClient?(): NativeConsumer | null
-}
-
-interface ConfluentAdmin extends Admin {
-  fetchTopicOffsets(topic: string, options?: object): ReturnType<Admin['fetchTopicOffsets']>
-  fetchTopicOffsetsByTimestamp(
-    topic: string,
-    timestamp: number,
-    options?: object,
-  ): ReturnType<Admin['fetchTopicOffsetsByTimestamp']>
 }
 
 /** librdkafka's ERR__ASSIGN_PARTITIONS. */
@@ -61,8 +49,6 @@ const PROBE_MS = 10_000
 const PROBE_TURN_MS = 30_000
 const READ_COMMITTED = 1
 const RECORD_OVERHEAD_BYTES = 1_000
-/** The link tries again, and shows the error in the meantime. */
-const CONNECT_ONCE = { kafkaJS: { retry: { retries: 0 } } }
 
 /** Programs of release 0.3.0 delete keys in this way, so these records are still sent. */
 const emptyPayload = (topic: string) =>
@@ -70,9 +56,12 @@ const emptyPayload = (topic: string) =>
 
 export function confluentDialect(given: KafkaClient): Dialect {
   const client = given as NativeClient<ConfluentConsumer>
+  // Each source has a dialect of its own, so these are members of one group.
+  const members = new Set<AskMember>()
   return {
     sendsOnce: false,
-    admin: (ends, signal) => adminOf(client, ends === 'stable' ? { isolationLevel: READ_COMMITTED } : {}, signal),
+    admin: (ends, signal) =>
+      adminOf(client, members, ends === 'stable' ? { isolationLevel: READ_COMMITTED } : {}, signal),
     producer({ timeoutMs, recordBytesMax }, session) {
       // librdkafka's own names win over those in `kafkaJS`, also if the user has set either on the `Kafka` object.
       const producer = client.producer({
@@ -98,36 +87,19 @@ export function confluentDialect(given: KafkaClient): Dialect {
         },
       }
     },
-    member: (membership) => memberOf(client, membership),
+    member: (membership) => memberOf(client, members, membership),
   }
 }
 
-/** Its `connect` and `disconnect` use no thread of the pool. The client writes into the options that it gets. */
-function adminOf(client: NativeClient<ConfluentConsumer>, options: object, signal: AbortSignal | undefined): Admin {
-  const admin: ConfluentAdmin = client.admin({})
-  const calls = new Calls(client)
-  const run = <Result>(call: () => Promise<Result>) => calls.run(call, signal)
-  return {
-    connect: () => admin.connect(),
-    disconnect: () => calls.close(() => admin.disconnect()),
-    fetchTopicMetadata: (asked) => run(() => admin.fetchTopicMetadata(asked)),
-    fetchTopicOffsets: (topic) => run(() => admin.fetchTopicOffsets(topic, { ...options })),
-    fetchTopicOffsetsByTimestamp: (topic, ms) =>
-      run(() => admin.fetchTopicOffsetsByTimestamp(topic, ms, { ...options })),
-    fetchOffsets: (asked) => run(() => admin.fetchOffsets(asked)),
-    describeGroups: (groups) => run(() => admin.describeGroups(groups)),
-  }
-}
-
-function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membership): Member {
+function memberOf(client: NativeClient<ConfluentConsumer>, members: Set<AskMember>, membership: Membership): Member {
   const { topics, group, sessionTimeoutMs, prefetch, session } = membership
   const joining = new Gate()
   const calls = new Calls(client)
   const native = new Native(membership)
-  const leaving = new AbortController()
-  const asking = AbortSignal.any([session.signal, leaving.signal])
   let hasJoined = false
   const lose = (error: unknown) => session.lose(kafkaReason(error))
+  const ask: AskMember = (partitions) =>
+    calls.run(() => commitsOf(consumer, partitions, sessionTimeoutMs), session.signal)
   const consumer: ConfluentConsumer = client.consumer({
     ...CONNECT_ONCE,
     'group.id': group,
@@ -150,7 +122,7 @@ function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membershi
     'fetch.queue.backoff.ms': 10,
     async rebalance_cb({ code }: { readonly code: number }, partitions: readonly TopicPartition[]) {
       if (code !== ASSIGN) return await membership.revoked(partitions)
-      const positions = await withOffsets(adminOf(client, {}, asking), group, partitions).catch(lose)
+      const positions = await ask(partitions).catch(lose)
       if (positions === undefined) return
       native.assigned(partitions)
       membership.assigned(positions)
@@ -172,7 +144,10 @@ function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membershi
     }
   }
   return {
-    connect: () => calls.run(() => consumer.connect(), session.signal),
+    async connect() {
+      await calls.run(() => consumer.connect(), session.signal)
+      members.add(ask)
+    },
     async join() {
       native.follow(consumer._getInternalClient?.() ?? undefined)
       await consumer.subscribe({ topics: [...topics] })
@@ -181,10 +156,6 @@ function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membershi
       void probe().catch(lose)
     },
     commit: (positions) => calls.run(() => consumer.commitOffsets(positions)),
-    committed(partitions) {
-      const asked = partitions.map(({ topic, partition }) => ({ topic, partition }))
-      return calls.run(() => consumer.committed(asked, sessionTimeoutMs), session.signal)
-    },
     seek: (position) => consumer.seek(position),
     pause(position) {
       consumer.pause([{ topic: position.topic, partitions: [position.partition] }])
@@ -193,24 +164,8 @@ function memberOf(client: NativeClient<ConfluentConsumer>, membership: Membershi
     },
     resume: ({ topic, partition }) => consumer.resume([{ topic, partitions: [partition] }]),
     leave() {
-      // `disconnect` waits for a rebalance, so the question of that rebalance must not wait for the next turn.
-      leaving.abort()
+      members.delete(ask)
       return calls.close(() => inTurn(client, () => consumer.disconnect()))
     },
-  }
-}
-
-/** The consumer's `committed` returns null for the offset 0, and its `dependentAdmin` copies a lock that may be held, and then hangs. */
-async function withOffsets(admin: Admin, groupId: string, partitions: readonly TopicPartition[]) {
-  if (partitions.length === 0) return []
-  await admin.connect()
-  try {
-    const ofGroup = await admin.fetchOffsets({ groupId, topics: [...new Set(partitions.map(({ topic }) => topic))] })
-    return partitions.map(({ topic, partition }) => {
-      const committed = ofGroup.find((one) => one.topic === topic)?.partitions ?? []
-      return { topic, partition, offset: committed.find((one) => one.partition === partition)?.offset }
-    })
-  } finally {
-    await admin.disconnect()
   }
 }

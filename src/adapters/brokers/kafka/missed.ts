@@ -7,17 +7,14 @@
 
 import type { PartPositions } from '../../../contracts/broker/contract.ts'
 import { askOffsets, hasNoMembers, type PartitionOffsets } from './admin.ts'
-import type { Member } from './client.ts'
 import type { Losses } from './losses.ts'
 import type { SourceSettings } from './options.ts'
-import { partName } from './partition.ts'
 
 /** The metadata of our commits. A reset of the offsets has none, which tells it from a member that crashed before it copied them. */
 export const OWN_COMMIT = 'effectively-once'
 
 interface Group {
   readonly settings: SourceSettings
-  readonly member: Member
   readonly losses: Losses
   /** By topic. */
   readonly copies: ReadonlyMap<string, PartPositions>
@@ -47,10 +44,8 @@ async function movedByOthers(
   all: readonly PartitionOffsets[],
   signal: AbortSignal,
 ): Promise<Set<string>> {
-  const ahead = all.filter((one) => one.offset > (copiedOf(group, one) ?? one.offset))
-  if (ahead.length === 0 || !(await hasNoMembers(group.settings, signal))) return new Set()
-  const commits = (await group.member.committed?.(ahead)) ?? ahead
-  return new Set(commits.filter(({ metadata }) => !metadata).map(partName))
+  const moved = all.filter((one) => !one.metadata && one.offset > (copiedOf(group, one) ?? one.offset))
+  return new Set(moved.length > 0 && (await hasNoMembers(group.settings, signal)) ? moved.map(({ part }) => part) : [])
 }
 
 /** A partition that the copy of its topic lacks was added later. */

@@ -93,10 +93,7 @@ export class Reader {
     const { options, copy } = this.#host
     const copies = await copy.read()
     this.#startOffsets = await startOffsets(this.#settings, options, copies, signal)
-    const all = await reportMissed(
-      { settings: this.#settings, member: this.member, losses: this.#losses, copies },
-      signal,
-    )
+    const all = await reportMissed({ settings: this.#settings, losses: this.#losses, copies }, signal)
     for (const one of all) {
       const next = Math.max(one.offset, one.low, this.#startOffsets.get(one.part) ?? 0)
       if (next !== copies.get(one.topic)?.[one.partition]) copy.note(one, next)

@@ -25,7 +25,9 @@ export function kafkaClaims(name: ClientName, node: KafkaAddresses): void {
     await scene.consumer({ handle }).start()
     await scene.hasApplied(49)
     await scene.until('the offset is at the hole', async () => (await scene.committed())?.[0] === 3)
-    context.expect(await scene.source().depth?.(context.signal)).toEqual({ lag: 47, consumers: 1 })
+    context
+      .expect(await scene.source().depth?.(context.signal))
+      .toEqual({ lag: 47, consumers: name === 'confluent' ? undefined : 1 })
     slow.open()
     await scene.hasNoLag()
     context.expect(await scene.numbers()).toEqual(upTo(50))

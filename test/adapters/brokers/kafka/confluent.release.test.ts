@@ -4,13 +4,14 @@ import { copyFile, mkdir, mkdtemp, readFile, rm, stat, symlink } from 'node:fs/p
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { describe, test } from 'vitest'
+import { describe, test, vi } from 'vitest'
 import { folderOf } from '../../../../scripts/servers/programs.ts'
 import { kafka } from '../../../../src/adapters/brokers/kafka/index.ts'
 import { createDatabase } from '../../../support/database.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { sharedKafka } from '../../../support/kafka.ts'
 import { clientOf } from '../../../support/kafka-clients.ts'
+import { kafkaScene, numbered } from '../../../support/scenes/kafka.ts'
 import { installedServer } from '../../../support/services/installed.ts'
 import { startKafka } from '../../../support/services/kafka.ts'
 import { kafkaClaims } from './claims.ts'
@@ -42,6 +43,24 @@ test.skipIf(isMissing)(
     for (let round = 0; round < 20; round += 1) await stat('.')
     // With a full pool, `stat` would return only after a connect has failed.
     expect([failures, sockets.length]).toEqual([[], 2])
+  },
+)
+
+test.skipIf(isMissing)(
+  'a consumer never makes the two calls of the admin that can end the process',
+  async (context) => {
+    const client = clientOf('confluent', sharedKafka?.brokers ?? [])
+    const admin = Object.getPrototypeOf(client.admin({} as never))
+    const spies = ['fetchOffsets', 'describeGroups', 'fetchTopicOffsets'].map((name) => vi.spyOn(admin, name))
+    context.onTestFinished(() => void vi.restoreAllMocks())
+    const scene = await kafkaScene('confluent', context, { client })
+    const consumer = scene.consumer({ source: scene.source({ startAt: 'now' }) })
+    await consumer.start()
+    await scene.produce([numbered(0)])
+    await scene.hasNoLag()
+    await consumer.stop()
+    await scene.until('the group is empty', async () => (await scene.source().depth?.(context.signal))?.consumers === 0)
+    context.expect(spies.map((spy) => spy.mock.calls.length > 0)).toEqual([false, false, true])
   },
 )
 
