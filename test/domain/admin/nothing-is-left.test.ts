@@ -24,6 +24,7 @@ import { Customer } from './customer.ts'
 import { ENCODINGS, FEATURES, JOB_CONTROLS, keyFor, type Stored, WAITS } from './features.ts'
 
 const HOUR_MS = 3_600_000
+const VACUUM_EVERY = 20
 const ROUNDS_MAX = 6
 /** Enough for a worker to begin claiming ahead. */
 const SHORT_JOBS = 25
@@ -57,7 +58,7 @@ interface Place {
 }
 
 const shop = useShop()
-/** The audit cannot be emptied, so each case has markers of its own. */
+/** Each case has markers of its own. */
 let count = 0
 
 test('T7: after a complete erasure nothing is left, the other customer has everything, and no retry runs', async () => {
@@ -304,6 +305,10 @@ async function placeOf({ isInMemory }: Case): Promise<Place> {
   }
   const { pool } = shop
   await empty(pool)
+  // Each search reads all tables, so the entries and dead rows of earlier cases would make the run quadratic.
+  await pool.query(`alter table effectively_once.audit disable trigger audit_keep; delete from effectively_once.audit;
+    alter table effectively_once.audit enable always trigger audit_keep`)
+  if (count % VACUUM_EVERY === VACUUM_EVERY - 1) await pool.query('vacuum')
   return { store: postgres(pool), cellsWith: (marker) => cellsWith(pool, marker), advance: (ms) => advance(pool, ms) }
 }
 
