@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process'
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, normalize, relative } from 'node:path'
-import { anchorsOf, linksOf } from '../docs/markdown.ts'
+import { anchorsOf, isForContributors, linksOf } from '../docs/markdown.ts'
 
 const files = execFileSync('git', ['ls-files', '--cached', '--others', '--exclude-standard', '*.md'], {
   encoding: 'utf8',
@@ -18,10 +18,6 @@ const { files: listed } = JSON.parse(readFileSync('package.json', 'utf8')) as { 
 const isPacked = (path: string): boolean =>
   [...listed, 'README.md', 'LICENSE', 'package.json'].includes(path.split('/')[0] ?? '')
 
-/** The README is also the first page of the repository, so it may lead to the pages for contributors. */
-const mayLink = (path: string, leads: string): boolean =>
-  !isPacked(path) || isPacked(leads) || (path === 'README.md' && ['ARCHITECTURE.md', 'CONTRIBUTING.md'].includes(leads))
-
 const problems: string[] = []
 for (const path of files) {
   for (const { target, line } of linksOf(readFileSync(path, 'utf8'))) {
@@ -31,7 +27,8 @@ for (const path of files) {
     const where = `${path}:${line}`
     if (relative('.', leads).startsWith('..')) problems.push(`${where}: ${target} leaves the repository`)
     else if (!existsSync(leads)) problems.push(`${where}: ${target} does not exist`)
-    else if (!mayLink(path, leads)) problems.push(`${where}: ${target} is not in the package`)
+    else if (isPacked(path) && !isPacked(leads) && !isForContributors(path, target))
+      problems.push(`${where}: ${target} is not in the package`)
     else if (anchor !== undefined && statSync(leads).isFile() && leads.endsWith('.md')) {
       if (!anchorsOf(readFileSync(leads, 'utf8')).has(anchor)) problems.push(`${where}: ${target} has no such heading`)
     }

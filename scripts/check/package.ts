@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, 
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { doors, manifest } from '../build/doors.ts'
-import { linksOf } from '../docs/markdown.ts'
+import { isForContributors, linksOf } from '../docs/markdown.ts'
 
 /** It only catches an accident, such as a packed folder of tests. */
 const TARBALL_BYTES_MAX = 3_330_000
@@ -74,7 +74,7 @@ function deadLinks(files: readonly string[]): readonly string[] {
     .filter((file) => file.endsWith('.md'))
     .flatMap((file) =>
       linksOf(readFileSync(file, 'utf8'))
-        .filter(({ target }) => isDead(file, target))
+        .filter(({ target }) => isDead(file, target) && !isForContributors(file, target))
         .map(({ target, line }) => `${file}:${line}: ${target}`),
     )
 }

@@ -63,3 +63,8 @@ export function linksOf(markdown: string): readonly { readonly target: string; r
   }
   return found
 }
+
+/** The README is also the first page of the repository, so it may link these two pages, which the package lacks. */
+export function isForContributors(page: string, target: string): boolean {
+  return page === 'README.md' && ['ARCHITECTURE.md', 'CONTRIBUTING.md'].includes(target)
+}
