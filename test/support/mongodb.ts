@@ -22,7 +22,7 @@ export interface TestDatabase {
   /** With the name of the database, for other processes and Mongoose. Their calls meet `failCommand` too. */
   readonly url: string
   /** Drops the database and closes the client. */
-  close(): Promise<void>
+  readonly close: () => Promise<void>
 }
 
 /** An empty database with a client of its own. The caller closes it. */

@@ -81,5 +81,9 @@ async function askAsConsumer(client: Client, group: string, asked: readonly Topi
     'enable.auto.commit': false,
   })
   await consumer.connect()
-  return await commitsOf(consumer, asked, ANSWER_MS).finally(() => consumer.disconnect())
+  try {
+    return await commitsOf(consumer, asked, ANSWER_MS)
+  } finally {
+    await consumer.disconnect()
+  }
 }
