@@ -54,7 +54,7 @@ test.for(Object.entries(await sized(inQuickRun, onMongo)()))(
       const ages = await valuesOf(sampler, 'standstill_oldest_seconds')
       return 'transactions blocking' in ages && ages
     }, UNTIL)
-    expect(Object.values(empty)).toEqual(Array(18).fill(0))
+    expect(Object.values(empty)).toEqual(Array(name === 'PostgreSQL' ? 18 : 16).fill(0))
 
     const failing = once.define('fail', { failuresMax: 1, handler: () => Promise.reject(new RangeError('private')) })
     await expect(failing.run(job('parked'))).rejects.toThrow()
