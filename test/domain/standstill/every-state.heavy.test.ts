@@ -8,7 +8,7 @@ import { adviceFor, FINDING_STEPS } from '../../../src/domain/admin/inspection/a
 import type { Finding, FindingState } from '../../../src/domain/standstill/finding.ts'
 import { findingTable } from '../../../tools/cli/list/findings.ts'
 import { groupTables, isEntryGroup, totalTable } from '../../../tools/cli/list/groups.ts'
-import { inMemory, UNTIL } from '../../support/scenes/list.ts'
+import { inMemory, onPostgres, UNTIL } from '../../support/scenes/list.ts'
 import { canStartPrometheus, testRules } from '../../support/services/prometheus.ts'
 
 interface Watched {
@@ -96,9 +96,10 @@ describe.each(Object.entries(STATES))('%s', (state, { of, gauge, alert, series =
     expect(adviceFor({ standstills, unread: [] }, 'postgres')).toHaveLength(1)
   })
 
-  test.skipIf(!canStartPrometheus)('has a gauge, and an alert within ten minutes', async () => {
+  test.skipIf(!canStartPrometheus)('has a gauge, and an alert within ten minutes', async (context) => {
     const registry = new Registry()
-    prometheus((await inMemory()).once, registry)
+    const { once } = await (alert === 'OnceDebeziumStopped' ? onPostgres(context) : inMemory())
+    prometheus(once, registry)
     await vi.waitFor(async () => expect(await registry.metrics()).toContain(`effectively_once_${gauge} `), UNTIL)
     expect(await testRules(series, { 9: [alert] })).toBe('')
   })
