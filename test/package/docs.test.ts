@@ -106,7 +106,7 @@ describe('documents', () => {
     test('names the CPU of a guarded route, as its program is one', () => {
       const rows = readFileSync('docs/reference/benchmarks.md', 'utf8').split('\n')
       const cpuOf = (result: string) => rows.find((row) => row.startsWith(`| \`${result}\` |`))?.split(' | ')[2]
-      expect(readme).toContain(`${cpuOf('http-fastify')} times on Fastify and ${cpuOf('http-hono')} on Hono`)
+      expect(readme).toContain(`takes ${cpuOf('http-express')} times the CPU`)
     })
   })
 })
