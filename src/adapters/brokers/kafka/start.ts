@@ -21,16 +21,40 @@ interface Start {
   readonly offsets: PartPositions
 }
 
+/** Stored for each group and topic: the time that `'now'` stands for. */
+interface FirstCall {
+  readonly format: 1
+  readonly atMs: number
+}
+
+/** Call it before Kafka is asked. If a topic cannot be read until after a restart, `'now'` must still mean the first call. */
+export async function storeFirstCalls(settings: SourceSettings, options: SubscriptionOptions): Promise<void> {
+  if (settings.startAt !== 'now') return
+  for (const topic of settings.topics) await firstCallMs(topic, settings.group, options)
+}
+
+async function firstCallMs(topic: string, group: string, options: SubscriptionOptions): Promise<number> {
+  const call: FirstCall = { format: 1, atMs: options.startedAtMs ?? Date.now() }
+  // No topic has a colon in its name.
+  const first = await options.positions?.start(`now:${topic} ${group}`, async () => call)
+  return (first ?? call).atMs
+}
+
 /** By `topic/partition`: the first offset to deliver. It lacks the partitions that the client begins at the right place. */
 export async function startOffsets(
   settings: SourceSettings,
-  { positions, startedAtMs = Date.now() }: SubscriptionOptions,
+  options: SubscriptionOptions,
   copies: ReadonlyMap<string, PartPositions>,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, number>> {
   const { startAt, group, topics } = settings
+  const { positions } = options
   const offsets = new Map<string, number>()
   if (startAt === undefined || positions === undefined) return offsets
+  const askedFor = async (admin: Admin, topic: string) =>
+    startAt === 'now'
+      ? endsAt(admin, topic, await firstCallMs(topic, group, options))
+      : offsetsAt(admin, topic, startAt)
   const read = async (admin: Admin) => {
     const ofGroup = await admin.fetchOffsets({ groupId: group, topics: [...topics] })
     for (const topic of topics) {
@@ -38,8 +62,7 @@ export async function startOffsets(
       const start = await positions.start<Start>(`${topic} ${group}`, async () => {
         // A group whose offsets Kafka has forgotten is not new either.
         const known = Object.keys(committed).length > 0 ? committed : copies.get(topic)
-        const first =
-          known ?? (await (startAt === 'now' ? endsAt(admin, topic, startedAtMs) : offsetsAt(admin, topic, startAt)))
+        const first = known ?? (await askedFor(admin, topic))
         return { format: 1, atMs: await timeAfterOldest(admin, topic, first), offsets: first }
       })
       const open = Object.entries(start.offsets).filter(([partition, at]) => at > 0 && !(partition in committed))

@@ -17,6 +17,7 @@ import { openedSubscription } from '../kit/opened.ts'
 import { OffsetCopy } from './offset-copy.ts'
 import type { SourceSettings } from './options.ts'
 import { type Handle, Reader, type ReaderHost } from './reader.ts'
+import { storeFirstCalls } from './start.ts'
 import { readableTopics, watchTopics } from './topics.ts'
 import { kafkaReason } from './trouble.ts'
 
@@ -129,6 +130,7 @@ async function connect(
     if (isFirst && isJoining && !session.signal.aborted) host.options.onState?.({ kind: 'closed', reason })
   }, SLOW_START_MS).unref()
   try {
+    await storeFirstCalls(settings, host.options)
     await reader.member.connect()
     const topics = await readableTopics(settings, session)
     await reader.readOffsets(topics)

@@ -122,6 +122,28 @@ describe.skipIf(clients.length === 0)('Kafka with ACLs', () => {
     },
   )
 
+  test.concurrent.for(clients.flatMap((name) => ['alone', 'in a list'].map((place) => ({ name, place }))))(
+    '$name: now stays the first start for a topic that is forbidden until after a restart, $place',
+    async ({ name, place }, context) => {
+      const scene = await sceneOf(name, context)
+      const refunds = await createTopic({}, scene.plain)
+      const topics = place === 'alone' ? [refunds] : [refunds, scene.topic]
+      const source = () => kafkaTopic(scene.client, topics, { group: scene.group, startAt: 'now' })
+      await scene.produce([numbered(-1)], 0, refunds)
+      const first = scene.consumer({ source: source() })
+      first.start().catch(() => {})
+      await scene.until('it is refused', () => JSON.stringify(first.health()).includes('is forbidden'))
+      await first.stop()
+
+      await scene.produce([numbered(0, { partition: 0 })], 0, refunds)
+      await withAdmin(scene.plain, (admin) => admin.createAcls({ acl: [right(READ, TOPIC, refunds)] }))
+      await scene.consumer({ source: source() }).start()
+      await scene.produce([numbered(1, { partition: 0 })], 0, refunds)
+      await scene.until('the last is applied', async () => (await scene.numbers()).includes(1))
+      context.expect(await scene.numbers()).toEqual([0, 1])
+    },
+  )
+
   test.for(clients)('%s: a topic whose right is removed parks no message of another', async (name, context) => {
     const scene = await sceneOf(name, context)
     const legacy = await createTopic({}, scene.plain)
