@@ -5,7 +5,7 @@
  */
 
 import type { Session } from './link.ts'
-import { within } from './within.ts'
+import { requestWithin } from './within.ts'
 
 export type Check = (address: string, session: Session) => Promise<unknown>
 
@@ -32,10 +32,8 @@ export class Rechecks {
 
   async #run(address: string): Promise<void> {
     const session = this.#session
-    if (session.signal.aborted) return
-    const ending = new AbortController()
-    const checking = this.#check(address, { ...session, signal: ending.signal })
-    await within('no answer', checking, TIMEOUT_MS, session.signal).catch(() => ending.abort())
+    const check = (signal: AbortSignal) => this.#check(address, { ...session, signal })
+    await requestWithin(TIMEOUT_MS, session.signal, check).catch(() => {})
     this.#dueAtMs.set(address, performance.now() + REST_MS)
   }
 }

@@ -26,3 +26,19 @@ export async function within<Value>(
     signal.removeEventListener('abort', abort)
   }
 }
+
+/** The same for a request that takes a signal. The signal is aborted if the wait fails, which frees the request's socket. */
+export async function requestWithin<Value>(
+  ms: number,
+  signal: AbortSignal,
+  request: (signal: AbortSignal) => Promise<Value>,
+): Promise<Value> {
+  signal.throwIfAborted()
+  const ending = new AbortController()
+  try {
+    return await within('no answer', request(ending.signal), ms, signal)
+  } catch (error) {
+    ending.abort()
+    throw error
+  }
+}

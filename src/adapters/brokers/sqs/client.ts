@@ -5,7 +5,7 @@
  */
 
 import { describe } from '../../../shared/options.ts'
-import { within } from '../kit/within.ts'
+import { requestWithin } from '../kit/within.ts'
 import type { SqsAttribute, SqsFields, SqsRecord } from './message.ts'
 
 export interface AwsCallOptions {
@@ -113,17 +113,10 @@ export async function sendsOnce({ config }: AwsClient): Promise<boolean> {
  * Ends after `ms` or with `signal`, and frees the socket. By default the SDK waits for minutes on a connection that a
  * gateway has dropped (bbc/sqs-consumer#130), and it does not pass the signal on to a provider of credentials.
  */
-export async function callWithin<T>(
+export function callWithin<T>(
   ms: number,
   signal: AbortSignal,
   call: (options: AwsCallOptions) => Promise<T>,
 ): Promise<T> {
-  signal.throwIfAborted()
-  const ending = new AbortController()
-  try {
-    return await within('no answer', call({ abortSignal: ending.signal }), ms, signal)
-  } catch (error) {
-    ending.abort()
-    throw error
-  }
+  return requestWithin(ms, signal, (abortSignal) => call({ abortSignal }))
 }
