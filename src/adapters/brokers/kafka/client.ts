@@ -65,6 +65,8 @@ export interface Commit extends TopicPartition {
 
 export interface Admin extends Connectable {
   fetchTopicMetadata(options: { topics: string[] }): Promise<unknown>
+  /** Whether Kafka says that the user lacks Read. Metadata needs only Describe. A wrapped kafkajs cannot ask. */
+  refusesReads?(topic: string): Promise<boolean>
   fetchTopicOffsets(topic: string): Promise<{ partition: number; low: string; high: string }[]>
   /** The first offset with this time or a later one, or the end. */
   fetchTopicOffsetsByTimestamp(topic: string, timestamp: number): Promise<{ partition: number; offset: string }[]>

@@ -24,6 +24,7 @@ interface ConfluentAdmin extends Connectable {
 interface Topic {
   readonly name: string
   readonly partitions: readonly { readonly partitionId: number }[]
+  readonly authorizedOperations?: readonly number[] | undefined
 }
 
 /** Asks a connected member for the offsets of its group. That saves a connection, which loads the metadata of all topics. */
@@ -35,6 +36,9 @@ type Client = NativeClient<Connectable & CommitReader>
 export const CONNECT_ONCE: object = { kafkaJS: { retry: { retries: 0 } } }
 /** librdkafka's state of a group without members. */
 const EMPTY = 5
+/** Kafka's operations of ACLs. */
+const READ = 3
+const DESCRIBE = 8
 /** As for the admin's own requests. */
 const ANSWER_MS = 5_000
 
@@ -48,16 +52,25 @@ export function adminOf(
   const admin = client.admin({}) as Connectable as ConfluentAdmin
   const calls = new Calls(client)
   const run = <Result>(call: () => Promise<Result>) => calls.run(call, signal)
+  const topicsOf = async (asked: object) => {
+    const found = await run(() => admin.fetchTopicMetadata(asked))
+    return Array.isArray(found) ? found : found.topics
+  }
   return {
     connect: () => admin.connect(),
     disconnect: () => calls.close(() => admin.disconnect()),
-    fetchTopicMetadata: (asked) => run(() => admin.fetchTopicMetadata(asked)),
+    fetchTopicMetadata: topicsOf,
+    async refusesReads(topic) {
+      const [found] = await topicsOf({ topics: [topic], includeAuthorizedOperations: true })
+      const allowed = found?.authorizedOperations ?? []
+      // A broker that describes the topic without naming that right does not report rights.
+      return allowed.includes(DESCRIBE) && !allowed.includes(READ)
+    },
     fetchTopicOffsets: (topic) => run(() => admin.fetchTopicOffsets(topic, { ...options })),
     fetchTopicOffsetsByTimestamp: (topic, ms) =>
       run(() => admin.fetchTopicOffsetsByTimestamp(topic, ms, { ...options })),
     async fetchOffsets({ groupId, topics }) {
-      const found = await run(() => admin.fetchTopicMetadata({ topics }))
-      const asked = (Array.isArray(found) ? found : found.topics).flatMap(({ name, partitions }) =>
+      const asked = (await topicsOf({ topics })).flatMap(({ name, partitions }) =>
         partitions.map(({ partitionId }) => ({ topic: name, partition: partitionId })),
       )
       const [member] = members

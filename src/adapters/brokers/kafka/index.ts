@@ -71,7 +71,14 @@ export function kafkaTopic(
     throw new TypeError(`kafkaTopic needs a topic or a list of them, each of ${TOPIC_RULE}`)
   }
   if (typeof checked.group !== 'string' || checked.group === '') throw new TypeError('kafkaTopic needs group, as text')
-  const settings = { ...checked, startAt: checkedStart(checked.startAt), dialect, topics: names, name: names.join(',') }
+  const settings = {
+    ...checked,
+    startAt: checkedStart(checked.startAt),
+    dialect,
+    topics: names,
+    name: names.join(','),
+    rights: { areInDoubt: false },
+  }
   const stalls = new Stalls()
   return {
     name: settings.name,

@@ -6,7 +6,7 @@
  */
 
 import { pause } from '../../../shared/waiting.ts'
-import type { Membership, TopicPartition } from './client.ts'
+import type { Admin, Membership, TopicPartition } from './client.ts'
 import { avoidSilentAddresses, type Seeded } from './kafkajs-addresses.ts'
 import { CODES, codeOf } from './trouble.ts'
 
@@ -14,8 +14,13 @@ interface Cluster extends Seeded {
   committedOffsetsByGroup: Map<string, unknown>
   isolationLevel: number
   findBroker(options: unknown): Promise<Node>
+  metadata(asked: { topics: string[] }): Promise<{ readonly topicMetadata: readonly TopicMetadata[] }>
   refreshMetadata(): Promise<void>
   fetchTopicsOffset(topics: object[]): Promise<{ readonly partitions: readonly { readonly offset: string }[] }[]>
+}
+
+interface TopicMetadata {
+  readonly partitionMetadata: readonly { readonly partitionId: number; readonly leader: number }[]
 }
 
 interface Node {
@@ -28,6 +33,7 @@ interface Decoder {
 }
 
 interface FetchRequest {
+  readonly maxWaitTime?: number
   readonly topics: readonly { readonly topic: string; readonly partitions: readonly Wanted[] }[]
 }
 
@@ -98,11 +104,26 @@ export function mendedProducer<Producer>(client: { producer(config: object): Pro
 }
 
 /** By default the end of a partition is the start of its first open transaction, so the records after that would be no lag. */
-export function mendedAdmin<Admin>(client: { admin(config: object): Admin }, config: object, isStable: boolean): Admin {
+export function mendedAdmin(client: { admin(config: object): Admin }, config: object, isStable: boolean): Admin {
+  const added: Pick<Admin, 'refusesReads'> = {}
   const mend = (cluster: Cluster) => {
+    added.refusesReads = (topic) => refusesReads(cluster, topic)
     cluster.isolationLevel = isStable ? READ_COMMITTED : READ_UNCOMMITTED
   }
-  return withClusters(client, mend).admin(config)
+  return Object.assign(withClusters(client, mend).admin(config), added)
+}
+
+/** kafkajs cannot ask for rights, and the error of a fetch names no topic. So this fetches from the one topic alone. */
+async function refusesReads(cluster: Cluster, topic: string): Promise<boolean> {
+  const { topicMetadata } = await cluster.metadata({ topics: [topic] })
+  const led = topicMetadata[0]?.partitionMetadata.find(({ leader }) => leader >= 0)
+  if (led === undefined) return false
+  const node = await cluster.findBroker({ nodeId: led.leader })
+  const partitions = [{ partition: led.partitionId, fetchOffset: '0', maxBytes: 1 }]
+  return await node.fetch({ maxWaitTime: 0, topics: [{ topic, partitions }] }).then(
+    () => false,
+    (error: unknown) => codeOf(error) === CODES.topicForbidden,
+  )
 }
 
 /** A view of the client that mends each cluster that it makes. */

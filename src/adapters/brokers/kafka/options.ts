@@ -50,6 +50,8 @@ export interface SourceSettings {
   readonly idFromOffset: boolean
   readonly sessionTimeoutMs: number
   readonly topicRetentionMs: number | undefined
+  /** Kafka has refused a topic. Only then is Read checked for each one, because that costs requests, and errors in the client's log. */
+  readonly rights: { areInDoubt: boolean }
 }
 
 const YEARS_TEN_MS = 3_650 * 86_400_000

@@ -19,7 +19,7 @@ import type { SourceSettings } from './options.ts'
 import { type Handle, Reader, type ReaderHost } from './reader.ts'
 import { storeFirstCalls } from './start.ts'
 import { readableTopics, watchTopics } from './topics.ts'
-import { kafkaReason } from './trouble.ts'
+import { isOfForbiddenTopic, kafkaReason } from './trouble.ts'
 
 /** A group takes a new member only after its other members have joined again, or their sessions have ended. */
 const JOIN_MARGIN_MS = 90_000
@@ -59,6 +59,9 @@ class KafkaSubscription implements Subscription {
         openTimeoutMs: settings.sessionTimeoutMs + JOIN_MARGIN_MS,
       },
       {
+        onLost: (reason) => {
+          if (isOfForbiddenTopic(reason)) settings.rights.areInDoubt = true
+        },
         onState: (state) => {
           options.onState?.(state)
           this.#room.wake()

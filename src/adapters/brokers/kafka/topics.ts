@@ -13,7 +13,7 @@ import { offsetsOf, optional, withAdmin } from './admin.ts'
 import type { Admin } from './client.ts'
 import type { SourceSettings } from './options.ts'
 import { lagOf, type Stalls } from './stalls.ts'
-import { advise, CODES, codeOf, missingTopic } from './trouble.ts'
+import { advise, CODES, codeOf, forbiddenTopic, missingTopic } from './trouble.ts'
 
 /** Kafka's default of `retention.ms`. */
 export const RETENTION_DEFAULT_MS: number = 7 * 86_400_000
@@ -23,7 +23,8 @@ const WATCH_PAUSE_MS = 30_000
 /** Rejects if no topic can be read, and warns of each one that is left out. */
 export function readableTopics(settings: SourceSettings, session: Session): Promise<readonly string[]> {
   return withAdmin(settings, session.signal, async (admin) => {
-    const refusals = await refusalsOf(admin, settings.topics)
+    const refusals = await refusalsOf(admin, settings)
+    if (refusals.size === 0) settings.rights.areInDoubt = false
     const topics = settings.topics.filter((topic) => !refusals.has(topic))
     const warnings = [...refusals.values()].map((why) => `Only the other topics are read: ${why}. ${advise(why)}.`)
     session.warn('unread topics', warnings.join(' ') || undefined)
@@ -38,7 +39,7 @@ export async function watchTopics(settings: SourceSettings, read: readonly strin
   const { signal } = session
   if (topics.length === 1) return
   for (await pause(WATCH_PAUSE_MS, signal); !signal.aborted; await pause(WATCH_PAUSE_MS, signal)) {
-    const refusals = await withAdmin(settings, signal, (admin) => refusalsOf(admin, topics)).catch(() => undefined)
+    const refusals = await withAdmin(settings, signal, (admin) => refusalsOf(admin, settings)).catch(() => undefined)
     if (refusals === undefined) continue
     const changed = topics.find((topic) => refusals.has(topic) === read.includes(topic))
     if (changed !== undefined) session.lose(refusals.get(changed) ?? `topic "${changed}" can be read now`)
@@ -48,7 +49,7 @@ export async function watchTopics(settings: SourceSettings, read: readonly strin
 /** The lag is unknown while a topic cannot be read. */
 export function depthOf(settings: SourceSettings, stalls: Stalls, signal: AbortSignal): Promise<Depth> {
   return withAdmin(settings, signal, async (admin) => {
-    const { size: unreadTopics } = await refusalsOf(admin, settings.topics)
+    const { size: unreadTopics } = await refusalsOf(admin, settings)
     if (unreadTopics > 0) return { unreadTopics }
     const offsets = await offsetsOf(admin, settings)
     const lag = offsets.reduce((sum, one) => sum + lagOf(one), 0)
@@ -59,15 +60,17 @@ export function depthOf(settings: SourceSettings, stalls: Stalls, signal: AbortS
 }
 
 /** The reason for each topic that is missing or forbidden. Rejects if all are. */
-async function refusalsOf(admin: Admin, topics: readonly string[]): Promise<ReadonlyMap<string, string>> {
+async function refusalsOf(admin: Admin, { topics, rights }: SourceSettings): Promise<ReadonlyMap<string, string>> {
   const refusals = new Map<string, string>()
   for (const topic of topics) {
     await admin.fetchTopicMetadata({ topics: [topic] }).catch((error: unknown) => {
       const code = codeOf(error)
       if (code === CODES.unknownTopic) refusals.set(topic, missingTopic(topic))
-      else if (code === CODES.topicForbidden) refusals.set(topic, `topic "${topic}" is forbidden (Kafka error ${code})`)
+      else if (code === CODES.topicForbidden) refusals.set(topic, forbiddenTopic(topic))
       else throw error
     })
+    if (refusals.has(topic) || !rights.areInDoubt) continue
+    if (await optional(async () => await admin.refusesReads?.(topic))) refusals.set(topic, forbiddenTopic(topic))
   }
   if (refusals.size === topics.length) throw new Error([...refusals.values()].join(', and '))
   return refusals

@@ -35,6 +35,10 @@ export function kafkaReason(error: unknown): string {
 
 export const missingTopic = (topic: string): string => `topic "${topic}" does not exist`
 
+const FORBIDDEN = `(Kafka error ${CODES.topicForbidden})`
+export const forbiddenTopic = (topic: string): string => `topic "${topic}" is forbidden ${FORBIDDEN}`
+export const isOfForbiddenTopic = (reason: string): boolean => reason.includes(FORBIDDEN)
+
 /** The first match counts. */
 const STEPS: readonly (readonly [RegExp, string])[] = [
   [/does not exist|Kafka error 3\)/, 'Check the name of the topic, or create it; the adapter creates no topics'],

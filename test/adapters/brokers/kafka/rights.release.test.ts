@@ -25,6 +25,13 @@ const right = (operation: AclOperationTypes, resourceType: AclResourceTypes, res
   permissionType: AclPermissionTypes.ALLOW,
 })
 
+const UNREADABLE = [
+  { why: 'does not exist', mayWrite: false },
+  { why: 'is forbidden', mayWrite: false },
+  // Write includes Describe, so the topic's metadata shows no trouble.
+  { why: 'is forbidden', mayWrite: true },
+]
+
 describe.skipIf(clients.length === 0)('Kafka with ACLs', () => {
   let server: KafkaService
   beforeAll(async () => {
@@ -80,9 +87,9 @@ describe.skipIf(clients.length === 0)('Kafka with ACLs', () => {
     },
   )
 
-  test.concurrent.for(clients.flatMap((name) => ['does not exist', 'is forbidden'].map((why) => ({ name, why }))))(
-    '$name: while one topic $why, a consumer reads the other and is listed, and afterwards it misses nothing',
-    async ({ name, why }, context) => {
+  test.concurrent.for(clients.flatMap((name) => UNREADABLE.map((one) => ({ name, ...one }))))(
+    '$name: while one topic $why (Write: $mayWrite), a consumer reads the other and is listed, and afterwards it misses nothing',
+    async ({ name, why, mayWrite }, context) => {
       const scene = await sceneOf(name, context)
       const refunds = kafkaName('refunds')
       const acl = [right(READ, TOPIC, refunds)]
@@ -99,6 +106,7 @@ describe.skipIf(clients.length === 0)('Kafka with ACLs', () => {
         return findings.some(({ state }) => state === 'queue-unread') && queues?.[0]?.consumers === 0
       }
 
+      if (mayWrite) await withAdmin(scene.plain, (admin) => admin.createAcls({ acl: [right(WRITE, TOPIC, refunds)] }))
       await (isMissing ? allow() : create())
       consumer.start().catch(() => {})
       await scene.until('it warns', warns)
