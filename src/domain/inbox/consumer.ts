@@ -161,21 +161,20 @@ export class ConsumerShell<Tx> implements Consumer {
     return this.#dispatcher.deliveryCount
   }
 
-  async start(signal?: AbortSignal): Promise<void> {
+  async start(signal?: AbortSignal, startedAtMs: number = Date.now()): Promise<void> {
     signalOption('the signal of consumer.start', signal)
     signal?.throwIfAborted()
     const abort = AbortSignal.any([this.#loop.signal, ...(signal === undefined ? [] : [signal])])
     try {
-      await this.#loop.open(() => this.#connect(abort))
+      await this.#loop.open(() => this.#connect(startedAtMs, abort))
     } finally {
       if (abort.aborted || this.#loop.state === 'idle') this.#connections.forgiveBroker()
       if (this.#loop.state === 'idle') this.#become('idle')
     }
   }
 
-  async #connect(signal: AbortSignal): Promise<void> {
+  async #connect(startedAtMs: number, signal: AbortSignal): Promise<void> {
     this.#become('starting')
-    const startedAtMs = Date.now()
     await this.#outages.waitAtStart(() => this.#probeAtStart(), signal)
     this.#subscription = await this.#subscribe(startedAtMs, signal)
     this.#acks.subscription = this.#subscription

@@ -38,10 +38,12 @@ export function createConsumer<Tx>(
   const reader = { name, places, broker: brokerId === undefined ? brokerName : `${brokerName} ${brokerId}` }
   const consumer = new FirstUse(async () => new (await import('./consumer.ts')).ConsumerShell(settings, host))
   const part: Required<Consumer> = {
-    start: (...given) =>
+    start: (signal) =>
       inBackground(async () => {
+        // Loading the code can take seconds, and a consumer that starts now must not skip the records of that time.
+        const startedAtMs = Date.now()
         const shell = await consumer.get()
-        await shell.start(...given)
+        await shell.start(signal, startedAtMs)
         shell.warnOfRivals(reader, registry?.parts ?? [])
       }),
     drain: (...given) => inBackground(async () => await (await consumer.get()).drain(...given)),

@@ -1,6 +1,6 @@
 /** The consumer's side of the optional members of the broker contract: `onPart`, `positions`, `reject`, `depth`, and `onLost` after `ack`. */
 import { randomBytes } from 'node:crypto'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { Delivery } from '../../../src/contracts/broker/contract.ts'
 import {
   type Consumer,
@@ -120,6 +120,17 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     const { admin } = createOnce({ store: opened.store })
     const report = await admin.erase({ scope: 'effectively-once' }, { actor: 'ann', reason: 'test' })
     expect(JSON.stringify(report)).not.toContain('"stream"')
+  })
+
+  test('a source learns the time of the call of start, not the time after the code has loaded', async () => {
+    const own = ownSource()
+    const consumer = make(own.source)
+    const calledAtMs = Date.now() - 5_000
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(calledAtMs)
+    const starting = consumer.start()
+    clock.mockRestore()
+    await starting
+    expect(own.options().startedAtMs).toBe(calledAtMs)
   })
 
   test('processes share the positions of a log, with or without keys, and an erasure leaves them', async () => {
