@@ -186,11 +186,12 @@ function verdictOf({ proof, key, effect, operation }: Conditions): Verdict {
 
 /**
  * Two attempts with one key can both take effect: after a wrong "not applied", or if the provider has forgotten the key. Only the
- * ids in their results tell them apart.
+ * ids in their results tell them apart. An erasure removes the stored id, so then a person has to look.
  */
-function namesOtherCall({ state, delivery, attempts, idHash = null }: EffectFacts, proof: EffectProof): boolean {
+function namesOtherCall(facts: EffectFacts, proof: EffectProof): boolean {
+  const { state, delivery, attempts, requestHash, idHash = null } = facts
   if (state !== 'done' || proof.state !== 'done' || delivery === 'at-least-once') return false
-  return attempts > 1 && areOfOtherTexts(idHash, idHashOf(proof))
+  return attempts > 1 && (requestHash === '' || areOfOtherTexts(idHash, idHashOf(proof)))
 }
 
 function effectCondition(facts: EffectFacts, attempt: number | undefined): Conditions['effect'] {

@@ -141,6 +141,24 @@ function proofCases(open: () => Shop): void {
     expect(await listed(shop)).toEqual(calls)
   })
 
+  test.for([
+    [2, [false]],
+    [1, []],
+  ] as const)('I11: after an erasure, for a call that succeeded at attempt %i, lists %j', async ([last, calls]) => {
+    const shop = open()
+    let made = 0
+    const call: Call = () => (++made < last ? answer(503) : 'stored')
+    const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 0 }), SOON)
+    await kind.run(shop.job).catch(async () => {
+      await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+      await kind.run(shop.job, WAITS)
+    })
+    const key = await keyOf(shop)
+    expect(await shop.once.admin.erase({ scope: shop.job.scope }, ACT)).toMatchObject({ operations: 1 })
+    await shop.once.admin.resolve(key, found('first'), ACT)
+    expect(await listed(shop)).toEqual(calls)
+  })
+
   test('I10: is still needed for a stored failure that follows a 429', async () => {
     const shop = open()
     const call = vi.fn<Call>((_, { attempt }) => answer(attempt === 1 ? 429 : 500))
