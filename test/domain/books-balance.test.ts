@@ -32,6 +32,7 @@ const EVENTS = [
   'run again',
   'finish',
   'account',
+  'listed as partial',
   'bulk account',
   ...sized([], [], ['bulk redrive']),
   'bulk cancel',
@@ -54,6 +55,7 @@ const EXTRA_SEASONS_MAX = 20
 const NEED_NEW_WORKERS: readonly Feature[] = [
   'chargeRefused',
   'refundRefused',
+  'shortRefund',
   'voucher',
   'changedRequest',
   'rawWebhook',

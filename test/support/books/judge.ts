@@ -12,6 +12,7 @@ const FAULTS: Record<string, (account: Account) => boolean> = {
     account.linesOf('payment').some(({ item }) => !account.payments.some(({ id }) => id === item)),
   'paid twice': ({ kept }) => new Set(kept.map(({ name, edition }) => `${name} ${edition}`)).size < kept.length,
   'refunded twice': (account) => account.payments.some((call) => account.refunds(call) > 1),
+  'refunded in part, not listed': (account) => account.partlyRefunded.some((call) => !account.isListed(call)),
   'a replaced draft ran': ({ calls }) => calls.some(({ edition }) => edition === 0),
   'dropped, not listed': ({ order, kept }) =>
     isOwed(order) &&
@@ -63,6 +64,7 @@ function needsPerson(account: Account, { effect, providerKey, state }: Order['li
   if (isSignal(effect)) return account.kept.length > 0
   const call = account.calls.find(({ key }) => key === providerKey)
   if (call === undefined) return false
+  if (account.partlyRefunded.includes(call)) return true
   // The product cannot know that a plain step is a refund, or that a newer update has overwritten this one.
   if (order.shape === 'ownRefund') return order.saw('cancel')
   return order.shape === 'subscription' ? call.edition < EDITIONS : account.kept.includes(call)
@@ -75,6 +77,7 @@ class Account {
   readonly payments: readonly Applied[]
   /** The payments without a refund. */
   readonly kept: readonly Applied[]
+  readonly partlyRefunded: readonly Applied[]
   readonly seats: number
   readonly #lines: readonly Line[]
 
@@ -84,6 +87,7 @@ class Account {
     this.calls = record.filter((call) => call.order === order)
     this.payments = this.calls.filter(({ cents }) => cents !== undefined)
     this.kept = this.payments.filter((call) => this.refunds(call) === 0)
+    this.partlyRefunded = order.has('shortRefund') ? this.payments.filter((call) => this.refunds(call) > 0) : []
     this.seats = sum(this.linesOf('seat'))
   }
 

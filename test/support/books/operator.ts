@@ -155,6 +155,7 @@ export class Operator {
     if (cause !== undefined && order.shape !== 'request' && shown?.payload?.includes(order.card) !== true) {
       order.faults.add('listed without its payload')
     }
+    order.count(`listed as ${cause}`)
     order.listed.push({ ...call, state: shown?.state })
     return order
   }

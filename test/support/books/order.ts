@@ -9,6 +9,8 @@ const TWISTS = {
   /** The provider answers 400 until the calm. */
   chargeRefused: 0.25,
   refundRefused: 0.3,
+  /** The compensation refunds less than the payment. */
+  shortRefund: 0.3,
   /** The booking throws until the calm. */
   bug: 0.3,
   crash: 0.3,
@@ -59,7 +61,7 @@ export type Shape =
 
 const TWISTS_OF: Record<Shape, readonly Twist[]> = {
   plain: SALE,
-  saga: [...SALE, 'soldOut', 'refundRefused', 'changedRequest'],
+  saga: [...SALE, 'soldOut', 'refundRefused', 'shortRefund', 'changedRequest'],
   seatOnly: [...JOB, 'cancel'],
   parallel: [...JOB, 'cancel', 'soldOut', 'refundRefused'],
   ownRefund: [...JOB, 'cancel', 'soldOut'],

@@ -30,12 +30,14 @@ export class Steps {
     const { order } = this
     const { provider, isDeployed } = this.#world
     const added = order.has('changedRequest') && isDeployed && { description: 'Ticket' }
+    const isShortRefund = fields.refunds !== undefined && order.has('shortRefund')
+    const amount = isShortRefund ? 4_000 : fields.cents
     let calls = 0
     return this.op.effect<Sent, Result>(name, {
       request: { ...fields, ...added, ...order.job(this.#edition).payload },
       delivery: order.delivery === 'keyed with reconcile' ? 'keyed' : order.delivery,
       provider: 'stripeV1',
-      facts: fields.cents === undefined ? undefined : { amount: fields.cents, currency: 'EUR', reference: order.ref },
+      facts: amount === undefined ? undefined : { amount, currency: 'EUR', reference: order.ref },
       timeoutMs: LONG_MS,
       settleAfterMs: SETTLE_MS,
       patienceMs: this.#patienceMs,
