@@ -12,6 +12,8 @@ const config: ViteUserConfig = defineConfig({
     hookTimeout: 30_000,
     pool: 'forks',
     maxWorkers: 1,
+    // Only one file changes between runs. The cache goes by each file's content, and is removed with the tree.
+    experimental: { fsModuleCache: true, fsModuleCachePath: '.tmp/modules' },
   },
 })
 
