@@ -154,7 +154,7 @@ function proofCases(open: () => Shop): void {
       await kind.run(shop.job, WAITS)
     })
     const key = await keyOf(shop)
-    expect(await shop.once.admin.erase({ scope: shop.job.scope }, ACT)).toMatchObject({ operations: 1 })
+    expect(await shop.once.admin.erase(shop.name, ACT)).toMatchObject({ operations: 1 })
     await shop.once.admin.resolve(key, found('first'), ACT)
     expect(await listed(shop)).toEqual(calls)
   })
