@@ -191,7 +191,8 @@ function verdictOf({ proof, key, effect, operation }: Conditions): Verdict {
 function namesOtherCall(facts: EffectFacts, proof: EffectProof): boolean {
   const { state, delivery, attempts, requestHash, idHash = null } = facts
   if (state !== 'done' || proof.state !== 'done' || delivery === 'at-least-once') return false
-  return attempts > 1 && (requestHash === '' || areOfOtherTexts(idHash, idHashOf(proof)))
+  const mayHaveOtherId = proof.mayHaveOtherId === true || areOfOtherTexts(idHash, idHashOf(proof))
+  return attempts > 1 && (requestHash === '' || mayHaveOtherId)
 }
 
 function effectCondition(facts: EffectFacts, attempt: number | undefined): Conditions['effect'] {

@@ -319,6 +319,8 @@ export type EffectReference =
 export interface FoundEffect {
   /** Another effect has the provider key by which this one was found. */
   readonly isShared?: boolean
+  /** @internal Its call was attempted more than once. */
+  readonly isRepeated?: boolean
   readonly id: string
   readonly name: string
   readonly requestHash: string
@@ -355,6 +357,8 @@ export type EffectProof =
       readonly resultVersion: number
       /** @internal Comes with the encrypted result of a call (./call-hashes.ts). */
       readonly idHash?: number | null | undefined
+      /** @internal The stored result has another id, or its sender cannot read that result. */
+      readonly mayHaveOtherId?: boolean
     }
   /**
    * Proven that nothing happened: the effect may be attempted again, with the same key. It becomes `intended`, with

@@ -69,8 +69,10 @@ export class MemoryJobOperator implements Unaccounted {
 
   async effect(reference: EffectReference): Promise<FoundEffect | undefined> {
     const found = this.#effect(reference)
+    if (found === undefined) return undefined
     const shared = this.#isShared(reference) && { isShared: true }
-    return found && { id: found.job.id, name: found.step.name, requestHash: found.effect.requestHash, ...shared }
+    const repeated = found.effect.attempts > 1 && { isRepeated: true }
+    return { id: found.job.id, name: found.step.name, requestHash: found.effect.requestHash, ...shared, ...repeated }
   }
 
   async resolveEffect(reference: EffectReference, proof: EffectProof, act: ProofAct): Promise<ResolveAnswer> {

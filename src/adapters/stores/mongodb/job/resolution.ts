@@ -71,7 +71,8 @@ export class MongoResolution {
       'id' in named
         ? { ...stepKey(named.id, named.name), effect: { $exists: true } }
         : { $or: [{ 'effect.providerKey': named.providerKey }, { 'effect.formerKeys': named.providerKey }] }
-    const projection = { _id: 0, id: '$operation', name: 1, requestHash: '$effect.requestHash' }
+    const isRepeated = { $cond: [{ $gt: ['$effect.attempts', 1] }, true, '$$REMOVE'] }
+    const projection = { _id: 0, id: '$operation', name: 1, requestHash: '$effect.requestHash', isRepeated }
     const [first, second] = await this.#database.run('finding an effect', () =>
       this.#database.collection(STEPS).find<FoundEffect>(filter, { projection, limit: 2 }).toArray(),
     )

@@ -74,6 +74,7 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
         name: effect.name,
         requestHash: effect.requestHash,
         ...(effect.isShared && { isShared: true }),
+        ...(effect.attempts > 1 && { isRepeated: true }),
       }
     )
   }
