@@ -1,4 +1,7 @@
-/** Prints a line for each tenth of the test files. Vitest's `minimal` reporter adds the failures and the summary. */
+/**
+ * Prints a line for each tenth of the test files, and one for each failure, so that a long run shows it early. Vitest's `minimal`
+ * reporter adds the details and the summary.
+ */
 import type { Reporter, TestModule, TestSpecification } from 'vitest/node'
 
 const LINES = 10
@@ -16,10 +19,14 @@ export class ProgressReporter implements Reporter {
     this.#startedAt = performance.now()
   }
 
-  onTestModuleEnd({ children }: TestModule): void {
+  onTestModuleEnd({ children, relativeModuleId }: TestModule): void {
     this.#done += 1
     this.#passed += [...children.allTests('passed')].length
-    this.#failed += [...children.allTests('failed')].length
+    for (const test of children.allTests('failed')) {
+      this.#failed += 1
+      const [cause] = test.result().errors?.[0]?.message.split('\n') ?? []
+      process.stdout.write(`failed: ${relativeModuleId} > ${test.fullName}: ${cause}\n`)
+    }
     const tenthOf = (done: number): number => Math.floor((done * LINES) / this.#files)
     if (tenthOf(this.#done) === tenthOf(this.#done - 1)) return
     const seconds = Math.round((performance.now() - this.#startedAt) / 1_000)
