@@ -369,8 +369,8 @@ export const leasedMutants: readonly Mutant[] = [
       on('I11: without a provider key, a late answer is unaccounted if the result of a later call is stored'),
     ],
     'second-charge-under-one-key': [
-      'attempts > 1 && (requestHash',
-      'attempts > 2 && (requestHash',
+      '|| attempts < 2',
+      '|| attempts < 3',
       'test/domain/effect/own-key.test.ts',
       'only the webhook of the first charge lists a call',
     ],

@@ -60,11 +60,13 @@ describe.each(['PostgreSQL', 'MongoDB'] as const)('on %s', (name) => {
     expect(await admin.resolve(charge, found(null), ACT)).toBe('decided')
     expect(await admin.unaccounted()).toEqual([])
     expect(await admin.resolve(charge, found({ id: 'ch_1' }), ACT)).toBe('unaccounted')
-    expect(await admin.unaccounted()).toMatchObject([{ effect: 'charge', applied: false }])
+    expect(await admin.unaccounted()).toMatchObject([{ effect: 'charge', applied: true }])
   })
 
-  test('a process that cannot decrypt the stored result lists the call', async () => {
+  test('a process that cannot decrypt the stored result lists the call as possible', async () => {
     const { charge, adminWith } = await chargeTwice(today, FIRST_KEY, ROTATED)
-    expect(await adminWith(FIRST_KEY).resolve(charge, found({ id: 'ch_1' }), ACT)).toBe('unaccounted')
+    const admin = adminWith(FIRST_KEY)
+    expect(await admin.resolve(charge, found({ id: 'ch_1' }), ACT)).toBe('unaccounted')
+    expect(await admin.unaccounted()).toMatchObject([{ effect: 'charge', applied: false }])
   })
 })

@@ -95,8 +95,8 @@ export function resolutionOf(facts: EffectFacts, proof: EffectProof, call: Prove
   const key = call.providerKey === facts.providerKey ? 'present' : 'former'
   // Calls with one key are one effect if the provider drops repeats. Otherwise each attempt counts by itself.
   const attempt = key === 'present' && facts.delivery !== 'keyed' ? call.attempt : undefined
-  const isOther = key === 'present' && attempt === undefined && namesOtherCall(facts, proof)
-  const effect = isOther ? 'perhapsByOtherCall' : effectCondition(facts, attempt)
+  const byIds = key === 'present' && attempt === undefined ? conditionByIds(facts, proof) : undefined
+  const effect = byIds ?? effectCondition(facts, attempt)
   const verdict = verdictOf({ proof: proof.state, key, effect, operation: facts.operation })
   if (verdict === 'listApplied' || verdict === 'listPossible') {
     return { verdict, listed: { providerKey: call.providerKey, applied: verdict === 'listApplied' } }
@@ -186,13 +186,14 @@ function verdictOf({ proof, key, effect, operation }: Conditions): Verdict {
 
 /**
  * Two attempts with one key can both take effect: after a wrong "not applied", or if the provider has forgotten the key. Only the
- * ids in their results tell them apart. An erasure removes the stored id, so then a person has to look.
+ * ids in their results tell them apart. Another id makes the call certain, which lists it again if a person has closed it as only
+ * possible. If the stored id is erased or cannot be decrypted, a person has to look.
  */
-function namesOtherCall(facts: EffectFacts, proof: EffectProof): boolean {
+function conditionByIds(facts: EffectFacts, proof: EffectProof): Conditions['effect'] | undefined {
   const { state, delivery, attempts, requestHash, idHash = null } = facts
-  if (state !== 'done' || proof.state !== 'done' || delivery === 'at-least-once') return false
-  const mayHaveOtherId = proof.mayHaveOtherId === true || areOfOtherTexts(idHash, idHashOf(proof))
-  return attempts > 1 && (requestHash === '' || mayHaveOtherId)
+  if (state !== 'done' || proof.state !== 'done' || delivery === 'at-least-once' || attempts < 2) return undefined
+  if (proof.storedId === 'other' || areOfOtherTexts(idHash, idHashOf(proof))) return 'doneByOtherCall'
+  return proof.storedId === 'unreadable' || requestHash === '' ? 'perhapsByOtherCall' : undefined
 }
 
 function effectCondition(facts: EffectFacts, attempt: number | undefined): Conditions['effect'] {

@@ -357,8 +357,8 @@ export type EffectProof =
       readonly resultVersion: number
       /** @internal Comes with the encrypted result of a call (./call-hashes.ts). */
       readonly idHash?: number | null | undefined
-      /** @internal The stored result has another id, or its sender cannot read that result. */
-      readonly mayHaveOtherId?: boolean
+      /** @internal What the sender found when it compared this result's id with the stored one. */
+      readonly storedId?: 'other' | 'unreadable'
     }
   /**
    * Proven that nothing happened: the effect may be attempted again, with the same key. It becomes `intended`, with

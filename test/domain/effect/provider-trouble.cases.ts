@@ -122,8 +122,22 @@ function proofCases(open: () => Shop): void {
     },
   )
 
+  test('I11: with another id lists a call again that was closed as only possible, but only once', async () => {
+    const shop = open()
+    const call: Call = (_, { attempt }) => (attempt === 1 ? answer(503) : 'second')
+    const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 3_600_000 }))
+    await expect(kind.run(shop.job)).rejects.toBeDefined()
+    await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+    await kind.run(shop.job)
+    for (const calls of [[true], []]) {
+      expect(await shop.once.admin.accountFor(await keyOf(shop), ACT)).toBe('accounted')
+      await prove(shop)
+      expect(await listed(shop)).toEqual(calls)
+    }
+  })
+
   test.for([
-    ['at-most-once', 2, [false]],
+    ['at-most-once', 2, [true]],
     ['at-most-once', 1, []],
     ['at-least-once', 2, []],
   ] as const)('I11: with another id than its %s call got at attempt %i lists %j', async ([delivery, last, calls]) => {

@@ -17,7 +17,7 @@ import { knownRings } from '../../job/known-rings.ts'
 import { finisherOf } from '../../operation/caller.ts'
 import type { Engine } from '../../operation/engine.ts'
 import type { EncodedOutcome } from '../../operation/outcome.ts'
-import { mayHaveOtherId } from './other-id.ts'
+import { compareIds } from './other-id.ts'
 
 export async function proofFromOutside<Tx>(
   engine: Engine<Tx>,
@@ -28,8 +28,8 @@ export async function proofFromOutside<Tx>(
   if (effect === undefined || proof.state === 'notApplied') return proof
   const { id, name, requestHash } = effect
   const ring = ringOf(engine, requestHash, stepPlace('hash', id, name))
-  const isOther = await mayHaveOtherId(engine.store.jobs, effect, proof.result, ring)
-  return { ...proof, ...(ring && encryptedAnswer(proof, id, name, ring)), ...(isOther && { mayHaveOtherId: true }) }
+  const storedId = await compareIds(engine.store.jobs, effect, proof.result, ring)
+  return { ...proof, ...(ring && encryptedAnswer(proof, id, name, ring)), ...(storedId && { storedId }) }
 }
 
 export async function outcomeFromOutside<Tx>(

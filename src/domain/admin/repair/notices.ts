@@ -36,10 +36,10 @@ export const REFUSED: Readonly<
   changed: CHANGED,
   decided: `It already has a result. If that was resolved by mistake, see \`${CLI} undo --help\`.`,
   notFound: `There is no unfinished operation or call with this id and name. ${LIST}`,
-  unaccounted: `The operation already has another result, which stays. Refund or accept this call, then run ${command('account PROVIDER_KEY')}.`,
+  unaccounted: `The operation already has a result, which stays. Look this call up at the provider. If it came in addition to that result, refund or accept it. Then run ${command('account PROVIDER_KEY')}.`,
 }
 
-export const EXTRA_CALL: string = `once.admin.resolve got the proof of an additional call, such as a second charge. \`${CLI} list\` shows its key. ${REFUSED.unaccounted}`
+export const EXTRA_CALL: string = `once.admin.resolve got the proof of what may be an additional call, such as a second charge. \`${CLI} list\` shows its key. ${REFUSED.unaccounted}`
 export const NOT_LISTED: string = `No call with this provider key or of this operation waits to be accounted for. ${LIST}`
 export const CHANGE_ACCEPTED =
   'The new code gets the results of the former requests, even if its amounts differ. An undo does not take that back.'

@@ -13,22 +13,22 @@ import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, opens } from '../../../encryption/text.ts'
 import { stepPlace } from '../../job/encrypted.ts'
 
-/** Also true if this process cannot decrypt the stored result, because then a person has to look. */
-export async function mayHaveOtherId<Tx>(
+/** @returns undefined if the ids are equal, if a result has none, or if there was only one attempt. */
+export async function compareIds<Tx>(
   jobs: JobStore<Tx>,
   { id, name, isRepeated }: FoundEffect,
   provenResult: string | null,
   ring: KeyRing | undefined,
-): Promise<boolean> {
+): Promise<'other' | 'unreadable' | undefined> {
   const provenId = isRepeated === true ? idIn(provenResult) : undefined
-  if (provenId === undefined) return false
+  if (provenId === undefined) return undefined
   const step = (await jobs.steps(id)).find((one) => one.name === name)
-  if (step?.state !== 'done' || step.result === null) return false
+  if (step?.state !== 'done' || step.result === null) return undefined
   const place = stepPlace('result', id, name)
   const isPlain = !isEncryptedResult(step.resultVersion)
-  if (!isPlain && (ring === undefined || !opens(step.result, place, ring))) return true
+  if (!isPlain && (ring === undefined || !opens(step.result, place, ring))) return 'unreadable'
   const storedId = idIn(isPlain ? step.result : decryptText(step.result, place, ring))
-  return storedId !== undefined && storedId !== provenId
+  return storedId === undefined || storedId === provenId ? undefined : 'other'
 }
 
 function idIn(result: string | null): string | undefined {
