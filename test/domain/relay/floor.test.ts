@@ -191,11 +191,20 @@ test('a wrapper that passes on neither floor nor era loses no row', async () => 
 test('SC28, I8: followers that return from below the floor are published before later rows of their key', async () => {
   const { broker, bodies } = await sink(['order'])
   const { outbox } = bench.store
-  let highest = 0
+  const floors: number[] = []
+  let readsBeforeReturn = -1
   const watched = overlaid(outbox, {
     read(...given) {
-      highest = Math.max(highest, given[5] ?? 0)
+      floors.push(given[5] ?? 0)
       return outbox.read(...given)
+    },
+    settleAndRead(...given) {
+      floors.push(given[4].floor ?? 0)
+      return outbox.settleAndRead(...given)
+    },
+    settleParked(...given) {
+      readsBeforeReturn = floors.length
+      return outbox.settleParked(...given)
     },
   })
   await bench.relay({ broker, strictOrder: true }, watched)
@@ -205,11 +214,13 @@ test('SC28, I8: followers that return from below the floor are published before 
   await until('the floor is above them', async () => {
     await bench.pool.query(`select setval('${SEQUENCE}', nextval('${SEQUENCE}') + ${RISE_MIN})`)
     await commit()
-    return highest > follower
+    return floors.some((floor) => floor > follower)
   })
   broker.queue('late', { topics: ['late'] })
   await until('the follower has returned', async () => (await bench.parked()) === 0)
   await bench.commit({ topic: 'order', orderingKey: 'a', payload: 'second' })
   await until('the last one has arrived', () => bodies().includes('"second"'))
   expect(bodies().filter((body) => body !== '0')).toEqual(['"first order"', '"second"'])
+  // The order alone can be luck: a read while the parked row is on its way lowers the floor too.
+  expect(floors[readsBeforeReturn]).toBe(0)
 })
