@@ -23,18 +23,29 @@ afterAll(async () => {
   await setup.close()
 })
 
+/** The steps of a run that succeeded with one call. A run that misses a time limit has statements that other runs never send. */
+async function plainTrace(pipeline: boolean): Promise<readonly string[]> {
+  let steps: readonly string[] = []
+  await eventually('a run without a time-out', async () => {
+    const child = await startJobChild(setup, { PIPELINE: pipeline ? '1' : '0' })
+    const charge: Charge = { reference: randomUUID(), delivery: 'keyed' }
+    const { replayed } = await child.ask({ act: 'run', charge })
+    const { value } = await child.ask({ act: 'trace', charge })
+    await child.stop()
+    steps = (value as readonly { readonly step: string }[]).map(({ step }) => step)
+    return replayed === false && steps.filter((step) => step.startsWith('http.')).length === 1
+  })
+  return steps
+}
+
 describe.each([
   ['pipelined', { pipeline: true }],
   ['stock', { pipeline: false }],
 ])('%s pool', (_pool, config) => {
   test('SC8, SC48, B47, I1: the answer of any statement is lost: one outcome, and each step is done once', async () => {
-    const child = await startJobChild(setup, { PIPELINE: config.pipeline ? '1' : '0' })
-    const traced: Charge = { reference: randomUUID(), delivery: 'keyed' }
-    await child.ask({ act: 'run', charge: traced })
-    const { value } = await child.ask({ act: 'trace', charge: traced })
-    await child.stop()
+    const steps = await plainTrace(config.pipeline)
     // A step is named by all the statements of ours in it; the last of them is the last to be answered.
-    const names = (value as readonly { readonly step: string }[]).flatMap(({ step }) => step.split('+').at(-1) ?? [])
+    const names = steps.flatMap((step) => step.split('+').at(-1) ?? [])
     // Only a slow run renews its lease, so the runs below may never send that statement.
     const statements = [...new Set(names)].filter((name) => /^(job|operation|step)\.(?!renew)/.test(name))
     expect(statements.length).toBeGreaterThanOrEqual(4)
@@ -66,6 +77,7 @@ describe.each([
       }).catch((cause: unknown) => {
         throw new Error(`${statement}: ${String(told)}`, { cause })
       })
+      expect(fault.count, `connections that sent ${statement}`).toBeGreaterThan(0)
       await fault.met
       expect(setup.provider.count(charge.reference), statement).toBe(1)
       expect(await setup.booked(charge.reference), statement).toHaveLength(1)
