@@ -209,7 +209,7 @@ if (mongo?.sharedMongo !== undefined) {
     ...sized([], [], [['two shards', mongo.sharedShards, 50] as const]),
   ] as const)(
     'T7: nothing is left in any collection of MongoDB, on %s',
-    { timeout: 3_600_000 },
+    { timeout: 1_200_000 },
     async ([, url, runs]) => {
       const { db } = await mongo.freshDatabase(url)
       const { mongodb } = await import('../../../src/adapters/stores/mongodb/index.ts')

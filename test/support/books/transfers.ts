@@ -2,9 +2,7 @@
  * Customers who pay outside of the job, and the webhook that signals each payment. It refunds by the signal's answer alone, and the
  * handler by the value alone. So the books balance only if both learn the same winner.
  */
-import { sqlState } from '../../../src/adapters/stores/postgres/connection/classify.ts'
 import { isOnceError } from '../../../src/index.ts'
-import { hasReason } from '../../../src/shared/error-reason.ts'
 import type { Order } from './order.ts'
 import type { Applied } from './provider.ts'
 import type { Shop } from './shop.ts'
@@ -13,7 +11,6 @@ import { LONG_MS, type World } from './world.ts'
 const MOMENTS = ['round 0', 'call 1', 'round 1', 'round 2', 'round 2', 'round 3', 'round 4', 'round 4', 'never']
 const STORED = ['delivered', 'early', 'repeated']
 const TOO_LATE = ['timedOut', 'ended', 'other']
-const SERIALIZATION_FAILURE = '40001'
 
 /** Pays if the order's moment has come. Then it signals all payments so far, as a provider that repeats itself under new ids. */
 export async function transfer(world: World, shop: Shop, order: Order, moment: string): Promise<void> {
@@ -52,13 +49,6 @@ async function signal({ once, kinds }: Shop, { order, id }: Applied): Promise<st
     if (error === failure) return 'rolled back'
     // A slow worker can hold the job for longer than a signal waits. The next visit sends it again.
     if (isOnceError(error, 'OPERATION_IN_PROGRESS')) return 'busy'
-    if (hasLostConflicts(error)) return 'busy'
     throw error
   }
-}
-
-/** Under SERIALIZABLE, other transactions can roll back each attempt of the sender. Nothing is stored then. */
-function hasLostConflicts(error: unknown): boolean {
-  if (!isOnceError(error, 'STORE_UNAVAILABLE')) return false
-  return hasReason(error, 'conflict') || sqlState(error.cause) === SERIALIZATION_FAILURE
 }
