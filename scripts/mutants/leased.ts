@@ -374,6 +374,12 @@ export const leasedMutants: readonly Mutant[] = [
       'test/domain/effect/own-key.test.ts',
       'only the webhook of the first charge lists a call',
     ],
+    'further-charge-after-account': [
+      ' || hasNewId',
+      '',
+      'test/domain/effect/provider-trouble.test.ts',
+      'is listed again by a further charge',
+    ],
     'late-answer-in-a-new-life': [
       ' && isSameLife(facts, call)',
       '',

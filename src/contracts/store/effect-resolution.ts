@@ -8,7 +8,7 @@
  */
 
 import type { ProofAct } from './act.ts'
-import { areOfOtherTexts, idHashOf } from './call-hashes.ts'
+import { areOfOtherTexts, idHashOf, NO_TEXT } from './call-hashes.ts'
 import {
   type CallFinding,
   type EffectCall,
@@ -88,6 +88,8 @@ export interface Resolution {
   readonly verdict: Verdict
   /** The call to list as unaccounted. With `store` it is a later call that may have been applied as well. */
   readonly listed?: { readonly providerKey: string; readonly applied: boolean }
+  /** The hash of the id in the proof that lists the call. The step keeps it, so that a repeated webhook differs from a further charge. */
+  readonly extraHash?: number | undefined
 }
 
 export function resolutionOf(facts: EffectFacts, proof: EffectProof, call: ProvenCall): Resolution {
@@ -99,13 +101,38 @@ export function resolutionOf(facts: EffectFacts, proof: EffectProof, call: Prove
   const effect = byIds ?? effectCondition(facts, attempt)
   const verdict = verdictOf({ proof: proof.state, key, effect, operation: facts.operation })
   if (verdict === 'listApplied' || verdict === 'listPossible') {
-    return { verdict, listed: { providerKey: call.providerKey, applied: verdict === 'listApplied' } }
+    const listed = { providerKey: call.providerKey, applied: verdict === 'listApplied' }
+    return { verdict, listed, extraHash: extraHashOf(facts, proof) }
   }
   const hasLaterCall = key === 'former' ? !facts.unused : attempt !== undefined && facts.attempts > attempt
   if (verdict === 'store' && hasLaterCall && isInDoubt(facts.state, facts.looks)) {
     return { verdict, listed: { providerKey: facts.providerKey, applied: false } }
   }
   return { verdict }
+}
+
+function extraHashOf(facts: EffectFacts, proof: EffectProof): number | undefined {
+  const hash = proof.state === 'done' && !ignoresIds(facts) ? idHashOf(proof) : null
+  return hash === null || hash === NO_TEXT ? undefined : hash
+}
+
+/** One attempt cannot take effect twice, and an `at-least-once` call may. */
+function ignoresIds({ delivery, attempts }: EffectFacts): boolean {
+  return delivery === 'at-least-once' || attempts < 2
+}
+
+/**
+ * The entry that a proof puts on the list; undefined if the proof says nothing new. A closed entry begins anew, because the person has
+ * dealt with what it said. PostgreSQL has the same rule in effect_list.
+ */
+export function entryAfter<At>(
+  known: { readonly applied: boolean; readonly foundAt: At; readonly isOpen: boolean } | undefined,
+  { applied, hasNewId }: { readonly applied: boolean; readonly hasNewId: boolean },
+  now: At,
+): { readonly applied: boolean; readonly foundAt: At } | undefined {
+  const isNews = known === undefined || hasNewId || (applied && !known.applied)
+  if (!isNews) return undefined
+  return known?.isOpen ? { applied: applied || known.applied, foundAt: known.foundAt } : { applied, foundAt: now }
 }
 
 function resolutionOfFinding(facts: EffectFacts, { finding, providerKey, attempt }: ProvenCall): Resolution {
@@ -190,8 +217,8 @@ function verdictOf({ proof, key, effect, operation }: Conditions): Verdict {
  * possible. If the stored id is erased or cannot be decrypted, a person has to look.
  */
 function conditionByIds(facts: EffectFacts, proof: EffectProof): Conditions['effect'] | undefined {
-  const { state, delivery, attempts, requestHash, idHash = null } = facts
-  if (state !== 'done' || proof.state !== 'done' || delivery === 'at-least-once' || attempts < 2) return undefined
+  const { state, requestHash, idHash = null } = facts
+  if (state !== 'done' || proof.state !== 'done' || ignoresIds(facts)) return undefined
   if (proof.storedId === 'other' || areOfOtherTexts(idHash, idHashOf(proof))) return 'doneByOtherCall'
   return proof.storedId === 'unreadable' || requestHash === '' ? 'perhapsByOtherCall' : undefined
 }

@@ -38,6 +38,8 @@ export interface StepRow extends Omit<NewStep, 'effect'> {
   readonly fence: bigint
   readonly effect?: EffectRow | undefined
   readonly verdict?: Verdict | undefined
+  /** The hashes of the ids whose proofs have listed the call. */
+  readonly extraHashes?: readonly number[] | undefined
 }
 
 /** An effect's first attempt is counted with its intent. */
@@ -144,8 +146,15 @@ export function provenStepRow(
   }
 }
 
+/** The step after a proof has listed its call; undefined unless the proof has a new id. */
+export function listedStepRow(step: StepRow, extraHash: number | undefined): StepRow | undefined {
+  const { extraHashes = [] } = step
+  if (extraHash === undefined || extraHashes.includes(extraHash)) return undefined
+  return { ...step, extraHashes: [...extraHashes, extraHash] }
+}
+
 export function stepRecordOf(row: StepRow, nowMs: number): StepRecord {
-  const { effect, verdict, idHash: _idHash, ...step } = row
+  const { effect, verdict, idHash: _idHash, extraHashes: _extraHashes, ...step } = row
   if (effect === undefined) return step
   const { formerKeys: _formerKeys, answeredAttempt: _answeredAttempt, referenceHash: _hash, ...known } = effect
   const { firstAttemptAtMs, lastAttemptAtMs, unknownSinceMs, unused, ...visible } = known

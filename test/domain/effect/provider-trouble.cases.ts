@@ -18,6 +18,7 @@ const prove = async (shop: Shop) => await shop.once.admin.resolve(await keyOf(sh
 export function providerTroubleCases(open: () => Shop): void {
   describe('an outage', () => outageCases(open))
   describe('a proof', () => proofCases(open))
+  describe('a call that a person has accounted for', () => accountedCases(open))
   describe('a cancel', () => cancelCases(open))
 }
 
@@ -180,6 +181,53 @@ function proofCases(open: () => Shop): void {
     const kind = shop.define(shop.order(undefined, { call, classify }), SOON)
     await expect(kind.run(shop.job)).rejects.toBeDefined()
     await expect(kind.run(shop.job, WAITS)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  })
+}
+
+function accountedCases(open: () => Shop): void {
+  async function afterThreeAttempts() {
+    const shop = open()
+    const call: Call = (_, { attempt }) => (attempt < 3 ? answer(503) : 'stored')
+    const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 0 }), SOON)
+    for (let n = 0; n < 2; n++) {
+      await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
+      await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+    }
+    await kind.run(shop.job, WAITS)
+    const key = await keyOf(shop)
+    /** Delivers the webhooks of these charges, and accounts for what they have listed. */
+    async function listedBy(...ids: string[]): Promise<boolean[]> {
+      for (const id of ids) await shop.once.admin.resolve(key, found(id), ACT)
+      const calls = await listed(shop)
+      await shop.once.admin.accountFor(key, ACT)
+      return calls
+    }
+    return { shop, listedBy }
+  }
+
+  test('I11: is listed again by a further charge, but not by a repeated webhook', async () => {
+    const { listedBy } = await afterThreeAttempts()
+    expect(await listedBy('first')).toEqual([true])
+    expect(await listedBy('first', 'stored')).toEqual([])
+    expect(await listedBy('second')).toEqual([true])
+    expect(await listedBy('first', 'second', 'stored')).toEqual([])
+  })
+
+  test('I11: has one event for each charge that came while it was listed', async () => {
+    const { shop, listedBy } = await afterThreeAttempts()
+    expect(await listedBy('first', 'second', 'first')).toEqual([true])
+    const events = await shop.once.admin.history(shop.name)
+    expect(events.filter(({ event }) => event === 'unaccounted')).toHaveLength(2)
+    expect(await listedBy('first', 'second')).toEqual([])
+  })
+
+  test('I11, T7: forgets the ids in an erasure, and each of them then lists it once as possible', async () => {
+    const { shop, listedBy } = await afterThreeAttempts()
+    expect(await listedBy('first')).toEqual([true])
+    expect(await shop.once.admin.erase(shop.name, ACT)).toMatchObject({ operations: 1 })
+    for (const id of ['stored', 'first', 'second']) {
+      expect([await listedBy(id), await listedBy(id)]).toEqual([[false], []])
+    }
   })
 }
 

@@ -35,7 +35,13 @@ import {
 import { keyInPayload } from '../../../src/contracts/store/job-key.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation.ts'
 import type { OverdueKind } from '../../../src/contracts/store/overdue.ts'
-import { type EffectRow, provenStepRow, type StepRow, unknownEffectsOf } from '../../../src/contracts/store/step-row.ts'
+import {
+  type EffectRow,
+  listedStepRow,
+  provenStepRow,
+  type StepRow,
+  unknownEffectsOf,
+} from '../../../src/contracts/store/step-row.ts'
 import type { Unaccounted } from '../../../src/contracts/store/unaccounted.ts'
 import { hasChanged, isStale } from './evidence.ts'
 import { withStep } from './job-steps.ts'
@@ -128,9 +134,9 @@ export class MemoryJobOperator implements Unaccounted {
   }
 
   #resolve({ job, step, effect, facts }: Located, proof: EffectProof, call: ProvenCall, act: ProofAct): ResolveAnswer {
-    const { verdict, listed } = resolutionOf(facts, proof, call)
+    const { verdict, ...listing } = resolutionOf(facts, proof, call)
     if (verdict === 'busy') return verdict
-    const answer = listed === undefined ? 'decided' : this.#note(job, step.name, listed, act)
+    const answer = this.#note(job, step, listing, act)
     if (verdict === 'store') {
       const next = withStep(
         this.#table.records.job(job.id) ?? job,
@@ -151,12 +157,19 @@ export class MemoryJobOperator implements Unaccounted {
   accountFor: Unaccounted['accountFor'] = async (providerKey, act) =>
     isStale(this.table.records, act) ? 'busy' : await this.#unaccounted.accountFor(providerKey, act)
 
-  #note(job: JobRow, effect: string, listed: Required<Resolution>['listed'], act: Act): 'unaccounted' | 'decided' {
-    const { id, scope } = job
-    const { isNew, isOpen } = this.#unaccounted.note(lifeOf(job), { id, scope, effect, ...listed })
+  #note(
+    job: JobRow,
+    step: StepRow,
+    { listed, extraHash }: Omit<Resolution, 'verdict'>,
+    act: Act,
+  ): 'unaccounted' | 'decided' {
+    if (listed === undefined) return 'decided'
+    const withNewId = listedStepRow(step, extraHash)
+    const entry = { id: job.id, scope: job.scope, effect: step.name, ...listed }
+    const { isNew, isOpen } = this.#unaccounted.note(lifeOf(job), entry, withNewId !== undefined)
     if (isNew) {
-      this.#table.put(job, 'unaccounted', effect)
-      this.#audit('effect.unaccounted', `${id}/${effect}`, act)
+      this.#table.put(withStep(job, withNewId ?? step), 'unaccounted', step.name)
+      this.#audit('effect.unaccounted', `${job.id}/${step.name}`, act)
     }
     return isOpen ? 'unaccounted' : 'decided'
   }

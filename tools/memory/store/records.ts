@@ -191,7 +191,7 @@ export class MemoryRecords {
     const emptied = { request: 'null', requestHash: '', facts: undefined, referenceHash: null }
     const steps = [...(job?.steps ?? [])].map(([name, { effect, ...step }]): [string, StepRow] => [
       name,
-      { ...step, result: null, idHash: null, effect: effect && { ...effect, ...emptied } },
+      { ...step, result: null, idHash: null, extraHashes: undefined, effect: effect && { ...effect, ...emptied } },
     ])
     const events = (job?.events ?? []).map((one) => (OWN_DETAIL.includes(one.event) ? one : { ...one, detail: null }))
     this.#rows.set(id, {

@@ -5,6 +5,7 @@
  */
 
 import type { Act } from '../../../src/contracts/store/act.ts'
+import { entryAfter } from '../../../src/contracts/store/effect-resolution.ts'
 import { leftEntries } from '../../../src/contracts/store/left-entries.ts'
 import type { LeftOperation } from '../../../src/contracts/store/left-steps.ts'
 import type { LeftCause, Unaccounted, UnaccountedEffect } from '../../../src/contracts/store/unaccounted.ts'
@@ -54,12 +55,17 @@ export class MemoryUnaccounted implements Unaccounted {
     return 'accounted'
   }
 
-  /** Lists a call. `isNew`: it was not listed yet, or it was only possible and is now certain. */
-  note(life: string, row: Omit<UnaccountedEffect, 'ageMs'>): { readonly isNew: boolean; readonly isOpen: boolean } {
+  /** Lists a call. `isNew`: the proof has said something new. */
+  note(
+    life: string,
+    row: Omit<UnaccountedEffect, 'ageMs'>,
+    hasNewId = false,
+  ): { readonly isNew: boolean; readonly isOpen: boolean } {
     const name = nameOf(life, row)
     const known = this.#rows.get(name)
-    if (known !== undefined && (known.applied || !row.applied)) return { isNew: false, isOpen: known.isOpen }
-    this.#rows.set(name, { ...row, foundAtMs: known?.foundAtMs ?? this.#now(), isOpen: true })
+    const entry = entryAfter(known && { ...known, foundAt: known.foundAtMs }, { ...row, hasNewId }, this.#now())
+    if (entry === undefined) return { isNew: false, isOpen: known?.isOpen === true }
+    this.#rows.set(name, { ...row, applied: entry.applied, foundAtMs: entry.foundAt, isOpen: true })
     return { isNew: true, isOpen: true }
   }
 

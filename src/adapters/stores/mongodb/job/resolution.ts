@@ -25,7 +25,7 @@ import {
   type ResolveAnswer,
   type StepRecord,
 } from '../../../../contracts/store/job.ts'
-import { type EffectRow, provenStepRow, type StepRow } from '../../../../contracts/store/step-row.ts'
+import { type EffectRow, listedStepRow, provenStepRow, type StepRow } from '../../../../contracts/store/step-row.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
@@ -128,9 +128,9 @@ export class MongoResolution {
 
   async #resolve(located: Located, proof: EffectProof, call: ProvenCall, act: ProofAct): Promise<ResolveAnswer> {
     const { session, found, job, document, step, effect, facts } = located
-    const { verdict, listed } = resolutionOf(facts, proof, call)
+    const { verdict, ...listing } = resolutionOf(facts, proof, call)
     if (verdict === 'busy') return verdict
-    const answer = listed === undefined ? 'decided' : await this.#list(located, listed, act)
+    const answer = await this.#list(located, listing, act)
     if (verdict === 'store' && isUnfinished(found)) {
       await this.#store(located, provenStepRow(step, effect, facts, proof, call, act))
       const free = found.state === 'parked' ? {} : { ...dueNow(), ...dueIn(act.delayMs ?? 0) }
@@ -151,10 +151,17 @@ export class MongoResolution {
     return 'resolved'
   }
 
-  async #list(located: Located, listed: Required<Resolution>['listed'], act: Act): Promise<'unaccounted' | 'decided'> {
+  async #list(
+    located: Located,
+    { listed, extraHash }: Omit<Resolution, 'verdict'>,
+    act: Act,
+  ): Promise<'unaccounted' | 'decided'> {
+    if (listed === undefined) return 'decided'
     const { session, found, job, step } = located
+    const withNewId = listedStepRow(step, extraHash)
+    if (withNewId !== undefined) await this.#store(located, withNewId)
     const entry = { operation: found._id, scope: found.scope, life: job.life, effect: step.name, ...listed }
-    const { isNew, isOpen } = await this.#unaccounted.note(session, entry, found.now)
+    const { isNew, isOpen } = await this.#unaccounted.note(session, entry, found.now, withNewId !== undefined)
     if (isNew) {
       await this.#records.updateIn(session, found._id, happened('unaccounted', step.name))
       await this.#audit(located, 'effect.unaccounted', act, listed)

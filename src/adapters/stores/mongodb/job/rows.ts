@@ -87,6 +87,7 @@ export function stepDocumentOf(operation: string, row: StepRow): StepDocument {
     format: STEP_FORMAT,
     ...step,
     ...(row.verdict && { verdict: row.verdict }),
+    ...(row.extraHashes && { extraHashes: row.extraHashes }),
   }
   if (row.effect === undefined) return document
   const { firstAttemptAtMs, lastAttemptAtMs, unknownSinceMs, ...effect } = row.effect
@@ -120,5 +121,5 @@ export function stepRowOf(document: StepDocument): StepRow {
     lastAttemptAtMs: lastAttemptAt.getTime(),
     unknownSinceMs: unknownSince?.getTime() ?? null,
   }
-  return { ...step, idHash: document.idHash, effect: { ...effect, ...instants } }
+  return { ...step, idHash: document.idHash, extraHashes: document.extraHashes, effect: { ...effect, ...instants } }
 }

@@ -5,6 +5,7 @@
  */
 
 import type { PartAct } from '../../../../contracts/store/act.ts'
+import { entryAfter } from '../../../../contracts/store/effect-resolution.ts'
 import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
@@ -56,18 +57,21 @@ export class MongoUnaccounted {
     })
   }
 
-  /** Lists a call. `isNew`: it was not listed yet, or it was only possible and is now certain. */
+  /** Lists a call. `isNew`: the proof has said something new. */
   async note(
     session: MongoSession,
     call: Call & Pick<UnaccountedDocument, 'operation' | 'scope' | 'applied'>,
     now: Date,
+    hasNewId: boolean,
   ): Promise<{ readonly isNew: boolean; readonly isOpen: boolean }> {
     const list = this.#database.collection(UNACCOUNTED)
     const _id = idOf(call)
     const known = await list.findOne({ _id }, { session })
-    if (known !== null && (known.applied || !call.applied)) return { isNew: false, isOpen: known.accountedAt === null }
+    const isOpen = known?.accountedAt === null
+    const entry = entryAfter(known === null ? undefined : { ...known, isOpen }, { ...call, hasNewId }, now)
+    if (entry === undefined) return { isNew: false, isOpen }
     const { life: _life, ...fields } = call
-    const document = { _id, format: UNACCOUNTED_FORMAT, ...fields, foundAt: known?.foundAt ?? now, accountedAt: null }
+    const document = { _id, format: UNACCOUNTED_FORMAT, ...fields, ...entry, accountedAt: null }
     await list.replaceOne({ _id }, document, { session, upsert: true })
     return { isNew: true, isOpen: true }
   }

@@ -168,7 +168,7 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
       const call = effect && callOf(effect)
       if (effect === undefined || call === undefined) return 'notFound'
       if (effect.isShared) return 'ambiguous'
-      const { verdict, listed } = resolutionOf(effect, proof, call)
+      const { verdict, listed, extraHash } = resolutionOf(effect, proof, call)
       const isProviders = proof.state === 'done' && 'providerKey' in reference
       if (verdict === 'decided' && isProviders && !effect.isFinal && checked !== effect.operation + effect.seen) {
         const keep = this.#sql.effectKeepProof({ ...effect, ...proof, idHash: idHashOf(proof), actor, reason })
@@ -190,6 +190,7 @@ export class PostgresJobOperator implements Unaccounted, Overdue {
         proof: proof.state,
         listedKey: listed?.providerKey ?? null,
         listedApplied: listed?.applied ?? null,
+        extraHash: extraHash ?? null,
         actor,
         reason,
       })

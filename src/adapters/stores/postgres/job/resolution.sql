@@ -58,7 +58,8 @@ with locked_job as materialized (
     and :seen::text = row(extract(epoch from (step).created_at), (step).state, (step).result_version, (step).provider_key,
       (step).first_attempt_at is null, (step).looks, (step).attempts, (step).answered_attempt, (step).evidence)::text
 ), listed as materialized (
-  select :schema.effect_unaccounted(job, step, :listedKey::text, :listedApplied::boolean, :actor::text, :reason::text) as answer
+  select :schema.effect_list(
+    job, step, :listedKey::text, :listedApplied::boolean, :extraHash::bigint, :actor::text, :reason::text) as answer
   from unchanged
   where :listedKey::text is not null
 ), unlisted as (

@@ -74,7 +74,7 @@ const EMPTIED_STEP = {
   },
 }
 
-const WITHOUT_HASHES = { $unset: ['idHash', 'effect.referenceHash'] }
+const WITHOUT_HASHES = { $unset: ['idHash', 'extraHashes', 'effect.referenceHash'] }
 
 export async function eraseOperations(
   database: MongoDatabase,
