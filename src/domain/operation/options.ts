@@ -29,7 +29,10 @@ export interface TransactionOptions extends LateRepeatOptions {
    * 30_000; 100 to 3_600_000.
    */
   readonly timeoutMs?: number | undefined
-  /** Attempts after deadlocks, serialization failures and lost connections. Default 3; 1 to 10. */
+  /**
+   * Attempts after deadlocks, serialization failures and lost connections. Unless you set it, deadlocks and serialization failures
+   * get 10 attempts. Default 3; 1 to 10.
+   */
   readonly attemptsMax?: number | undefined
   /** How long the outcome is kept and the key stays in use, milliseconds. Default 30 days; 1 to 10 years. */
   readonly retentionMs?: number | undefined

@@ -36,6 +36,8 @@ const VERIFY_MS = 10_000
 const SETTLE_MS = 2_000
 const POLL = { minMs: 50, maxMs: 500 }
 const RETRY = { minMs: 5, maxMs: 250 }
+/** In a rush, SERIALIZABLE can roll back several tries in a row, also for unrelated rows. Ten tries outlast about half a second. */
+const CONFLICTS_MAX = 10
 /** Tries that end because the store changed its mind (record gone, owner gone) before we call it busy. */
 const TURNS_MAX = 10
 /** Further looks for a record that the store has reported, but that its reads do not show yet. */
@@ -54,6 +56,8 @@ export interface TransactionSettings extends AttemptOptions, ExpirySettings {
   readonly whenInProgress: 'reject' | 'wait'
   readonly waitMs: number
   readonly attemptsMax: number
+  /** Replaces `attemptsMax` after a conflict. */
+  readonly conflictsMax?: number | undefined
   readonly signal: AbortSignal | undefined
 }
 
@@ -275,12 +279,13 @@ class Transaction<Tx, W> {
   }
 
   async #afterConflict(error: unknown): Promise<undefined> {
-    const { attemptsMax, timeoutMs, signal } = this.#settings
+    const { attemptsMax, conflictsMax = attemptsMax, timeoutMs, signal } = this.#settings
     this.#contention ??= new Contention(this.#engine, timeoutMs)
     // With one attempt the work must never run again, as the middleware of a route.
     if (attemptsMax > 1 && (await this.#contention.waitOut(error, signal))) return undefined
     this.#tries += 1
-    if (this.#tries >= this.#settings.attemptsMax) {
+    // A call that has waited out conflicts has used up its time limit already.
+    if (this.#tries >= (this.#contention.waits > 0 ? attemptsMax : conflictsMax)) {
       const message = `The transaction was rolled back by conflicts or lost connections ${this.#tries} times`
       raise(error ?? withReason('conflict', new OnceError('STORE_UNAVAILABLE', message, AFTER_CONFLICT)))
     }
@@ -346,6 +351,7 @@ function readOptions(options: TransactionOptions): TransactionSettings {
     isolation: read.isolation(options.isolation),
     timeoutMs: read.timeoutMs(options.timeoutMs),
     attemptsMax: read.attemptsMax(options.attemptsMax),
+    conflictsMax: options.attemptsMax ?? CONFLICTS_MAX,
     retentionMs: read.retentionMs(options.retentionMs),
     signal: read.signal(options.signal),
     whenExpired: read.whenExpired(options.whenExpired),

@@ -39,6 +39,21 @@ const never = () => new Promise(() => {})
 const clientOf = (tx: pg.PoolClient) =>
   [...clients].find((client) => Reflect.get(client, 'processID') === Reflect.get(tx, 'processID'))
 
+test.each([
+  ['conflicts', undefined, 10, CONFLICT],
+  ['conflicts', 3, 3, CONFLICT],
+  ['lost connections', undefined, 3, DISCONNECT],
+])('after %s, once.transaction with attemptsMax %s gives up at run %i', async (_name, attemptsMax, last, fault) => {
+  let runs = 0
+  const work: Work<pg.PoolClient> = ({ tx }) => {
+    runs += 1
+    return tx.query(fault)
+  }
+  const running = once.transaction({ scope: 'shop', key: randomUUID(), payload: null }, work, { attemptsMax })
+  await expect(running).rejects.toMatchObject({ code: fault === CONFLICT ? '40001' : 'STORE_UNAVAILABLE' })
+  expect(runs).toBe(last)
+})
+
 describe.each(KINDS)('$name', ({ run, retries, hasRecord }) => {
   /** Each run inserts an order, and the first `times` runs then meet the fault. */
   async function meet(fault: Work<pg.PoolClient>, times = 1) {
