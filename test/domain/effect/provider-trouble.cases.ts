@@ -202,7 +202,7 @@ function accountedCases(open: () => Shop): void {
       await shop.once.admin.accountFor(key, ACT)
       return calls
     }
-    return { shop, listedBy }
+    return { shop, key, listedBy }
   }
 
   test('I11: is listed again by a further charge, but not by a repeated webhook', async () => {
@@ -219,6 +219,15 @@ function accountedCases(open: () => Shop): void {
     const events = await shop.once.admin.history(shop.name)
     expect(events.filter(({ event }) => event === 'unaccounted')).toHaveLength(2)
     expect(await listedBy('first', 'second')).toEqual([])
+  })
+
+  test('I11: stays listed if a further charge has come since the version that the person saw', async () => {
+    const { shop, key } = await afterThreeAttempts()
+    await shop.once.admin.resolve(key, found('first'), ACT)
+    const ifVersion = (await stateOf(shop))?.version
+    await shop.once.admin.resolve(key, found('second'), ACT)
+    expect(await shop.once.admin.accountFor(key, { ...ACT, ifVersion })).toBe('changed')
+    expect(await listed(shop)).toEqual([true])
   })
 
   test('I11, T7: forgets the ids in an erasure, and each of them then lists it once as possible', async () => {

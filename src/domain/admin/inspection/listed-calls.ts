@@ -28,7 +28,7 @@ export const LISTED_MAX = 100_000
 
 export const WHY_LISTED: Readonly<Record<LeftCause | 'extra', string>> = {
   extra:
-    'It came in addition to the recorded result, or a proof contradicts that result and may be false. Look up all payments with its key at the provider: there may be more than two, and one may be refunded already. Keep the one that the recorded result names (`show --data`)',
+    'It came in addition to the recorded result, or a proof contradicts that result and may be false. Look up all payments with its key at the provider: there may be more than two, and one may be refunded already. Keep the one that the recorded result names (`show --data`), or after an erasure your own order. Give `account` the version from `show` as `--if-version`, so that it refuses if another one is reported meanwhile',
   cancelled: 'Its operation was cancelled, and no work of op.onRejected compensated it',
   replaced: 'A newer job replaced its job, and nothing compensated it',
   resolved: 'An operator ended its operation as not applied, and nothing compensated it',
