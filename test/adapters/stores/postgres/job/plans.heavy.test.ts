@@ -160,6 +160,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
       ...step,
       ...act,
       ...verdict,
+      extraHash: 1,
       looks: 0,
       answeredAttempt: 1,
       ifVersion: null,
