@@ -79,7 +79,7 @@ test.concurrent('where writers do not wait, conflicts of an operation or a step 
   for (const conflictsAtOnce of [true, false]) {
     const [own, step] = [contended({ conflictsAtOnce }, 3), contended({ conflictsAtOnce }, 3)]
     const ends = await Promise.allSettled([
-      own.once.transaction(ORDER, own.work),
+      own.once.transaction(ORDER, own.work, { attemptsMax: 3 }),
       step.once.run(ORDER, (op) => op.transaction('book', step.work)),
     ])
     expect(ends.map(({ status }) => status)).toEqual(Array(2).fill(conflictsAtOnce ? 'fulfilled' : 'rejected'))
