@@ -46,8 +46,8 @@ describe.each([
     const steps = await plainTrace(config.pipeline)
     // A step is named by all the statements of ours in it; the last of them is the last to be answered.
     const names = steps.flatMap((step) => step.split('+').at(-1) ?? [])
-    // Only a slow run renews its lease, so the runs below may never send that statement.
-    const statements = [...new Set(names)].filter((name) => /^(job|operation|step)\.(?!renew)/.test(name))
+    // Only a slow run renews its lease, so the runs below may never send the two statements of a renewal.
+    const statements = [...new Set(names)].filter((name) => /^(job|operation|step)\.(?!renew|held)/.test(name))
     expect(statements.length).toBeGreaterThanOrEqual(4)
     for (const statement of statements) {
       const charge: Charge = { reference: randomUUID(), delivery: 'keyed' }
