@@ -78,7 +78,11 @@ export interface LiveAdmin extends OnceAdmin {
    * to the recorded result. Oldest first, with the calls of one operation together. Each stays until `accountFor`.
    */
   unaccounted(filter?: UnaccountedFilter): Promise<readonly ListedCall[]>
-  /** Marks a listed call, or all those of an operation, as refunded or accepted. Written to the audit log. */
+  /**
+   * Marks a listed call, or all those of an operation, as refunded or accepted. Written to the audit log.
+   *
+   * @throws {TypeError} Without `ifVersion`, if the provider has reported several results for one of the calls.
+   */
   accountFor<Option extends keyof VersionedActOptions = never>(
     reference: AccountReference,
     act: ActOptions & Pick<VersionedActOptions, Option>,

@@ -45,7 +45,7 @@ describe.each(['PostgreSQL', 'MongoDB'] as const)('on %s', (name) => {
     await expect(pay(firstKeys, () => Promise.reject(new Error('no answer')))).rejects.toThrow()
     expect(await open(code, firstKeys).admin.resolve(charge, notApplied(), ACT)).toBe('resolved')
     expect(await pay(secondKeys, async () => ({ id: 'ch_2' }))).toMatchObject({ value: { id: 'ch_2' } })
-    return { charge, adminWith: (keys?: EncryptionKeys) => open(today, keys).admin }
+    return { charge, adminWith: (keys?: EncryptionKeys) => open(today, keys).admin, open }
   }
 
   test.for([
@@ -61,6 +61,15 @@ describe.each(['PostgreSQL', 'MongoDB'] as const)('on %s', (name) => {
     expect(await admin.unaccounted()).toEqual([])
     expect(await admin.resolve(charge, found({ id: 'ch_1' }), ACT)).toBe('unaccounted')
     expect(await admin.unaccounted()).toMatchObject([{ effect: 'charge', applied: true }])
+  })
+
+  test('a process of 0.3.0 that handles a webhook in between keeps the reported ids', async () => {
+    const { charge, adminWith, open } = await chargeTwice(released)
+    const admin = adminWith()
+    await admin.resolve(charge, found({ id: 'ch_1' }), ACT)
+    await open(released, undefined).admin.resolve(charge, found({ id: 'ch_1' }), ACT)
+    expect(await admin.resolve(charge, found({ id: 'ch_3' }), ACT)).toBe('unaccounted')
+    await expect(admin.accountFor(ORDER, ACT)).rejects.toThrow('several results')
   })
 
   test('a process that cannot decrypt the stored result lists the call as possible', async () => {

@@ -13,6 +13,11 @@ const LATER = { backoff: { minMs: 600_000, maxMs: 600_000 } }
 const answer = (status: number, headers = {}) => new Response('{}', { status, headers }) as never
 const stateOf = (shop: Shop) => shop.once.admin.show(shop.name)
 const keyOf = async (shop: Shop) => ({ providerKey: (await shop.steps())[0]?.effect?.providerKey ?? '' })
+/** The cases of a store share its list. */
+const chargesWith = (key: { providerKey: string }) => ({
+  effect: 'charge',
+  only: (call: typeof key) => call.providerKey === key.providerKey,
+})
 const prove = async (shop: Shop) => await shop.once.admin.resolve(await keyOf(shop), found('event'), ACT)
 
 export function providerTroubleCases(open: () => Shop): void {
@@ -199,7 +204,7 @@ function accountedCases(open: () => Shop): void {
     async function listedBy(...ids: string[]): Promise<boolean[]> {
       for (const id of ids) await shop.once.admin.resolve(key, found(id), ACT)
       const calls = await listed(shop)
-      await shop.once.admin.accountFor(key, ACT)
+      await shop.once.admin.accountFor(key, { ...ACT, ifVersion: (await stateOf(shop))?.version })
       return calls
     }
     return { shop, key, listedBy }
@@ -228,6 +233,51 @@ function accountedCases(open: () => Shop): void {
     await shop.once.admin.resolve(key, found('second'), ACT)
     expect(await shop.once.admin.accountFor(key, { ...ACT, ifVersion })).toBe('changed')
     expect(await listed(shop)).toEqual([true])
+  })
+
+  test('I11: needs no version for one extra charge, however often it was reported', async () => {
+    const { shop, key } = await afterThreeAttempts()
+    for (const id of ['first', 'stored', 'first']) await shop.once.admin.resolve(key, found(id), ACT)
+    expect(await shop.once.admin.accountFor(key, ACT)).toBe('accounted')
+  })
+
+  test('I11: is closed only with a version after two extra charges, and the refusal names that version', async () => {
+    const { shop, key } = await afterThreeAttempts()
+    const { admin } = shop.once
+    for (const id of ['first', 'second']) await admin.resolve(key, found(id), ACT)
+    const ifVersion = (await stateOf(shop))?.version
+    for (const reference of [key, shop.name])
+      await expect(admin.accountFor(reference, ACT)).rejects.toThrow(`pass ${ifVersion} as ifVersion`)
+    const report = await admin.accountForAll(chargesWith(key), ACT)
+    expect(report).toMatchObject({ done: 0, refused: { needsVersion: 1 } })
+    expect(await listed(shop)).toEqual([true])
+    expect(await admin.accountFor(key, { ...ACT, ifVersion })).toBe('accounted')
+  })
+
+  test('I11: is closed only with a version if an extra charge has joined one that a cancel left', async () => {
+    const shop = open()
+    const { admin } = shop.once
+    const call: Call = (_, { attempt }) => (attempt < 2 ? answer(503) : 'stored')
+    const kind = shop.define(async (op) => {
+      await op.effect('charge', { request: null, call, delivery: 'at-most-once', settleAfterMs: 0 })
+      return down()
+    }, SOON)
+    await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
+    const key = await keyOf(shop)
+    await admin.resolve(key, notApplied(), ACT)
+    await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
+    await kind.cancel(shop.name)
+    expect(await kind.run(shop.job, WAITS)).toMatchObject(CANCELLED)
+    await admin.resolve(key, found('first'), ACT)
+    await expect(admin.accountFor(key, ACT)).rejects.toThrow('several results')
+    expect(await admin.accountForAll(chargesWith(key), ACT)).toMatchObject({ done: 0 })
+    expect(await listed(shop)).toEqual([true, true])
+    expect(await admin.accountFor(key, { ...ACT, ifVersion: (await stateOf(shop))?.version })).toBe('accounted')
+    expect(await listed(shop)).toEqual([])
+  })
+
+  test('is not named by a bare text', async () => {
+    await expect(open().once.admin.accountFor('key' as never, ACT)).rejects.toThrow('takes { providerKey }')
   })
 
   test('I11, T7: forgets the ids in an erasure, and each of them then lists it once as possible', async () => {

@@ -68,7 +68,7 @@ async function accountForAll(flags: AccountFlags, io: CliIo): Promise<void> {
   )
   const sample = flags.dryRun === true ? tableText({ ...effectTable({ effects: report.sample }), next: [] }) : ''
   io.out(flags.json === true ? jsonLine(report) : paragraphs([sample, report.message]))
-  if (report.stopped || 'busy' in report.refused) throw new ToldError()
+  if (report.stopped || 'busy' in report.refused || 'needsVersion' in report.refused) throw new ToldError()
 }
 
 function filterOf({ all, effect, cause, rows, refused, kind, scope }: AccountFlags): AccountFilter | RefusedOfKind {

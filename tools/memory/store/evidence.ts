@@ -29,6 +29,7 @@ export function memoryEvidence(records: MemoryRecords): EvidenceStore {
       })
       return results.reverse().slice(0, limit)
     },
+    extraResults: async (id, name) => records.job(id)?.steps.get(name)?.extraHashes?.length ?? 0,
     async runs(id) {
       const [first, last] = runIdsOf(id)
       const runs = records.allJobs().filter((job) => job.id >= first && job.id <= last)

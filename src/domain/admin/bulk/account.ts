@@ -11,7 +11,7 @@ import type { Engine } from '../../operation/engine.ts'
 import type { ScopeInput } from '../../operation/identity.ts'
 import { checkAct } from '../act.ts'
 import { LISTED_MAX, type ListedCall, WHY_LISTED, withOrders } from '../inspection/listed-calls.ts'
-import { accountForCall } from '../repair/account.ts'
+import { accountWithoutVersion } from '../repair/account.ts'
 import { withinScope } from '../within-scope.ts'
 import { closeAll, type RefusedOfKind } from './close-refused.ts'
 import { PACE_OPTIONS, type PacedReport, type PaceOptions, paceOf, runPaced } from './loop.ts'
@@ -59,7 +59,7 @@ export async function accountForAll<Tx>(
     done: ['accounted'],
     async act(batch) {
       const answers: string[] = []
-      for (const call of batch) answers.push(await accountForCall(engine, call, by))
+      for (const call of batch) answers.push(await accountWithoutVersion(engine.store, call, by))
       return answers
     },
   })
@@ -71,6 +71,9 @@ export async function accountForAll<Tx>(
       : [
           'Calls that share their provider key with another listed call are left out. Settle both, then account for that key.',
         ]),
+    ...('needsVersion' in report.refused
+      ? ['Calls for which the provider has reported several results stay listed. Account for each of them by its key.']
+      : []),
     ...(listed.length < LISTED_MAX ? [] : [`Only the oldest ${LISTED_MAX} listed calls were read. Run it again.`]),
   ]
   return { ...report, sample: await withOrders(engine.store, report.sample), message: lines.join('\n') }

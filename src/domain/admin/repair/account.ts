@@ -4,22 +4,28 @@
  * @module
  */
 
-import type { PartAct } from '../../../contracts/store/act.ts'
+import type { Act, PartAct } from '../../../contracts/store/act.ts'
+import type { Store } from '../../../contracts/store/store.ts'
 import type { UnaccountedEffect } from '../../../contracts/store/unaccounted.ts'
+import { describe } from '../../../shared/options.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { requirePart } from '../../operation/store-parts.ts'
 import { checkAct, type VersionedActOptions } from '../act.ts'
-import { checkVersion, unlessChanged } from '../evidence/version.ts'
+import { checkVersion, unlessChanged, versionOf } from '../evidence/version.ts'
 import { listedOf } from '../inspection/listed-calls.ts'
 import { idOf, isName, type OperationReference } from '../reference.ts'
 import { CLOSED } from '../refused/notices.ts'
 import { explain, undoLine } from './explain.ts'
 import { NOT_LISTED, REFUSED, UNLISTED } from './notices.ts'
+import { hasSeveralCalls, needsVersion } from './several-calls.ts'
 
 /** One call, or all listed calls of an operation. */
 export type AccountReference = { readonly providerKey: string } | OperationReference
 
 export type AccountAnswer = 'accounted' | 'notFound' | 'busy'
+
+/** A running job changes its version with each step. */
+const ATTEMPTS_MAX = 5
 
 export async function accountFor<Tx>(
   engine: Engine<Tx>,
@@ -29,6 +35,10 @@ export async function accountFor<Tx>(
   checkAct(act)
   requirePart(engine.parts, 'once.admin.accountFor', 'jobs')
   checkVersion(engine.store, act)
+  if (typeof reference !== 'object' || reference === null)
+    throw new TypeError(
+      `once.admin.accountFor takes { providerKey }, { id } or { scope, key }, got ${describe(reference)}`,
+    )
   // Read before the version is compared, so a call that is listed later stays.
   const calls = await callsOf(engine, reference)
   const id = isOperation(reference) ? idOf(reference) : calls[0]?.id
@@ -55,29 +65,52 @@ export async function accountFor<Tx>(
  * last, because their look-up changes the version.
  */
 async function accountForCalls<Tx>(
-  engine: Engine<Tx>,
+  { store }: Engine<Tx>,
   calls: readonly UnaccountedEffect[],
   by: PartAct,
 ): Promise<AccountAnswer> {
   const additional = calls.filter(({ cause }) => cause === undefined)
   const left = calls.filter(({ cause }) => cause !== undefined)
+  if (by.seen === undefined) {
+    // Before the first act, so that a refusal closes none of them.
+    for (const call of additional) if (await hasSeveralCalls(store, call)) throw await needsVersion(store, call)
+  }
   let isDone = false
   for (const call of [...additional, ...left]) {
-    const answer = await accountForCall(engine, call, call.cause === undefined ? by : { ...by, seen: undefined })
+    const answer = await (by.seen === undefined ? accountWithoutVersion : accountForCall)(store, call, by)
+    if (answer === 'needsVersion') throw await needsVersion(store, call)
     if (answer === 'busy') return answer
     isDone ||= answer === 'accounted'
   }
   return isDone ? 'accounted' : 'notFound'
 }
 
-export async function accountForCall<Tx>(
-  { store }: Engine<Tx>,
+/** Takes its own version for an additional call, so that no proof comes between the check and the act. */
+export async function accountWithoutVersion(
+  store: Store<unknown>,
+  call: UnaccountedEffect,
+  act: Act,
+): Promise<AccountAnswer | 'needsVersion'> {
+  const { id, cause } = call
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    const version = cause === undefined ? await versionOf(store, id) : null
+    if (await hasSeveralCalls(store, call)) return 'needsVersion'
+    if (version === null) return await accountForCall(store, call, act)
+    const answer = await accountForCall(store, call, { ...act, seen: { id, version } })
+    if (answer !== 'busy' || (await versionOf(store, id)) === version) return answer
+  }
+  return 'busy'
+}
+
+async function accountForCall(
+  store: Store<unknown>,
   { id, cause, providerKey }: UnaccountedEffect,
   act: PartAct,
 ): Promise<AccountAnswer> {
+  if (cause === undefined) return await store.jobs.accountFor(providerKey, act)
   // The look-up makes an operator's outcome final. After its undo, the job would book a charge that a person has refunded.
-  if (cause !== undefined) await store.operations.lookup(id)
-  return await store.jobs.accountFor(providerKey, act)
+  await store.operations.lookup(id)
+  return await store.jobs.accountFor(providerKey, { ...act, seen: undefined })
 }
 
 async function closeRefused<Tx>(

@@ -62,6 +62,12 @@ export function mongoEvidence(database: MongoDatabase): EvidenceStore {
         return results.filter(({ id }) => ids.has(id)).slice(0, limit)
       })
     },
+    async extraResults(id, name) {
+      const step = await database.run('counting extra results', () =>
+        database.collection(STEPS).findOne({ operation: id, name }, { projection: { extraHashes: 1 } }),
+      )
+      return step?.extraHashes?.length ?? 0
+    },
     async runs(id) {
       const [$gte, $lte] = runIdsOf(id)
       const pipeline = [

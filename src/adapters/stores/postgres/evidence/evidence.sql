@@ -45,3 +45,9 @@ limit :limit::integer;
 select distinct kind, retention_ms
 from :schema.operation
 where id between :firstRun::uuid and :lastRun::uuid;
+
+-- name: evidence.extras
+-- prepared: no
+select pg_catalog.cardinality(extra_hashes) as results
+from :schema.step
+where operation_id = :id::uuid and name = :name::text;

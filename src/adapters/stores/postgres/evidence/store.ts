@@ -31,6 +31,10 @@ export function evidenceStore<C extends PgClient>(
     async answers(search, kind) {
       return (await runner.ask(sql.answers({ ...search, kind }), 'comparing results')).rows.map(toResult)
     },
+    async extraResults(id, name) {
+      const { rows } = await runner.ask(sql.extras({ id, name }), 'counting extra results')
+      return Number(rows[0]?.['results'] ?? 0)
+    },
     async runs(id) {
       const [firstRun, lastRun] = runIdsOf(id)
       const { rows } = await runner.ask(sql.runs({ firstRun, lastRun }), 'reading the retention of a job')
