@@ -102,7 +102,7 @@ export function resolutionOf(facts: EffectFacts, proof: EffectProof, call: Prove
   const verdict = verdictOf({ proof: proof.state, key, effect, operation: facts.operation })
   if (verdict === 'listApplied' || verdict === 'listPossible') {
     const listed = { providerKey: call.providerKey, applied: verdict === 'listApplied' }
-    return { verdict, listed, extraHash: extraHashOf(facts, proof) }
+    return { verdict, listed, extraHash: extraHashOf(facts, proof.state === 'done' ? idHashOf(proof) : null) }
   }
   const hasLaterCall = key === 'former' ? !facts.unused : attempt !== undefined && facts.attempts > attempt
   if (verdict === 'store' && hasLaterCall && isInDoubt(facts.state, facts.looks)) {
@@ -111,9 +111,8 @@ export function resolutionOf(facts: EffectFacts, proof: EffectProof, call: Prove
   return { verdict }
 }
 
-function extraHashOf(facts: EffectFacts, proof: EffectProof): number | undefined {
-  const hash = proof.state === 'done' && !ignoresIds(facts) ? idHashOf(proof) : null
-  return hash === null || hash === NO_TEXT ? undefined : hash
+function extraHashOf(facts: EffectFacts, hash: number | null = null): number | undefined {
+  return hash === null || hash === NO_TEXT || ignoresIds(facts) ? undefined : hash
 }
 
 /** One attempt cannot take effect twice, and an `at-least-once` call may. */
@@ -136,12 +135,16 @@ export function entryAfter<At>(
 }
 
 function resolutionOfFinding(facts: EffectFacts, { finding, providerKey, attempt }: ProvenCall): Resolution {
-  if (finding === 'doubted') return { verdict: 'listPossible', listed: { providerKey, applied: false } }
+  const isProven = facts.state === 'done' && facts.answeredAttempt === null
+  // The owner replaces that proof with its own answer, so the proof's charge becomes an extra one.
+  const extraHash = isProven ? extraHashOf(facts, facts.idHash) : undefined
+  if (finding === 'doubted') return { verdict: 'listPossible', listed: { providerKey, applied: false }, extraHash }
   // The finding says nothing about a later attempt.
   if (providerKey !== facts.providerKey || attempt !== facts.attempts) return { verdict: 'decided' }
   if (finding === 'refused') {
-    const isProven = facts.state === 'done' && facts.answeredAttempt === null
-    return isProven ? { verdict: 'listApplied', listed: { providerKey, applied: true } } : { verdict: 'decided' }
+    return isProven
+      ? { verdict: 'listApplied', listed: { providerKey, applied: true }, extraHash }
+      : { verdict: 'decided' }
   }
   const isUnfinished = facts.operation === 'held' || facts.operation === 'free'
   const isOpen = isInDoubt(facts.state, facts.looks) && facts.looks !== LOOKS_REFUTED

@@ -7,8 +7,8 @@
  * @module
  */
 
+import { providerIdIn } from '../../contracts/store/call-hashes.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
-import { idInResult } from './evidence.ts'
 import { EffectRefused } from './failure.ts'
 import type { Known } from './known.ts'
 import type { Classified } from './provider/index.ts'
@@ -62,10 +62,10 @@ export class Answers<Request, Result> {
     if (first.effect?.providerKey !== providerKey) {
       // It was the proof for an earlier key: the effect has happened twice.
       await submitProof(this.#port, this.#name, providerKey, { state: 'done', ...result.stored })
-    } else if (attempt !== undefined && this.#settings.delivery !== 'keyed') {
+    } else if (attempt !== undefined) {
       // The stored result may belong to an earlier call that was answered late. Without a key these are two effects.
-      await submitAnswer(this.#port, this.callOf(known), result.stored)
-      const ids = new Set([first.result, change.result].flatMap((text) => idInResult(text) ?? []))
+      if (this.#settings.delivery !== 'keyed') await submitAnswer(this.#port, this.callOf(known), result.stored)
+      const ids = new Set([first.result, change.result].flatMap((text) => providerIdIn(text ?? 'null') ?? []))
       const isSecond = attempt > 1 && ids.size > 1 && this.#settings.delivery !== 'at-least-once'
       if (isSecond) await listCall(this.#port, this.callOf(known), 'doubted')
     }

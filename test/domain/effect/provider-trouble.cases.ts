@@ -276,6 +276,39 @@ function accountedCases(open: () => Shop): void {
     expect(await listed(shop)).toEqual([])
   })
 
+  test('I11: is listed again by a charge that is reported during the repeat', async () => {
+    const shop = open()
+    const closed: string[] = []
+    const call: Call = async (_, { attempt }) => {
+      if (attempt === 1) return answer(503)
+      closed.push(await shop.once.admin.accountFor(await keyOf(shop), ACT))
+      return await prove(shop).then(() => 'stored')
+    }
+    const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 3_600_000 }))
+    await expect(kind.run(shop.job)).rejects.toBeDefined()
+    await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+    await kind.run(shop.job)
+    expect([closed, await listed(shop)]).toEqual([['accounted'], [false]])
+  })
+
+  test.for([
+    ['at-most-once', 'a result'],
+    ['at-most-once', 'a decline'],
+    ['keyed', 'a result'],
+  ] as const)('I11: counts a charge that is reported during a repeated %s call with %s', async ([delivery, end]) => {
+    const shop = open()
+    const call: Call = (_, { attempt }) =>
+      attempt === 1 ? answer(503) : prove(shop).then(() => (end === 'a result' ? 'stored' : answer(402)))
+    const kind = shop.define(shop.order(undefined, { call, delivery, settleAfterMs: 0 }), SOON)
+    await expect(kind.run(shop.job)).rejects.toBeDefined()
+    const key = await keyOf(shop)
+    if (delivery !== 'keyed') await shop.once.admin.resolve(key, notApplied(), ACT)
+    await kind.run(shop.job, WAITS)
+    expect(await listed(shop)).toHaveLength(1)
+    await shop.once.admin.resolve(key, found('further'), ACT)
+    await expect(shop.once.admin.accountFor(key, ACT)).rejects.toThrow('several results')
+  })
+
   test('is not named by a bare text', async () => {
     await expect(open().once.admin.accountFor('key' as never, ACT)).rejects.toThrow('takes { providerKey }')
   })
