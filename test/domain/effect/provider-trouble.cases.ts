@@ -94,6 +94,22 @@ function proofCases(open: () => Shop): void {
     expect([seen, await listed(shop)]).toEqual([['kept own', 'kept own'], []])
   })
 
+  test.for([{ id: 'own', status: 'paid' }, 'own', null])(
+    'of %j during a repeated keyed call lists nothing',
+    async (proof) => {
+      const shop = open()
+      const call: Call = async (_, { attempt }) => {
+        if (attempt === 1) return answer(503)
+        await shop.once.admin.resolve(await keyOf(shop), found(proof), ACT)
+        return 'own'
+      }
+      const kind = shop.define(shop.order(undefined, { call }), SOON)
+      await expect(kind.run(shop.job)).rejects.toBeDefined()
+      await kind.run(shop.job, WAITS)
+      expect([shop.done, await listed(shop)]).toEqual([['ship'], []])
+    },
+  )
+
   test('I11: yields to a decline, and the contradiction is listed', async () => {
     const shop = open()
     const kind = shop.define(shop.order(undefined, { call: () => prove(shop).then(() => answer(402)) }))
