@@ -9,5 +9,14 @@ export const providerMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/effect/answers.ts', {
     'proof-beats-decline': ['failure === undefined ||', 'true ||', TROUBLE, 'yields to a decline'],
+    'search-replaces-another-charge': [
+      'isSameKey && this.',
+      '!isFound && isSameKey && this.',
+      TROUBLE,
+      'reconcile finds',
+    ],
+  }),
+  ...inFile('src/contracts/store/effect-resolution.ts', {
+    'late-answer-beside-a-proof': [' && facts.answeredAttempt !== null', '', TROUBLE, 'count as one extra charge'],
   }),
 ]

@@ -97,7 +97,8 @@ export function resolutionOf(facts: EffectFacts, proof: EffectProof, call: Prove
   const key = call.providerKey === facts.providerKey ? 'present' : 'former'
   // Calls with one key are one effect if the provider drops repeats. Otherwise each attempt counts by itself.
   const attempt = key === 'present' && facts.delivery !== 'keyed' ? call.attempt : undefined
-  const byIds = key === 'present' && attempt === undefined ? conditionByIds(facts, proof) : undefined
+  const knowsBothAttempts = attempt !== undefined && facts.answeredAttempt !== null
+  const byIds = key === 'present' && !knowsBothAttempts ? conditionByIds(facts, proof, call) : undefined
   const effect = byIds ?? effectCondition(facts, attempt)
   const verdict = verdictOf({ proof: proof.state, key, effect, operation: facts.operation })
   if (verdict === 'listApplied' || verdict === 'listPossible') {
@@ -219,11 +220,19 @@ function verdictOf({ proof, key, effect, operation }: Conditions): Verdict {
  * ids in their results tell them apart. Another id makes the call certain, which lists it again if a person has closed it as only
  * possible. If the stored id is erased or cannot be decrypted, a person has to look.
  */
-function conditionByIds(facts: EffectFacts, proof: EffectProof): Conditions['effect'] | undefined {
+function conditionByIds(facts: EffectFacts, proof: EffectProof, call: ProvenCall): Conditions['effect'] | undefined {
   const { state, requestHash, idHash = null } = facts
   if (state !== 'done' || proof.state !== 'done' || ignoresIds(facts)) return undefined
   if (proof.storedId === 'other' || areOfOtherTexts(idHash, idHashOf(proof))) return 'doneByOtherCall'
-  return proof.storedId === 'unreadable' || requestHash === '' ? 'perhapsByOtherCall' : undefined
+  const isUnreadable =
+    call.attempt === undefined ? proof.storedId === 'unreadable' : mayDifferFromProof(facts, idHashOf(proof))
+  return isUnreadable || requestHash === '' ? 'perhapsByOtherCall' : undefined
+}
+
+/** A late answer is compared by its hash alone. The hash of the stored proof may have another key, and 0.3.0 stored none. */
+function mayDifferFromProof({ answeredAttempt, resultVersion, idHash }: EffectFacts, hash: number | null): boolean {
+  const mayHaveId = resultVersion !== NO_RESULT && idHash !== NO_TEXT
+  return answeredAttempt === null && mayHaveId && hash !== null && hash !== NO_TEXT && hash !== idHash
 }
 
 function effectCondition(facts: EffectFacts, attempt: number | undefined): Conditions['effect'] {

@@ -59,24 +59,26 @@ export class Answers<Request, Result> {
     const change = { to: 'done', ...result.stored, attempt } as const
     if ((await changeEffect(this.#port, this.#name, change)) === 'stored') return result.give()
     const first = await readAgain(this.#port, this.#name)
-    if (first.effect?.providerKey !== providerKey) {
-      // It was the proof for an earlier key: the effect has happened twice.
-      await submitProof(this.#port, this.#name, providerKey, { state: 'done', ...result.stored })
-    } else if (attempt !== undefined) {
-      // The stored result may belong to an earlier call that was answered late. Without a key these are two effects.
-      if (this.#settings.delivery !== 'keyed') await submitAnswer(this.#port, this.callOf(known), result.stored)
-      const ids = new Set([first.result, change.result].flatMap((text) => providerIdIn(text ?? 'null') ?? []))
-      const isSecond = attempt > 1 && ids.size > 1 && this.#settings.delivery !== 'at-least-once'
-      if (isSecond) await listCall(this.#port, this.callOf(known), 'doubted')
-    }
-    if (!lacksResult({ state: 'done', ...result.stored })) {
+    const isSameKey = first.effect?.providerKey === providerKey
+    // Listed first, because the proof's id is gone once it is replaced.
+    if (isSameKey && this.#areTwoEffects(known, first.result, change.result))
+      await listCall(this.#port, this.callOf(known), 'doubted')
+    const proof = { state: 'done', ...result.stored } as const
+    if (isSameKey && !lacksResult(proof)) {
       const own = { ...change, overProofOf: providerKey }
       if ((await changeEffect(this.#port, this.#name, own)) === 'stored') return result.give()
-      // The answer of that write may have been lost.
-      const kept = await readAgain(this.#port, this.#name)
-      if (!lacksResult(kept)) return storedAnswer(kept)
     }
-    return lacksResult(first) ? result.give() : storedAnswer(first)
+    // The first answer stays, so the store judges whether this one is a second effect.
+    if (isSameKey && !isFound) await submitAnswer(this.#port, this.callOf(known), result.stored)
+    else await submitProof(this.#port, this.#name, providerKey, proof)
+    // One of these writes may have stored the result without saying so.
+    const kept = await readAgain(this.#port, this.#name)
+    return lacksResult(kept) ? result.give() : storedAnswer(kept)
+  }
+
+  #areTwoEffects({ attempts }: Known, ...results: readonly (string | null)[]): boolean {
+    const ids = new Set(results.flatMap((text) => providerIdIn(text ?? 'null') ?? []))
+    return attempts > 1 && ids.size > 1 && this.#settings.delivery !== 'at-least-once'
   }
 
   /** Submits an answer that this owner cannot store, so that the effect does not stay unknown. */

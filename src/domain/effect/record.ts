@@ -78,7 +78,7 @@ export async function changeEffect(
 }
 
 /**
- * Submits the result of a call after a proof for another key has decided the effect. That confirms or clears a possible
+ * Submits the result of a call after another answer has decided the effect. That confirms or clears a possible
  * second effect. Not fenced, because a fact needs no lease. Never rejects: if it fails, the call stays listed as
  * possibly applied.
  */

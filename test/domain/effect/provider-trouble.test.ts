@@ -2,11 +2,15 @@ import { describe, expect, test, vi } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { isProviderOutage } from '../../../src/domain/effect/outage.ts'
 import { classifyFailure, providers } from '../../../src/domain/effect/provider/index.ts'
+import { createOnce, found } from '../../../src/index.ts'
 import { OnceError } from '../../../src/shared/errors.ts'
 import { overlaid } from '../../../src/shared/overlaid.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
+import { keyOf as secretOf } from '../../support/scenes/card.ts'
 import { ACT, Gate, Shop } from '../job/cancel/cancel.cases.ts'
 import { providerTroubleCases } from './provider-trouble.cases.ts'
+import { keyOf, listed } from './trouble-setup.ts'
+import { lateRepeat } from './two-results.cases.ts'
 
 const HOUR_MS = 3_600_000
 const inMemory = () => memory() as Store<unknown>
@@ -14,6 +18,20 @@ const failedFetch = (code: string) => new TypeError('fetch failed', { cause: { c
 const answer = (status: number) => new Response('{}', { status }) as never
 
 describe('memory', () => providerTroubleCases(() => new Shop(inMemory())))
+
+test.for(['keyed', 'at-most-once'] as const)(
+  'I11: a late %s response is listed if the proof has a newer encryption key',
+  async (delivery) => {
+    const store = inMemory()
+    const shop = new Shop(store, true)
+    const respond = await lateRepeat(shop, delivery, 'own')
+    const encryption = { current: 'b', keys: { a: secretOf(1), b: secretOf(3) } }
+    const { admin } = createOnce({ store, encryption, secrets: { current: 's', keys: { s: secretOf(2) } } })
+    expect(await admin.resolve(await keyOf(shop), found('event'), ACT)).toBe('resolved')
+    await respond()
+    expect(await listed(shop)).toEqual([false])
+  },
+)
 
 test.for([
   ['a 502', true, { status: 502 }],

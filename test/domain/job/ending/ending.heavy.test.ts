@@ -5,10 +5,13 @@ import { OPERATIONS } from '../../../../src/adapters/stores/mongodb/operation/do
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
+import { found } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
+import { keyOf } from '../../effect/trouble-setup.ts'
+import { lateRepeat } from '../../effect/two-results.cases.ts'
 import { ACT, down, Shop } from '../cancel/cancel.cases.ts'
 import { changedCases } from './changed.cases.ts'
 import { call, cancelAfter, idOf, inOrder, leftCases, listed, MONEY } from './left.cases.ts'
@@ -92,6 +95,17 @@ test('the command names the order of a listed call, and closes the calls of an e
   expect(await account('--all', '--effect', 'mail')).toMatch(/^0 Accounted for: 1 of 1/)
   expect(await listed(shop)).toEqual(['charge cancelled'])
   expect([await account(idOf(shop)), await listed(shop)]).toEqual([expect.stringMatching(/^0 accounted/), []])
+})
+
+test('account --all exits with 1 if it leaves a call with several extra charges', async () => {
+  await pool.query('delete from effectively_once.unaccounted')
+  const shop = new Shop(postgres(pool) as Store<unknown>)
+  const respond = await lateRepeat(shop, 'at-most-once', 'own')
+  for (const id of ['first', 'second']) await shop.once.admin.resolve(await keyOf(shop), found(id), ACT)
+  await respond()
+  const printed = await cli('account', '--all', '--effect', 'charge', '--actor', ACT.actor, '--reason', ACT.reason)
+  expect(printed).toMatch(/^1 Accounted for: 0 of 1/)
+  expect(await listed(shop)).toHaveLength(1)
 })
 
 test('list advises to accept a changed request, and the command does that for all of a kind', async () => {

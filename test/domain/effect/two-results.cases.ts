@@ -1,0 +1,73 @@
+/** A call was repeated under one provider key, and two results arrive in different ways. The cases hold on every store. */
+import { describe, expect, test } from 'vitest'
+import { found, notApplied, stillUnknown } from '../../../src/index.ts'
+import { ACT, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
+import { answer, type Call, keyOf, listed, POLL, prove, SOON, WAITS } from './trouble-setup.ts'
+
+type Delivery = 'keyed' | 'at-most-once'
+
+/** Leaves the second attempt running past its time limit. @returns Lets it respond, and waits until the store has the response. */
+export async function lateRepeat(shop: Shop, delivery: Delivery, id: string): Promise<() => Promise<void>> {
+  const gate = new Gate()
+  const call: Call = (_, { attempt }) => (attempt === 1 ? answer(503) : gate.pass().then(() => id))
+  const kind = shop.define(shop.order(undefined, { call, delivery, settleAfterMs: 0, timeoutMs: 1 }), SOON)
+  await expect(kind.run(shop.job)).rejects.toBeDefined()
+  await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+  await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
+  return async () => {
+    gate.open()
+    await shop.once.stop()
+  }
+}
+
+export function twoResultsCases(open: () => Shop): void {
+  describe.for(['keyed', 'at-most-once'] as const)('that is %s', (delivery) => {
+    test.for([
+      ['own', [true]],
+      ['event', []],
+    ] as const)('I11: the late response "%s" after the webhook "event" lists %j', async ([id, calls]) => {
+      const shop = open()
+      const respond = await lateRepeat(shop, delivery, id)
+      expect(await prove(shop)).toBe('resolved')
+      await respond()
+      expect(await listed(shop)).toEqual(calls)
+    })
+
+    test('I11: a late response and its own webhook count as one extra charge', async () => {
+      const shop = open()
+      const respond = await lateRepeat(shop, delivery, 'own')
+      await prove(shop)
+      await respond()
+      expect(await shop.once.admin.accountFor(await keyOf(shop), ACT)).toBe('accounted')
+      expect(await shop.once.admin.resolve(await keyOf(shop), found('own'), ACT)).toBe('decided')
+    })
+  })
+
+  test.for([
+    ['searched', 'webhook', [false]],
+    ['event', 'webhook', []],
+    ['searched', 'late response', [true]],
+    ['event', 'late response', []],
+  ] as const)('I11: reconcile finds "%s" while the %s "event" arrives, which lists %j', async ([id, source, calls]) => {
+    const [shop, gate] = [open(), new Gate()]
+    let attempts = 0
+    const call: Call = () => (++attempts === 1 ? answer(503) : gate.pass().then(() => 'event'))
+    const reconcile = async () => {
+      if (source === 'webhook') await prove(shop)
+      else gate.open()
+      await expect.poll(shop.steps, POLL).toMatchObject([{ state: 'done' }])
+      return found(id)
+    }
+    const charge = { call, delivery: 'reconciled', settleAfterMs: 0 } as const
+    // The time limit of the call also holds for reconcile, so the search gets an attempt of its own.
+    const calling = shop.order(undefined, {
+      ...charge,
+      timeoutMs: 1,
+      reconcile: () => (attempts < 2 ? notApplied() : stillUnknown()),
+    })
+    const searching = shop.order(undefined, { ...charge, reconcile })
+    const kind = shop.define((op) => (attempts < 2 ? calling : searching)(op), SOON)
+    await expect.poll(() => kind.run(shop.job, WAITS), POLL).toMatchObject({ value: 'ship' })
+    expect([attempts, await listed(shop)]).toEqual([2, calls])
+  })
+}
