@@ -87,7 +87,11 @@ const WRITTEN = `
   ) audits on subject = id || '/charge'
   where earlier = $1 order by 1`
 
-test('I11: in 480 situations the store answers and writes the same as earlier releases', async () => {
+/** A late answer meets a proof without the hash of its id. Earlier releases missed that these may be two charges. */
+const LATE_AFTER_PROOF = /\(done,0,1,,t\) \(done,(1,keyed|2,reconciled)\) present/
+const LISTED_AS_POSSIBLE = '(done,0,1,,t) (done,1,reconciled) present'
+
+test('I11: in 480 situations the store answers and writes the same as earlier releases, but lists ten more calls', async () => {
   const { admin } = database
   const jobs = database.jobs()
   await admin.query(SITUATIONS)
@@ -105,5 +109,11 @@ test('I11: in 480 situations the store answers and writes the same as earlier re
   }
   const ours = (await admin.query(WRITTEN, [false])).rows.map((row) => ({ ...row, answer: answers.get(row.name) }))
   expect(ours).toHaveLength(480)
-  expect(ours).toEqual((await admin.query(WRITTEN, [true])).rows)
+  const earlier = (await admin.query(WRITTEN, [true])).rows
+  expect(earlier.filter(({ name }) => LATE_AFTER_PROOF.test(name))).toHaveLength(10)
+  const expected = earlier.map(({ name }) => {
+    const model = name.replace(LATE_AFTER_PROOF, LISTED_AS_POSSIBLE)
+    return { ...earlier.find((row) => row.name === model), name }
+  })
+  expect(ours).toEqual(expected)
 })
