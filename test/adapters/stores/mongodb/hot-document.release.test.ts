@@ -84,7 +84,9 @@ describe.skipIf(sharedMongo === undefined)('a route that reads a hot document be
     const orders = await shop.db.collection('orders').find().sort('number').toArray()
     expect(orders.map((order) => order['number'])).toEqual(numbers)
     expect(orders.filter((order) => (order['lines']?.length ?? 2) !== 2)).toEqual([])
-    expect(await shop.db.collection(OPERATIONS.name).countDocuments()).toBe(REQUESTS - 2)
+    // A store keeps its wait list in this collection, and removes it in the background.
+    const documents = () => shop.db.collection(OPERATIONS.name).countDocuments()
+    await expect.poll(documents, { timeout: 30_000 }).toBe(REQUESTS - 2)
   })
 
   test('a route that has committed without changing a document reads it side by side', async () => {
