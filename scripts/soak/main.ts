@@ -51,6 +51,8 @@ const ALL_PATHS_KILLS = 100
 const MORE_BURSTS_MAX = 20
 /** On a slow machine the callers go on after the last kill, so that the listener gets enough events. */
 const OPERATIONS_PER_KILL_MIN = 2
+/** The listener begins with a backlog. If orders come slowly, it would otherwise get a batch only by chance. */
+const SERVED_BEFORE_RELAYS = 30
 /** Clocks of the processes, in turn, milliseconds from the right one. */
 const CLOCKS_AHEAD_MS = [0, 3_600_000, -3_600_000]
 
@@ -132,7 +134,7 @@ async function soak(): Promise<readonly string[]> {
     slots.push(new Slot(role, script, { ...env, ...more, ROLE: role, CLOCK_AHEAD_MS: ahead }))
   }
   for (const port of ports) add('api', { PORT: String(port) })
-  for (const role of ['worker', 'worker', 'relay', 'relay', 'consumer', 'consumer', 'purge']) add(role)
+  for (const role of ['worker', 'worker', 'consumer', 'consumer', 'purge']) add(role)
   const deadly = server.once.define(DEADLY.kind, { claimsMax: DEADLY.claimsMax, handler: () => {} })
   await deadly.start({ scope: SCOPE, key: DEADLY.key, payload: null })
   let stopped = false
@@ -148,9 +150,11 @@ async function soak(): Promise<readonly string[]> {
     history.add({ kind: 'disturbed', at: performance.now(), what })
     if (done % 25 === 0) console.log(`${done}/${kills} kills, ${Math.round(performance.now() / 1000)} s`)
   }
+  await Promise.all(slots.map((slot) => slot.ready()))
+  for (let n = 0; n < SERVED_BEFORE_RELAYS; n += 1) await callers.served()
+  for (const role of ['relay', 'relay']) add(role)
   const faults = new Faults({ server, slots, random: seededRandom(seed + 1), onFault, served: () => callers.served() })
   await Promise.all(slots.map((slot) => slot.ready()))
-  await callers.served()
   const ofFaults = await faults.run(kills).catch((error: unknown) => {
     // A member that starts too slowly ends the faults. The work up to here can still be judged.
     console.error(error)
