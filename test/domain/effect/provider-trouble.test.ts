@@ -24,7 +24,7 @@ test.for(['keyed', 'at-most-once'] as const)(
   async (delivery) => {
     const store = inMemory()
     const shop = new Shop(store, true)
-    const respond = await lateRepeat(shop, delivery, 'own')
+    const { respond } = await lateRepeat(shop, delivery, 'own')
     const encryption = { current: 'b', keys: { a: secretOf(1), b: secretOf(3) } }
     const { admin } = createOnce({ store, encryption, secrets: { current: 's', keys: { s: secretOf(2) } } })
     expect(await admin.resolve(await keyOf(shop), found('event'), ACT)).toBe('resolved')

@@ -6,17 +6,27 @@ import { answer, type Call, keyOf, listed, POLL, prove, SOON, WAITS } from './tr
 
 type Delivery = 'keyed' | 'at-most-once'
 
-/** Leaves the second attempt running past its time limit. @returns Lets it respond, and waits until the store has the response. */
-export async function lateRepeat(shop: Shop, delivery: Delivery, id: string): Promise<() => Promise<void>> {
+interface LateRepeat {
+  /** Runs the rest of the job, which needs a proof first. */
+  readonly finish: () => Promise<unknown>
+  /** Lets the attempt respond, and waits until the store has the response. */
+  readonly respond: () => Promise<void>
+}
+
+/** Leaves the second attempt running past its time limit. */
+export async function lateRepeat(shop: Shop, delivery: Delivery, id: string): Promise<LateRepeat> {
   const gate = new Gate()
   const call: Call = (_, { attempt }) => (attempt === 1 ? answer(503) : gate.pass().then(() => id))
   const kind = shop.define(shop.order(undefined, { call, delivery, settleAfterMs: 0, timeoutMs: 1 }), SOON)
   await expect(kind.run(shop.job)).rejects.toBeDefined()
   await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
   await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
-  return async () => {
-    gate.open()
-    await shop.once.stop()
+  return {
+    finish: () => kind.run(shop.job, WAITS),
+    respond: async () => {
+      gate.open()
+      await shop.once.stop()
+    },
   }
 }
 
@@ -27,15 +37,25 @@ export function twoResultsCases(open: () => Shop): void {
       ['event', []],
     ] as const)('I11: the late response "%s" after the webhook "event" lists %j', async ([id, calls]) => {
       const shop = open()
-      const respond = await lateRepeat(shop, delivery, id)
+      const { respond } = await lateRepeat(shop, delivery, id)
       expect(await prove(shop)).toBe('resolved')
       await respond()
       expect(await listed(shop)).toEqual(calls)
     })
 
+    test('I11, T7: a late response is still listed after the proof was erased', async () => {
+      const shop = open()
+      const { finish, respond } = await lateRepeat(shop, delivery, 'own')
+      await prove(shop)
+      await finish()
+      expect(await shop.once.admin.erase(shop.name, ACT)).toMatchObject({ operations: 1 })
+      await respond()
+      expect(await listed(shop)).toEqual([false])
+    })
+
     test('I11: a late response and its own webhook count as one extra charge', async () => {
       const shop = open()
-      const respond = await lateRepeat(shop, delivery, 'own')
+      const { respond } = await lateRepeat(shop, delivery, 'own')
       await prove(shop)
       await respond()
       expect(await shop.once.admin.accountFor(await keyOf(shop), ACT)).toBe('accounted')

@@ -100,7 +100,7 @@ test('the command names the order of a listed call, and closes the calls of an e
 test('account --all exits with 1 if it leaves a call with several extra charges', async () => {
   await pool.query('delete from effectively_once.unaccounted')
   const shop = new Shop(postgres(pool) as Store<unknown>)
-  const respond = await lateRepeat(shop, 'at-most-once', 'own')
+  const { respond } = await lateRepeat(shop, 'at-most-once', 'own')
   for (const id of ['first', 'second']) await shop.once.admin.resolve(await keyOf(shop), found(id), ACT)
   await respond()
   const printed = await cli('account', '--all', '--effect', 'charge', '--actor', ACT.actor, '--reason', ACT.reason)
