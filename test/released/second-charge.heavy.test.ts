@@ -4,6 +4,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type EncryptionKeys, found, notApplied } from '../../src/index.ts'
+import { Gate } from '../domain/job/cancel/cancel.cases.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { freshDatabase, sharedMongo } from '../support/mongodb.ts'
 import { codeOf } from '../support/released-code.ts'
@@ -70,6 +71,25 @@ describe.each(['PostgreSQL', 'MongoDB'] as const)('on %s', (name) => {
     await open(released, undefined).admin.resolve(charge, found({ id: 'ch_1' }), ACT)
     expect(await admin.resolve(charge, found({ id: 'ch_3' }), ACT)).toBe('unaccounted')
     await expect(admin.accountFor(ORDER, ACT)).rejects.toThrow('several results')
+  })
+
+  test('a late response lists the call as possible if a process of 0.3.0 has stored a proof meanwhile', async () => {
+    const [storeOf, gate] = [await PLACES[name](), new Gate()]
+    const open = (code: Code) => code.createOnce<unknown>({ store: storeOf(code), quiet: true, purge: false })
+    const [once, older] = [open(today), open(released)]
+    const pay = (call: () => Promise<{ id: string }>) =>
+      once.run(ORDER, (op) =>
+        op.effect('charge', { request: null, delivery: 'at-most-once', settleAfterMs: 0, timeoutMs: 1, call }),
+      )
+    const charge = { scope: ORDER.scope, key: ORDER.key, effect: 'charge' }
+    await expect(pay(() => Promise.reject(new Error('no answer')))).rejects.toThrow()
+    expect(await once.admin.resolve(charge, notApplied(), ACT)).toBe('resolved')
+    await expect(pay(() => gate.pass().then(() => ({ id: 'ch_2' })))).rejects.toThrow()
+    expect(await older.admin.resolve(charge, found({ id: 'ch_1' }), ACT)).toBe('resolved')
+    expect(await once.admin.unaccounted()).toEqual([])
+    gate.open()
+    await once.stop()
+    expect(await once.admin.unaccounted()).toMatchObject([{ effect: 'charge', applied: false }])
   })
 
   test('a process that cannot decrypt the stored result lists the call as possible', async () => {
