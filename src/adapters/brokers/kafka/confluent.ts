@@ -49,6 +49,11 @@ const PROBE_MS = 10_000
 const PROBE_TURN_MS = 30_000
 const READ_COMMITTED = 1
 const RECORD_OVERHEAD_BYTES = 1_000
+/**
+ * librdkafka splits a request into batches, and goes on after one that Kafka has refused, whose good records are then overtaken.
+ * Batches of this size fit a topic with a low `max.message.bytes` too, and a larger record is refused alone. (I8)
+ */
+const BATCH_BYTES = 65_536
 
 /** Programs of release 0.3.0 delete keys in this way, so these records are still sent. */
 const emptyPayload = (topic: string) =>
@@ -74,6 +79,7 @@ export function confluentDialect(given: KafkaClient): Dialect {
         'allow.auto.create.topics': false,
         'message.timeout.ms': timeoutMs,
         'message.max.bytes': recordBytesMax + RECORD_OVERHEAD_BYTES,
+        'batch.size': BATCH_BYTES,
         'topic.metadata.refresh.interval.ms': METADATA_AGE_MS,
       })
       return {
