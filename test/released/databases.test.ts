@@ -30,7 +30,7 @@ describe.each([
   { commit: '5e9edd9', minor: 1, newestFile: 11 },
   { commit: '45c9c98', minor: 2, newestFile: 23 },
   { commit: '21815d9', minor: 3, newestFile: 35 },
-  { commit: 'b89b983', minor: 4, newestFile: 51 },
+  { commit: '8f26f7a', minor: 4, newestFile: 51 },
 ])('the database of $commit', ({ commit, minor, newestFile }) => {
   const rows = readFileSync(`test/released/${commit}/data/rows.sql`, 'utf8')
   const isFirstRelease = minor === 1

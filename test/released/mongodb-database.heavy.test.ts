@@ -12,7 +12,7 @@ import { takeOverCases } from './take-over.cases.ts'
 
 describe.skipIf(sharedMongo === undefined).each([
   { commit: '21815d9', minor: 3 },
-  { commit: 'b89b983', minor: 4 },
+  { commit: '8f26f7a', minor: 4 },
 ])('the database of $commit', ({ commit, minor }) => {
   let database: TestDatabase
   let loaded: Loaded

@@ -13,7 +13,7 @@ const run = promisify(execFile)
 const CACHE = resolve('.tmp/released')
 
 /** Releases 0.1.0 to 0.4.0. bf01064 follows the release 45c9c98, and is the first commit with the version 0.2.0. */
-export const COMMITS = ['5e9edd9', '45c9c98', 'bf01064', '21815d9', 'b89b983'] as const
+export const COMMITS = ['5e9edd9', '45c9c98', 'bf01064', '21815d9', '8f26f7a'] as const
 
 export type Commit = (typeof COMMITS)[number]
 

@@ -1,4 +1,4 @@
-// Wrote cosmos.jsonl with the build of b89b983 (scripts/docs/freeze-data.ts).
+// Wrote cosmos.jsonl with the build of 8f26f7a (scripts/docs/freeze-data.ts).
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ChangeFeedStartFrom, CosmosClient } from '@azure/cosmos'
 import { createOnce, rejected, unprocessable } from 'effectively-once'

@@ -1,4 +1,4 @@
-// Wrote rows.sql and mongodb.jsonl with the build of b89b983 (scripts/docs/freeze-data.ts).
+// Wrote rows.sql and mongodb.jsonl with the build of 8f26f7a (scripts/docs/freeze-data.ts).
 import { setTimeout as sleep } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import * as api from '@opentelemetry/api'
