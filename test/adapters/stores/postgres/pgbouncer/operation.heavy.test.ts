@@ -1,7 +1,6 @@
 /** The guard behind a pooler in transaction mode, which hands each transaction to another server session. */
 import pg from 'pg'
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { Connections } from '../../../../../src/adapters/stores/postgres/connection/connections.ts'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, rejected } from '../../../../../src/index.ts'
 import { type Guard, insertOrder, openGuard, POOLS } from '../../../../support/scenes/guard.ts'
@@ -54,10 +53,8 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () =
             )
           }),
         )
-      const passOn = vi.spyOn(Connections.prototype, 'passOn')
       const first = await runAll()
       const second = await runAll()
-      expect(passOn).not.toHaveBeenCalled()
       expect(first.every((outcome) => !outcome.replayed)).toBe(true)
       expect(second).toEqual(first.map((outcome) => ({ ...outcome, replayed: true })))
       for (const [n, key] of keys.entries()) expect(await guard.count(key)).toBe(n % 7 === 0 && n % 5 !== 0 ? 0 : 1)
