@@ -1,5 +1,5 @@
 /**
- * The option `ignoreMembers`. Apart from ./path.ts, because the core checks the option and loads the rest at first use.
+ * The option `ignoreMembers`: checks its paths, which ./path.ts reads.
  *
  * @module
  */
