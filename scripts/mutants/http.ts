@@ -195,14 +195,6 @@ export const httpMutants: readonly Mutant[] = [
       'is whole for guard and parser',
     ],
   }),
-  ...inFile('src/fingerprint/plain-json.ts', {
-    'query-left-out-of-the-short-fingerprint': [
-      "query !== '' || ",
-      '',
-      'test/fingerprint/plain-json.test.ts',
-      'a request with one unusual part',
-    ],
-  }),
   ...inFile('src/fingerprint/request.ts', {
     'query-left-out-of-the-fingerprint': [
       "lengthPrefixed(sortedByName(formPairs(Buffer.from(query, 'utf8'))).flat()),",

@@ -87,7 +87,7 @@ export function requestFingerprint(request: FingerprintRequest, options: Request
 }
 
 /** Version 1. As the first field, with its length before it, it cannot be the beginning of another label. */
-export const LABEL_REQUEST = 'effectively-once fingerprint 1 request\n'
+const LABEL_REQUEST = 'effectively-once fingerprint 1 request\n'
 
 /** Change between attempts of one request, or belong to the scope: with them no retry would ever match. */
 const NEVER_COUNTED: ReadonlySet<string> = new Set([
