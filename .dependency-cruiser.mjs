@@ -1,7 +1,7 @@
 /**
  * Layers, lowest first. A module may import from its own layer and from lower ones:
  *
- *   shared <- fingerprint <- encryption <- contracts <- domain <- once.ts <- http <- adapters <- tools
+ *   shared <- fingerprint <- encryption <- contracts <- domain <- admin <- once <- http <- adapters <- tools
  *   client         (runs in browsers: imports nothing but itself, and nobody imports it)
  *   console/       (the page: imports only types from the layers, and nobody imports it)
  *
@@ -17,7 +17,9 @@ const layers = [
   ['encryption', '^src/encryption/'],
   ['contracts', '^src/contracts/'],
   ['domain', '^src/domain/'],
-  ['once', '^src/[^/]+\\.ts$'],
+  ['admin', '^src/admin/'],
+  ['once', '^src/once/'],
+  ['index', '^src/index\\.ts$'],
   ['http', '^src/http/'],
   ['adapters', '^src/adapters/'],
   ['memory', '^tools/memory/'],
@@ -98,6 +100,24 @@ export default {
       comment: 'a store knows nothing of brokers and the other way round',
       from: { path: '^src/contracts/(store|broker)/' },
       to: { path: '^src/contracts/(store|broker)/', pathNot: '^src/contracts/$1/' },
+    },
+    {
+      name: 'store-interfaces-import-no-rules',
+      severity: 'error',
+      comment: 'the author of a store reads the interfaces without the rules that our stores share',
+      from: { path: '^src/contracts/store/', pathNot: '^src/contracts/store/rules/' },
+      to: { path: '^src/contracts/store/rules/' },
+    },
+    {
+      name: 'store-parts-import-no-admin',
+      severity: 'error',
+      comment:
+        "transactions, jobs and messages are read without the operators' code; only a store's top files join the two",
+      from: {
+        path: '^src/(contracts/store|adapters/stores/postgres)/[^/]+/',
+        pathNot: '/(admin|rules)/',
+      },
+      to: { path: '^src/$1/admin/' },
     },
     {
       name: 'adapters-are-independent',

@@ -6,7 +6,68 @@
 
 import type { FullKind as DefinedKind, Kind as PlainKind } from './domain/job/kind.ts'
 
-export { type IfChecked, type LiveAdmin, type OnceAdmin } from './admin.ts'
+export type { ActNotice, ActOptions, DryRunOptions, VersionedActOptions } from './admin/act.ts'
+export { type IfChecked, type LiveAdmin, type OnceAdmin } from './admin/admin-type.ts'
+export type { AuditedAct, AuditFilter } from './admin/audit/audit.ts'
+export type { AccountFilter, AccountOptions, AccountReport } from './admin/bulk/account.ts'
+export type { BulkItem, BulkOptions, BulkReport } from './admin/bulk/bulk.ts'
+export type { RefusedOfKind } from './admin/bulk/close-refused.ts'
+export type { BulkAct, BulkFilter } from './admin/bulk/filter.ts'
+export type { BulkProgress } from './admin/bulk/loop.ts'
+export type { MatchingOptions, MatchingPage } from './admin/bulk/matching.ts'
+export type {
+  ApartReason,
+  ComparedCall,
+  CompareOptions,
+  CompareProgress,
+  CompareReport,
+  Difference,
+  DifferenceKind,
+} from './admin/comparison/report.ts'
+export type { StatementRow } from './admin/comparison/row.ts'
+export type { EraseReference } from './admin/erasure/erase.ts'
+export type { EraseReport } from './admin/erasure/erasing.ts'
+export type { NotErased } from './admin/erasure/left.ts'
+export type { MessageMatch } from './admin/erasure/match.ts'
+export type { EraseOptions } from './admin/erasure/options.ts'
+export type { CallEvidence, Objection } from './admin/evidence/call.ts'
+export type { CheckedResolveAnswer, ResolveOptions } from './admin/evidence/checked.ts'
+export type { Evidence } from './admin/evidence/evidence.ts'
+export type { ListedCall } from './admin/inspection/listed-calls.ts'
+export type { UnaccountedFilter, UnfinishedFilter } from './admin/inspection/operations.ts'
+export type { Overview } from './admin/inspection/overview.ts'
+export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './admin/inspection/show.ts'
+export type { PauseOptions, PauseReference } from './admin/pause/pause.ts'
+export type { AutoPurgeOptions } from './admin/purge/auto-options.ts'
+export type { PurgeOptions } from './admin/purge/options.ts'
+export type { PurgeReport } from './admin/purge/purge.ts'
+export type { ReadOptions } from './admin/reading/audited.ts'
+export type { ShownMessage } from './admin/reading/message.ts'
+export type { OperationReference, ResolveReference } from './admin/reference.ts'
+export type { RefusedFilter, RefusedJob } from './admin/refused/list.ts'
+export type { AccountAnswer, AccountReference } from './admin/repair/account.ts'
+export type { CancelOptions } from './admin/repair/cancel.ts'
+export type { FinishAnswer, FinishingJob, FinishRefusal } from './admin/repair/hand-over.ts'
+export type { AdoptOptions, ResetCopyOptions } from './admin/repair/move.ts'
+export type {
+  DiscardedMessage,
+  DiscardReference,
+  Quarantined,
+  QuarantineFilter,
+  QuarantineReference,
+  RedrivenMessage,
+} from './admin/repair/quarantine.ts'
+export type { RedriveOptions } from './admin/repair/redrive.ts'
+export type { RetireReference } from './admin/repair/retire.ts'
+export type { SignalOptions } from './admin/repair/signal.ts'
+export type { UndoReference } from './admin/repair/undo.ts'
+export type { DeadLetterReference } from './admin/resend/dead-letters.ts'
+export type { PublishedEvent, PublishedFilter } from './admin/resend/published.ts'
+export type { ResendOptions, ResendReport } from './admin/resend/resending.ts'
+export type { JobsFilter, JobsPage, ListedJob } from './admin/search/jobs.ts'
+export type { CustomerQuery, FindQuery, Hit, HitCall, Hits } from './admin/search/query.ts'
+export type { TimelineEntry } from './admin/timeline/entry.ts'
+export type { Timeline, TimelineReference } from './admin/timeline/timeline.ts'
 export type {
   Broker,
   ConnectionState,
@@ -21,79 +82,17 @@ export type {
   Subscription,
   SubscriptionOptions,
 } from './contracts/broker/contract.ts'
-export type { Act, VersionedAct } from './contracts/store/act.ts'
-export type { AccountedRows } from './contracts/store/calls.ts'
-export type { CancelAnswer } from './contracts/store/cancel.ts'
-export type { AuditEntry, Standstill, StandstillPlace, StandstillState } from './contracts/store/inspector.ts'
-export type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job.ts'
-export type { LibraryTransaction } from './contracts/store/library-transaction.ts'
-export type { Adoption, CopyReset } from './contracts/store/move.ts'
-export type { ProcessPart, ProcessRow } from './contracts/store/process.ts'
-export type { RedriveAnswer, UndoAnswer } from './contracts/store/repair.ts'
-export type { Wait } from './contracts/store/signal.ts'
-export type { LeftCause, UnaccountedEffect } from './contracts/store/unaccounted.ts'
-export { createOnce, type OnceOptions } from './create-once.ts'
-export type { ActNotice, ActOptions, DryRunOptions, VersionedActOptions } from './domain/admin/act.ts'
-export type { AuditedAct, AuditFilter } from './domain/admin/audit/audit.ts'
-export type { AccountFilter, AccountOptions, AccountReport } from './domain/admin/bulk/account.ts'
-export type { BulkItem, BulkOptions, BulkReport } from './domain/admin/bulk/bulk.ts'
-export type { RefusedOfKind } from './domain/admin/bulk/close-refused.ts'
-export type { BulkAct, BulkFilter } from './domain/admin/bulk/filter.ts'
-export type { BulkProgress } from './domain/admin/bulk/loop.ts'
-export type { MatchingOptions, MatchingPage } from './domain/admin/bulk/matching.ts'
-export type {
-  ApartReason,
-  ComparedCall,
-  CompareOptions,
-  CompareProgress,
-  CompareReport,
-  Difference,
-  DifferenceKind,
-} from './domain/admin/comparison/report.ts'
-export type { StatementRow } from './domain/admin/comparison/row.ts'
-export type { EraseReference } from './domain/admin/erasure/erase.ts'
-export type { EraseReport } from './domain/admin/erasure/erasing.ts'
-export type { NotErased } from './domain/admin/erasure/left.ts'
-export type { MessageMatch } from './domain/admin/erasure/match.ts'
-export type { EraseOptions } from './domain/admin/erasure/options.ts'
-export type { CallEvidence, Objection } from './domain/admin/evidence/call.ts'
-export type { CheckedResolveAnswer, ResolveOptions } from './domain/admin/evidence/checked.ts'
-export type { Evidence } from './domain/admin/evidence/evidence.ts'
-export type { ListedCall } from './domain/admin/inspection/listed-calls.ts'
-export type { UnaccountedFilter, UnfinishedFilter } from './domain/admin/inspection/operations.ts'
-export type { Overview } from './domain/admin/inspection/overview.ts'
-export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './domain/admin/inspection/show.ts'
-export type { PauseOptions, PauseReference } from './domain/admin/pause/pause.ts'
-export type { AutoPurgeOptions } from './domain/admin/purge/auto-options.ts'
-export type { PurgeOptions } from './domain/admin/purge/options.ts'
-export type { PurgeReport } from './domain/admin/purge/purge.ts'
-export type { ReadOptions } from './domain/admin/reading/audited.ts'
-export type { ShownMessage } from './domain/admin/reading/message.ts'
-export type { OperationReference, ResolveReference } from './domain/admin/reference.ts'
-export type { RefusedFilter, RefusedJob } from './domain/admin/refused/list.ts'
-export type { AccountAnswer, AccountReference } from './domain/admin/repair/account.ts'
-export type { CancelOptions } from './domain/admin/repair/cancel.ts'
-export type { FinishAnswer, FinishingJob, FinishRefusal } from './domain/admin/repair/hand-over.ts'
-export type { AdoptOptions, ResetCopyOptions } from './domain/admin/repair/move.ts'
-export type {
-  DiscardedMessage,
-  DiscardReference,
-  Quarantined,
-  QuarantineFilter,
-  QuarantineReference,
-  RedrivenMessage,
-} from './domain/admin/repair/quarantine.ts'
-export type { RedriveOptions } from './domain/admin/repair/redrive.ts'
-export type { RetireReference } from './domain/admin/repair/retire.ts'
-export type { SignalOptions } from './domain/admin/repair/signal.ts'
-export type { UndoReference } from './domain/admin/repair/undo.ts'
-export type { DeadLetterReference } from './domain/admin/resend/dead-letters.ts'
-export type { PublishedEvent, PublishedFilter } from './domain/admin/resend/published.ts'
-export type { ResendOptions, ResendReport } from './domain/admin/resend/resending.ts'
-export type { JobsFilter, JobsPage, ListedJob } from './domain/admin/search/jobs.ts'
-export type { CustomerQuery, FindQuery, Hit, HitCall, Hits } from './domain/admin/search/query.ts'
-export type { TimelineEntry } from './domain/admin/timeline/entry.ts'
-export type { Timeline, TimelineReference } from './domain/admin/timeline/timeline.ts'
+export type { AccountedRows } from './contracts/store/admin/compared-calls.ts'
+export type { Adoption, CopyReset } from './contracts/store/admin/database-move.ts'
+export type { AuditEntry, Standstill, StandstillPlace, StandstillState } from './contracts/store/admin/inspector.ts'
+export type { RedriveAnswer, UndoAnswer } from './contracts/store/admin/repair.ts'
+export type { Act, VersionedAct } from './contracts/store/admin-act.ts'
+export type { LeftCause, UnaccountedEffect } from './contracts/store/effect/unaccounted-calls.ts'
+export type { CancelAnswer } from './contracts/store/job/cancel.ts'
+export type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job/job-store.ts'
+export type { Wait } from './contracts/store/job/signal.ts'
+export type { ProcessPart, ProcessRow } from './contracts/store/process-rows.ts'
+export type { LibraryTransaction } from './contracts/store/transaction/library-transaction.ts'
 export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/failure.ts'
 export type { CallFacts } from './domain/effect/options.ts'
 export {
@@ -213,8 +212,9 @@ export {
   type RequestHeaders,
   requestFingerprint,
 } from './fingerprint/request.ts'
-export type { LiveOnce } from './live-once.ts'
-export { type Once } from './once.ts'
+export { createOnce, type OnceOptions } from './once/create-once.ts'
+export type { LiveOnce } from './once/live-type.ts'
+export { type Once } from './once/released-type.ts'
 export type { ErrorAbout } from './shared/error-channel.ts'
 export { ERRORS, type ErrorCode, type ErrorFacts, isOnceError, OnceError } from './shared/errors.ts'
 export type { HorizonSource } from './shared/horizon-source.ts'

@@ -5,8 +5,8 @@
  */
 
 import { useState } from 'preact/hooks'
-import type { ShownOperation } from '../../src/domain/admin/inspection/show.ts'
-import type { ShownMessage } from '../../src/domain/admin/reading/message.ts'
+import type { ShownOperation } from '../../src/admin/inspection/show.ts'
+import type { ShownMessage } from '../../src/admin/reading/message.ts'
 import type { Failure, Revealed } from '../../tools/console/protocol.ts'
 import { ask, failureOf } from '../data/ask.ts'
 import { useIsOperator } from '../data/session.ts'

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Standstill } from '../../src/contracts/store/inspector.ts'
-import type { BulkFilter } from '../../src/domain/admin/bulk/filter.ts'
+import type { BulkFilter } from '../../src/admin/bulk/filter.ts'
+import type { Standstill } from '../../src/contracts/store/admin/inspector.ts'
 
 const STORED_CAUSES = ['no-queue', 'broker-refuses', 'unconfirmed', 'handler-fails', 'no-handler']
 

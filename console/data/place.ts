@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { BulkFilter } from '../../src/domain/admin/bulk/filter.ts'
-import type { TimelineReference } from '../../src/domain/admin/timeline/timeline.ts'
+import type { BulkFilter } from '../../src/admin/bulk/filter.ts'
+import type { TimelineReference } from '../../src/admin/timeline/timeline.ts'
 import { Shared } from './shared.ts'
 
 export type Parameters = Readonly<Record<string, string | undefined>>

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { BulkItem } from '../../src/domain/admin/bulk/bulk.ts'
-import type { BulkFilter } from '../../src/domain/admin/bulk/filter.ts'
+import type { BulkItem } from '../../src/admin/bulk/bulk.ts'
+import type { BulkFilter } from '../../src/admin/bulk/filter.ts'
 import type { Cause } from '../../tools/console/protocol.ts'
 import { ActButton } from '../acts/act.tsx'
 import { BulkButton } from '../acts/bulk.tsx'

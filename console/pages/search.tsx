@@ -5,7 +5,7 @@
  */
 
 import { useEffect, useRef } from 'preact/hooks'
-import type { Hit, HitCall } from '../../src/domain/admin/search/query.ts'
+import type { Hit, HitCall } from '../../src/admin/search/query.ts'
 import { linkTo, linkToStory, type Parameters, place } from '../data/place.ts'
 import { refresh, useRead } from '../data/read.ts'
 import { useShared } from '../data/shared.ts'

@@ -5,8 +5,8 @@
  */
 
 import type { ComponentChildren } from 'preact'
-import type { BacklogName } from '../../src/contracts/store/inspector.ts'
-import type { ProcessPart, ProcessRow } from '../../src/contracts/store/process.ts'
+import type { BacklogName } from '../../src/contracts/store/admin/inspector.ts'
+import type { ProcessPart, ProcessRow } from '../../src/contracts/store/process-rows.ts'
 import type { Series, System } from '../../tools/console/protocol.ts'
 import { useRead } from '../data/read.ts'
 import { Chart } from '../parts/chart.tsx'

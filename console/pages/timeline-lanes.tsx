@@ -5,7 +5,7 @@
  */
 
 import { Fragment } from 'preact'
-import type { TimelineEntry } from '../../src/domain/admin/timeline/entry.ts'
+import type { TimelineEntry } from '../../src/admin/timeline/entry.ts'
 import { linkToStory } from '../data/place.ts'
 import { number, visible } from '../parts/format.ts'
 import { Icon, type IconName } from '../parts/icon.tsx'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { TimelineEntry } from '../../src/domain/admin/timeline/entry.ts'
+import type { TimelineEntry } from '../../src/admin/timeline/entry.ts'
 import { counted, number, visible } from '../parts/format.ts'
 import type { Tone } from '../parts/layout.tsx'
 

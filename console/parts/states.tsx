@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { StandstillState } from '../../src/contracts/store/inspector.ts'
+import type { StandstillState } from '../../src/contracts/store/admin/inspector.ts'
 import type { FindingState } from '../../src/domain/standstill/finding.ts'
 import { visible } from './format.ts'
 import { Badge, type Tone } from './layout.tsx'

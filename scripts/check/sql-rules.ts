@@ -10,7 +10,7 @@
  * In sql/, every file has its header and every object it makes is in `:schema`.
  */
 import ts from 'typescript'
-import { parseMigration } from '../../src/contracts/store/migration.ts'
+import { parseMigration } from '../../src/contracts/store/rules/migration-plan.ts'
 
 const SQL = new RegExp(
   [

@@ -20,10 +20,10 @@ const EXPRESS_USER = `
 declare global { namespace Express { interface Request { user: { tenantId: string } } } }`
 
 const SURROUNDINGS: Readonly<Record<string, string>> = {
-  'src/once.ts': APPLICATION,
-  'src/admin.ts': `${APPLICATION}
+  'src/once/released-type.ts': APPLICATION,
+  'src/admin/admin-type.ts': `${APPLICATION}
 declare const id: string`,
-  'src/create-once.ts': `
+  'src/once/create-once.ts': `
 import pg from 'pg'
 import { createOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'

@@ -16,10 +16,9 @@ import { PROMETHEUS_OPTIONS } from '../../src/adapters/prometheus/options.ts'
 import { COSMOS_OPTIONS } from '../../src/adapters/stores/cosmos/options.ts'
 import { JOIN_MONGOOSE_OPTIONS } from '../../src/adapters/stores/mongodb/transaction/mongoose.ts'
 import { postgresOptions } from '../../src/adapters/stores/postgres/options.ts'
-import { ONCE_OPTIONS } from '../../src/create-once.ts'
-import { COMPARE_OPTIONS } from '../../src/domain/admin/comparison/compare.ts'
-import { ERASE_OPTIONS } from '../../src/domain/admin/erasure/options.ts'
-import { PURGE_OPTIONS } from '../../src/domain/admin/purge/options.ts'
+import { COMPARE_OPTIONS } from '../../src/admin/comparison/compare.ts'
+import { ERASE_OPTIONS } from '../../src/admin/erasure/options.ts'
+import { PURGE_OPTIONS } from '../../src/admin/purge/options.ts'
 import { EFFECT_OPTIONS } from '../../src/domain/effect/settings.ts'
 import { INBOX_OPTIONS } from '../../src/domain/inbox/hosted/create-inbox.ts'
 import { CONSUMER_OPTIONS } from '../../src/domain/inbox/settings.ts'
@@ -35,6 +34,7 @@ import { HORIZON_OPTIONS } from '../../src/domain/retention/horizon.ts'
 import { SCHEDULER_OPTIONS } from '../../src/domain/schedule/options.ts'
 import { ROUTE_OPTIONS } from '../../src/http/option-table.ts'
 import { WEBHOOK_OPTIONS } from '../../src/http/webhook/options.ts'
+import { ONCE_OPTIONS } from '../../src/once/create-once.ts'
 import { missingFacts, type Table } from './option-facts.ts'
 
 interface Section {
@@ -48,7 +48,7 @@ interface Section {
 }
 
 const SECTIONS: readonly Section[] = [
-  { title: 'createOnce', options: ['src/create-once.ts', 'OnceOptions', ONCE_OPTIONS] },
+  { title: 'createOnce', options: ['src/once/create-once.ts', 'OnceOptions', ONCE_OPTIONS] },
   { title: 'The `outbox` of createOnce', options: ['src/domain/outbox/options.ts', 'OutboxOptions', OUTBOX_OPTIONS] },
   {
     title: 'The `horizon` of createOnce',
@@ -153,10 +153,10 @@ const SECTIONS: readonly Section[] = [
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
   {
     title: 'once.admin.compare',
-    options: ['src/domain/admin/comparison/report.ts', 'CompareOptions', COMPARE_OPTIONS],
+    options: ['src/admin/comparison/report.ts', 'CompareOptions', COMPARE_OPTIONS],
   },
-  { title: 'once.admin.purge', options: ['src/domain/admin/purge/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
-  { title: 'once.admin.erase', options: ['src/domain/admin/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },
+  { title: 'once.admin.purge', options: ['src/admin/purge/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
+  { title: 'once.admin.erase', options: ['src/admin/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },
   { title: 'createLedger', options: ['src/adapters/ledger/contract.ts', 'LedgerOptions'] },
   {
     title: 'createOperation',

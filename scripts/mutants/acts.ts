@@ -1,24 +1,19 @@
 /** Mutants of the rule that an act keeps what it finds. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const ACTS = 'test/domain/admin/evidence/evidence.test.ts'
+const ACTS = 'test/admin/evidence/evidence.test.ts'
 
 export const actMutants: readonly Mutant[] = [
-  ...inFile('src/domain/admin/repair/retention.ts', {
+  ...inFile('src/admin/repair/retention.ts', {
     'act-forgets-retention': ['retentionMs ?? []', 'RETENTION_DEFAULT_MS', ACTS, 'who lacks the kind'],
   }),
-  ...inFile('src/domain/admin/within-scope.ts', {
-    'scope-takes-longer-names': [
-      'slice(0, -1)',
-      'slice(0, -2)',
-      'test/domain/admin/search/jobs.test.ts',
-      'whole first parts',
-    ],
+  ...inFile('src/admin/within-scope.ts', {
+    'scope-takes-longer-names': ['slice(0, -1)', 'slice(0, -2)', 'test/admin/search/jobs.test.ts', 'whole first parts'],
   }),
-  ...inFile('src/domain/admin/repair/undo.ts', {
+  ...inFile('src/admin/repair/undo.ts', {
     'undo-ignores-version': ['unlessChanged(acting.store, id, by, undoBy)', 'undoBy(by)', ACTS, 'a stale undo'],
   }),
-  ...inFile('src/domain/admin/evidence/checked.ts', {
+  ...inFile('src/admin/evidence/checked.ts', {
     'not-applied-over-a-done-call': ['needsName && subject.steps.length > 0', 'needsName', ACTS, 'over a done call'],
   }),
 ]

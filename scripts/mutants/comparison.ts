@@ -1,10 +1,10 @@
 /** Mutants of the rules by which a statement decides a call. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const MATCHING = 'test/domain/admin/comparison/matching.test.ts'
+const MATCHING = 'test/admin/comparison/matching.test.ts'
 
 export const comparisonMutants: readonly Mutant[] = [
-  ...inFile('src/domain/admin/comparison/coverage.ts', {
+  ...inFile('src/admin/comparison/coverage.ts', {
     'not-applied-beyond-the-rows': ['isBetweenRows && ', '', MATCHING, 'gets no advice'],
     'missing-beyond-the-rows': [
       'if (!this.#hasDates) return true',

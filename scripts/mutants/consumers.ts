@@ -3,7 +3,7 @@ import { inFile, type Mutant } from './mutant.ts'
 
 const ALREADY_DONE = 'test/domain/inbox/already-done.heavy.test.ts'
 const HOSTED = 'test/domain/inbox/hosted.test.ts'
-const PAUSE = 'test/domain/admin/pause/pause.test.ts'
+const PAUSE = 'test/admin/pause/pause.test.ts'
 const SOURCE_MEMBERS = 'test/domain/inbox/source-members.test.ts'
 
 export const consumerMutants: readonly Mutant[] = [

@@ -200,7 +200,7 @@ export const leasedMutants: readonly Mutant[] = [
       'the operation gets an owner',
     ],
   }),
-  ...inFile('src/contracts/store/effect-resolution.ts', {
+  ...inFile('src/contracts/store/rules/effect-resolution.ts', {
     'not-applied-while-an-owner-calls': [
       "verdict: 'busy'",
       "verdict: 'store'",
@@ -361,7 +361,7 @@ export const leasedMutants: readonly Mutant[] = [
       'SC54: a job whose statement crashes the server is poison after 10 deliveries, and not before',
     ],
   }),
-  ...inFile('src/contracts/store/effect-resolution.ts', {
+  ...inFile('src/contracts/store/rules/effect-resolution.ts', {
     'late-answer-beside-a-later-call': [
       'answeredAttempt !== attempt',
       'answeredAttempt === attempt',

@@ -16,7 +16,7 @@ export const providerMutants: readonly Mutant[] = [
       'reconcile finds',
     ],
   }),
-  ...inFile('src/contracts/store/effect-resolution.ts', {
+  ...inFile('src/contracts/store/rules/effect-resolution.ts', {
     'late-answer-beside-a-proof': [' && facts.answeredAttempt !== null', '', TROUBLE, 'count as one extra charge'],
   }),
 ]

@@ -1,7 +1,7 @@
 /** Mutants of the rules for work that a provider has refused. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const REFUSED = 'test/domain/admin/refused/refused.test.ts'
+const REFUSED = 'test/admin/refused/refused.test.ts'
 
 export const refusedMutants: readonly Mutant[] = [
   ...inFile('src/domain/job/owner/refusal.ts', {

@@ -1,8 +1,8 @@
 /** Mutants of repairs: undo never replaces an outcome that a caller may have got, and futile acts are refused. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const ACTS = 'test/domain/admin/acts.test.ts'
-const RACES = 'test/domain/admin/undo-races.test.ts'
+const ACTS = 'test/admin/acts.test.ts'
+const RACES = 'test/admin/undo-races.test.ts'
 const UNTIL_READ = 'I1, I16: a resolved operation can be undone until a caller gets its outcome'
 
 export const repairMutants: readonly Mutant[] = [

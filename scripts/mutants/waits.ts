@@ -4,7 +4,7 @@ import { inFile, type Mutant } from './mutant.ts'
 const WAIT = 'test/domain/job/wait/wait.test.ts'
 
 export const waitMutants: readonly Mutant[] = [
-  ...inFile('src/contracts/store/signal-answer.ts', {
+  ...inFile('src/contracts/store/rules/signal-answer.ts', {
     'unread-signal-forgotten': ["verdict: 'signal'", "verdict: 'settled'", WAIT, 'lists an early signal'],
     'signal-beats-earlier-cancel': ['job.version < 0', 'false', WAIT, 'beats a later signal'],
     'late-signal-taken-by-compensation': ['lateSignals.includes(name)', 'false', WAIT, 'stays ended'],

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Isolation } from '../contracts/store/operation.ts'
+import type { Isolation } from '../contracts/store/operation/operation-store.ts'
 import type { LeaseOptions } from '../domain/job/settings.ts'
 import type { ScopeInput } from '../domain/operation/identity.ts'
 import type { LateRepeatOptions } from '../domain/retention/late-options.ts'

@@ -6,17 +6,13 @@
  * @module
  */
 
-import {
-  type FoundRecord,
-  isFinished,
-  type OperationRecord,
-  type UnfinishedRecord,
-} from '../contracts/store/operation.ts'
+import type { FoundRecord, OperationRecord, UnfinishedRecord } from '../contracts/store/operation/operation-store.ts'
+import { isFinished } from '../contracts/store/rules/finished-record.ts'
 import { isAcceptedJob } from '../domain/job/accepted.ts'
 import { type Engine, engineOf } from '../domain/operation/engine.ts'
 import { scopePart } from '../domain/operation/identity.ts'
 import { watched } from '../domain/transaction/watching.ts'
-import type { Once } from '../once.ts'
+import type { Once } from '../once/released-type.ts'
 import { isOnceError } from '../shared/errors.ts'
 import { losesDigits } from '../shared/exact-json.ts'
 import { callScope } from './hooks.ts'

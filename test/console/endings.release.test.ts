@@ -1,7 +1,7 @@
 /** An operator settles in a browser what rejected operations have left. */
 import { describe, expect, type TestContext, test } from 'vitest'
 import { operatorConsole } from '../../tools/console/index.ts'
-import { Desk } from '../domain/admin/refused/desk.ts'
+import { Desk } from '../admin/refused/desk.ts'
 import { down } from '../domain/job/cancel/cancel.cases.ts'
 import { call, cancelAfter, inOrder, listed, MONEY } from '../domain/job/ending/left.cases.ts'
 import { listening } from '../support/http/console.ts'

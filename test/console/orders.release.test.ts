@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { createOnce } from '../../src/index.ts'
 import { operatorConsole } from '../../tools/console/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
-import { pay } from '../domain/admin/search/orders.ts'
+import { pay } from '../admin/search/orders.ts'
 import { listening } from '../support/http/console.ts'
 import { isInstalled, link, shows, visits } from './visit.ts'
 

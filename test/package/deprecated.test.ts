@@ -18,7 +18,7 @@ import { eventually } from '../support/eventually.ts'
 
 const OPERATION = { scope: 'shop', key: 'k', payload: 1 }
 
-// once.resolve has another default for `final`; see test/domain/admin/acts.test.ts.
+// once.resolve has another default for `final`; see test/admin/acts.test.ts.
 test.each([
   'unfinished',
   'history',

@@ -6,13 +6,13 @@ import { MongoDatabase } from '../../src/adapters/stores/mongodb/connection/data
 import type { DriverDb } from '../../src/adapters/stores/mongodb/driver.ts'
 import { MongoHolding } from '../../src/adapters/stores/mongodb/inbox/holding.ts'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
-import type { InboxMark } from '../../src/contracts/store/inbox.ts'
-import { openInbox } from '../../src/contracts/store/open.ts'
+import type { InboxMark } from '../../src/contracts/store/inbox/inbox-store.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
+import { openInbox } from '../../src/contracts/store/transaction/open.ts'
 import { createOnce, found, notApplied, type Once, type Op } from '../../src/index.ts'
 import { markOf, OPTIONS, quarantineOf, waitingOf } from '../../tools/conformance/store/inbox-setup.ts'
 import { invalid, present, refusal } from '../../tools/conformance/store/outbox-setup.ts'
-import { ANN, unknownOrder } from '../domain/admin/orders.ts'
+import { ANN, unknownOrder } from '../admin/orders.ts'
 import { drained, post } from '../support/scenes/encrypted-shop.ts'
 
 export const VALUE = { text: 'null \u0000, $é', cents: 1.5 }

@@ -1,6 +1,6 @@
 /** Rows of processes, without the minute of waiting. */
 import { randomUUID } from 'node:crypto'
-import type { ProcessSample } from '../../src/contracts/store/process.ts'
+import type { ProcessSample } from '../../src/contracts/store/process-rows.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { KEEP_MS, SAMPLE_FORMAT } from '../../src/domain/process/read.ts'

@@ -6,8 +6,8 @@
  */
 
 import type { Command } from 'commander'
-import type { LiveAdmin } from '../../src/admin.ts'
-import type { ActNotice, VersionedActOptions } from '../../src/domain/admin/act.ts'
+import type { ActNotice, VersionedActOptions } from '../../src/admin/act.ts'
+import type { LiveAdmin } from '../../src/admin/admin-type.ts'
 import { ACT_FLAGS } from '../../src/shared/command.ts'
 import { shellWord } from '../../src/shared/shell-word.ts'
 import { type CliIo, ToldError } from './io.ts'

@@ -5,9 +5,9 @@
  */
 
 import type { Command } from 'commander'
-import { withPlace } from '../../src/contracts/store/failure-text.ts'
-import type { BulkItem, BulkOptions } from '../../src/domain/admin/bulk/bulk.ts'
-import type { BulkAct, BulkFilter } from '../../src/domain/admin/bulk/filter.ts'
+import type { BulkItem, BulkOptions } from '../../src/admin/bulk/bulk.ts'
+import type { BulkAct, BulkFilter } from '../../src/admin/bulk/filter.ts'
+import { withPlace } from '../../src/contracts/store/rules/failure-text.ts'
 import type { ActFlags } from './act.ts'
 import { type CliIo, ToldError, UsageError } from './io.ts'
 import { type PaceFlags, paceOptions, withProgress } from './pace.ts'

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { ProcessRow } from '../../src/contracts/store/process.ts'
-import { isHeldEvent } from '../../src/domain/admin/held-advice.ts'
-import { isKept } from '../../src/domain/admin/next-steps.ts'
-import type { RefusedJob } from '../../src/domain/admin/refused/list.ts'
+import { isHeldEvent } from '../../src/admin/held-advice.ts'
+import { isKept } from '../../src/admin/next-steps.ts'
+import type { RefusedJob } from '../../src/admin/refused/list.ts'
+import type { ProcessRow } from '../../src/contracts/store/process-rows.ts'
 import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
 import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'

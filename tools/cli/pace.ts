@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import type { BulkProgress, PaceOptions } from '../../src/domain/admin/bulk/loop.ts'
+import type { BulkProgress, PaceOptions } from '../../src/admin/bulk/loop.ts'
 import type { CliIo } from './io.ts'
 import { wholeNumber } from './whole-number.ts'
 

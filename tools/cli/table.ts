@@ -5,12 +5,12 @@
  * @module
  */
 
-export { age } from '../../src/domain/admin/age.ts'
+export { age } from '../../src/admin/age.ts'
 
-import type { NextStep } from '../../src/domain/admin/next-step.ts'
+import type { NextStep } from '../../src/admin/next-step.ts'
 import { flattened } from '../drill/printable.ts'
 
-export { actCommand, command, type NextStep } from '../../src/domain/admin/next-step.ts'
+export { actCommand, command, type NextStep } from '../../src/admin/next-step.ts'
 export { flattened }
 
 export interface Table {

@@ -8,8 +8,8 @@ import type { Command } from 'commander'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { watched } from '../../src/domain/transaction/watching.ts'
-import type { LiveOnce } from '../../src/live-once.ts'
-import type { Once } from '../../src/once.ts'
+import type { LiveOnce } from '../../src/once/live-type.ts'
+import type { Once } from '../../src/once/released-type.ts'
 import { type Config, findConfig, loadConfig } from './config.ts'
 import { addressOf, withStore } from './database.ts'
 import { type CliIo, UsageError } from './io.ts'
@@ -70,7 +70,7 @@ export async function withOnce<T>(
 }
 
 async function onceOn(store: Store<unknown>): Promise<LiveOnce<unknown>> {
-  const { createOnce } = await import('../../src/create-once.ts')
+  const { createOnce } = await import('../../src/once/create-once.ts')
   // The application may have turned the purge off, and `relay` would otherwise run it.
   return createOnce({ store, purge: false })
 }

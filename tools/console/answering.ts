@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../src/admin.ts'
+import type { OnceAdmin } from '../../src/admin/admin-type.ts'
 import type { Acts, Failure, Person, Reads, Runs, Uploads } from './protocol.ts'
 
 export interface Asking {

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { hashOf } from '../../src/domain/admin/comparison/columns.ts'
-import type { StatementRow } from '../../src/domain/admin/comparison/row.ts'
+import { hashOf } from '../../src/admin/comparison/columns.ts'
+import type { StatementRow } from '../../src/admin/comparison/row.ts'
 import { sumOf } from './amount.ts'
 import { type Cells, plain, textAt } from './cells.ts'
 import type { Columns } from './columns.ts'

@@ -5,25 +5,25 @@
  * @module
  */
 
-export type { CallStore } from '../../src/contracts/store/calls.ts'
-export type { Eraser } from '../../src/contracts/store/eraser.ts'
-export type { InboxMark, InboxOpenOptions, InboxRun } from '../../src/contracts/store/inbox.ts'
-export type { Inspector } from '../../src/contracts/store/inspector.ts'
+export type { CallStore } from '../../src/contracts/store/admin/compared-calls.ts'
+export type { MoveStore } from '../../src/contracts/store/admin/database-move.ts'
+export type { Eraser } from '../../src/contracts/store/admin/eraser.ts'
+export type { Inspector } from '../../src/contracts/store/admin/inspector.ts'
+export type { RepairStore } from '../../src/contracts/store/admin/repair.ts'
+export type { InboxMark, InboxOpenOptions, InboxRun } from '../../src/contracts/store/inbox/inbox-store.ts'
 export type { MigrateOptions, MigrationReport } from '../../src/contracts/store/migration.ts'
-export type { MoveStore } from '../../src/contracts/store/move.ts'
 export type {
   Attempt,
   FoundRecord,
   NewRecord,
   OpenOptions,
   OperationTransaction,
-} from '../../src/contracts/store/operation.ts'
-export type { OutboxRow, OutboxStore } from '../../src/contracts/store/outbox.ts'
-export type { InboxPart, JobPart, OperationPart, PartialStore } from '../../src/contracts/store/partial.ts'
+} from '../../src/contracts/store/operation/operation-store.ts'
+export type { ReferenceStore } from '../../src/contracts/store/operation/reference-store.ts'
+export type { RouteStore } from '../../src/contracts/store/operation/route-store.ts'
+export type { OutboxRow, OutboxStore } from '../../src/contracts/store/outbox/outbox-store.ts'
+export type { InboxPart, JobPart, OperationPart, PartialStore } from '../../src/contracts/store/partial-store.ts'
 export type { ProgressStore } from '../../src/contracts/store/progress.ts'
-export type { ReferenceStore } from '../../src/contracts/store/reference.ts'
-export type { RepairStore } from '../../src/contracts/store/repair.ts'
-export type { RouteStore } from '../../src/contracts/store/route.ts'
 export type { Store } from '../../src/contracts/store/store.ts'
 export type { StoreTraits } from '../../src/contracts/store/traits.ts'
 export type {
@@ -32,7 +32,7 @@ export type {
   InboxTransaction,
   InboxVerdict,
   OperationVerdict,
-} from '../../src/contracts/store/transaction.ts'
+} from '../../src/contracts/store/transaction/guarded-transaction.ts'
 export {
   type BrokerCase,
   type BrokerHarness,

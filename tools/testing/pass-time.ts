@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { JobPages } from '../../src/contracts/store/job-pages.ts'
+import type { JobPages } from '../../src/contracts/store/admin/job-pages.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { isUnderTest } from '../../src/domain/standstill/unasked.ts'
 import { integerOption } from '../../src/shared/options.ts'

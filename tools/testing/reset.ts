@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Wiper } from '../../src/contracts/store/wiper.ts'
+import type { Wiper } from '../../src/contracts/store/admin/wiper.ts'
 import { isIdle } from '../../src/domain/job/stop.ts'
 import { subscriptionsId } from '../../src/domain/listener/subscriptions.ts'
 import { type Engine, engineOf } from '../../src/domain/operation/engine.ts'

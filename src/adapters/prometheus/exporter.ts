@@ -5,8 +5,8 @@
  * @module
  */
 
-import { GAUGES, type GaugeName, hangingHandlers, type Reading } from '../../domain/gauges/gauges.ts'
-import { Sampler } from '../../domain/gauges/sampler.ts'
+import { GAUGES, type GaugeName, hangingHandlers, type Reading } from '../../admin/gauges/gauges.ts'
+import { Sampler } from '../../admin/gauges/sampler.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { Counters, type Family, PREFIX } from './counters.ts'
 import { labelOf, NAMES_MAX, type Sample } from './tally.ts'

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { isInDoubt } from '../../contracts/store/effect-resolution.ts'
-import type { StepRecord, StoredEffect } from '../../contracts/store/job.ts'
+import type { StepRecord, StoredEffect } from '../../contracts/store/job/job-store.ts'
+import { isInDoubt } from '../../contracts/store/rules/effect-resolution.ts'
 import type { Reconciliation } from './call.ts'
 
 interface Findings {

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { LOOKS_PROVEN, LOOKS_REFUTED, type StepState, type StoredEffect } from '../../contracts/store/job.ts'
+import { LOOKS_PROVEN, LOOKS_REFUTED, type StepState, type StoredEffect } from '../../contracts/store/job/job-store.ts'
 import { aftermath, type SpoiledKey } from './decide.ts'
 import type { Classified } from './provider/index.ts'
 

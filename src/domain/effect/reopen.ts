@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { EffectIntent, NewStep, StepRecord } from '../../contracts/store/job.ts'
+import type { EffectIntent, NewStep, StepRecord } from '../../contracts/store/job/job-store.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
 import { downstreamKey } from '../transaction/downstream-key.ts'
 import { providerKey } from './provider/index.ts'

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { ClaimedWaiting, KeptDelivery } from '../../contracts/store/inbox.ts'
+import type { ClaimedWaiting, KeptDelivery } from '../../contracts/store/inbox/inbox-store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptBytes, decryptText, encryptBytes, encryptText, hasKeyOf, isEncrypted } from '../../encryption/text.ts'
 import { isOnceError } from '../../shared/errors.ts'

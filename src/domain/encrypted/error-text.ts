@@ -7,7 +7,7 @@
  * @module
  */
 
-import { detailsIn, failureText, summaryIn } from '../../contracts/store/failure-text.ts'
+import { detailsIn, failureText, summaryIn } from '../../contracts/store/rules/failure-text.ts'
 import { DETAILS_PLACE, encryptedDetails } from '../../encryption/error-details.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, hasKeyOf, isEncrypted, keyNameOf, opens } from '../../encryption/text.ts'

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { OutboxRow, PendingRow } from '../../contracts/store/outbox.ts'
+import type { OutboxRow, PendingRow } from '../../contracts/store/outbox/outbox-store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, hasKeyOf, isEncrypted, keyMissing } from '../../encryption/text.ts'
 import { isOnceError } from '../../shared/errors.ts'

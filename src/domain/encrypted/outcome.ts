@@ -7,15 +7,15 @@
  * @module
  */
 
-import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job.ts'
-import {
-  type FoundRecord,
-  isFinished,
-  type NewRecord,
-  type OperationStore,
-  type StatementResult,
-  type UserStatement,
-} from '../../contracts/store/operation.ts'
+import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job/job-store.ts'
+import type {
+  FoundRecord,
+  NewRecord,
+  OperationStore,
+  StatementResult,
+  UserStatement,
+} from '../../contracts/store/operation/operation-store.ts'
+import { isFinished } from '../../contracts/store/rules/finished-record.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { decryptedRecord, encryptedOutcome } from '../job/encrypted.ts'

@@ -4,14 +4,14 @@
  * @module
  */
 
-import { detailsIn, failureText, summaryIn } from '../../contracts/store/failure-text.ts'
-import type { InboxStore } from '../../contracts/store/inbox.ts'
-import type { JobStore } from '../../contracts/store/job.ts'
-import { openInbox, openOperation, openStep } from '../../contracts/store/open.ts'
-import type { OperationStore } from '../../contracts/store/operation.ts'
-import type { OutboxStore, PendingRow } from '../../contracts/store/outbox.ts'
+import type { InboxStore } from '../../contracts/store/inbox/inbox-store.ts'
+import type { JobStore } from '../../contracts/store/job/job-store.ts'
+import type { OperationStore } from '../../contracts/store/operation/operation-store.ts'
+import type { OutboxStore, PendingRow } from '../../contracts/store/outbox/outbox-store.ts'
+import { detailsIn, failureText, summaryIn } from '../../contracts/store/rules/failure-text.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import type { GuardedTransaction } from '../../contracts/store/transaction.ts'
+import type { GuardedTransaction } from '../../contracts/store/transaction/guarded-transaction.ts'
+import { openInbox, openOperation, openStep } from '../../contracts/store/transaction/open.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { overlaid } from '../../shared/overlaid.ts'
 import type { Reporter } from '../../shared/reporter.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { InboxQuarantineReason } from '../../contracts/store/inbox.ts'
+import type { InboxQuarantineReason } from '../../contracts/store/inbox/inbox-store.ts'
 import { type FormerName, formerName } from '../../shared/former-name.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
 

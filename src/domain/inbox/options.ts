@@ -5,9 +5,9 @@
  */
 
 import type { Depth, Source } from '../../contracts/broker/contract.ts'
-import type { InboxStore } from '../../contracts/store/inbox.ts'
-import type { Isolation } from '../../contracts/store/operation.ts'
-import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { InboxStore } from '../../contracts/store/inbox/inbox-store.ts'
+import type { Isolation } from '../../contracts/store/operation/operation-store.ts'
+import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import type { StoreTraits } from '../../contracts/store/traits.ts'
 import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
 import type { Reporter } from '../../shared/reporter.ts'

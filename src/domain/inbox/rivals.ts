@@ -1,13 +1,13 @@
 /**
  * Rivals: consumers that read the same queue under another name. Of two rivals, the one that starts later warns.
- * ../admin/inspection/process-findings.ts lists them.
+ * ../../admin/inspection/process-findings.ts lists them.
  *
  * @module
  */
 
 import { hostname } from 'node:os'
 import type { Depth } from '../../contracts/broker/contract.ts'
-import type { ProcessPart, ProcessRow } from '../../contracts/store/process.ts'
+import type { ProcessPart, ProcessRow } from '../../contracts/store/process-rows.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { ALL_RUNNING, processes } from '../process/read.ts'
 import { hasOnlyOwn, type Reader, sharedPlaces } from '../process/sharing.ts'

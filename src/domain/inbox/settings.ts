@@ -5,7 +5,7 @@
  */
 
 import type { Source } from '../../contracts/broker/contract.ts'
-import type { InboxMark } from '../../contracts/store/inbox.ts'
+import type { InboxMark } from '../../contracts/store/inbox/inbox-store.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { AS_GIVEN, backoff, CALLBACK, choice, integer, OptionTable } from '../../shared/option-table.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { InboxQuarantineReason, WaitingEntry } from '../../contracts/store/inbox.ts'
-import { isPartitionThrottled } from '../../contracts/store/throttled.ts'
+import type { InboxQuarantineReason, WaitingEntry } from '../../contracts/store/inbox/inbox-store.ts'
+import { isPartitionThrottled } from '../../contracts/store/rules/throttled-partition.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { LIST } from '../../shared/command.ts'
 import type { WarningFacts } from '../../shared/logger.ts'

@@ -8,19 +8,19 @@
  * @module
  */
 
-import { type HashedResult, idHashOf, NO_TEXT, referenceHashOf } from '../../contracts/store/call-hashes.ts'
 import {
   type EffectCall,
   ENCRYPTED,
-  isEncryptedResult,
   type JobStore,
   type NewStep,
   NO_RESULT,
   type StepRecord,
-} from '../../contracts/store/job.ts'
-import { openStep } from '../../contracts/store/open.ts'
-import type { OperationRecord } from '../../contracts/store/operation.ts'
+} from '../../contracts/store/job/job-store.ts'
+import type { OperationRecord } from '../../contracts/store/operation/operation-store.ts'
+import { type HashedResult, idHashOf, NO_TEXT, referenceHashOf } from '../../contracts/store/rules/call-hashes.ts'
+import { isEncryptedResult } from '../../contracts/store/rules/result-version.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import { openStep } from '../../contracts/store/transaction/open.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted, keyMissing } from '../../encryption/text.ts'
 import { OnceError } from '../../shared/errors.ts'

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { CancelAnswer } from '../../contracts/store/cancel.ts'
-import type { LibraryTransaction } from '../../contracts/store/library-transaction.ts'
+import type { CancelAnswer } from '../../contracts/store/job/cancel.ts'
+import type { LibraryTransaction } from '../../contracts/store/transaction/library-transaction.ts'
 import type { EncryptionKeys } from '../../encryption/key-ring.ts'
 import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
 import { AS_GIVEN, backoff, choice, integer, OptionTable } from '../../shared/option-table.ts'

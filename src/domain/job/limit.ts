@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClaimLimit } from '../../contracts/store/job-limits.ts'
+import type { ClaimLimit } from '../../contracts/store/job/limits.ts'
 import type { Rule } from '../../shared/option-table.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { isCancelled } from '../../contracts/store/cancel.ts'
-import { isInDoubt } from '../../contracts/store/effect-resolution.ts'
-import type { JobRecord, JobStore, StepRecord } from '../../contracts/store/job.ts'
-import type { EndAnswer } from '../../contracts/store/job-replace.ts'
+import type { JobRecord, JobStore, StepRecord } from '../../contracts/store/job/job-store.ts'
+import type { EndAnswer } from '../../contracts/store/job/replace.ts'
+import { isCancelled } from '../../contracts/store/rules/cancel.ts'
+import { isInDoubt } from '../../contracts/store/rules/effect-resolution.ts'
 import { Ending } from '../operation/ending.ts'
 import { isAccepted } from './cancel/cancel.ts'
 import { cancelledEnding, storedOutcome } from './cancel/outcome.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { ClaimableKind, Release } from '../../contracts/store/job.ts'
-import { controlName } from '../../contracts/store/job-limits.ts'
+import type { ClaimableKind, Release } from '../../contracts/store/job/job-store.ts'
+import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import { commandOf, LIST } from '../../shared/command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { EffectRefused, type RefusedEffect } from '../effect/failure.ts'

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { isCancelled } from '../../contracts/store/cancel.ts'
-import type { JobRecord, JobStore, Lease } from '../../contracts/store/job.ts'
-import { mayBeLaterRun } from '../../contracts/store/job-replace.ts'
-import type { RunWait } from '../../contracts/store/job-runs.ts'
+import type { JobRecord, JobStore, Lease } from '../../contracts/store/job/job-store.ts'
+import type { RunWait } from '../../contracts/store/job/runs.ts'
+import { isCancelled } from '../../contracts/store/rules/cancel.ts'
+import { mayBeLaterRun } from '../../contracts/store/rules/job-runs.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { identify } from '../operation/identity.ts'
 import { cancelOutdated, endOutdated, type OfKind } from './outdated.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OutboxBell } from '../../contracts/store/outbox.ts'
+import type { OutboxBell } from '../../contracts/store/outbox/outbox-store.ts'
 import { detached } from '../../shared/detached.ts'
 
 /** Wakes a worker if it knows the kind, or if none is given. Returns whether it has a slot for the kind. */

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { JobStore, Release } from '../../contracts/store/job.ts'
+import type { JobStore, Release } from '../../contracts/store/job/job-store.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { backoffMs } from '../../shared/waiting.ts'
 import type { HeldLease } from './lease.ts'

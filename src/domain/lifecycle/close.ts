@@ -11,7 +11,7 @@
  * @module
  */
 
-import type { OutboxStore } from '../../contracts/store/outbox.ts'
+import type { OutboxStore } from '../../contracts/store/outbox/outbox-store.ts'
 import type { RunningPart } from '../../shared/registry.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
 import { stopRuns } from '../job/stop.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { NewWaiting } from '../../contracts/store/inbox.ts'
+import type { NewWaiting } from '../../contracts/store/inbox/inbox-store.ts'
 
 /** Further messages are left to their marks. */
 const SERVED_MAX = 100_000

@@ -5,7 +5,7 @@
  */
 
 import type { Delivery, OutgoingMessage } from '../../contracts/broker/contract.ts'
-import type { NewWaiting } from '../../contracts/store/inbox.ts'
+import type { NewWaiting } from '../../contracts/store/inbox/inbox-store.ts'
 import { contentFingerprint } from '../inbox/message/content.ts'
 import { markId } from '../inbox/message/identity.ts'
 import { toStored } from '../inbox/message/stored-delivery.ts'

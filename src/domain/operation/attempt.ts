@@ -6,9 +6,9 @@
  * @module
  */
 
-import { openOperation } from '../../contracts/store/open.ts'
-import type { Attempt, Isolation, NewRecord } from '../../contracts/store/operation.ts'
-import type { GuardedTransaction, OperationVerdict } from '../../contracts/store/transaction.ts'
+import type { Attempt, Isolation, NewRecord } from '../../contracts/store/operation/operation-store.ts'
+import type { GuardedTransaction, OperationVerdict } from '../../contracts/store/transaction/guarded-transaction.ts'
+import { openOperation } from '../../contracts/store/transaction/open.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import type { End } from '../transaction/ends.ts'
 import { DISCARD, type FlowOptions, type Guard, runGuarded, serverLimitMs } from '../transaction/flow.ts'

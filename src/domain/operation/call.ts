@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Attempt } from '../../contracts/store/operation.ts'
+import type { Attempt } from '../../contracts/store/operation/operation-store.ts'
 import { type ErrorCode, isOnceError } from '../../shared/errors.ts'
 import { type Activity, during } from '../../shared/events/activity.ts'
 import type { EventFacts, EventsOfPart, OperationResult } from '../../shared/events/event.ts'

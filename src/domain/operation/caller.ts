@@ -5,7 +5,8 @@
  * @module
  */
 
-import { controlName, FINISHING } from '../../contracts/store/job-limits.ts'
+import { FINISHING } from '../../contracts/store/job/limits.ts'
+import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { encryptText } from '../../encryption/text.ts'
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OperationIdentity } from '../../contracts/store/operation.ts'
+import type { OperationIdentity } from '../../contracts/store/operation/operation-store.ts'
 import { hash } from '../../shared/crypto.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'

@@ -4,15 +4,15 @@
  * @module
  */
 
-import { ERASED } from '../../contracts/store/eraser.ts'
-import {
-  type Attempt,
-  type FoundRecord,
-  isFinished,
-  type NewRecord,
-  type OperationRecord,
-  type UnfinishedRecord,
-} from '../../contracts/store/operation.ts'
+import { ERASED } from '../../contracts/store/admin/eraser.ts'
+import type {
+  Attempt,
+  FoundRecord,
+  NewRecord,
+  OperationRecord,
+  UnfinishedRecord,
+} from '../../contracts/store/operation/operation-store.ts'
+import { isFinished } from '../../contracts/store/rules/finished-record.ts'
 import { type Difference, NO_SECRETS } from '../../fingerprint/difference.ts'
 import { type Fingerprint, fingerprint } from '../../fingerprint/fingerprint.ts'
 import {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Attempt, FoundRecord, OperationRecord } from '../../contracts/store/operation.ts'
+import type { Attempt, FoundRecord, OperationRecord } from '../../contracts/store/operation/operation-store.ts'
 import { ownCodeOf, resultOfError } from './call.ts'
 import type { Engine } from './engine.ts'
 import { type Outcome, outcomeOf, ownOutcome } from './operation.ts'

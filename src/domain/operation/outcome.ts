@@ -8,9 +8,9 @@
  * @module
  */
 
-import { ERASED } from '../../contracts/store/eraser.ts'
-import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job.ts'
-import type { OperationRecord } from '../../contracts/store/operation.ts'
+import { ERASED } from '../../contracts/store/admin/eraser.ts'
+import { ENCRYPTED, NO_RESULT } from '../../contracts/store/job/job-store.ts'
+import type { OperationRecord } from '../../contracts/store/operation/operation-store.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { isLongInteger, parseExactly, stringifyExactly } from '../../shared/exact-json.ts'
 import { JSON_DEPTH_MAX, type JsonKey, JsonWalk, refusePart } from '../../shared/json-walk.ts'

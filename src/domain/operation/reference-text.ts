@@ -9,7 +9,7 @@
  */
 
 import { createCipheriv, createDecipheriv } from 'node:crypto'
-import type { ReferenceStore } from '../../contracts/store/reference.ts'
+import type { ReferenceStore } from '../../contracts/store/operation/reference-store.ts'
 
 /** Encrypted ones are longer by their first character. */
 export const REFERENCE: RegExp = /^op_(2?)([A-Za-z0-9_-]{22})$/

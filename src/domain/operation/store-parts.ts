@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { PartialStore } from '../../contracts/store/partial.ts'
+import type { PartialStore } from '../../contracts/store/partial-store.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { StoreTraits } from '../../contracts/store/traits.ts'
 import { inOwnWords } from '../../shared/error-name.ts'

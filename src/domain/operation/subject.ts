@@ -4,7 +4,7 @@
  * @module
  */
 
-import { controlName } from '../../contracts/store/job-limits.ts'
+import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
 
 /** A job, or an operation of a caller, which has no kind. */

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { NewJob } from '../../contracts/store/job.ts'
-import type { Attempt } from '../../contracts/store/operation.ts'
+import type { NewJob } from '../../contracts/store/job/job-store.ts'
+import type { Attempt } from '../../contracts/store/operation/operation-store.ts'
 import { storedFingerprint } from '../../fingerprint/stored.ts'
 import { storedTrace } from '../../shared/events/stored-trace.ts'
 import type { Engine } from './engine.ts'

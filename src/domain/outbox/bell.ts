@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { BellListener, BellState, OutboxBell } from '../../contracts/store/outbox.ts'
+import type { BellListener, BellState, OutboxBell } from '../../contracts/store/outbox/outbox-store.ts'
 
 export class LocalBell implements OutboxBell {
   readonly #listeners = new Set<() => void>()

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import { usedLate } from '../../shared/used-late.ts'
 import { type Message, toRow } from './message.ts'
 import type { OutboxLimits } from './options.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { choiceOption, describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { isPlain, jsonPayload } from './json-payload.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Slot } from '../../contracts/store/capture.ts'
+import type { Slot } from '../../contracts/store/outbox/debezium-capture.ts'
 import type { EventStream } from '../../shared/events/stream.ts'
 import { choice, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
 

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import type { TraceHeaders } from '../../shared/events/tracer.ts'
 import { HEADERS_MAX } from './message.ts'
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ProcessPart } from '../../contracts/store/process.ts'
+import type { ProcessPart } from '../../contracts/store/process-rows.ts'
 import type { Tallied } from '../../shared/events/tally.ts'
 import type { Registry, RunningPart } from '../../shared/registry.ts'
 import type { Reporter } from '../../shared/reporter.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ProcessRow, ProcessSample, ProcessStore } from '../../contracts/store/process.ts'
+import type { ProcessRow, ProcessSample, ProcessStore } from '../../contracts/store/process-rows.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 

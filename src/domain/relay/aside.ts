@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ParkedRow } from '../../contracts/store/outbox.ts'
+import type { ParkedRow } from '../../contracts/store/outbox/outbox-store.ts'
 import { refuseLocked } from '../encrypted/message.ts'
 import type { Flight } from './flight.ts'
 import type { Floor } from './floor.ts'

@@ -9,7 +9,13 @@
  */
 
 import type { OutgoingMessage, Publisher } from '../../contracts/broker/contract.ts'
-import type { LaneLease, LaneStep, OutboxStore, ParkReason, PendingRow } from '../../contracts/store/outbox.ts'
+import type {
+  LaneLease,
+  LaneStep,
+  OutboxStore,
+  ParkReason,
+  PendingRow,
+} from '../../contracts/store/outbox/outbox-store.ts'
 import type { Wake } from '../../shared/wake.ts'
 import { AT_MOST_ONCE } from '../outbox/message.ts'
 import type { RelaySettings } from './options.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ParkReason, QuarantineReason } from '../../contracts/store/outbox.ts'
+import type { ParkReason, QuarantineReason } from '../../contracts/store/outbox/outbox-store.ts'
 import { type FormerName, formerName } from '../../shared/former-name.ts'
 
 export type RelayReport =

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ParkReason, QuarantineReason } from '../../contracts/store/outbox.ts'
+import type { ParkReason, QuarantineReason } from '../../contracts/store/outbox/outbox-store.ts'
 
 /** One message in flight. Its payload is not kept: a resend reads the row again. */
 export interface Flight {

@@ -17,7 +17,14 @@
  * @module
  */
 
-import type { LaneLease, LaneStep, NextRead, OutboxStore, ReadResult, Writers } from '../../contracts/store/outbox.ts'
+import type {
+  LaneLease,
+  LaneStep,
+  NextRead,
+  OutboxStore,
+  ReadResult,
+  Writers,
+} from '../../contracts/store/outbox/outbox-store.ts'
 
 export const FULL_READ_MS = 60_000
 /** The store is asked for its writers only if the floor can rise by this much. */

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { LaneLease, LaneStep } from '../../contracts/store/outbox.ts'
+import type { LaneLease, LaneStep } from '../../contracts/store/outbox/outbox-store.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PendingRow } from '../../contracts/store/outbox.ts'
+import type { PendingRow } from '../../contracts/store/outbox/outbox-store.ts'
 
 /** `take`: the row leaves. `keep`: it stays. `stop`: it stays, and so do all after it. */
 export type Choice = 'take' | 'keep' | 'stop'

@@ -5,7 +5,7 @@
  */
 
 import type { OutgoingMessage, Publisher, PublishResult } from '../../contracts/broker/contract.ts'
-import type { PendingRow } from '../../contracts/store/outbox.ts'
+import type { PendingRow } from '../../contracts/store/outbox/outbox-store.ts'
 import type { Wake } from '../../shared/wake.ts'
 import type { Flight, Landing } from './flight.ts'
 import type { RelaySettings } from './options.ts'

@@ -6,7 +6,7 @@
  */
 
 import type { OutgoingMessage } from '../../contracts/broker/contract.ts'
-import type { LaneLease, OutboxStore, ParkedRow, PendingRow } from '../../contracts/store/outbox.ts'
+import type { LaneLease, OutboxStore, ParkedRow, PendingRow } from '../../contracts/store/outbox/outbox-store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { booleanOption, describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PendingRow, StoppedKey } from '../../contracts/store/outbox.ts'
+import type { PendingRow, StoppedKey } from '../../contracts/store/outbox/outbox-store.ts'
 
 /** Gives a later row of a stopped key to the listeners. After it has returned false, it must get no further row. */
 export type Follow = (row: PendingRow) => boolean

@@ -5,7 +5,7 @@
  */
 
 import type { Broker, ConnectionState, PublishResult } from '../../contracts/broker/contract.ts'
-import type { OutboxAdvice } from '../../contracts/store/outbox.ts'
+import type { OutboxAdvice } from '../../contracts/store/outbox/outbox-store.ts'
 import { LIST } from '../../shared/command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { ConnectionTrouble, type Part, quoted, type Reporters } from '../standstill/connection-trouble.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { NewRepeats } from '../../contracts/store/repeat.ts'
+import type { NewRepeats } from '../../contracts/store/repeat-counts.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { detached } from '../../shared/detached.ts'
 import { isOnceError } from '../../shared/errors.ts'

@@ -4,14 +4,14 @@
  * @module
  */
 
-import type { RepeatRow } from '../../contracts/store/repeat.ts'
+import type { RepeatRow } from '../../contracts/store/repeat-counts.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { RepeatEvent, RepeatPart } from './repeat.ts'
 import type { Repeats } from './repeats.ts'
 import { DROPPED, idOfMessage } from './rows.ts'
 
-/** Fits the type of ../admin/timeline/entry.ts, which this layer may not import. */
+/** Fits the type of ../../admin/timeline/entry.ts, which this layer may not import. */
 interface Entry {
   readonly atMs: number
   readonly part: 'request' | 'run' | 'job' | 'delivery'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PurgeBatch, Purged } from '../../contracts/store/retention.ts'
+import type { PurgeBatch, Purged } from '../../contracts/store/purge.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { hash } from '../../shared/crypto.ts'
 import { isOnceError } from '../../shared/errors.ts'

@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { JobRecord } from '../../contracts/store/job.ts'
-import type { EndAnswer } from '../../contracts/store/job-replace.ts'
+import type { JobRecord } from '../../contracts/store/job/job-store.ts'
+import type { EndAnswer } from '../../contracts/store/job/replace.ts'
 import { kinds } from '../job/kind.ts'
 import { endOutdated, type Outdated } from '../job/outdated.ts'
 import type { Engine } from '../operation/engine.ts'

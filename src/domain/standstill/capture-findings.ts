@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { OutboxStore } from '../../contracts/store/outbox.ts'
+import type { OutboxStore } from '../../contracts/store/outbox/outbox-store.ts'
 import type { Finding } from './finding.ts'
 
 export const CAPTURE_STATES = ['not-captured', 'connector-stopped'] as const

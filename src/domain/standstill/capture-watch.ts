@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { CaptureStore, Slot } from '../../contracts/store/capture.ts'
-import type { OutboxStore } from '../../contracts/store/outbox.ts'
+import type { CaptureStore, Slot } from '../../contracts/store/outbox/debezium-capture.ts'
+import type { OutboxStore } from '../../contracts/store/outbox/outbox-store.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { detached } from '../../shared/detached.ts'
 import type { Registry } from '../../shared/registry.ts'

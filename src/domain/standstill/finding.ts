@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { StandstillPlace } from '../../contracts/store/inspector.ts'
+import type { StandstillPlace } from '../../contracts/store/admin/inspector.ts'
 import type { Pause } from './pauses.ts'
 
 /** docs/reference/cli.md explains each state. Later releases may add states. */

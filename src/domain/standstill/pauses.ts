@@ -5,10 +5,11 @@
  * @module
  */
 
-import type { ControlTarget } from '../../contracts/store/control.ts'
-import type { Standstill, StandstillState } from '../../contracts/store/inspector.ts'
-import { controlName, type KindControls } from '../../contracts/store/job-limits.ts'
-import type { OverdueKind } from '../../contracts/store/overdue.ts'
+import type { Standstill, StandstillState } from '../../contracts/store/admin/inspector.ts'
+import type { KindControls } from '../../contracts/store/job/limits.ts'
+import type { OverdueKind } from '../../contracts/store/job/overdue.ts'
+import type { ControlTarget } from '../../contracts/store/pauses-and-limits.ts'
+import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../contracts/store/store.ts'
 
 /** A pause that has not ended. */

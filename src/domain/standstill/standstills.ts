@@ -7,14 +7,14 @@
  * @module
  */
 
-import { withMark } from '../../contracts/store/cancel.ts'
 import type {
   Inspector,
   RowSet,
   Standstill,
   StandstillPlace,
   StandstillState,
-} from '../../contracts/store/inspector.ts'
+} from '../../contracts/store/admin/inspector.ts'
+import { withMark } from '../../contracts/store/rules/cancel.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { causeOf } from '../../shared/cause.ts'
 import { isOnceError } from '../../shared/errors.ts'

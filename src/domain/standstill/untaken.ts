@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { StandstillState } from '../../contracts/store/inspector.ts'
+import type { StandstillState } from '../../contracts/store/admin/inspector.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { LIST } from '../../shared/command.ts'
 import type { Reporter } from '../../shared/reporter.ts'

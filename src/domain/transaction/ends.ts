@@ -4,8 +4,9 @@
  * @module
  */
 
-import type { WorkFailure } from '../../contracts/store/operation.ts'
-import { type AnyVerdict, endByVerdict, type GuardedTransaction } from '../../contracts/store/transaction.ts'
+import type { WorkFailure } from '../../contracts/store/operation/operation-store.ts'
+import { endByVerdict } from '../../contracts/store/rules/verdict-end.ts'
+import type { AnyVerdict, GuardedTransaction } from '../../contracts/store/transaction/guarded-transaction.ts'
 import { wordsOf } from '../../shared/cause.ts'
 import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'

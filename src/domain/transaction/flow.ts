@@ -10,9 +10,13 @@
  * @module
  */
 
-import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import type { StoreTraits } from '../../contracts/store/traits.ts'
-import { type AnyVerdict, type CommitEnd, type GuardedTransaction } from '../../contracts/store/transaction.ts'
+import {
+  type AnyVerdict,
+  type CommitEnd,
+  type GuardedTransaction,
+} from '../../contracts/store/transaction/guarded-transaction.ts'
 import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'

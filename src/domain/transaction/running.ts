@@ -5,7 +5,7 @@
  */
 
 import { AsyncLocalStorage } from 'node:async_hooks'
-import type { OutboxRow } from '../../contracts/store/outbox.ts'
+import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import { detached, untraced } from '../../shared/detached.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'

@@ -7,7 +7,8 @@
  * @module
  */
 
-import { type Attempt, type FoundRecord, isFinished } from '../../contracts/store/operation.ts'
+import type { Attempt, FoundRecord } from '../../contracts/store/operation/operation-store.ts'
+import { isFinished } from '../../contracts/store/rules/finished-record.ts'
 import { ownCodeOf } from '../../domain/operation/call.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { settle, type TransactionSettings } from '../../domain/operation/transaction.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Attempt } from '../../contracts/store/operation.ts'
+import type { Attempt } from '../../contracts/store/operation/operation-store.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { newAttempt } from '../../domain/operation/operation.ts'
 import { refuseNesting } from '../../domain/transaction/running.ts'

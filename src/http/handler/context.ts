@@ -5,7 +5,7 @@
  */
 
 import { engineOf } from '../../domain/operation/engine.ts'
-import type { Once } from '../../once.ts'
+import type { Once } from '../../once/released-type.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { RELEASE } from '../../shared/process-wide.ts'
 import type { LiveRouteContext } from '../exchange.ts'

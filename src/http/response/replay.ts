@@ -7,8 +7,8 @@
  * @module
  */
 
-import { ENCRYPTED } from '../../contracts/store/job.ts'
-import type { OperationRecord } from '../../contracts/store/operation.ts'
+import { ENCRYPTED } from '../../contracts/store/job/job-store.ts'
+import type { OperationRecord } from '../../contracts/store/operation/operation-store.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refuseNotApplied, refuseOther } from '../../domain/operation/operation.ts'
 import { decodeOutcome } from '../../domain/operation/outcome.ts'

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { NewRecord, OperationRecord } from '../../contracts/store/operation.ts'
+import type { NewRecord, OperationRecord } from '../../contracts/store/operation/operation-store.ts'
 import { type HeaderList, RECORDED } from './response.ts'
 
 export function retentionHeader(ms: number | undefined): HeaderList {

@@ -5,7 +5,7 @@
  */
 
 import { engineOf } from '../../domain/operation/engine.ts'
-import type { Once } from '../../once.ts'
+import type { Once } from '../../once/released-type.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Policy } from '../policy.ts'
 

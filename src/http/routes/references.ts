@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ReferenceStore } from '../../contracts/store/reference.ts'
+import type { ReferenceStore } from '../../contracts/store/operation/reference-store.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { idOfReference, referenceOfId } from '../../domain/operation/reference-text.ts'
 import { isOnceError } from '../../shared/errors.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Attempt, OperationRecord } from '../../contracts/store/operation.ts'
+import type { Attempt, OperationRecord } from '../../contracts/store/operation/operation-store.ts'
 import { type Call, ownCodeOf } from '../../domain/operation/call.ts'
 import { Ending } from '../../domain/operation/ending.ts'
 import type { Engine } from '../../domain/operation/engine.ts'

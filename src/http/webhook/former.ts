@@ -7,7 +7,8 @@
  * @module
  */
 
-import { type Attempt, isFinished, type OperationRecord } from '../../contracts/store/operation.ts'
+import type { Attempt, OperationRecord } from '../../contracts/store/operation/operation-store.ts'
+import { isFinished } from '../../contracts/store/rules/finished-record.ts'
 import type { Ending } from '../../domain/operation/ending.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { newRecord } from '../../domain/operation/operation.ts'

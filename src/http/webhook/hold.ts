@@ -5,8 +5,8 @@
  * @module
  */
 
-import { isFinished } from '../../contracts/store/operation.ts'
-import { PARK_DELAY_MS } from '../../contracts/store/park.ts'
+import { PARK_DELAY_MS } from '../../contracts/store/job/park.ts'
+import { isFinished } from '../../contracts/store/rules/finished-record.ts'
 import { encodeJob } from '../../domain/job/encode-job.ts'
 import { encryptedPayload } from '../../domain/job/encrypted.ts'
 import { SHARED_ID } from '../../domain/job/held-event.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Isolation } from '../../contracts/store/operation.ts'
+import type { Isolation } from '../../contracts/store/operation/operation-store.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { ISOLATION } from '../../domain/operation/options.ts'
 import { RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'

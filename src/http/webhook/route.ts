@@ -9,7 +9,7 @@
 import { withoutScope } from '../../domain/job/kind.ts'
 import { Call } from '../../domain/operation/call.ts'
 import { type Engine, engineOf } from '../../domain/operation/engine.ts'
-import type { Once } from '../../once.ts'
+import type { Once } from '../../once/released-type.ts'
 import { hasReason } from '../../shared/error-reason.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { during } from '../../shared/events/activity.ts'

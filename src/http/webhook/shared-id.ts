@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OperationRecord } from '../../contracts/store/operation.ts'
+import type { OperationRecord } from '../../contracts/store/operation/operation-store.ts'
 import { KEY_BYTES_MAX } from '../../domain/operation/identity.ts'
 import { decodeOutcome } from '../../domain/operation/outcome.ts'
 import type { Reporter } from '../../shared/reporter.ts'

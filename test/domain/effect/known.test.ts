@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LOOKS_PROVEN, LOOKS_REFUTED } from '../../../src/contracts/store/job.ts'
+import { LOOKS_PROVEN, LOOKS_REFUTED } from '../../../src/contracts/store/job/job-store.ts'
 import { after, beginning, type EffectEvent, type Known } from '../../../src/domain/effect/known.ts'
 import type { AnswerKind } from '../../../src/domain/effect/provider/index.ts'
 

@@ -1,6 +1,6 @@
 /** A provider throttles, is down, or contradicts a proof. The cases hold on every store. */
 import { describe, expect, test, vi } from 'vitest'
-import { LOOKS_PROVEN } from '../../../src/contracts/store/job.ts'
+import { LOOKS_PROVEN } from '../../../src/contracts/store/job/job-store.ts'
 import { found, notApplied } from '../../../src/index.ts'
 import { ACT, CANCELLED, down, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
 import { accountedCases } from './accounted.cases.ts'

@@ -3,7 +3,7 @@
  * claim may be gone by the time that its renewal asks.
  */
 import { describe, expect, test } from 'vitest'
-import type { WaitingClaim } from '../../../src/contracts/store/inbox.ts'
+import type { WaitingClaim } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import { eventually } from '../../support/eventually.ts'
 import { openScene, STORES, wrapped } from '../../support/scenes/inbox.ts'
 

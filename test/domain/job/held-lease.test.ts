@@ -1,7 +1,7 @@
 /** An owner's local deadline. */
 
 import { expect, test } from 'vitest'
-import type { RenewAnswer } from '../../../src/contracts/store/job.ts'
+import type { RenewAnswer } from '../../../src/contracts/store/job/job-store.ts'
 import { HeldLease, LeaseKeeper } from '../../../src/domain/lease/lease.ts'
 import { Reporter } from '../../../src/shared/reporter.ts'
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { StepRecord } from '../../../src/contracts/store/job.ts'
+import type { StepRecord } from '../../../src/contracts/store/job/job-store.ts'
 import { StepHistory } from '../../../src/domain/job/step/history.ts'
 
 const step = (name: string, position: number, type: StepRecord['type'] = 'memo'): StepRecord => ({

@@ -2,7 +2,7 @@
 import pg from 'pg'
 import { expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import type { BellState } from '../../../src/contracts/store/outbox.ts'
+import type { BellState } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { createOnce } from '../../../src/index.ts'
 import { createDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'

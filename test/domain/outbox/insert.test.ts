@@ -4,7 +4,7 @@ import type { PgStatement } from '../../../src/adapters/stores/postgres/connecti
 import { inlined } from '../../../src/adapters/stores/postgres/connection/wire/inline.ts'
 import { outboxInsert } from '../../../src/adapters/stores/postgres/outbox/insert.ts'
 import { migrate } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
-import type { OutboxRow } from '../../../src/contracts/store/outbox.ts'
+import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import { createDatabase } from '../../support/database.ts'

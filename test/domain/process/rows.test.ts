@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import { READS } from '../../../src/domain/gauges/reads.ts'
+import { READS } from '../../../src/admin/gauges/reads.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { ROW_MS } from '../../../src/domain/process/timer.ts'
 import type { Warning } from '../../../src/index.ts'

@@ -1,6 +1,6 @@
 /** Reads that pass topics. They are optional in the contract, so the conformance suite does not ask for them. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { OutboxStore } from '../../../src/contracts/store/outbox.ts'
+import type { OutboxStore } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { type Message, toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import { Passing } from '../../../src/domain/relay/passing.ts'

@@ -5,7 +5,7 @@
 import { setTimeout } from 'node:timers/promises'
 import { afterEach, expect, test } from 'vitest'
 import type { Broker, OutgoingMessage, PublishResult } from '../../../src/contracts/broker/contract.ts'
-import type { OutboxStore, ReadResult } from '../../../src/contracts/store/outbox.ts'
+import type { OutboxStore, ReadResult } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import { createRelay } from '../../../src/domain/relay/create-relay.ts'

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { processor } from '../../../src/adapters/runners/bullmq/index.ts'
-import { PARK_DELAY_MS } from '../../../src/contracts/store/park.ts'
+import { PARK_DELAY_MS } from '../../../src/contracts/store/job/park.ts'
 import type { RouteOptions } from '../../../src/http/options.ts'
 import {
   createOnce,

@@ -12,7 +12,7 @@ test.for([
 })
 
 test('a test that uses the shared MongoDB is in that area too', () => {
-  expect(areasOfTest('test/domain/admin/acts.test.ts', 'mongoHarness(sharedMongo)')).toEqual(['core', 'mongodb'])
+  expect(areasOfTest('test/admin/acts.test.ts', 'mongoHarness(sharedMongo)')).toEqual(['core', 'mongodb'])
 })
 
 test('.ci/release asks only for areas that exist, and the documents name each', () => {

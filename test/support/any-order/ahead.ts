@@ -3,9 +3,9 @@
  * `job.settle_ahead`, and passes the same conformance cases.
  */
 import { randomUUID } from 'node:crypto'
-import type { AheadJob, ClaimableKind, JobStore } from '../../../src/contracts/store/job.ts'
-import { AHEAD_BYTES_MAX, whenSettled } from '../../../src/contracts/store/job-ahead.ts'
-import { controlName } from '../../../src/contracts/store/job-limits.ts'
+import type { AheadJob, ClaimableKind, JobStore } from '../../../src/contracts/store/job/job-store.ts'
+import { controlName } from '../../../src/contracts/store/rules/job-limits.ts'
+import { AHEAD_BYTES_MAX, whenSettled } from '../../../src/contracts/store/rules/job-prefetch.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { pauseOf } from '../../../tools/memory/store/controls.ts'
 import type { MemoryTx } from '../../../tools/memory/store/index.ts'

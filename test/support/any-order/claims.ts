@@ -1,6 +1,6 @@
 /** Writes the claims of jobs and events into the history, at the moment when they take effect in the store. */
-import type { ClaimedWaiting, InboxStore } from '../../../src/contracts/store/inbox.ts'
-import type { JobStore } from '../../../src/contracts/store/job.ts'
+import type { ClaimedWaiting, InboxStore } from '../../../src/contracts/store/inbox/inbox-store.ts'
+import type { JobStore } from '../../../src/contracts/store/job/job-store.ts'
 import type { MemoryInbox } from '../../../tools/memory/store/inbox.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
 import { isAhead, tableOf } from './ahead.ts'

@@ -1,6 +1,6 @@
 /** The memory store as one process sees it: every call crosses the network. New methods of the store need no change here. */
 import type { Store } from '../../../src/contracts/store/store.ts'
-import type { CommitEnd, GuardedTransaction } from '../../../src/contracts/store/transaction.ts'
+import type { CommitEnd, GuardedTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
 import { OnceError } from '../../../src/shared/errors.ts'
 import { overlaid } from '../../../src/shared/overlaid.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'

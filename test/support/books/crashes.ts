@@ -2,7 +2,7 @@
  * Crashes at a drawn write. From then on the owner's writes do not reach the store, and its lease stays until the clock moves.
  * A killed process would take other jobs along, wherever the machine's speed had brought them.
  */
-import type { Lease } from '../../../src/contracts/store/job.ts'
+import type { Lease } from '../../../src/contracts/store/job/job-store.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import type { Order } from './order.ts'
 

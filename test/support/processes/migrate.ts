@@ -1,7 +1,7 @@
 /** Migrates the files of MIGRATION_FILES (JSON: [name, text] pairs) into DATABASE_URL, in a process that can be killed. */
 import pg from 'pg'
 import { runMigrations } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
-import { parseMigration } from '../../../src/contracts/store/migration.ts'
+import { parseMigration } from '../../../src/contracts/store/rules/migration-plan.ts'
 
 const pairs = JSON.parse(process.env['MIGRATION_FILES'] ?? '[]') as [string, string][]
 const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] })

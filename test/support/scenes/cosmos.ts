@@ -2,7 +2,7 @@
 import type { TestContext } from 'vitest'
 import type { CosmosOptions, CosmosStore, CosmosTx } from '../../../src/adapters/stores/cosmos/index.ts'
 import { createOnce, type OnceOptions } from '../../../src/index.ts'
-import type { OnceOn } from '../../../src/once-on.ts'
+import type { OnceOn } from '../../../src/once/on-partial-store.ts'
 import { type CosmosDatabase, openDatabase } from '../azure/cosmos/account.ts'
 import type { Request } from '../azure/cosmos/stand-in.ts'
 

@@ -1,7 +1,7 @@
 /** Set-up of the consumer tests: a store, an in-process broker with one queue, and consumers whose events are recorded. */
 import { randomUUID } from 'node:crypto'
 import type { OutgoingMessage, Publisher } from '../../../src/contracts/broker/contract.ts'
-import type { InboxStore } from '../../../src/contracts/store/inbox.ts'
+import type { InboxStore } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import { createConsumer } from '../../../src/domain/inbox/create-consumer.ts'
 import type { ConsumerEvent } from '../../../src/domain/inbox/events.ts'
 import type { Consumer, ConsumerOptions } from '../../../src/domain/inbox/options.ts'

@@ -4,7 +4,7 @@ import type { ClientSession, Collection, Db } from 'mongodb'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { MESSAGES } from '../../../src/adapters/stores/mongodb/outbox/documents.ts'
 import type { Broker, OutgoingMessage, PublishResult } from '../../../src/contracts/broker/contract.ts'
-import type { LaneLease, OutboxRow, OutboxStore } from '../../../src/contracts/store/outbox.ts'
+import type { LaneLease, OutboxRow, OutboxStore } from '../../../src/contracts/store/outbox/outbox-store.ts'
 
 /** Longer than any test. */
 export const LEASE_MS = 600_000

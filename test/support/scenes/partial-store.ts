@@ -1,5 +1,5 @@
 /** The memory store as other databases would be: with fewer parts, and with other traits. */
-import type { OperationPart, PartialStore } from '../../../src/contracts/store/partial.ts'
+import type { OperationPart, PartialStore } from '../../../src/contracts/store/partial-store.ts'
 import type { StoreTraits } from '../../../src/contracts/store/traits.ts'
 import { type MemoryStore, type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 

@@ -4,8 +4,8 @@ import pg from 'pg'
 import { Connections } from '../../../src/adapters/stores/postgres/connection/connections.ts'
 import type { PostgresSettings } from '../../../src/adapters/stores/postgres/connection/settings.ts'
 import { PostgresJobs } from '../../../src/adapters/stores/postgres/job/store.ts'
-import type { NewJob, NewStep } from '../../../src/contracts/store/job.ts'
-import type { NewRecord } from '../../../src/contracts/store/operation.ts'
+import type { NewJob, NewStep } from '../../../src/contracts/store/job/job-store.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
 import { migratedDatabase } from '../database.ts'
 
 export interface JobsDatabase {

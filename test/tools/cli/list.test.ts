@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type pg from 'pg'
 import { expect, test, vi } from 'vitest'
-import { GROUP_STEPS } from '../../../src/domain/admin/inspection/advice.ts'
+import { GROUP_STEPS } from '../../../src/admin/inspection/advice.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { hanging, onPostgres, type Scene, UNTIL } from '../../support/scenes/list.ts'
 

@@ -1,6 +1,6 @@
 /** `show` with anything, on PostgreSQL: what it prints, and what it finds in tables that are larger than a sample. */
 import { expect, test } from 'vitest'
-import { messageEntries } from '../../../src/domain/admin/timeline/message-entries.ts'
+import { messageEntries } from '../../../src/admin/timeline/message-entries.ts'
 import { markId } from '../../../src/domain/inbox/message/identity.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify, type ScopeInput } from '../../../src/domain/operation/identity.ts'

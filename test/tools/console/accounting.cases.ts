@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { expect, type TestContext, test } from 'vitest'
 import { actReads, performers, runs } from '../../../tools/console/acts/index.ts'
 import type { Bulk } from '../../../tools/console/protocol.ts'
-import { Desk } from '../../domain/admin/refused/desk.ts'
+import { Desk } from '../../admin/refused/desk.ts'
 import { ACT } from '../../domain/job/cancel/cancel.cases.ts'
 import { call, cancelAfter, listed, MONEY } from '../../domain/job/ending/left.cases.ts'
 

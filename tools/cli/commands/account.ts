@@ -5,9 +5,9 @@
  */
 
 import type { Command } from 'commander'
-import type { AccountFilter } from '../../../src/domain/admin/bulk/account.ts'
-import type { RefusedOfKind } from '../../../src/domain/admin/bulk/close-refused.ts'
-import { UUID } from '../../../src/domain/admin/reference.ts'
+import type { AccountFilter } from '../../../src/admin/bulk/account.ts'
+import type { RefusedOfKind } from '../../../src/admin/bulk/close-refused.ts'
+import { UUID } from '../../../src/admin/reference.ts'
 import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { effectTable } from '../list/entries.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import type { AuditFilter } from '../../../src/domain/admin/audit/audit.ts'
+import type { AuditFilter } from '../../../src/admin/audit/audit.ts'
 import type { CliIo } from '../io.ts'
 import { type PeriodFlags, periodOptions } from '../period-flags.ts'
 import { jsonLine, type NextStep, tableText } from '../table.ts'

@@ -6,7 +6,7 @@
  */
 
 import type { Command } from 'commander'
-import type { Check, Finding } from '../../../src/contracts/store/checks.ts'
+import type { Check, Finding } from '../../../src/contracts/store/admin/doctor-checks.ts'
 import { findConfig } from '../config.ts'
 import { checksOf, failureOf } from '../doctor/checks.ts'
 import { type CliIo, ToldError } from '../io.ts'

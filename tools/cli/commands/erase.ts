@@ -6,10 +6,10 @@
  */
 
 import type { Command } from 'commander'
-import type { EraseReference } from '../../../src/domain/admin/erasure/erase.ts'
-import type { EraseReport } from '../../../src/domain/admin/erasure/erasing.ts'
-import { AUDIT_ID } from '../../../src/domain/admin/erasure/left.ts'
-import type { MessageMatch } from '../../../src/domain/admin/erasure/match.ts'
+import type { EraseReference } from '../../../src/admin/erasure/erase.ts'
+import type { EraseReport } from '../../../src/admin/erasure/erasing.ts'
+import { AUDIT_ID } from '../../../src/admin/erasure/left.ts'
+import type { MessageMatch } from '../../../src/admin/erasure/match.ts'
 import { type ActFlags, actOptions } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { SCOPE_EXAMPLE, scopeOf } from '../scope-flag.ts'

@@ -5,7 +5,7 @@
  */
 
 import { type Command, Option } from 'commander'
-import { JOB_STATES, type JobsFilter, type JobsPage } from '../../../src/domain/admin/search/jobs.ts'
+import { JOB_STATES, type JobsFilter, type JobsPage } from '../../../src/admin/search/jobs.ts'
 import { waitWords } from '../../../src/domain/job/step/waiting.ts'
 import type { CliIo } from '../io.ts'
 import { withSameTarget } from '../list/same-target.ts'

@@ -5,11 +5,11 @@
  */
 
 import { type Command, Option } from 'commander'
-import type { LiveAdmin } from '../../../src/admin.ts'
-import type { StandstillPlace } from '../../../src/contracts/store/inspector.ts'
-import type { JobRecord } from '../../../src/contracts/store/job.ts'
+import type { LiveAdmin } from '../../../src/admin/admin-type.ts'
+import type { StandstillPlace } from '../../../src/contracts/store/admin/inspector.ts'
+import type { JobRecord } from '../../../src/contracts/store/job/job-store.ts'
 import { NO_INSPECTOR, PLACES, type Standstills } from '../../../src/domain/standstill/standstills.ts'
-import type { LiveOnce } from '../../../src/live-once.ts'
+import type { LiveOnce } from '../../../src/once/live-type.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { runningProcesses } from '../list/processes.ts'
 import { withSameTarget } from '../list/same-target.ts'

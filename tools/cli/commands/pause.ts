@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import type { PauseReference } from '../../../src/domain/admin/pause/pause.ts'
+import type { PauseReference } from '../../../src/admin/pause/pause.ts'
 import type { Pause } from '../../../src/domain/standstill/pauses.ts'
 import { type ActFlags, actOnOne, actOptions } from '../act.ts'
 import type { CliIo } from '../io.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import type { PurgeReport } from '../../../src/domain/admin/purge/purge.ts'
+import type { PurgeReport } from '../../../src/admin/purge/purge.ts'
 import type { CliIo } from '../io.ts'
 import { wholeNumber } from '../whole-number.ts'
 import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'

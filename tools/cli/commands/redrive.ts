@@ -5,7 +5,7 @@
  */
 
 import { type Command, Option } from 'commander'
-import type { QuarantineReference } from '../../../src/domain/admin/repair/quarantine.ts'
+import type { QuarantineReference } from '../../../src/admin/repair/quarantine.ts'
 import { actOnMessages, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { actOnMany, type BulkFlags, bulkOptions, isBulk } from '../bulk.ts'
 import { type CliIo, UsageError } from '../io.ts'

@@ -5,9 +5,9 @@
  */
 
 import type { Command } from 'commander'
-import type { PublishedEvent } from '../../../src/domain/admin/resend/published.ts'
-import type { ResendReport } from '../../../src/domain/admin/resend/resending.ts'
-import type { Once } from '../../../src/once.ts'
+import type { PublishedEvent } from '../../../src/admin/resend/published.ts'
+import type { ResendReport } from '../../../src/admin/resend/resending.ts'
+import type { Once } from '../../../src/once/released-type.ts'
 import { type ActFlags, actOptions } from '../act.ts'
 import { findConfig, loadConfig } from '../config.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'

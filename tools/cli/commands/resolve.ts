@@ -5,9 +5,9 @@
  */
 
 import type { Command } from 'commander'
-import { evidenceLines } from '../../../src/domain/admin/evidence/checked.ts'
-import type { ResolveReference } from '../../../src/domain/admin/reference.ts'
-import { openCalls, REFUSED } from '../../../src/domain/admin/repair/notices.ts'
+import { evidenceLines } from '../../../src/admin/evidence/checked.ts'
+import type { ResolveReference } from '../../../src/admin/reference.ts'
+import { openCalls, REFUSED } from '../../../src/admin/repair/notices.ts'
 import { found, notApplied, type Reconciled } from '../../../src/domain/effect/options.ts'
 import { losesDigits } from '../../../src/shared/exact-json.ts'
 import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'

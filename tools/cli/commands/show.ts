@@ -5,11 +5,11 @@
  */
 
 import type { Command } from 'commander'
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { ShownOperation, ShowReference } from '../../../src/domain/admin/inspection/show.ts'
-import { UUID } from '../../../src/domain/admin/reference.ts'
-import type { FindQuery, Hit, Hits } from '../../../src/domain/admin/search/query.ts'
-import type { Timeline, TimelineReference } from '../../../src/domain/admin/timeline/timeline.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { ShownOperation, ShowReference } from '../../../src/admin/inspection/show.ts'
+import { UUID } from '../../../src/admin/reference.ts'
+import type { FindQuery, Hit, Hits } from '../../../src/admin/search/query.ts'
+import type { Timeline, TimelineReference } from '../../../src/admin/timeline/timeline.ts'
 import { REFERENCE } from '../../../src/domain/operation/reference-text.ts'
 import { isOnceError } from '../../../src/shared/errors.ts'
 import { type CliIo, UsageError } from '../io.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import type { UndoReference } from '../../../src/domain/admin/repair/undo.ts'
+import type { UndoReference } from '../../../src/admin/repair/undo.ts'
 import { type ActFlags, actOnMessages, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { referenceOf } from './resolve.ts'

@@ -4,15 +4,16 @@
  * @module
  */
 
-import type { Slot } from '../../../src/contracts/store/capture.ts'
-import { type Check, type Finding, refusalOf } from '../../../src/contracts/store/checks.ts'
+import { PURGE_OVERDUE_MS, purgeLag } from '../../../src/admin/purge/lag.ts'
+import type { Check, Finding } from '../../../src/contracts/store/admin/doctor-checks.ts'
+import type { Slot } from '../../../src/contracts/store/outbox/debezium-capture.ts'
+import { refusalOf } from '../../../src/contracts/store/rules/doctor-findings.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { PURGE_OVERDUE_MS, purgeLag } from '../../../src/domain/admin/purge/lag.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { slotOf } from '../../../src/domain/outbox/options.ts'
 import { ALL_RUNNING } from '../../../src/domain/process/read.ts'
 import { gapOf } from '../../../src/domain/standstill/capture-watch.ts'
-import type { Once } from '../../../src/once.ts'
+import type { Once } from '../../../src/once/released-type.ts'
 import { causeOf } from '../../../src/shared/cause.ts'
 import { age } from '../table.ts'
 

@@ -4,12 +4,10 @@
  * @module
  */
 
-import { withPlace } from '../../../src/contracts/store/failure-text.ts'
-import type { JobSummary } from '../../../src/contracts/store/job.ts'
-import { heldSteps, isHeldEvent } from '../../../src/domain/admin/held-advice.ts'
-import { ACCOUNT_STEP, quarantineStep } from '../../../src/domain/admin/inspection/advice.ts'
-import { type ListedCall, orderText, WHY_LISTED } from '../../../src/domain/admin/inspection/listed-calls.ts'
-import { inFull } from '../../../src/domain/admin/next-step.ts'
+import { heldSteps, isHeldEvent } from '../../../src/admin/held-advice.ts'
+import { ACCOUNT_STEP, quarantineStep } from '../../../src/admin/inspection/advice.ts'
+import { type ListedCall, orderText, WHY_LISTED } from '../../../src/admin/inspection/listed-calls.ts'
+import { inFull } from '../../../src/admin/next-step.ts'
 import {
   type Advice,
   CANCELLED_STEP,
@@ -22,8 +20,10 @@ import {
   reasonText,
   redriveStep,
   resolveStep,
-} from '../../../src/domain/admin/next-steps.ts'
-import type { Quarantined } from '../../../src/domain/admin/repair/quarantine.ts'
+} from '../../../src/admin/next-steps.ts'
+import type { Quarantined } from '../../../src/admin/repair/quarantine.ts'
+import type { JobSummary } from '../../../src/contracts/store/job/job-store.ts'
+import { withPlace } from '../../../src/contracts/store/rules/failure-text.ts'
 import { age, type NextStep, type Table } from '../table.ts'
 import { marked, NO_KIND } from './groups.ts'
 

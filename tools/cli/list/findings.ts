@@ -4,7 +4,7 @@
  * @module
  */
 
-import { FINDING_STEPS } from '../../../src/domain/admin/inspection/advice.ts'
+import { FINDING_STEPS } from '../../../src/admin/inspection/advice.ts'
 import type { Finding } from '../../../src/domain/standstill/finding.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
 

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { withPlace } from '../../../src/contracts/store/failure-text.ts'
-import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/inspector.ts'
-import { GROUP_STEPS, GROUP_STEPS_ON_MONGO } from '../../../src/domain/admin/inspection/advice.ts'
+import { GROUP_STEPS, GROUP_STEPS_ON_MONGO } from '../../../src/admin/inspection/advice.ts'
+import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/admin/inspector.ts'
+import { withPlace } from '../../../src/contracts/store/rules/failure-text.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
 import { stepsForGroups } from './many.ts'
 

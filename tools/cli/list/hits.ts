@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Hit, HitCall, Hits } from '../../../src/domain/admin/search/query.ts'
+import type { Hit, HitCall, Hits } from '../../../src/admin/search/query.ts'
 import { command, flattened, type NextStep, paragraphs, tableText } from '../table.ts'
 
 const instant = (ms: number | undefined) => (ms === undefined ? undefined : new Date(ms).toISOString())

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Standstill } from '../../../src/contracts/store/inspector.ts'
-import { FAILING } from '../../../src/domain/admin/bulk/filter.ts'
+import { FAILING } from '../../../src/admin/bulk/filter.ts'
+import type { Standstill } from '../../../src/contracts/store/admin/inspector.ts'
 import { actCommand, type NextStep } from '../table.ts'
 
 const MANY = 5

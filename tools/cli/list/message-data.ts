@@ -5,10 +5,10 @@
  */
 
 import type { Command } from 'commander'
-import type { OnceAdmin } from '../../../src/admin.ts'
-import { placeIn } from '../../../src/contracts/store/failure-text.ts'
-import type { ReadOptions } from '../../../src/domain/admin/reading/audited.ts'
-import type { ShownMessage } from '../../../src/domain/admin/reading/message.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { ReadOptions } from '../../../src/admin/reading/audited.ts'
+import type { ShownMessage } from '../../../src/admin/reading/message.ts'
+import { placeIn } from '../../../src/contracts/store/rules/failure-text.ts'
 import { SEE_DETAILS } from '../../../src/shared/error-details.ts'
 import type { CliIo } from '../io.ts'
 import { paragraphs } from '../table.ts'

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { ShownOperation, ShownStep } from '../../../src/domain/admin/inspection/show.ts'
-import { needsCaller, reasonText } from '../../../src/domain/admin/next-steps.ts'
-import type { Timeline } from '../../../src/domain/admin/timeline/timeline.ts'
+import type { ShownOperation, ShownStep } from '../../../src/admin/inspection/show.ts'
+import { needsCaller, reasonText } from '../../../src/admin/next-steps.ts'
+import type { Timeline } from '../../../src/admin/timeline/timeline.ts'
 import { age, flattened, paragraphs, tableText } from '../table.ts'
 import { marked, NO_KIND } from './groups.ts'
 import { escaped } from './message-data.ts'

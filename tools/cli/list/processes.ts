@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { ProcessPart, ProcessRow } from '../../../src/contracts/store/process.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { ProcessPart, ProcessRow } from '../../../src/contracts/store/process-rows.ts'
 import { age, tableText } from '../table.ts'
 
 /** Undefined if there are none, or if their table cannot be read: they are no stuck work, so `list` is complete without them. */

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { Standstill } from '../../../src/contracts/store/inspector.ts'
-import { inFull } from '../../../src/domain/admin/next-step.ts'
-import { refusedStep } from '../../../src/domain/admin/next-steps.ts'
-import type { RefusedJob } from '../../../src/domain/admin/refused/list.ts'
+import { inFull } from '../../../src/admin/next-step.ts'
+import { refusedStep } from '../../../src/admin/next-steps.ts'
+import type { RefusedJob } from '../../../src/admin/refused/list.ts'
+import type { Standstill } from '../../../src/contracts/store/admin/inspector.ts'
 import { actCommand, age, type NextStep, paragraphs, tableText } from '../table.ts'
 import { totalTable } from './groups.ts'
 

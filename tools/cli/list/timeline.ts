@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Entries, TimelineEntry } from '../../../src/domain/admin/timeline/entry.ts'
+import type { Entries, TimelineEntry } from '../../../src/admin/timeline/entry.ts'
 import { command, flattened, paragraphs } from '../table.ts'
 
 const instant = (ms: number | undefined) => (ms === undefined ? '-' : new Date(ms).toISOString())

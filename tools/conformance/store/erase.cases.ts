@@ -6,15 +6,15 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { Act } from '../../../src/contracts/store/act.ts'
 import {
   ERASED,
   type ErasedOperations,
   type Eraser,
   type MessagePlace,
   type StoredMessage,
-} from '../../../src/contracts/store/eraser.ts'
-import { isFinished } from '../../../src/contracts/store/operation.ts'
+} from '../../../src/contracts/store/admin/eraser.ts'
+import type { Act } from '../../../src/contracts/store/admin-act.ts'
+import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
 import { skip } from '../skip.ts'
 import type { StoreHarness } from './harness.ts'
 import { ACT, type JobBench, jobOf, messageOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'

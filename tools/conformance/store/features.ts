@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PartialStore } from '../../../src/contracts/store/partial.ts'
+import type { PartialStore } from '../../../src/contracts/store/partial-store.ts'
 import type { StoreTraits } from '../../../src/contracts/store/traits.ts'
 
 /** A part, optional member or trait that a case names in `requires`. */

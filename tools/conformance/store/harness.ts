@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { UserStatement } from '../../../src/contracts/store/operation.ts'
+import type { UserStatement } from '../../../src/contracts/store/operation/operation-store.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import type { Capabilities } from '../case.ts'
 

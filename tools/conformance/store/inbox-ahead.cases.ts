@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { ClaimDueOptions, ClaimedWaiting, InboxRun } from '../../../src/contracts/store/inbox.ts'
+import type { ClaimDueOptions, ClaimedWaiting, InboxRun } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import { skip } from '../skip.ts'
 import type { StoreHarness } from './harness.ts'
 import { deliveryOf, type InboxBench, markOf, single, waitingOf, withInbox } from './inbox-setup.ts'

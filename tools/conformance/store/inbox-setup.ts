@@ -17,9 +17,9 @@ import type {
   KeptDelivery,
   NewQuarantine,
   NewWaiting,
-} from '../../../src/contracts/store/inbox.ts'
-import { openInbox } from '../../../src/contracts/store/open.ts'
-import type { InboxTransaction } from '../../../src/contracts/store/transaction.ts'
+} from '../../../src/contracts/store/inbox/inbox-store.ts'
+import type { InboxTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
+import { openInbox } from '../../../src/contracts/store/transaction/open.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 
 export const DAY_MS = 86_400_000

@@ -5,8 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import type { AheadJob, NewJob } from '../../../src/contracts/store/job.ts'
-import { AHEAD_BYTES_MAX } from '../../../src/contracts/store/job-ahead.ts'
+import type { AheadJob, NewJob } from '../../../src/contracts/store/job/job-store.ts'
+import { AHEAD_BYTES_MAX } from '../../../src/contracts/store/rules/job-prefetch.ts'
 import { skip } from '../skip.ts'
 import {
   again,

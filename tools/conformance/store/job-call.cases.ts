@@ -5,7 +5,12 @@
  */
 
 import assert from 'node:assert/strict'
-import { type EffectCall, type EffectIntent, type Lease, LOOKS_PROVEN } from '../../../src/contracts/store/job.ts'
+import {
+  type EffectCall,
+  type EffectIntent,
+  type Lease,
+  LOOKS_PROVEN,
+} from '../../../src/contracts/store/job/job-store.ts'
 import { ACT, again, DAY_MS, effectOf, type JobBench, jobOf, recordOf, releaseOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 

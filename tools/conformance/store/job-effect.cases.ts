@@ -5,7 +5,7 @@
  */
 
 import assert from 'node:assert/strict'
-import { type EffectChange, LOOKS_REFUTED } from '../../../src/contracts/store/job.ts'
+import { type EffectChange, LOOKS_REFUTED } from '../../../src/contracts/store/job/job-store.ts'
 import { ACT, effectOf, jobOf, present, recordOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 

@@ -6,7 +6,12 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { type EffectChange, type FoundEffect, type Lease, LOOKS_PROVEN } from '../../../src/contracts/store/job.ts'
+import {
+  type EffectChange,
+  type FoundEffect,
+  type Lease,
+  LOOKS_PROVEN,
+} from '../../../src/contracts/store/job/job-store.ts'
 import { ACT, type JobBench, jobOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 

@@ -5,8 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import type { ClaimableKind } from '../../../src/contracts/store/job.ts'
-import { type ClaimLimit, type KindControls, TURN_TAKEN_MS } from '../../../src/contracts/store/job-limits.ts'
+import type { ClaimableKind } from '../../../src/contracts/store/job/job-store.ts'
+import { type ClaimLimit, type KindControls, TURN_TAKEN_MS } from '../../../src/contracts/store/job/limits.ts'
 import { skip } from '../skip.ts'
 import { ACT, DAY_MS, effectOf, type JobBench, jobOf, KIND, present, releaseOf, withJobs } from './job-setup.ts'
 import { requiring, type StoreCase } from './suite.ts'

@@ -6,8 +6,8 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { JobReplacing } from '../../../src/contracts/store/job-replace.ts'
-import { isFinished } from '../../../src/contracts/store/operation.ts'
+import type { JobReplacing } from '../../../src/contracts/store/job/replace.ts'
+import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import {
   ACT,

@@ -17,11 +17,11 @@ import type {
   NewStep,
   Release,
   StepRecord,
-} from '../../../src/contracts/store/job.ts'
-import { openStep } from '../../../src/contracts/store/open.ts'
-import type { NewRecord } from '../../../src/contracts/store/operation.ts'
-import type { OutboxRow } from '../../../src/contracts/store/outbox.ts'
-import type { CommitEnd } from '../../../src/contracts/store/transaction.ts'
+} from '../../../src/contracts/store/job/job-store.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
+import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
+import type { CommitEnd } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
+import { openStep } from '../../../src/contracts/store/transaction/open.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 

@@ -5,7 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import { END_POSITION, SIGNAL_VERSION, signalName, WAIT_VERSION } from '../../../src/contracts/store/signal.ts'
+import { END_POSITION, SIGNAL_VERSION, WAIT_VERSION } from '../../../src/contracts/store/job/signal.ts'
+import { signalName } from '../../../src/contracts/store/rules/wait-names.ts'
 import { DAY_MS, type JobBench, jobOf, KIND, present, recordOf, releaseOf, stepOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 

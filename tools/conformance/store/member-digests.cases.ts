@@ -5,7 +5,7 @@
  */
 
 import assert from 'node:assert/strict'
-import type { NewJob } from '../../../src/contracts/store/job.ts'
+import type { NewJob } from '../../../src/contracts/store/job/job-store.ts'
 import type { OpenStore } from './harness.ts'
 import { markOf, OPTIONS, waitingOf, withInbox } from './inbox-setup.ts'
 import { jobOf, recordOf, withJobs } from './job-setup.ts'

@@ -6,15 +6,15 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { openOperation } from '../../../src/contracts/store/open.ts'
-import {
-  type Attempt,
-  isFinished,
-  type NewRecord,
-  type OpenOptions,
-  type OperationRecord,
-  type OperationTransaction,
-} from '../../../src/contracts/store/operation.ts'
+import type {
+  Attempt,
+  NewRecord,
+  OpenOptions,
+  OperationRecord,
+  OperationTransaction,
+} from '../../../src/contracts/store/operation/operation-store.ts'
+import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
+import { openOperation } from '../../../src/contracts/store/transaction/open.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import { skip } from '../skip.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'

@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { LaneLease, LaneStep, OutboxStore } from '../../../src/contracts/store/outbox.ts'
+import type { LaneLease, LaneStep, OutboxStore } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import {
   ACT,
   BYTES,

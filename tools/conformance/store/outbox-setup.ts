@@ -6,8 +6,14 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { openOperation } from '../../../src/contracts/store/open.ts'
-import type { LaneLease, OutboxRow, OutboxStore, ParkedRow, PendingRow } from '../../../src/contracts/store/outbox.ts'
+import type {
+  LaneLease,
+  OutboxRow,
+  OutboxStore,
+  ParkedRow,
+  PendingRow,
+} from '../../../src/contracts/store/outbox/outbox-store.ts'
+import { openOperation } from '../../../src/contracts/store/transaction/open.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 

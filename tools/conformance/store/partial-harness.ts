@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PartialStore } from '../../../src/contracts/store/partial.ts'
+import type { PartialStore } from '../../../src/contracts/store/partial-store.ts'
 import { lackOf } from './features.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 

@@ -6,14 +6,14 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { openOperation } from '../../../src/contracts/store/open.ts'
-import {
-  type Attempt,
-  isFinished,
-  type NewRecord,
-  type OpenOptions,
-  type PurgedOperations,
-} from '../../../src/contracts/store/operation.ts'
+import type {
+  Attempt,
+  NewRecord,
+  OpenOptions,
+  PurgedOperations,
+} from '../../../src/contracts/store/operation/operation-store.ts'
+import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
+import { openOperation } from '../../../src/contracts/store/transaction/open.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 import { type StoreCase, suite } from './suite.ts'

@@ -6,10 +6,10 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { openInbox, openOperation, openStep } from '../../../src/contracts/store/open.ts'
-import { isFinished } from '../../../src/contracts/store/operation.ts'
+import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import type { AnyVerdict, GuardedTransaction } from '../../../src/contracts/store/transaction.ts'
+import type { AnyVerdict, GuardedTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
+import { openInbox, openOperation, openStep } from '../../../src/contracts/store/transaction/open.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import { markOf, OPTIONS } from './inbox-setup.ts'
 import { jobOf, LEASE_MS, recordOf, stepOf } from './job-setup.ts'

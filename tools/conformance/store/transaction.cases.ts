@@ -5,8 +5,8 @@
  */
 
 import assert from 'node:assert/strict'
-import type { OutboxRow } from '../../../src/contracts/store/outbox.ts'
-import { endByVerdict } from '../../../src/contracts/store/transaction.ts'
+import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
+import { endByVerdict } from '../../../src/contracts/store/rules/verdict-end.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import type { OpenStore } from './harness.ts'
 import { LEASE_MS } from './job-setup.ts'

@@ -7,11 +7,11 @@
  * @module
  */
 
-import type { LiveAdmin } from '../../../src/admin.ts'
-import type { RefusedRow } from '../../../src/contracts/store/refused.ts'
-import type { UnaccountedEffect } from '../../../src/contracts/store/unaccounted.ts'
-import type { AccountOptions } from '../../../src/domain/admin/bulk/account.ts'
-import { orderText } from '../../../src/domain/admin/inspection/listed-calls.ts'
+import type { LiveAdmin } from '../../../src/admin/admin-type.ts'
+import type { AccountOptions } from '../../../src/admin/bulk/account.ts'
+import { orderText } from '../../../src/admin/inspection/listed-calls.ts'
+import type { RefusedRow } from '../../../src/contracts/store/effect/refused-work.ts'
+import type { UnaccountedEffect } from '../../../src/contracts/store/effect/unaccounted-calls.ts'
 import { type Asking, Refusal } from '../answering.ts'
 import type { Bulk, Runs } from '../protocol.ts'
 import { bulkCommand } from './command.ts'

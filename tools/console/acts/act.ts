@@ -5,7 +5,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import type { OnceAdmin } from '../../../src/admin.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
 import { type Asking, type Perform, Refusal } from '../answering.ts'
 import type { Act, Acted, Acts } from '../protocol.ts'
 import { checkAct, checkReason, checkShape, object, text } from './given.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { BulkReport } from '../../../src/domain/admin/bulk/bulk.ts'
+import type { BulkReport } from '../../../src/admin/bulk/bulk.ts'
 import type { Perform, Run } from '../answering.ts'
 import type { Bulk } from '../protocol.ts'
 import { accountForAll } from './account-all.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ReadOptions } from '../../../src/domain/admin/reading/audited.ts'
+import type { ReadOptions } from '../../../src/admin/reading/audited.ts'
 import type { Asking, Perform } from '../answering.ts'
 import type { Acts, Revealed } from '../protocol.ts'
 import { checkReason, checkShape, text } from './given.ts'

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { Entries, TimelineEntry } from '../../../src/domain/admin/timeline/entry.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { Entries, TimelineEntry } from '../../../src/admin/timeline/entry.ts'
 import { ifLacking } from './undoing.ts'
 
 const DISCARDS_MAX = 1_000

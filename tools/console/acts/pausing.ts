@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { LiveAdmin, OnceAdmin } from '../../../src/admin.ts'
-import type { ActOptions } from '../../../src/domain/admin/act.ts'
-import { age } from '../../../src/domain/admin/age.ts'
-import { pauseLines, RESUMED } from '../../../src/domain/admin/pause/notices.ts'
-import type { PauseReference } from '../../../src/domain/admin/pause/pause.ts'
+import type { ActOptions } from '../../../src/admin/act.ts'
+import type { LiveAdmin, OnceAdmin } from '../../../src/admin/admin-type.ts'
+import { age } from '../../../src/admin/age.ts'
+import { pauseLines, RESUMED } from '../../../src/admin/pause/notices.ts'
+import type { PauseReference } from '../../../src/admin/pause/pause.ts'
 import type { Pause } from '../../../src/domain/standstill/pauses.ts'
 import type { PauseAct, Preview } from '../protocol.ts'
 

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { ShownOperation } from '../../../src/domain/admin/inspection/show.ts'
-import { CALLED_AGAIN, operationEnded, REFUSED } from '../../../src/domain/admin/repair/notices.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { ShownOperation } from '../../../src/admin/inspection/show.ts'
+import { CALLED_AGAIN, operationEnded, REFUSED } from '../../../src/admin/repair/notices.ts'
 import type { Act, Preview } from '../protocol.ts'
 import { proofOf } from './send.ts'
 import { inPageWords, REFUSALS } from './words.ts'

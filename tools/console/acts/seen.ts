@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { InboxQuarantineEntry } from '../../../src/contracts/store/inbox.ts'
-import type { QuarantinedView } from '../../../src/contracts/store/outbox.ts'
-import { isAboutToPark } from '../../../src/contracts/store/park.ts'
-import type { ListedCall } from '../../../src/domain/admin/inspection/listed-calls.ts'
-import type { ShownOperation } from '../../../src/domain/admin/inspection/show.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { ListedCall } from '../../../src/admin/inspection/listed-calls.ts'
+import type { ShownOperation } from '../../../src/admin/inspection/show.ts'
+import type { InboxQuarantineEntry } from '../../../src/contracts/store/inbox/inbox-store.ts'
+import { isAboutToPark } from '../../../src/contracts/store/job/park.ts'
+import type { QuarantinedView } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { isAmong, type Pause } from '../../../src/domain/standstill/pauses.ts'
 import { hash } from '../../../src/shared/crypto.ts'
 import type { Act, PauseAct } from '../protocol.ts'

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { LiveAdmin, OnceAdmin } from '../../../src/admin.ts'
-import type { DryRunOptions, VersionedActOptions } from '../../../src/domain/admin/act.ts'
-import { CHANGE_ACCEPTED } from '../../../src/domain/admin/repair/notices.ts'
+import type { DryRunOptions, VersionedActOptions } from '../../../src/admin/act.ts'
+import type { LiveAdmin, OnceAdmin } from '../../../src/admin/admin-type.ts'
+import { CHANGE_ACCEPTED } from '../../../src/admin/repair/notices.ts'
 import { found, notApplied, type Reconciled } from '../../../src/domain/effect/options.ts'
 import { Refusal } from '../answering.ts'
 import type { Act, Acted } from '../protocol.ts'

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { ShownOperation } from '../../../src/domain/admin/inspection/show.ts'
-import type { Hit } from '../../../src/domain/admin/search/query.ts'
-import type { Entries, TimelineEntry } from '../../../src/domain/admin/timeline/entry.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { ShownOperation } from '../../../src/admin/inspection/show.ts'
+import type { Hit } from '../../../src/admin/search/query.ts'
+import type { Entries, TimelineEntry } from '../../../src/admin/timeline/entry.ts'
 import { CLI } from '../../../src/shared/command.ts'
 import { isOnceError } from '../../../src/shared/errors.ts'
 import { type Read, Refusal } from '../answering.ts'

@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { AuditEntry } from '../../../src/contracts/store/inspector.ts'
-import type { Box, UndoableAct } from '../../../src/contracts/store/repair.ts'
-import type { AuditedAct } from '../../../src/domain/admin/audit/audit.ts'
-import type { UndoReference } from '../../../src/domain/admin/repair/undo.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { AuditedAct } from '../../../src/admin/audit/audit.ts'
+import type { UndoReference } from '../../../src/admin/repair/undo.ts'
+import type { AuditEntry } from '../../../src/contracts/store/admin/inspector.ts'
+import type { Box, UndoableAct } from '../../../src/contracts/store/admin/repair.ts'
 import type { Act } from '../protocol.ts'
 
 export type Logged = AuditEntry & Partial<Omit<AuditedAct, 'atMs'>>

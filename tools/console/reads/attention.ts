@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { RowSet, StandstillPlace } from '../../../src/contracts/store/inspector.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { RowSet, StandstillPlace } from '../../../src/contracts/store/admin/inspector.ts'
 import type { FindingSource } from '../../../src/domain/standstill/finding.ts'
 import { withPageVerbs } from '../acts/words.ts'
 import type { Attention } from '../protocol.ts'

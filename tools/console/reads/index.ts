@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { LiveAdmin } from '../../../src/admin.ts'
-import { orderText } from '../../../src/domain/admin/inspection/listed-calls.ts'
+import type { LiveAdmin } from '../../../src/admin/admin-type.ts'
+import { orderText } from '../../../src/admin/inspection/listed-calls.ts'
 import type { Read } from '../answering.ts'
 import { attention } from './attention.ts'
 import { causes } from './causes.ts'

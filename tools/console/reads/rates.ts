@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { ProcessRow } from '../../../src/contracts/store/process.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { ProcessRow } from '../../../src/contracts/store/process-rows.ts'
 import type { Series } from '../protocol.ts'
 
 /** `counts` has one number for each of `LINES`. */

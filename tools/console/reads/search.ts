@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { OnceAdmin } from '../../../src/admin.ts'
-import type { FindQuery, Hits } from '../../../src/domain/admin/search/query.ts'
+import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { FindQuery, Hits } from '../../../src/admin/search/query.ts'
 import type { Reads } from '../protocol.ts'
 
 type Scope = string | readonly string[]

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { BacklogName } from '../../../src/contracts/store/inspector.ts'
-import type { Overview } from '../../../src/domain/admin/inspection/overview.ts'
+import type { Overview } from '../../../src/admin/inspection/overview.ts'
+import type { BacklogName } from '../../../src/contracts/store/admin/inspector.ts'
 import type { Read } from '../answering.ts'
 import type { Series, System } from '../protocol.ts'
 import { Rates } from './rates.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { StatementRow } from '../../../src/domain/admin/comparison/row.ts'
+import type { StatementRow } from '../../../src/admin/comparison/row.ts'
 import { clockOf } from '../../statement/clock.ts'
 import { DAY_MS } from '../../statement/date.ts'
 import { StatementError } from '../../statement/options.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Difference, DifferenceKind } from '../../../src/domain/admin/comparison/report.ts'
-import { command } from '../../../src/domain/admin/next-step.ts'
+import type { Difference, DifferenceKind } from '../../../src/admin/comparison/report.ts'
+import { command } from '../../../src/admin/next-step.ts'
 import { shellWord } from '../../../src/shared/shell-word.ts'
 import { CSV_HEADER, csvLine, keepFirst } from '../../statement/differences.ts'
 import { StatementError } from '../../statement/options.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { INSTANT_MAX_MS } from '../../../src/domain/admin/period.ts'
+import { INSTANT_MAX_MS } from '../../../src/admin/period.ts'
 import { boolean, choice, OptionTable } from '../../../src/shared/option-table.ts'
 import { refuseUnknownOptions } from '../../../src/shared/options.ts'
 import { DATE_ORDERS, DECIMALS, ROLES, type StatementOptions } from '../../statement/options.ts'

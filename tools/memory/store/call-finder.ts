@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { CallFinder, HashedPart } from '../../../src/contracts/store/call-finder.ts'
+import type { CallFinder, HashedPart } from '../../../src/contracts/store/admin/call-finder.ts'
 import type { MemoryRecords } from './records.ts'
 
 export function memoryCallFinder(records: MemoryRecords): CallFinder {

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Act } from '../../../src/contracts/store/act.ts'
-import type { ControlPart, ControlStore } from '../../../src/contracts/store/control.ts'
+import type { Act } from '../../../src/contracts/store/admin-act.ts'
+import type { ControlPart, ControlStore } from '../../../src/contracts/store/pauses-and-limits.ts'
 import type { MemoryDatabase } from './database.ts'
 import type { Audit } from './unaccounted.ts'
 

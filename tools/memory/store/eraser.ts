@@ -12,7 +12,7 @@ import type {
   OperationLeft,
   Searched,
   StoredMessage,
-} from '../../../src/contracts/store/eraser.ts'
+} from '../../../src/contracts/store/admin/eraser.ts'
 import type { MemoryInbox } from './inbox.ts'
 import type { MemoryJobOperator } from './job-operator.ts'
 import type { MemoryOutbox } from './outbox.ts'

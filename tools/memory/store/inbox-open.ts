@@ -10,8 +10,8 @@ import type {
   InboxRun,
   InboxVerdict,
   WaitingClaim,
-} from '../../../src/contracts/store/inbox.ts'
-import type { InboxTransaction } from '../../../src/contracts/store/transaction.ts'
+} from '../../../src/contracts/store/inbox/inbox-store.ts'
+import type { InboxTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
 import { sameBytes } from '../../../src/shared/bytes.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'
 import { type MemoryGuard, MemoryGuardedTransaction, type MemoryHost } from './transaction.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Act } from '../../../src/contracts/store/act.ts'
+import type { Act } from '../../../src/contracts/store/admin-act.ts'
 import type {
   ClaimDueOptions,
   ClaimedDue,
@@ -26,12 +26,12 @@ import type {
   WaitingClaim,
   WaitingEntry,
   WaitingReason,
-} from '../../../src/contracts/store/inbox.ts'
-import { asLegacyInbox } from '../../../src/contracts/store/legacy.ts'
-import type { WorkFailure } from '../../../src/contracts/store/operation.ts'
-import type { PurgeBatch, Purged } from '../../../src/contracts/store/retention.ts'
-import { storedAttempts } from '../../../src/contracts/store/stored-attempts.ts'
-import type { InboxTransaction } from '../../../src/contracts/store/transaction.ts'
+} from '../../../src/contracts/store/inbox/inbox-store.ts'
+import type { WorkFailure } from '../../../src/contracts/store/operation/operation-store.ts'
+import type { PurgeBatch, Purged } from '../../../src/contracts/store/purge.ts'
+import { storedAttempts } from '../../../src/contracts/store/rules/inbox-claim-fence.ts'
+import type { InboxTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
+import { asLegacyInbox } from '../../../src/contracts/store/transaction/legacy.ts'
 import { sameBytes } from '../../../src/shared/bytes.ts'
 import { pauseOf } from './controls.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'

@@ -4,15 +4,10 @@
  * @module
  */
 
-import {
-  answerOfRuns,
-  type Cancel,
-  type CancelAnswer,
-  isCancelled,
-  whileCancelling,
-} from '../../../src/contracts/store/cancel.ts'
-import { isRunOf } from '../../../src/contracts/store/job-replace.ts'
-import { withheldStepRows } from '../../../src/contracts/store/step-row.ts'
+import type { Cancel, CancelAnswer } from '../../../src/contracts/store/job/cancel.ts'
+import { answerOfRuns, isCancelled, whileCancelling } from '../../../src/contracts/store/rules/cancel.ts'
+import { isRunOf } from '../../../src/contracts/store/rules/job-runs.ts'
+import { withheldStepRows } from '../../../src/contracts/store/rules/step-row.ts'
 import type { MemoryTx } from './database.ts'
 import { hasChanged } from './evidence.ts'
 import { withStep } from './job-steps.ts'

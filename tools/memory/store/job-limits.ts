@@ -4,14 +4,8 @@
  * @module
  */
 
-import {
-  type Allowance,
-  allowance,
-  type ClaimLimit,
-  type KindControls,
-  nextTurnInMs,
-  TURN_TAKEN_MS,
-} from '../../../src/contracts/store/job-limits.ts'
+import { type ClaimLimit, type KindControls, TURN_TAKEN_MS } from '../../../src/contracts/store/job/limits.ts'
+import { type Allowance, allowance, nextTurnInMs } from '../../../src/contracts/store/rules/job-limits.ts'
 import { type ControlRow, controlRow, controlTable, pauseOf } from './controls.ts'
 import type { JobTable } from './job-table.ts'
 

@@ -4,20 +4,9 @@
  * @module
  */
 
-import type { Act, PartAct, ProofAct, VersionedAct } from '../../../src/contracts/store/act.ts'
-import { idHashOf } from '../../../src/contracts/store/call-hashes.ts'
-import { isCancelled } from '../../../src/contracts/store/cancel.ts'
-import {
-  type EffectFacts,
-  isCallOf,
-  isInDoubt,
-  isUndoable,
-  type ProvenCall,
-  type Resolution,
-  resolutionOf,
-} from '../../../src/contracts/store/effect-resolution.ts'
-import { ATTEMPT_ENDS, summaryIn } from '../../../src/contracts/store/failure-text.ts'
-import { type HandOver, isGivenUp } from '../../../src/contracts/store/hand-over.ts'
+import type { Act, PartAct, ProofAct, VersionedAct } from '../../../src/contracts/store/admin-act.ts'
+import type { Unaccounted } from '../../../src/contracts/store/effect/unaccounted-calls.ts'
+import type { HandOver } from '../../../src/contracts/store/job/hand-over.ts'
 import {
   type CallFinding,
   type EffectCall,
@@ -31,18 +20,30 @@ import {
   REJECTION_STEP,
   type ResolveAnswer,
   type StepRecord,
-} from '../../../src/contracts/store/job.ts'
-import { keyInPayload } from '../../../src/contracts/store/job-key.ts'
-import type { NewRecord } from '../../../src/contracts/store/operation.ts'
-import type { OverdueKind } from '../../../src/contracts/store/overdue.ts'
+} from '../../../src/contracts/store/job/job-store.ts'
+import type { OverdueKind } from '../../../src/contracts/store/job/overdue.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
+import { idHashOf } from '../../../src/contracts/store/rules/call-hashes.ts'
+import { isCancelled } from '../../../src/contracts/store/rules/cancel.ts'
+import {
+  type EffectFacts,
+  isCallOf,
+  isInDoubt,
+  isUndoable,
+  type ProvenCall,
+  type Resolution,
+  resolutionOf,
+} from '../../../src/contracts/store/rules/effect-resolution.ts'
+import { ATTEMPT_ENDS, summaryIn } from '../../../src/contracts/store/rules/failure-text.ts'
+import { keyInPayload } from '../../../src/contracts/store/rules/job-key-in-payload.ts'
+import { isGivenUp } from '../../../src/contracts/store/rules/repair.ts'
 import {
   type EffectRow,
   listedStepRow,
   provenStepRow,
   type StepRow,
   unknownEffectsOf,
-} from '../../../src/contracts/store/step-row.ts'
-import type { Unaccounted } from '../../../src/contracts/store/unaccounted.ts'
+} from '../../../src/contracts/store/rules/step-row.ts'
 import { hasChanged, isStale } from './evidence.ts'
 import { withStep } from './job-steps.ts'
 import type { JobTable } from './job-table.ts'

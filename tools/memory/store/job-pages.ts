@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Position } from '../../../src/contracts/store/finder.ts'
-import type { JobPages, JobRange } from '../../../src/contracts/store/job-pages.ts'
+import type { Position } from '../../../src/contracts/store/admin/finder.ts'
+import type { JobPages, JobRange } from '../../../src/contracts/store/admin/job-pages.ts'
 import { awaitedBy, type JobRow, leftMs, type MemoryRecords } from './records.ts'
 
 export function memoryJobPages(records: MemoryRecords, now: () => number): JobPages {

@@ -4,9 +4,14 @@
  * @module
  */
 
-import type { Signal, Signalled } from '../../../src/contracts/store/signal.ts'
-import { answerToSignal, isKnownLate, type Receiver, signalRow } from '../../../src/contracts/store/signal-answer.ts'
-import type { StepRow } from '../../../src/contracts/store/step-row.ts'
+import type { Signal, Signalled } from '../../../src/contracts/store/job/signal.ts'
+import {
+  answerToSignal,
+  isKnownLate,
+  type Receiver,
+  signalRow,
+} from '../../../src/contracts/store/rules/signal-answer.ts'
+import type { StepRow } from '../../../src/contracts/store/rules/step-row.ts'
 import type { MemoryTx } from './database.ts'
 import { hasChanged } from './evidence.ts'
 import { withStep } from './job-steps.ts'

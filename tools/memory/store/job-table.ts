@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { JobEvent, Lease, NewJob } from '../../../src/contracts/store/job.ts'
-import type { NewRecord } from '../../../src/contracts/store/operation.ts'
-import type { LeftCause } from '../../../src/contracts/store/unaccounted.ts'
+import type { LeftCause } from '../../../src/contracts/store/effect/unaccounted-calls.ts'
+import type { JobEvent, Lease, NewJob } from '../../../src/contracts/store/job/job-store.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
 import type { MemoryOperations } from './operations.ts'
 import { type JobRow, leftMs, type MemoryRecords } from './records.ts'
 import { type Audit, MemoryUnaccounted } from './unaccounted.ts'

@@ -19,12 +19,12 @@ import type {
   RenewAnswer,
   TakeOver,
   TakeOverAnswer,
-} from '../../../src/contracts/store/job.ts'
-import { controlName, nextLook } from '../../../src/contracts/store/job-limits.ts'
-import { withRunFacts } from '../../../src/contracts/store/job-runs.ts'
-import { asLegacyStep } from '../../../src/contracts/store/legacy.ts'
-import type { NewRecord } from '../../../src/contracts/store/operation.ts'
-import { PARK_DELAY_MS } from '../../../src/contracts/store/park.ts'
+} from '../../../src/contracts/store/job/job-store.ts'
+import { PARK_DELAY_MS } from '../../../src/contracts/store/job/park.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
+import { controlName, nextLook } from '../../../src/contracts/store/rules/job-limits.ts'
+import { withRunFacts } from '../../../src/contracts/store/rules/job-runs.ts'
+import { asLegacyStep } from '../../../src/contracts/store/transaction/legacy.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import type { MemoryTx } from './database.ts'
 import { MemoryJobCancelling } from './job-cancel.ts'

@@ -4,7 +4,13 @@
  * @module
  */
 
-import type { AcquireResult, LaneLease, LaneStep, LaneView, RenewResult } from '../../../src/contracts/store/outbox.ts'
+import type {
+  AcquireResult,
+  LaneLease,
+  LaneStep,
+  LaneView,
+  RenewResult,
+} from '../../../src/contracts/store/outbox/outbox-store.ts'
 import type { MemoryDatabase } from './database.ts'
 
 /** One lane; `alone` holds when its row was claimed alone, once per ownership. */

@@ -4,8 +4,7 @@
  * @module
  */
 
-import type { NewJob } from '../../../src/contracts/store/job.ts'
-import { asLegacyOperation, OTHER_TRANSACTION } from '../../../src/contracts/store/legacy.ts'
+import type { NewJob } from '../../../src/contracts/store/job/job-store.ts'
 import type {
   Attempt,
   CommitVerdict,
@@ -19,10 +18,11 @@ import type {
   PurgedOperations,
   StatementResult,
   WorkFailure,
-} from '../../../src/contracts/store/operation.ts'
-import type { OutboxRow } from '../../../src/contracts/store/outbox.ts'
-import type { PurgeBatch } from '../../../src/contracts/store/retention.ts'
-import type { OperationVerdict } from '../../../src/contracts/store/transaction.ts'
+} from '../../../src/contracts/store/operation/operation-store.ts'
+import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
+import type { PurgeBatch } from '../../../src/contracts/store/purge.ts'
+import type { OperationVerdict } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
+import { asLegacyOperation, OTHER_TRANSACTION } from '../../../src/contracts/store/transaction/legacy.ts'
 import { OnceError } from '../../../src/shared/errors.ts'
 import { type MemoryDatabase, MemoryTransaction, type MemoryTx } from './database.ts'
 import { leftMs, type MemoryRecords } from './records.ts'

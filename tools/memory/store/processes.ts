@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ProcessStore } from '../../../src/contracts/store/process.ts'
+import type { ProcessStore } from '../../../src/contracts/store/process-rows.ts'
 import type { MemoryDatabase } from './database.ts'
 
 export function memoryProcesses(database: MemoryDatabase): ProcessStore {

@@ -4,12 +4,17 @@
  * @module
  */
 
-import type { Act, VersionedAct } from '../../../src/contracts/store/act.ts'
-import type { EffectIntent, FencedAnswer, Lease } from '../../../src/contracts/store/job.ts'
-import { isRunOf } from '../../../src/contracts/store/job-replace.ts'
-import type { NewRecord } from '../../../src/contracts/store/operation.ts'
-import type { RefusedEntry, RefusedListing, RefusedWork, RerunAnswer } from '../../../src/contracts/store/refused.ts'
-import { reopenedStepRow } from '../../../src/contracts/store/step-row.ts'
+import type { Act, VersionedAct } from '../../../src/contracts/store/admin-act.ts'
+import type {
+  RefusedEntry,
+  RefusedListing,
+  RefusedWork,
+  RerunAnswer,
+} from '../../../src/contracts/store/effect/refused-work.ts'
+import type { EffectIntent, FencedAnswer, Lease } from '../../../src/contracts/store/job/job-store.ts'
+import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
+import { isRunOf } from '../../../src/contracts/store/rules/job-runs.ts'
+import { reopenedStepRow } from '../../../src/contracts/store/rules/step-row.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import { hasChanged } from './evidence.ts'
 import type { MemoryJobReplacing } from './job-replace.ts'

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { type Futility, futileRedrive, isOpenCall, type RepairStore } from '../../../src/contracts/store/repair.ts'
+import type { Futility, RepairStore } from '../../../src/contracts/store/admin/repair.ts'
+import { futileRedrive, isOpenCall } from '../../../src/contracts/store/rules/repair.ts'
 import { sameBytes } from '../../../src/shared/bytes.ts'
 import { hasChanged, isStale } from './evidence.ts'
 import type { MemoryInbox } from './inbox.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PurgeBatch } from '../../../src/contracts/store/retention.ts'
+import type { PurgeBatch } from '../../../src/contracts/store/purge.ts'
 
 /** The rows that were due before `beforeMs`, oldest first. */
 export function batchOf<K, T>(

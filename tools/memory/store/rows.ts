@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PendingRow } from '../../../src/contracts/store/outbox.ts'
+import type { PendingRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
 
 export function bySeq<Row extends PendingRow>(rows: ReadonlyMap<number, Row>): Row[] {
   return [...rows.values()].sort((one, other) => one.seq - other.seq)

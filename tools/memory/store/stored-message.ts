@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { StoredMessage } from '../../../src/contracts/store/eraser.ts'
-import type { KeptDelivery, NewQuarantine } from '../../../src/contracts/store/inbox.ts'
-import type { PendingRow } from '../../../src/contracts/store/outbox.ts'
+import type { StoredMessage } from '../../../src/contracts/store/admin/eraser.ts'
+import type { KeptDelivery, NewQuarantine } from '../../../src/contracts/store/inbox/inbox-store.ts'
+import type { PendingRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
 
 interface Received {
   readonly mark: NewQuarantine['mark']

@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { OutboxRow } from '../../../src/contracts/store/outbox.ts'
-import {
-  type AnyVerdict,
-  type CommitEnd,
-  endByVerdict,
-  type GuardedTransaction,
-} from '../../../src/contracts/store/transaction.ts'
+import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
+import { endByVerdict } from '../../../src/contracts/store/rules/verdict-end.ts'
+import type {
+  AnyVerdict,
+  CommitEnd,
+  GuardedTransaction,
+} from '../../../src/contracts/store/transaction/guarded-transaction.ts'
 import { usedLate } from '../../../src/shared/used-late.ts'
 import { type MemoryDatabase, MemoryTransaction, type MemoryTx } from './database.ts'
 

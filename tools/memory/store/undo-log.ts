@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { StoredMessage } from '../../../src/contracts/store/eraser.ts'
-import { UNDO_MS, type UndoAnswer, type UndoableAct } from '../../../src/contracts/store/repair.ts'
-import type { PurgeBatch, Purged } from '../../../src/contracts/store/retention.ts'
+import type { StoredMessage } from '../../../src/contracts/store/admin/eraser.ts'
+import { UNDO_MS, type UndoAnswer, type UndoableAct } from '../../../src/contracts/store/admin/repair.ts'
+import type { PurgeBatch, Purged } from '../../../src/contracts/store/purge.ts'
 import type { MemoryDatabase } from './database.ts'
 import type { JobRow } from './records.ts'
 import { batchOf } from './retention.ts'

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { NewQuarantine } from '../../../src/contracts/store/inbox.ts'
-import type { PendingRow } from '../../../src/contracts/store/outbox.ts'
-import type { UndoableAct } from '../../../src/contracts/store/repair.ts'
+import type { UndoableAct } from '../../../src/contracts/store/admin/repair.ts'
+import type { NewQuarantine } from '../../../src/contracts/store/inbox/inbox-store.ts'
+import type { PendingRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { sameBytes } from '../../../src/shared/bytes.ts'
 import type { JobTable } from './job-table.ts'
 import type { MemoryLanes } from './lanes.ts'

@@ -9,7 +9,7 @@ import { sendWhole } from '../../../http/node/whole.ts'
 import { HOST_FIX, nodeExchange } from '../../../http/webhook/hosts.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 
 const PARSER_FIX = `Move the line of this route above app.use(express.json()) and other body parsers. ${HOST_FIX}`
 

@@ -14,7 +14,7 @@ import { guardNode, keyLines, raisedOn } from '../../../http/node/exchange.ts'
 import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../http/node/fastify-reply.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 import { watchFirstSend } from './first-send.ts'
 import { optionsOfHook } from './swagger.ts'
 

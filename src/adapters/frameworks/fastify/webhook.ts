@@ -10,7 +10,7 @@ import { type FastifyReply, sendReply } from '../../../http/node/fastify-reply.t
 import { HOST_FIX, nodeExchange } from '../../../http/webhook/hosts.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 
 const PARSER_FIX = `Register this route outside the plugin whose hook reads the body. ${HOST_FIX}`
 

@@ -8,7 +8,7 @@ import type { ReadBody } from '../../../http/exchange.ts'
 import { headersOf } from '../../../http/webhook/hosts.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 
 const PARSER_FIX =
   'Use the proxy integration of the gateway, with Base64 for compressed bodies, and no middleware that parses event.body'

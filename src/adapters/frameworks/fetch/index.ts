@@ -10,7 +10,7 @@ import { guardFetch, responseOf } from '../../../http/fetch/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {

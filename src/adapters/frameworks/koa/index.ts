@@ -12,7 +12,7 @@ import { sendWhole } from '../../../http/node/whole.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import type { Policy } from '../../../http/policy.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {

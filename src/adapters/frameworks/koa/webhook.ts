@@ -9,7 +9,7 @@ import { groupedHeaders } from '../../../http/response/response.ts'
 import { HOST_FIX, nodeExchange } from '../../../http/webhook/hosts.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 
 const PARSER_FIX = `Move app.use of the router with this route above app.use(bodyParser()). ${HOST_FIX}`
 

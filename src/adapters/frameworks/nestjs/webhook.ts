@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http'
 import { nodeExchange } from '../../../http/webhook/hosts.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 import { type NestRequest, send } from './interceptor.ts'
 
 const MOUNT_FIX = 'Mount the route with app.use(path, route) in main.ts, above every body parser and app.listen()'

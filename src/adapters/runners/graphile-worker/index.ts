@@ -13,7 +13,7 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 import { integerOption } from '../../../shared/options.ts'
 import { type AnyHandler, deliver, type FullHandler, type FullLeasedHandler } from '../delivery/deliver.ts'
 import { stateHorizon } from '../delivery/horizon.ts'

@@ -16,7 +16,7 @@
  * @module
  */
 
-import type { Once } from '../../../once.ts'
+import type { Once } from '../../../once/released-type.ts'
 import { integerOption, shown } from '../../../shared/options.ts'
 import { pause } from '../../../shared/waiting.ts'
 import {

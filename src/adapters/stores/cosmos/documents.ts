@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { OutboxRow } from '../../../contracts/store/outbox.ts'
+import type { OutboxRow } from '../../../contracts/store/outbox/outbox-store.ts'
 import type { StoredFingerprint } from '../../../fingerprint/stored.ts'
 import { OnceError } from '../../../shared/errors.ts'
 

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { OutboxStore } from '../../../contracts/store/outbox.ts'
-import type { InboxPart, OperationPart, PartialStore } from '../../../contracts/store/partial.ts'
+import type { OutboxStore } from '../../../contracts/store/outbox/outbox-store.ts'
+import type { InboxPart, OperationPart, PartialStore } from '../../../contracts/store/partial-store.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import type { CosmosContainer } from './client.ts'
 import { Account } from './connection/account.ts'

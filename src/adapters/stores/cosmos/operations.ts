@@ -12,9 +12,9 @@ import type {
   OperationRecord,
   OperationTransaction,
   PurgedOperations,
-} from '../../../contracts/store/operation.ts'
-import type { OperationPart } from '../../../contracts/store/partial.ts'
-import type { OperationVerdict } from '../../../contracts/store/transaction.ts'
+} from '../../../contracts/store/operation/operation-store.ts'
+import type { OperationPart } from '../../../contracts/store/partial-store.ts'
+import type { OperationVerdict } from '../../../contracts/store/transaction/guarded-transaction.ts'
 import { base64 } from '../documents/rows.ts'
 import type { Account } from './connection/account.ts'
 import { Partition } from './connection/partition.ts'

@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../contracts/store/inbox.ts'
-import { storedAttempts } from '../../../contracts/store/stored-attempts.ts'
+import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../contracts/store/inbox/inbox-store.ts'
+import { storedAttempts } from '../../../contracts/store/rules/inbox-claim-fence.ts'
 import type { Shelf } from './documents.ts'
 import type { HoldingDocuments } from './holding-documents.ts'
 import { inGroups, REQUESTS_MAX } from './in-groups.ts'

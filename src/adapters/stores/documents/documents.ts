@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { InboxQuarantineReason, WaitingReason } from '../../../contracts/store/inbox.ts'
+import type { InboxQuarantineReason, WaitingReason } from '../../../contracts/store/inbox/inbox-store.ts'
 
 /** The format of the documents in this file. A release refuses to work on a higher one. */
 export const HOLDING_FORMAT = 1

@@ -8,8 +8,7 @@
  * @module
  */
 
-import { type Act, isRedriveFor } from '../../../contracts/store/act.ts'
-import { summaryIn } from '../../../contracts/store/failure-text.ts'
+import type { Act } from '../../../contracts/store/admin-act.ts'
 import type {
   ClaimDueOptions,
   ClaimedDue,
@@ -28,7 +27,9 @@ import type {
   RedriveResult,
   WaitingClaim,
   WaitingEntry,
-} from '../../../contracts/store/inbox.ts'
+} from '../../../contracts/store/inbox/inbox-store.ts'
+import { summaryIn } from '../../../contracts/store/rules/failure-text.ts'
+import { isRedriveFor } from '../../../contracts/store/rules/repair.ts'
 import { DueClaims } from './claims.ts'
 import type { WaitingDocument } from './documents.ts'
 import type { HoldingDocuments } from './holding-documents.ts'

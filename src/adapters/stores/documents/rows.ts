@@ -5,14 +5,14 @@
  */
 
 import { hash } from 'node:crypto'
-import { summaryIn } from '../../../contracts/store/failure-text.ts'
 import type {
   InboxMark,
   InboxQuarantineEntry,
   KeptDelivery,
   NewQuarantine,
   WaitingEntry,
-} from '../../../contracts/store/inbox.ts'
+} from '../../../contracts/store/inbox/inbox-store.ts'
+import { summaryIn } from '../../../contracts/store/rules/failure-text.ts'
 import {
   type Content,
   type HeldMessage,

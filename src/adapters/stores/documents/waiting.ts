@@ -8,9 +8,9 @@
  * @module
  */
 
-import { summaryIn } from '../../../contracts/store/failure-text.ts'
-import type { InboxQuarantineReason, WaitingClaim } from '../../../contracts/store/inbox.ts'
-import { storedAttempts } from '../../../contracts/store/stored-attempts.ts'
+import type { InboxQuarantineReason, WaitingClaim } from '../../../contracts/store/inbox/inbox-store.ts'
+import { summaryIn } from '../../../contracts/store/rules/failure-text.ts'
+import { storedAttempts } from '../../../contracts/store/rules/inbox-claim-fence.ts'
 import type { Content, WaitingDocument } from './documents.ts'
 import type { HoldingDocuments, Read } from './holding-documents.ts'
 import { contended, type HeldMessages, TURNS_MAX } from './messages.ts'

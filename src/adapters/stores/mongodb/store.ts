@@ -13,9 +13,9 @@
  * @module
  */
 
-import type { InboxStore } from '../../../contracts/store/inbox.ts'
-import type { OutboxStore } from '../../../contracts/store/outbox.ts'
-import type { OperationPart, PartialStore } from '../../../contracts/store/partial.ts'
+import type { InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
+import type { OutboxStore } from '../../../contracts/store/outbox/outbox-store.ts'
+import type { OperationPart, PartialStore } from '../../../contracts/store/partial-store.ts'
 import type { ProgressStore } from '../../../contracts/store/progress.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import { ADMIN_COLLECTIONS } from './admin/documents.ts'

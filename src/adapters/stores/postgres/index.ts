@@ -8,6 +8,8 @@ import type { Store } from '../../../contracts/store/store.ts'
 import { quoted, SCHEMA_DEFAULT } from '../../../shared/identifier.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'
 import { processWide } from '../../../shared/process-wide.ts'
+import { PostgresMoves } from './admin/move/store.ts'
+import { PostgresRepairs } from './admin/repair/store.ts'
 import type { ClientOf, PgClient, PgPool } from './connection/handle.ts'
 import { connectionsOf } from './connection/of-store.ts'
 import type { PostgresSettings } from './connection/settings.ts'
@@ -16,13 +18,11 @@ import { forOtherDriver, storePool } from './guarded/guarded-pool.ts'
 import { PostgresInbox } from './inbox/store.ts'
 import { PostgresProgress } from './job/progress.ts'
 import { PostgresJobs } from './job/store.ts'
-import { PostgresMoves } from './move/store.ts'
 import { PostgresReferences } from './operation/references.ts'
 import { PostgresRoutes } from './operation/routes.ts'
 import { PostgresOperations } from './operation/store.ts'
 import { type PostgresOptions, poolMax, poolOption, postgresOptions } from './options.ts'
 import { PostgresOutbox } from './outbox/store.ts'
-import { PostgresRepairs } from './repair/store.ts'
 import { migrate } from './schema/migrate.ts'
 import { checkSchema } from './schema/schema.ts'
 
@@ -82,21 +82,22 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     progress: new PostgresProgress(connections, settings),
     references: new PostgresReferences(connections, settings),
     routes: new PostgresRoutes(connections, settings),
-    inspector: async () => (await import('./inspection/inspector.ts')).inspector(connections, settings),
-    finder: async () => (await import('./search/finder.ts')).finder(connections, settings, schema),
-    callFinder: async () => (await import('./search/calls.ts')).callFinder(connections, settings, schema),
-    jobPages: async () => (await import('./inspection/job-pages.ts')).jobPages(connections, settings),
-    checks: async () => (await import('./inspection/checks.ts')).postgresChecks(pool, settings, checked.environment),
+    inspector: async () => (await import('./admin/inspection/inspector.ts')).inspector(connections, settings),
+    finder: async () => (await import('./admin/search/finder.ts')).finder(connections, settings, schema),
+    callFinder: async () => (await import('./admin/search/calls.ts')).callFinder(connections, settings, schema),
+    jobPages: async () => (await import('./admin/inspection/job-pages.ts')).jobPages(connections, settings),
+    checks: async () =>
+      (await import('./admin/inspection/checks.ts')).postgresChecks(pool, settings, checked.environment),
     processes: async () => (await import('./process/store.ts')).processStore(pool, settings),
     controls: async () => (await import('./control/store.ts')).controlStore(pool, settings),
     repeats: async () => (await import('./repeat/store.ts')).repeatStore(pool, connections, settings),
-    eraser: async () => (await import('./erasure/eraser.ts')).eraser(connections, settings),
-    evidence: async () => (await import('./evidence/store.ts')).evidenceStore(connections, settings),
-    bulk: async () => (await import('./bulk/store.ts')).bulkStore(connections, settings),
-    calls: async () => (await import('./comparison/calls.ts')).callStore(connections, settings),
-    contents: async () => (await import('./content/store.ts')).contentStore(connections, settings),
+    eraser: async () => (await import('./admin/erasure/eraser.ts')).eraser(connections, settings),
+    evidence: async () => (await import('./admin/evidence/store.ts')).evidenceStore(connections, settings),
+    bulk: async () => (await import('./admin/bulk/store.ts')).bulkStore(connections, settings),
+    calls: async () => (await import('./admin/comparison/calls.ts')).callStore(connections, settings),
+    contents: async () => (await import('./admin/content/store.ts')).contentStore(connections, settings),
     history: async () => (await import('./outbox/history.ts')).historyStore(connections, settings),
-    wiper: async () => (await import('./move/wiper.ts')).wiper(moves, settings.schema),
+    wiper: async () => (await import('./admin/move/wiper.ts')).wiper(moves, settings.schema),
     shortage: () => connections.shortage(),
     fullAt: () => connections.fullAt,
     callerLeft: () => connections.callerLeft(),

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { InboxStore } from '../../../contracts/store/inbox.ts'
+import type { InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import type { Outbox } from '../../outbox/buffer.ts'
 import type { Message } from '../../outbox/message.ts'

@@ -8,7 +8,7 @@
  */
 
 import type { Publisher, PublishResult, Source } from '../../../contracts/broker/contract.ts'
-import type { InboxStore } from '../../../contracts/store/inbox.ts'
+import type { InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
 import { isEncrypted, keyMissing } from '../../../encryption/text.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'

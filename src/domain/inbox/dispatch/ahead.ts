@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ClaimDueOptions, WaitingClaim } from '../../../contracts/store/inbox.ts'
+import type { ClaimDueOptions, WaitingClaim } from '../../../contracts/store/inbox/inbox-store.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
 import type { Envelope } from '../message/envelope.ts'
 import { BusyKeys } from './busy-keys.ts'

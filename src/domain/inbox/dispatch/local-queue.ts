@@ -14,7 +14,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import type { WaitingClaim } from '../../../contracts/store/inbox.ts'
+import type { WaitingClaim } from '../../../contracts/store/inbox/inbox-store.ts'
 import type { Envelope } from '../message/envelope.ts'
 
 const NO_COPIES: readonly Envelope[] = []

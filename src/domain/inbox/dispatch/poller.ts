@@ -14,7 +14,7 @@ import type {
   ClaimedWaiting,
   InboxStore,
   WaitingClaim,
-} from '../../../contracts/store/inbox.ts'
+} from '../../../contracts/store/inbox/inbox-store.ts'
 import type { Loop } from '../../../shared/loop.ts'
 import { SharedPoll } from '../../../shared/shared-poll.ts'
 import { backoffMs, lookAgainMs, pause } from '../../../shared/waiting.ts'

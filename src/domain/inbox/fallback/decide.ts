@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { InboxQuarantineReason, InboxVerdict } from '../../../contracts/store/inbox.ts'
+import type { InboxQuarantineReason, InboxVerdict } from '../../../contracts/store/inbox/inbox-store.ts'
 import { type Backoff, backoffMs } from '../../../shared/waiting.ts'
 import { UndecodableBody } from '../message/body.ts'
 import { Unprocessable } from '../unprocessable.ts'

@@ -5,7 +5,6 @@
  * @module
  */
 
-import { failureText, placeIn, withPlace } from '../../../contracts/store/failure-text.ts'
 import type {
   DeliveryClaim,
   InboxQuarantineReason,
@@ -13,8 +12,9 @@ import type {
   InboxVerdict,
   NewQuarantine,
   NewWaiting,
-} from '../../../contracts/store/inbox.ts'
-import { isPartitionThrottled } from '../../../contracts/store/throttled.ts'
+} from '../../../contracts/store/inbox/inbox-store.ts'
+import { failureText, placeIn, withPlace } from '../../../contracts/store/rules/failure-text.ts'
+import { isPartitionThrottled } from '../../../contracts/store/rules/throttled-partition.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
 import { originalOf } from '../../../shared/error-channel.ts'

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { InboxQuarantineReason } from '../../../contracts/store/inbox.ts'
+import type { InboxQuarantineReason } from '../../../contracts/store/inbox/inbox-store.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import { causeOf } from '../../../shared/cause.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { InboxStore } from '../../../contracts/store/inbox.ts'
+import type { InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
 import { type Difference, notKnown } from '../../../fingerprint/difference.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
 import { sameBytes } from '../../../shared/bytes.ts'

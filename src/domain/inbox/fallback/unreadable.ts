@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { ClaimedWaiting, InboxStore } from '../../../contracts/store/inbox.ts'
+import type { ClaimedWaiting, InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
 import { isEncrypted, keyMissing } from '../../../encryption/text.ts'
 
 /** Long enough for the readable rows behind them to get their turn. Milliseconds. */

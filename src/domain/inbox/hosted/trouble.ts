@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { WaitingEntry } from '../../../contracts/store/inbox.ts'
+import type { WaitingEntry } from '../../../contracts/store/inbox/inbox-store.ts'
 import { causeOf } from '../../../shared/cause.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import { isAmong, pausesIn } from '../../standstill/pauses.ts'

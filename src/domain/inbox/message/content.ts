@@ -8,7 +8,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import type { InboxMark } from '../../../contracts/store/inbox.ts'
+import type { InboxMark } from '../../../contracts/store/inbox/inbox-store.ts'
 import { jsonOfBytes, withoutMembers } from '../../../fingerprint/members/json.ts'
 import { Members } from '../../../fingerprint/members/members.ts'
 import { ignoredOf, NOTHING_IGNORED } from '../../../fingerprint/members/path.ts'

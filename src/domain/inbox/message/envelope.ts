@@ -12,7 +12,7 @@ import type {
   InboxQuarantineReason,
   KeptDelivery,
   WaitingClaim,
-} from '../../../contracts/store/inbox.ts'
+} from '../../../contracts/store/inbox/inbox-store.ts'
 import { hash } from '../../../shared/crypto.ts'
 import { describeError, inOwnWords } from '../../../shared/error-name.ts'
 import { checkedPartition } from '../../operation/identity.ts'

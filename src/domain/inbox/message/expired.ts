@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ClaimedWaiting } from '../../../contracts/store/inbox.ts'
+import type { ClaimedWaiting } from '../../../contracts/store/inbox/inbox-store.ts'
 import { duration } from '../../../shared/duration.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { isPastRetention } from '../../retention/age.ts'

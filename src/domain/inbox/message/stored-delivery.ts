@@ -5,7 +5,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import type { KeptDelivery } from '../../../contracts/store/inbox.ts'
+import type { KeptDelivery } from '../../../contracts/store/inbox/inbox-store.ts'
 import { shortened } from './identity.ts'
 
 interface Transport {

@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Cancel, CancelAnswer } from '../../../contracts/store/cancel.ts'
-import type { JobStore, Lease } from '../../../contracts/store/job.ts'
+import type { Cancel, CancelAnswer } from '../../../contracts/store/job/cancel.ts'
+import type { JobStore, Lease } from '../../../contracts/store/job/job-store.ts'
 import { detached } from '../../../shared/detached.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Cancel } from '../../../contracts/store/cancel.ts'
-import type { JobRecord } from '../../../contracts/store/job.ts'
+import type { Cancel } from '../../../contracts/store/job/cancel.ts'
+import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
 import { finisherOf } from '../../operation/caller.ts'

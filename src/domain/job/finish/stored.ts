@@ -4,7 +4,8 @@
  * @module
  */
 
-import { isEncryptedResult, type JobRecord, type StepRecord } from '../../../contracts/store/job.ts'
+import type { JobRecord, StepRecord } from '../../../contracts/store/job/job-store.ts'
+import { isEncryptedResult } from '../../../contracts/store/rules/result-version.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted } from '../../../encryption/text.ts'
 import { OnceError } from '../../../shared/errors.ts'

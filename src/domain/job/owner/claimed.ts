@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { JobRecord, Lease } from '../../../contracts/store/job.ts'
-import type { Attempt, OperationRecord } from '../../../contracts/store/operation.ts'
+import type { JobRecord, Lease } from '../../../contracts/store/job/job-store.ts'
+import type { Attempt, OperationRecord } from '../../../contracts/store/operation/operation-store.ts'
 import type { OnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import type { HeldLease } from '../../lease/lease.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Excused, JobRecord, Release } from '../../../contracts/store/job.ts'
+import type { Excused, JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
 import type { LeaseSettings } from '../settings.ts'
 
 /** Half of the day for which Stripe remembers a key, so that a person has time to redrive. */

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { failureText, withPlace } from '../../../contracts/store/failure-text.ts'
-import type { Release } from '../../../contracts/store/job.ts'
+import type { Release } from '../../../contracts/store/job/job-store.ts'
+import { failureText, withPlace } from '../../../contracts/store/rules/failure-text.ts'
 import { encryptedDetails } from '../../../encryption/error-details.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { originalOf } from '../../../shared/error-channel.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Release } from '../../../contracts/store/job.ts'
+import type { Release } from '../../../contracts/store/job/job-store.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 
 /** The handler and its worker may come from two copies of this package. */

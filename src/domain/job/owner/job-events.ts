@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { JobRecord } from '../../../contracts/store/job.ts'
+import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import type { Activity } from '../../../shared/events/activity.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { KindControls } from '../../../contracts/store/job-limits.ts'
+import type { KindControls } from '../../../contracts/store/job/limits.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { CallGate } from '../../lease/call-gate.ts'
 import { GivenBack } from './given-back.ts'

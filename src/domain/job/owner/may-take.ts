@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { JobRecord } from '../../../contracts/store/job.ts'
+import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { finisherOf } from '../../operation/caller.ts'
 
 /** A signal or a cancel can end a wait at any time, so its deadline is no time for a retry. */

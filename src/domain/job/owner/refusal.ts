@@ -4,9 +4,9 @@
  * @module
  */
 
-import { isCancelled } from '../../../contracts/store/cancel.ts'
-import type { JobRecord, Release } from '../../../contracts/store/job.ts'
-import type { RefusedListing } from '../../../contracts/store/refused.ts'
+import type { RefusedListing } from '../../../contracts/store/effect/refused-work.ts'
+import type { JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
+import { isCancelled } from '../../../contracts/store/rules/cancel.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { refusedReason } from '../../../shared/refused-reason.ts'
 import { isDecline } from '../../effect/decline.ts'

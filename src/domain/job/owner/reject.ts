@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { StepRecord } from '../../../contracts/store/job.ts'
+import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { isDecline } from '../../effect/decline.ts'
 import { EffectRefused } from '../../effect/failure.ts'

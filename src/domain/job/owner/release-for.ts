@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { JobRecord, Release } from '../../../contracts/store/job.ts'
+import type { JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
 import { nameOfError, stored } from '../../../shared/error-name.ts'
 import { hasReason, isFailover } from '../../../shared/error-reason.ts'
 import { isOnceError } from '../../../shared/errors.ts'

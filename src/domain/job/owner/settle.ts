@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OperationRecord } from '../../../contracts/store/operation.ts'
+import type { OperationRecord } from '../../../contracts/store/operation/operation-store.ts'
 import { keeperOf } from '../../lease/lease.ts'
 import { type Call, fromWork } from '../../operation/call.ts'
 import type { Engine } from '../../operation/engine.ts'

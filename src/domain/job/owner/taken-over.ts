@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { JobEvent, JobRecord, JobStore, Lease } from '../../../contracts/store/job.ts'
+import type { JobEvent, JobRecord, JobStore, Lease } from '../../../contracts/store/job/job-store.ts'
 
 const GIVEN_BACK: ReadonlySet<JobEvent['event']> = new Set(['released', 'failed', 'unknown', 'parked', 'cancelled'])
 

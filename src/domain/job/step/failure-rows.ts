@@ -8,7 +8,12 @@
  * @module
  */
 
-import { FAILURE_VERSION, type NewStep, type StepRecord, type StepType } from '../../../contracts/store/job.ts'
+import {
+  FAILURE_VERSION,
+  type NewStep,
+  type StepRecord,
+  type StepType,
+} from '../../../contracts/store/job/job-store.ts'
 
 const ROW_NAME = /^(.+)#(\d+):(transaction|memo|forgotten)$/
 

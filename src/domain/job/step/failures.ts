@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { StepRecord, StepType } from '../../../contracts/store/job.ts'
+import type { StepRecord, StepType } from '../../../contracts/store/job/job-store.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { type EffectPort, writeStep } from '../../effect/record.ts'
 import { failureRow } from './failure-rows.ts'

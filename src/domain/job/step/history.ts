@@ -8,9 +8,9 @@
  * @module
  */
 
-import { isInDoubt } from '../../../contracts/store/effect-resolution.ts'
-import type { StepRecord, StepType } from '../../../contracts/store/job.ts'
-import { isEndOfWait } from '../../../contracts/store/signal.ts'
+import type { StepRecord, StepType } from '../../../contracts/store/job/job-store.ts'
+import { isInDoubt } from '../../../contracts/store/rules/effect-resolution.ts'
+import { isEndOfWait } from '../../../contracts/store/rules/wait-names.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { nextTurn } from '../../../shared/timer.ts'

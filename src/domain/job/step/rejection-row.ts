@@ -13,7 +13,7 @@ import {
   REJECTION_STEP,
   REJECTION_VERSION,
   type StepRecord,
-} from '../../../contracts/store/job.ts'
+} from '../../../contracts/store/job/job-store.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { DoneOutcome } from '../../operation/done-outcome.ts'

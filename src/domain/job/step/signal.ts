@@ -4,8 +4,8 @@
  * @module
  */
 
-import { ENCRYPTED } from '../../../contracts/store/job.ts'
-import { SIGNAL_VERSION, type Signal, type StoredEnd } from '../../../contracts/store/signal.ts'
+import { ENCRYPTED } from '../../../contracts/store/job/job-store.ts'
+import { SIGNAL_VERSION, type Signal, type StoredEnd } from '../../../contracts/store/job/signal.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'
 

@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { NewStep, StepRecord } from '../../../contracts/store/job.ts'
-import { openStep } from '../../../contracts/store/open.ts'
-import type { GuardedTransaction, StepVerdict } from '../../../contracts/store/transaction.ts'
+import type { NewStep, StepRecord } from '../../../contracts/store/job/job-store.ts'
+import type { GuardedTransaction, StepVerdict } from '../../../contracts/store/transaction/guarded-transaction.ts'
+import { openStep } from '../../../contracts/store/transaction/open.ts'
 import { withReason } from '../../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../shared/waiting.ts'

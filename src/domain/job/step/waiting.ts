@@ -4,8 +4,9 @@
  * @module
  */
 
-import type { Release } from '../../../contracts/store/job.ts'
-import { endName, type Wait } from '../../../contracts/store/signal.ts'
+import type { Release } from '../../../contracts/store/job/job-store.ts'
+import type { Wait } from '../../../contracts/store/job/signal.ts'
+import { endName } from '../../../contracts/store/rules/wait-names.ts'
 import type { EventFacts } from '../../../shared/events/event.ts'
 
 /** Otherwise one failure before the wait would list the job as failing for days. */

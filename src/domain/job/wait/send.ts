@@ -5,8 +5,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { isEncryptedResult } from '../../../contracts/store/job.ts'
-import { SIGNAL_VERSION, SIGNALS_MAX, type StoredEnd, signalName } from '../../../contracts/store/signal.ts'
+import { SIGNAL_VERSION, SIGNALS_MAX, type StoredEnd } from '../../../contracts/store/job/signal.ts'
+import { isEncryptedResult } from '../../../contracts/store/rules/result-version.ts'
+import { signalName } from '../../../contracts/store/rules/wait-names.ts'
 import { decryptText } from '../../../encryption/text.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'

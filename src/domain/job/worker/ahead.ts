@@ -1,5 +1,5 @@
 /**
- * Ahead: the jobs that a worker has claimed before it had slots for them (../../../contracts/store/job-ahead.ts).
+ * Ahead: the jobs that a worker has claimed before it had slots for them (../../../contracts/store/rules/job-prefetch.ts).
  *
  * Their number follows the time for which recent jobs held their slots. A job that is finished in time needs no settling,
  * so short handlers cause no write here.
@@ -7,8 +7,8 @@
  * @module
  */
 
-import type { AheadJob, DueJob, JobStore, Settlement } from '../../../contracts/store/job.ts'
-import { AHEAD_MS } from '../../../contracts/store/job-ahead.ts'
+import type { AheadJob, DueJob, JobStore, Settlement } from '../../../contracts/store/job/job-store.ts'
+import { AHEAD_MS } from '../../../contracts/store/rules/job-prefetch.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import { reportNotStored } from '../../lease/trouble.ts'
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { ClaimableKind, JobStore } from '../../../contracts/store/job.ts'
+import type { ClaimableKind, JobStore } from '../../../contracts/store/job/job-store.ts'
 import { SharedPoll } from '../../../shared/shared-poll.ts'
 import type { Wake } from '../../../shared/wake.ts'
 import type { Outage } from '../../standstill/worker-or-schedule-outage.ts'

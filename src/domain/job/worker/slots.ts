@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { ClaimableKind } from '../../../contracts/store/job.ts'
-import { controlName } from '../../../contracts/store/job-limits.ts'
+import type { ClaimableKind } from '../../../contracts/store/job/job-store.ts'
+import { controlName } from '../../../contracts/store/rules/job-limits.ts'
 import { finishingKind } from '../../operation/caller.ts'
 import type { DefinedKind } from '../kind.ts'
 import { claimLimit } from '../limit.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Attempt } from '../../../contracts/store/operation.ts'
+import type { Attempt } from '../../../contracts/store/operation/operation-store.ts'
 import { commandOf, LIST } from '../../../shared/command.ts'
 import { duration } from '../../../shared/duration.ts'
 import { withReason } from '../../../shared/error-reason.ts'

@@ -9,7 +9,7 @@ import { PIECES, WAITING } from '../../../../src/adapters/stores/mongodb/inbox/d
 import { MongoHolding } from '../../../../src/adapters/stores/mongodb/inbox/holding.ts'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { AUDIT } from '../../../../src/adapters/stores/mongodb/schema/audit.ts'
-import type { ClaimDueOptions, InboxMark, NewWaiting } from '../../../../src/contracts/store/inbox.ts'
+import type { ClaimDueOptions, InboxMark, NewWaiting } from '../../../../src/contracts/store/inbox/inbox-store.ts'
 import {
   ACT,
   deliveryOf,

@@ -8,7 +8,7 @@ import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/
 import { createOnce, type Once } from '../../../../src/index.ts'
 import { stateReads } from '../../../../tools/console/reads/index.ts'
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
-import { pay } from '../../../domain/admin/search/orders.ts'
+import { pay } from '../../../admin/search/orders.ts'
 import { createDatabase } from '../../../support/database.ts'
 
 const ROLES = ['shop_app', 'shop_read', 'shop_migrate', 'shop_admin']

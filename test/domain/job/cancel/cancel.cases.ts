@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
-import type { StepRecord } from '../../../../src/contracts/store/job.ts'
+import type { StepRecord } from '../../../../src/contracts/store/job/job-store.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
 import {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { allowance, nextTurnInMs } from '../../../../src/contracts/store/job-limits.ts'
+import { allowance, nextTurnInMs } from '../../../../src/contracts/store/rules/job-limits.ts'
 import { claimLimit } from '../../../../src/domain/job/limit.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { overlaid } from '../../../../src/shared/overlaid.ts'

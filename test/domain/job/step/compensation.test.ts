@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
-import { ENCRYPTED } from '../../../../src/contracts/store/job.ts'
+import { ENCRYPTED } from '../../../../src/contracts/store/job/job-store.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { rejected, type WorkableKind } from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { addFacts, errorType } from '../../../../src/adapters/otel/conventions.ts'
-import { SIGNALS_MAX } from '../../../../src/contracts/store/signal.ts'
+import { SIGNALS_MAX } from '../../../../src/contracts/store/job/signal.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import type { LiveOp, OnceEvent } from '../../../../src/index.ts'
 import { overlaid } from '../../../../src/shared/overlaid.ts'

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
+import type { Act } from '../../../../contracts/store/admin-act.ts'
 import { hash } from '../../../../shared/crypto.ts'
 import { FORMAT, NEVER } from '../documents.ts'
 import type { Account } from './account.ts'

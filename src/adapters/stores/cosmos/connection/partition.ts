@@ -5,7 +5,7 @@
  * @module
  */
 
-import { ofThrottledPartition } from '../../../../contracts/store/throttled.ts'
+import { ofThrottledPartition } from '../../../../contracts/store/rules/throttled-partition.ts'
 import { type Backoff, backoffMs, pause } from '../../../../shared/waiting.ts'
 import type { CosmosContainer, CosmosQuery } from '../client.ts'
 import { ID_PREFIX } from '../documents.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { InboxMark } from '../../../../contracts/store/inbox.ts'
+import type { InboxMark } from '../../../../contracts/store/inbox/inbox-store.ts'
 import { base64 } from '../../documents/rows.ts'
 import type { Account } from '../connection/account.ts'
 import { Partition } from '../connection/partition.ts'

@@ -5,10 +5,15 @@
  * @module
  */
 
-import type { FirstContent, InboxMark, InboxOpenOptions, InboxRun } from '../../../../contracts/store/inbox.ts'
-import type { InboxPart } from '../../../../contracts/store/partial.ts'
-import type { Purged } from '../../../../contracts/store/retention.ts'
-import type { InboxTransaction, InboxVerdict } from '../../../../contracts/store/transaction.ts'
+import type {
+  FirstContent,
+  InboxMark,
+  InboxOpenOptions,
+  InboxRun,
+} from '../../../../contracts/store/inbox/inbox-store.ts'
+import type { InboxPart } from '../../../../contracts/store/partial-store.ts'
+import type { Purged } from '../../../../contracts/store/purge.ts'
+import type { InboxTransaction, InboxVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { hash, randomUUID } from '../../../../shared/crypto.ts'
 import { Holding } from '../../documents/holding.ts'
 import { inGroups } from '../../documents/in-groups.ts'

@@ -5,7 +5,12 @@
  * @module
  */
 
-import type { OutboxRow, ParkReason, PendingRow, QuarantineReason } from '../../../../contracts/store/outbox.ts'
+import type {
+  OutboxRow,
+  ParkReason,
+  PendingRow,
+  QuarantineReason,
+} from '../../../../contracts/store/outbox/outbox-store.ts'
 
 /** The place of a message. Each move replaces it as a whole. */
 export interface Entry extends Pick<PendingRow, 'lane' | 'seq' | 'id' | 'topic' | 'orderingKey' | 'createdAtMs'> {

@@ -8,8 +8,8 @@
  * @module
  */
 
-import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
-import { isPartitionThrottled } from '../../../../contracts/store/throttled.ts'
+import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
+import { isPartitionThrottled } from '../../../../contracts/store/rules/throttled-partition.ts'
 import { inGroups } from '../../documents/in-groups.ts'
 import type { CosmosFeed, CosmosFeedStart } from '../client.ts'
 import type { Account } from '../connection/account.ts'

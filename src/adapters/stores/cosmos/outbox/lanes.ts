@@ -4,7 +4,13 @@
  * @module
  */
 
-import type { AcquireResult, LaneLease, LaneStep, LaneView, RenewResult } from '../../../../contracts/store/outbox.ts'
+import type {
+  AcquireResult,
+  LaneLease,
+  LaneStep,
+  LaneView,
+  RenewResult,
+} from '../../../../contracts/store/outbox/outbox-store.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import type { Account } from '../connection/account.ts'

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Parking, Quarantining, StoppedKey } from '../../../../contracts/store/outbox.ts'
+import type { Parking, Quarantining, StoppedKey } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { type Entry, type Lease, moved } from './documents.ts'
 import type { Move } from './table.ts'
 

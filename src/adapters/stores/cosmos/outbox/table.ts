@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { PendingRow } from '../../../../contracts/store/outbox.ts'
+import type { PendingRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import type { OwnPartition } from '../connection/own.ts'
 import { set, type Write } from '../connection/partition.ts'
 import { readable } from '../documents.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { CallQuery, CallStore, StoredCall } from '../../../../contracts/store/calls.ts'
+import type { CallQuery, CallStore, StoredCall } from '../../../../contracts/store/admin/compared-calls.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import type { Document } from '../driver.ts'

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { type Check, refusalOf } from '../../../../contracts/store/checks.ts'
+import type { Check } from '../../../../contracts/store/admin/doctor-checks.ts'
+import { refusalOf } from '../../../../contracts/store/rules/doctor-findings.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
 import { adminCommand } from '../connection/admin-command.ts'
 import type { MongoDatabase } from '../connection/database.ts'

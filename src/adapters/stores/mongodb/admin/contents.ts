@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ContentStore } from '../../../../contracts/store/content.ts'
+import type { ContentStore } from '../../../../contracts/store/admin/message-contents.ts'
 import { HeldMessages } from '../../documents/messages.ts'
 import { toDelivery } from '../../documents/rows.ts'
 import { adminCommand } from '../connection/admin-command.ts'

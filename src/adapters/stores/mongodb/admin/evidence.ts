@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { EvidenceStore, FoundResults } from '../../../../contracts/store/evidence.ts'
-import { ENCRYPTED } from '../../../../contracts/store/job.ts'
-import { runIdsOf } from '../../../../contracts/store/job-replace.ts'
+import type { EvidenceStore, FoundResults } from '../../../../contracts/store/admin/evidence.ts'
+import { ENCRYPTED } from '../../../../contracts/store/job/job-store.ts'
+import { runIdsOf } from '../../../../contracts/store/rules/job-runs.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { literal } from '../connection/expressions.ts'
 import type { Document } from '../driver.ts'

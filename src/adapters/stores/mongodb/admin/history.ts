@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { HistoryRow, HistoryStore } from '../../../../contracts/store/history.ts'
+import type { HistoryRow, HistoryStore } from '../../../../contracts/store/admin/outbox-history.ts'
 import { classify } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { ReferenceStore } from '../../../../contracts/store/reference.ts'
-import type { RouteStore } from '../../../../contracts/store/route.ts'
+import type { ReferenceStore } from '../../../../contracts/store/operation/reference-store.ts'
+import type { RouteStore } from '../../../../contracts/store/operation/route-store.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { ROUTE_FORMAT, ROUTES, SECRET_FORMAT, SECRETS } from './documents.ts'

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { ProcessStore } from '../../../../contracts/store/process.ts'
+import type { ProcessStore } from '../../../../contracts/store/process-rows.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { Document } from '../driver.ts'
 import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { NewRepeats, RepeatStore } from '../../../../contracts/store/repeat.ts'
+import type { NewRepeats, RepeatStore } from '../../../../contracts/store/repeat-counts.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { fromNow } from '../connection/expressions.ts'
 import type { Document } from '../driver.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Wiper } from '../../../../contracts/store/wiper.ts'
+import type { Wiper } from '../../../../contracts/store/admin/wiper.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { JOBS, UNFINISHED } from '../job/documents.ts'
 import { LANES } from '../outbox/documents.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { WorkFailure } from '../../../../contracts/store/operation.ts'
+import type { WorkFailure } from '../../../../contracts/store/operation/operation-store.ts'
 
 /**
  * - `connection`: no answer, no primary, or no confirmation by a majority. A write outside a transaction is undecided.

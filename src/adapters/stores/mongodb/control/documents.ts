@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ControlPart } from '../../../../contracts/store/control.ts'
+import type { ControlPart } from '../../../../contracts/store/pauses-and-limits.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { Document } from '../driver.ts'
 import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'

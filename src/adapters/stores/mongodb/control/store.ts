@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ControlStore, StoredPause } from '../../../../contracts/store/control.ts'
+import type { ControlStore, StoredPause } from '../../../../contracts/store/pauses-and-limits.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { fromNow, literals, msUntil, NOW } from '../connection/expressions.ts'

@@ -14,7 +14,7 @@ import type {
   InboxRun,
   InboxVerdict,
   WaitingClaim,
-} from '../../../../contracts/store/inbox.ts'
+} from '../../../../contracts/store/inbox/inbox-store.ts'
 import { sameBytes } from '../../../../shared/bytes.ts'
 import type { Holding } from '../../documents/holding.ts'
 import { inGroups } from '../../documents/in-groups.ts'

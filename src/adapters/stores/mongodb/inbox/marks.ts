@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { InboxMark } from '../../../../contracts/store/inbox.ts'
-import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
+import type { InboxMark } from '../../../../contracts/store/inbox/inbox-store.ts'
+import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
 import { sameBytes } from '../../../../shared/bytes.ts'
 import { failureOf } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'

@@ -11,11 +11,11 @@ import type {
   InboxRun,
   InboxStore,
   OpenInbox,
-} from '../../../../contracts/store/inbox.ts'
-import { asLegacyInbox } from '../../../../contracts/store/legacy.ts'
-import type { WorkFailure } from '../../../../contracts/store/operation.ts'
-import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
-import type { InboxTransaction } from '../../../../contracts/store/transaction.ts'
+} from '../../../../contracts/store/inbox/inbox-store.ts'
+import type { WorkFailure } from '../../../../contracts/store/operation/operation-store.ts'
+import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
+import type { InboxTransaction } from '../../../../contracts/store/transaction/guarded-transaction.ts'
+import { asLegacyInbox } from '../../../../contracts/store/transaction/legacy.ts'
 import { Holding } from '../../documents/holding.ts'
 import { failureOf } from '../connection/classify.ts'
 import { CONTROLS, controlId, IS_PAUSED } from '../control/documents.ts'

@@ -7,15 +7,10 @@
  * @module
  */
 
-import {
-  answerOfRuns,
-  type Cancel,
-  type CancelAnswer,
-  isCancelled,
-  whileCancelling,
-} from '../../../../contracts/store/cancel.ts'
-import { isRunOf, runIdsOf } from '../../../../contracts/store/job-replace.ts'
-import { withheldStepRows } from '../../../../contracts/store/step-row.ts'
+import type { Cancel, CancelAnswer } from '../../../../contracts/store/job/cancel.ts'
+import { answerOfRuns, isCancelled, whileCancelling } from '../../../../contracts/store/rules/cancel.ts'
+import { isRunOf, runIdsOf } from '../../../../contracts/store/rules/job-runs.ts'
+import { withheldStepRows } from '../../../../contracts/store/rules/step-row.ts'
 import { literal } from '../connection/expressions.ts'
 import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'

@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { JobEvent } from '../../../../contracts/store/job.ts'
-import type { RefusedState } from '../../../../contracts/store/refused.ts'
-import type { EffectRow, StepRow } from '../../../../contracts/store/step-row.ts'
-import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
+import type { RefusedState } from '../../../../contracts/store/effect/refused-work.ts'
+import type { UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
+import type { JobEvent } from '../../../../contracts/store/job/job-store.ts'
+import type { EffectRow, StepRow } from '../../../../contracts/store/rules/step-row.ts'
 import { OPERATIONS, type OperationDocument, type UnfinishedDocument } from '../operation/documents.ts'
 import { type CollectionDeclaration, PREFIX, wherePresent } from '../schema/declaration.ts'
 

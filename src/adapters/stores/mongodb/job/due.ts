@@ -4,9 +4,15 @@
  * @module
  */
 
-import type { ClaimableKind, DueJob, DueJobs, DueOptions, JobRecord } from '../../../../contracts/store/job.ts'
-import { controlName, nextLook } from '../../../../contracts/store/job-limits.ts'
-import type { OverdueKind } from '../../../../contracts/store/overdue.ts'
+import type {
+  ClaimableKind,
+  DueJob,
+  DueJobs,
+  DueOptions,
+  JobRecord,
+} from '../../../../contracts/store/job/job-store.ts'
+import type { OverdueKind } from '../../../../contracts/store/job/overdue.ts'
+import { controlName, nextLook } from '../../../../contracts/store/rules/job-limits.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { msUntil } from '../connection/expressions.ts'
 import type { Document } from '../driver.ts'

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { ATTEMPT_ENDS, detailsIn, failureText, summaryIn } from '../../../../contracts/store/failure-text.ts'
-import type { JobEvent, Lease, NewJob } from '../../../../contracts/store/job.ts'
-import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import type { JobEvent, Lease, NewJob } from '../../../../contracts/store/job/job-store.ts'
+import type { NewRecord } from '../../../../contracts/store/operation/operation-store.ts'
+import { ATTEMPT_ENDS, detailsIn, failureText, summaryIn } from '../../../../contracts/store/rules/failure-text.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'

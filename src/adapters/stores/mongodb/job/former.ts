@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { UndoableAct } from '../../../../contracts/store/repair.ts'
+import type { UndoableAct } from '../../../../contracts/store/admin/repair.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
 import { UNDO, undoDocument } from '../schema/undo.ts'

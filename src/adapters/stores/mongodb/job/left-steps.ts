@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { PartAct } from '../../../../contracts/store/act.ts'
-import { leftEntries } from '../../../../contracts/store/left-entries.ts'
-import type { LeftOperation } from '../../../../contracts/store/left-steps.ts'
-import type { LeftCause } from '../../../../contracts/store/unaccounted.ts'
+import type { PartAct } from '../../../../contracts/store/admin-act.ts'
+import type { LeftCause } from '../../../../contracts/store/effect/unaccounted-calls.ts'
+import type { LeftOperation } from '../../../../contracts/store/effect/uncompensated-steps.ts'
+import { leftEntries } from '../../../../contracts/store/rules/uncompensated-steps.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { Document, MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'

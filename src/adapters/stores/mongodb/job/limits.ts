@@ -4,17 +4,15 @@
  * @module
  */
 
+import { type ClaimLimit, type KindControls, TURN_TAKEN_MS } from '../../../../contracts/store/job/limits.ts'
 import {
   type Allowance,
   allowance,
   CATCH_UP_MS,
-  type ClaimLimit,
   controlName,
-  type KindControls,
   nextTurnInMs,
   TURN_MIN_MS,
-  TURN_TAKEN_MS,
-} from '../../../../contracts/store/job-limits.ts'
+} from '../../../../contracts/store/rules/job-limits.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { fromNow, literals, NOW } from '../connection/expressions.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { PartAct } from '../../../../contracts/store/act.ts'
+import type { PartAct } from '../../../../contracts/store/admin-act.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
 import { codeOf, isDriverError } from '../connection/classify.ts'

@@ -7,9 +7,14 @@
  * @module
  */
 
-import type { Act, VersionedAct } from '../../../../contracts/store/act.ts'
-import { isRunOf, runIdsOf } from '../../../../contracts/store/job-replace.ts'
-import type { RefusedListing, RefusedRow, RefusedWork, RerunAnswer } from '../../../../contracts/store/refused.ts'
+import type { Act, VersionedAct } from '../../../../contracts/store/admin-act.ts'
+import type {
+  RefusedListing,
+  RefusedRow,
+  RefusedWork,
+  RerunAnswer,
+} from '../../../../contracts/store/effect/refused-work.ts'
+import { isRunOf, runIdsOf } from '../../../../contracts/store/rules/job-runs.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { fromNow, literal, NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Lease, RenewAnswer } from '../../../../contracts/store/job.ts'
+import type { Lease, RenewAnswer } from '../../../../contracts/store/job/job-store.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { msUntil } from '../connection/expressions.ts'
 import { JOBS } from './documents.ts'

@@ -5,16 +5,7 @@
  * @module
  */
 
-import type { Act, ProofAct } from '../../../../contracts/store/act.ts'
-import { idHashOf } from '../../../../contracts/store/call-hashes.ts'
-import {
-  type EffectFacts,
-  isCallOf,
-  isUndoable,
-  type ProvenCall,
-  type Resolution,
-  resolutionOf,
-} from '../../../../contracts/store/effect-resolution.ts'
+import type { Act, ProofAct } from '../../../../contracts/store/admin-act.ts'
 import {
   type CallFinding,
   type EffectCall,
@@ -24,8 +15,22 @@ import {
   NO_RESULT,
   type ResolveAnswer,
   type StepRecord,
-} from '../../../../contracts/store/job.ts'
-import { type EffectRow, listedStepRow, provenStepRow, type StepRow } from '../../../../contracts/store/step-row.ts'
+} from '../../../../contracts/store/job/job-store.ts'
+import { idHashOf } from '../../../../contracts/store/rules/call-hashes.ts'
+import {
+  type EffectFacts,
+  isCallOf,
+  isUndoable,
+  type ProvenCall,
+  type Resolution,
+  resolutionOf,
+} from '../../../../contracts/store/rules/effect-resolution.ts'
+import {
+  type EffectRow,
+  listedStepRow,
+  provenStepRow,
+  type StepRow,
+} from '../../../../contracts/store/rules/step-row.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'

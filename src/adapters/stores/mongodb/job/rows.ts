@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { VersionedAct } from '../../../../contracts/store/act.ts'
-import type { JobRecord } from '../../../../contracts/store/job.ts'
-import { withWait } from '../../../../contracts/store/signal.ts'
-import type { StepRow } from '../../../../contracts/store/step-row.ts'
+import type { VersionedAct } from '../../../../contracts/store/admin-act.ts'
+import type { JobRecord } from '../../../../contracts/store/job/job-store.ts'
+import type { StepRow } from '../../../../contracts/store/rules/step-row.ts'
+import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
 import { hash } from '../../../../shared/crypto.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
 import type { FinishedDocument } from '../operation/documents.ts'

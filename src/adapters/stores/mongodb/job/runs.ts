@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { JobRecord, Lease } from '../../../../contracts/store/job.ts'
-import { isRunOf, runIdsOf } from '../../../../contracts/store/job-replace.ts'
-import { type RunWait, withRunFacts } from '../../../../contracts/store/job-runs.ts'
+import type { JobRecord, Lease } from '../../../../contracts/store/job/job-store.ts'
+import type { RunWait } from '../../../../contracts/store/job/runs.ts'
+import { isRunOf, runIdsOf, withRunFacts } from '../../../../contracts/store/rules/job-runs.ts'
 import type { Document, MongoSession } from '../driver.ts'
 import { LATEST, UNFINISHED } from './documents.ts'
 import { dueIn, jobFields, ownedBy } from './fields.ts'

@@ -5,9 +5,10 @@
  * @module
  */
 
-import { REJECTION_STEP } from '../../../../contracts/store/job.ts'
-import { type Signal, type Signalled, signalName } from '../../../../contracts/store/signal.ts'
-import { answerToSignal, isKnownLate, signalRow } from '../../../../contracts/store/signal-answer.ts'
+import { REJECTION_STEP } from '../../../../contracts/store/job/job-store.ts'
+import type { Signal, Signalled } from '../../../../contracts/store/job/signal.ts'
+import { answerToSignal, isKnownLate, signalRow } from '../../../../contracts/store/rules/signal-answer.ts'
+import { signalName } from '../../../../contracts/store/rules/wait-names.ts'
 import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
 import { LATEST, STEPS } from './documents.ts'

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { PartAct } from '../../../../contracts/store/act.ts'
-import { entryAfter } from '../../../../contracts/store/effect-resolution.ts'
-import type { UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
+import type { PartAct } from '../../../../contracts/store/admin-act.ts'
+import type { UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
+import { entryAfter } from '../../../../contracts/store/rules/effect-resolution.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'

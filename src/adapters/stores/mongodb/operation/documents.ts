@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import type { NewRecord } from '../../../../contracts/store/operation/operation-store.ts'
 import type { StoredFingerprint } from '../../../../fingerprint/stored.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { FoundRecord } from '../../../../contracts/store/operation.ts'
+import type { FoundRecord } from '../../../../contracts/store/operation/operation-store.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'

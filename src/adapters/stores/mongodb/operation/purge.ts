@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { PurgedOperations } from '../../../../contracts/store/operation.ts'
-import type { PurgeBatch } from '../../../../contracts/store/retention.ts'
+import type { PurgedOperations } from '../../../../contracts/store/operation/operation-store.ts'
+import type { PurgeBatch } from '../../../../contracts/store/purge.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
 import { type LeasedParts, OPERATIONS } from './documents.ts'

@@ -4,23 +4,23 @@
  * @module
  */
 
-import type { OTHER_TRANSACTION } from '../../../../contracts/store/legacy.ts'
-import {
-  type Attempt,
-  type CommitVerdict,
-  type FoundRecord,
-  type InnerClaim,
-  isFinished,
-  type NewRecord,
-  type OpenOptions,
-  type OperationTransaction,
-  type PurgedOperations,
-  type WorkFailure,
-} from '../../../../contracts/store/operation.ts'
-import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
-import type { OperationPart } from '../../../../contracts/store/partial.ts'
-import type { PurgeBatch } from '../../../../contracts/store/retention.ts'
-import type { OperationVerdict } from '../../../../contracts/store/transaction.ts'
+import type {
+  Attempt,
+  CommitVerdict,
+  FoundRecord,
+  InnerClaim,
+  NewRecord,
+  OpenOptions,
+  OperationTransaction,
+  PurgedOperations,
+  WorkFailure,
+} from '../../../../contracts/store/operation/operation-store.ts'
+import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
+import type { OperationPart } from '../../../../contracts/store/partial-store.ts'
+import type { PurgeBatch } from '../../../../contracts/store/purge.ts'
+import { isFinished } from '../../../../contracts/store/rules/finished-record.ts'
+import type { OperationVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
+import type { OTHER_TRANSACTION } from '../../../../contracts/store/transaction/legacy.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { backoffMs, bounded, pause } from '../../../../shared/waiting.ts'
 import { failureOf } from '../connection/classify.ts'

@@ -13,7 +13,7 @@ import type {
   Quarantining,
   Released,
   StoppedKey,
-} from '../../../../contracts/store/outbox.ts'
+} from '../../../../contracts/store/outbox/outbox-store.ts'
 import { literals, msUntil } from '../connection/expressions.ts'
 import type { CallOptions, Document } from '../driver.ts'
 import type { OutboxCalls } from './calls.ts'

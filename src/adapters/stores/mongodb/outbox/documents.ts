@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ParkReason, QuarantineReason } from '../../../../contracts/store/outbox.ts'
+import type { ParkReason, QuarantineReason } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
 import { SEQ_FITS, type Stamp } from './seq.ts'
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
+import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { codeOf } from '../connection/classify.ts'
 import { placeOf, refuseTooLarge, unavailable } from '../connection/errors.ts'
 import type { MongoSession } from '../driver.ts'

@@ -4,8 +4,14 @@
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
-import type { AcquireResult, LaneLease, LaneStep, LaneView, RenewResult } from '../../../../contracts/store/outbox.ts'
+import type { Act } from '../../../../contracts/store/admin-act.ts'
+import type {
+  AcquireResult,
+  LaneLease,
+  LaneStep,
+  LaneView,
+  RenewResult,
+} from '../../../../contracts/store/outbox/outbox-store.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { fromNow, literal, msUntil, NOW } from '../connection/expressions.ts'
 import type { CallOptions, Document } from '../driver.ts'

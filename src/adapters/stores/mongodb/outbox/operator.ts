@@ -4,9 +4,14 @@
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
-import type { OutboxStore, PendingView, QuarantinedView, QuarantineReason } from '../../../../contracts/store/outbox.ts'
-import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
+import type { Act } from '../../../../contracts/store/admin-act.ts'
+import type {
+  OutboxStore,
+  PendingView,
+  QuarantinedView,
+  QuarantineReason,
+} from '../../../../contracts/store/outbox/outbox-store.ts'
+import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
 import { classify } from '../connection/classify.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import type { CallOptions, Document } from '../driver.ts'

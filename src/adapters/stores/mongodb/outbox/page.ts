@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ParkedRow, PendingRow } from '../../../../contracts/store/outbox.ts'
+import type { ParkedRow, PendingRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import type { CallOptions } from '../driver.ts'
 import type { OutboxCalls } from './calls.ts'
 import { BY, MESSAGE_FORMAT, type MessageDocument } from './documents.ts'

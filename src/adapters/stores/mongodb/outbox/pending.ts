@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { LaneLease, LaneStep, NextRead, ReadResult } from '../../../../contracts/store/outbox.ts'
+import type { LaneLease, LaneStep, NextRead, ReadResult } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { unavailable } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { CallOptions, Document } from '../driver.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
+import type { Act } from '../../../../contracts/store/admin-act.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { literals, NOW } from '../connection/expressions.ts'

@@ -6,7 +6,8 @@
  * @module
  */
 
-import { askedIndexes, type MigrateOptions, type MigrationReport } from '../../../../contracts/store/migration.ts'
+import type { MigrateOptions, MigrationReport } from '../../../../contracts/store/migration.ts'
+import { askedIndexes } from '../../../../contracts/store/rules/migration-plan.ts'
 import { booleanOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { adminCommand } from '../connection/admin-command.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { UndoableAct } from '../../../../contracts/store/repair.ts'
+import type { UndoableAct } from '../../../../contracts/store/admin/repair.ts'
 import { type CollectionDeclaration, PREFIX } from './declaration.ts'
 
 export const UNDO_FORMAT = 1

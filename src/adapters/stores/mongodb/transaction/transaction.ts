@@ -7,13 +7,13 @@
  * @module
  */
 
-import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
-import {
-  type AnyVerdict,
-  type CommitEnd,
-  endByVerdict,
-  type GuardedTransaction,
-} from '../../../../contracts/store/transaction.ts'
+import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
+import { endByVerdict } from '../../../../contracts/store/rules/verdict-end.ts'
+import type {
+  AnyVerdict,
+  CommitEnd,
+  GuardedTransaction,
+} from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { withConflictFacts } from '../../../../domain/transaction/contention.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { usedLate } from '../../../../shared/used-late.ts'

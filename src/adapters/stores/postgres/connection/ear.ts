@@ -6,7 +6,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import type { BellListener, BellState } from '../../../../contracts/store/outbox.ts'
+import type { BellListener, BellState } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { quoted } from '../../../../shared/identifier.ts'
 import { backoffMs } from '../../../../shared/waiting.ts'
 import { poolOption } from '../options.ts'

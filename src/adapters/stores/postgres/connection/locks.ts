@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Attempt } from '../../../../contracts/store/operation.ts'
+import type { Attempt } from '../../../../contracts/store/operation/operation-store.ts'
 import { hash } from '../../../../shared/crypto.ts'
 
 /** The two locks of one attempt, as decimal strings (int8 does not fit a JavaScript number). */

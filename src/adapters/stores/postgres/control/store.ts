@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { ControlPart, ControlStore } from '../../../../contracts/store/control.ts'
-import { AHEAD_MS } from '../../../../contracts/store/job-ahead.ts'
+import type { ControlPart, ControlStore } from '../../../../contracts/store/pauses-and-limits.ts'
+import { AHEAD_MS } from '../../../../contracts/store/rules/job-prefetch.ts'
 import { pause } from '../../../../shared/waiting.ts'
 import { withDataIfAllowed } from '../connection/closed-data.ts'
 import { Connections } from '../connection/connections.ts'

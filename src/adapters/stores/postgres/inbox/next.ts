@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../../contracts/store/inbox.ts'
+import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../../contracts/store/inbox/inbox-store.ts'
 import type { PgResult, PgStatement } from '../connection/handle.ts'
 import type { Statements } from './next.sql.ts'
 import { toClaimed } from './rows.ts'

@@ -13,8 +13,8 @@ import type {
   NewWaiting,
   WaitingClaim,
   WaitingEntry,
-} from '../../../../contracts/store/inbox.ts'
-import { storedAttempts } from '../../../../contracts/store/stored-attempts.ts'
+} from '../../../../contracts/store/inbox/inbox-store.ts'
+import { storedAttempts } from '../../../../contracts/store/rules/inbox-claim-fence.ts'
 import { binaryArray, PgArray } from '../connection/wire/array.ts'
 import type { Statements } from './waiting.sql.ts'
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Act } from '../../../../contracts/store/act.ts'
+import type { Act } from '../../../../contracts/store/admin-act.ts'
 import type {
   ClaimDueOptions,
   ClaimedDue,
@@ -25,10 +25,10 @@ import type {
   RedriveResult,
   WaitingClaim,
   WaitingEntry,
-} from '../../../../contracts/store/inbox.ts'
-import { asLegacyInbox } from '../../../../contracts/store/legacy.ts'
-import type { WorkFailure } from '../../../../contracts/store/operation.ts'
-import type { PurgeBatch, Purged } from '../../../../contracts/store/retention.ts'
+} from '../../../../contracts/store/inbox/inbox-store.ts'
+import type { WorkFailure } from '../../../../contracts/store/operation/operation-store.ts'
+import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
+import { asLegacyInbox } from '../../../../contracts/store/transaction/legacy.ts'
 import { withDataIfAllowed } from '../connection/closed-data.ts'
 import type { Connections } from '../connection/connections.ts'
 import { actError, readOnly, toOnceError } from '../connection/errors.ts'
@@ -38,8 +38,8 @@ import { SchemaLocks } from '../connection/locks.ts'
 import { repeated } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { wireOf } from '../connection/wire/strategies.ts'
-import type { PostgresMoves } from '../move/store.ts'
 import { PostgresRetention } from '../retention/batch.ts'
+import type { MoveChecks } from '../schema/moved-database.ts'
 import { sessionError } from '../schema/session.ts'
 import { failureOf } from '../transaction/failure.ts'
 import { NamedConstraints } from './constraints.ts'
@@ -76,10 +76,10 @@ export class PostgresInbox<C extends PgClient> implements InboxStore<C> {
   readonly #next: nextSql.Statements
   readonly #quarantine: quarantineSql.Statements
   readonly #retention: PostgresRetention<C>
-  readonly #moves: PostgresMoves
+  readonly #moves: MoveChecks
   readonly #constraints: NamedConstraints
 
-  constructor(connections: Connections<C>, settings: PostgresSettings, moves: PostgresMoves) {
+  constructor(connections: Connections<C>, settings: PostgresSettings, moves: MoveChecks) {
     this.#connections = connections
     this.#moves = moves
     this.#settings = settings

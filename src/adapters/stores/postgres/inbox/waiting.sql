@@ -93,7 +93,7 @@ from (
 -- name: inbox.due_consumers
 -- prepared: no
 -- Rows that sleep count too, because a claim may wake or take them.
--- On a standby, or in another environment (../move/move.sql), all are returned, so that their claims report the error.
+-- On a standby, or in another environment (../admin/move/move.sql), all are returned, so that their claims report the error.
 select given.consumer
 from unnest(:consumers::text[]) as given(consumer)
 where pg_catalog.current_setting('transaction_read_only') = 'on' or :environment::text is not null and :environment::text is distinct from (

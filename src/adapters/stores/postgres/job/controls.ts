@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { ClaimableKind } from '../../../../contracts/store/job.ts'
-import type { KindControls } from '../../../../contracts/store/job-limits.ts'
+import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
+import type { KindControls } from '../../../../contracts/store/job/limits.ts'
 import type { PgClient } from '../connection/handle.ts'
 import type { StatementRunner } from '../connection/run.ts'
 import { statements } from './controls.sql.ts'

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { ClaimableKind } from '../../../../contracts/store/job.ts'
+import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
 
 /** How far a claim with a floor looks ahead. Each finished job has also left an entry at the end of its lease. */
 export const SIGHT_MS = 1_000

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Lease } from '../../../../contracts/store/job.ts'
+import type { Lease } from '../../../../contracts/store/job/job-store.ts'
 import { Watch } from '../../../../domain/transaction/watch.ts'
 import { Connections } from '../connection/connections.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'

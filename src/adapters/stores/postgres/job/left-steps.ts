@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Lease } from '../../../../contracts/store/job.ts'
-import type { LeftOperation, LeftSteps } from '../../../../contracts/store/left-steps.ts'
+import type { LeftOperation, LeftSteps } from '../../../../contracts/store/effect/uncompensated-steps.ts'
+import type { Lease } from '../../../../contracts/store/job/job-store.ts'
 import { withDataIfAllowed } from '../connection/closed-data.ts'
 import type { PgClient, PgStatement } from '../connection/handle.ts'
 import type { StatementRunner } from '../connection/run.ts'

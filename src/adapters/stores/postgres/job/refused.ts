@@ -4,11 +4,7 @@
  * @module
  */
 
-import type { Act, VersionedAct } from '../../../../contracts/store/act.ts'
-import { referenceHashOf } from '../../../../contracts/store/call-hashes.ts'
-import type { EffectIntent, FencedAnswer, Lease } from '../../../../contracts/store/job.ts'
-import { runIdsOf } from '../../../../contracts/store/job-replace.ts'
-import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import type { Act, VersionedAct } from '../../../../contracts/store/admin-act.ts'
 import type {
   RefusedEntry,
   RefusedListing,
@@ -16,7 +12,11 @@ import type {
   RefusedState,
   RefusedWork,
   RerunAnswer,
-} from '../../../../contracts/store/refused.ts'
+} from '../../../../contracts/store/effect/refused-work.ts'
+import type { EffectIntent, FencedAnswer, Lease } from '../../../../contracts/store/job/job-store.ts'
+import type { NewRecord } from '../../../../contracts/store/operation/operation-store.ts'
+import { referenceHashOf } from '../../../../contracts/store/rules/call-hashes.ts'
+import { runIdsOf } from '../../../../contracts/store/rules/job-runs.ts'
 import { withDataIfAllowed } from '../connection/closed-data.ts'
 import type { PgClient, PgStatement } from '../connection/handle.ts'
 import { SchemaLocks } from '../connection/locks.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Lease, RenewAnswer } from '../../../../contracts/store/job.ts'
+import type { Lease, RenewAnswer } from '../../../../contracts/store/job/job-store.ts'
 import type { PgPool, PgResult, PgStatement } from '../connection/handle.ts'
 import { isEmbedded } from '../connection/place.ts'
 import type { PostgresSettings } from '../connection/settings.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { EffectFacts } from '../../../../contracts/store/effect-resolution.ts'
+import type { LeftCause, UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
 import {
   type DueJob,
   type FoundEffect,
@@ -12,11 +12,11 @@ import {
   type JobRecord,
   type JobSummary,
   type StepRecord,
-} from '../../../../contracts/store/job.ts'
-import { keyInPayload } from '../../../../contracts/store/job-key.ts'
-import { withRunFacts } from '../../../../contracts/store/job-runs.ts'
-import { withWait } from '../../../../contracts/store/signal.ts'
-import type { LeftCause, UnaccountedEffect } from '../../../../contracts/store/unaccounted.ts'
+} from '../../../../contracts/store/job/job-store.ts'
+import type { EffectFacts } from '../../../../contracts/store/rules/effect-resolution.ts'
+import { keyInPayload } from '../../../../contracts/store/rules/job-key-in-payload.ts'
+import { withRunFacts } from '../../../../contracts/store/rules/job-runs.ts'
+import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
 import { readOnly } from '../connection/errors.ts'
 import type { PgResult } from '../connection/handle.ts'
 import type { Place } from '../connection/place.ts'

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { Lease, NewStep } from '../../../../contracts/store/job.ts'
-import type { Isolation } from '../../../../contracts/store/operation.ts'
-import type { StepVerdict } from '../../../../contracts/store/transaction.ts'
+import type { Lease, NewStep } from '../../../../contracts/store/job/job-store.ts'
+import type { Isolation } from '../../../../contracts/store/operation/operation-store.ts'
+import type { StepVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import type { PostgresGuard } from '../transaction/transaction.ts'

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { idHashOf, referenceHashOf } from '../../../../contracts/store/call-hashes.ts'
-import type { Cancel } from '../../../../contracts/store/cancel.ts'
-import type { Lease, NewJob, NewStep } from '../../../../contracts/store/job.ts'
-import { runIdsOf } from '../../../../contracts/store/job-replace.ts'
-import type { NewRecord } from '../../../../contracts/store/operation.ts'
+import type { Cancel } from '../../../../contracts/store/job/cancel.ts'
+import type { Lease, NewJob, NewStep } from '../../../../contracts/store/job/job-store.ts'
+import type { NewRecord } from '../../../../contracts/store/operation/operation-store.ts'
+import { idHashOf, referenceHashOf } from '../../../../contracts/store/rules/call-hashes.ts'
+import { runIdsOf } from '../../../../contracts/store/rules/job-runs.ts'
 import { binaryArray, type PgArray } from '../connection/wire/array.ts'
 import type { Statements as Inserts } from './inserts.sql.ts'
 import type { Statements as Leases } from './leases.sql.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
+import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import type { PgClient } from '../connection/handle.ts'

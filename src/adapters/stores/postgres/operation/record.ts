@@ -9,7 +9,7 @@ import type {
   NewRecord,
   OperationRecord,
   UnfinishedRecord,
-} from '../../../../contracts/store/operation.ts'
+} from '../../../../contracts/store/operation/operation-store.ts'
 import { readOnly } from '../connection/errors.ts'
 import type { PgStatement } from '../connection/handle.ts'
 import { asBytes } from '../connection/own-types.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ReferenceStore } from '../../../../contracts/store/reference.ts'
+import type { ReferenceStore } from '../../../../contracts/store/operation/reference-store.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'

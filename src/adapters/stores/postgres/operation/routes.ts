@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { RouteStore } from '../../../../contracts/store/route.ts'
+import type { RouteStore } from '../../../../contracts/store/operation/route-store.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'

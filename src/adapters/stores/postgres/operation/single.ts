@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { NewRecord, UserStatement } from '../../../../contracts/store/operation.ts'
+import type { NewRecord, UserStatement } from '../../../../contracts/store/operation/operation-store.ts'
 import { statementName } from '../../../../shared/sql-statement.ts'
 import type { PgStatement } from '../connection/handle.ts'
 import { highestPlaceholder } from './placeholders.ts'

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { NewRecord, UserStatement } from '../../../../contracts/store/operation.ts'
+import type { NewRecord, UserStatement } from '../../../../contracts/store/operation/operation-store.ts'
 import { classify } from '../connection/classify.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { withoutName } from '../connection/settings.ts'

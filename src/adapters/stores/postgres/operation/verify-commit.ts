@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Attempt, CommitVerdict } from '../../../../contracts/store/operation.ts'
+import type { Attempt, CommitVerdict } from '../../../../contracts/store/operation/operation-store.ts'
 import { bounded, pause } from '../../../../shared/waiting.ts'
 import { classify } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'

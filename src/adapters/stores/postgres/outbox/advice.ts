@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OutboxAdvice } from '../../../../contracts/store/outbox.ts'
+import type { OutboxAdvice } from '../../../../contracts/store/outbox/outbox-store.ts'
 
 export const ADVICE_ON_POSTGRES: OutboxAdvice = {
   foreign:

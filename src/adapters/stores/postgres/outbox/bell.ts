@@ -9,7 +9,7 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import type { BellListener, BellState, OutboxBell } from '../../../../contracts/store/outbox.ts'
+import type { BellListener, BellState, OutboxBell } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { LocalBell } from '../../../../domain/outbox/bell.ts'
 import { detached } from '../../../../shared/detached.ts'
 import { subscribe } from '../connection/ear.ts'

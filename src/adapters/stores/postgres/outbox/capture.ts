@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { CaptureState, CaptureStore, Slot } from '../../../../contracts/store/capture.ts'
+import type { CaptureState, CaptureStore, Slot } from '../../../../contracts/store/outbox/debezium-capture.ts'
 import { toStoreError } from '../connection/errors.ts'
 import type { PgClient } from '../connection/handle.ts'
 import type { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
-import type { PostgresMoves } from '../move/store.ts'
+import type { MoveChecks } from '../schema/moved-database.ts'
 import { type Statements, statements } from './capture.sql.ts'
 
 const BATCH_MAX = 500
@@ -18,11 +18,11 @@ const STOPPED = { inactiveMs: 60_000, roundsMax: 10 }
 
 export class PostgresCapture implements CaptureStore {
   readonly #runner: StatementRunner<PgClient>
-  readonly #moves: PostgresMoves
+  readonly #moves: MoveChecks
   readonly #settings: PostgresSettings
   readonly #sql: Statements
 
-  constructor(runner: StatementRunner<PgClient>, moves: PostgresMoves, settings: PostgresSettings) {
+  constructor(runner: StatementRunner<PgClient>, moves: MoveChecks, settings: PostgresSettings) {
     this.#runner = runner
     this.#moves = moves
     this.#settings = settings

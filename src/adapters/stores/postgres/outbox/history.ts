@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { HistoryRow, HistoryStore } from '../../../../contracts/store/history.ts'
+import type { HistoryRow, HistoryStore } from '../../../../contracts/store/admin/outbox-history.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient } from '../connection/handle.ts'
 import { unlessBusy } from '../connection/lock-limit.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
+import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/handle.ts'
 import { owned } from '../connection/own-types.ts'
 import { withoutName } from '../connection/settings.ts'

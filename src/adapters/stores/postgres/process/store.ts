@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ProcessStore } from '../../../../contracts/store/process.ts'
+import type { ProcessStore } from '../../../../contracts/store/process-rows.ts'
 import { Connections } from '../connection/connections.ts'
 import type { PgClient, PgPool, PgStatement } from '../connection/handle.ts'
 import { StatementRunner } from '../connection/run.ts'

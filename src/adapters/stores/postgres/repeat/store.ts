@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { RepeatStore } from '../../../../contracts/store/repeat.ts'
+import type { RepeatStore } from '../../../../contracts/store/repeat-counts.ts'
 import { Connections } from '../connection/connections.ts'
 import { toStoreError } from '../connection/errors.ts'
 import type { PgClient, PgPool } from '../connection/handle.ts'

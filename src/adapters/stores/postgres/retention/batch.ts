@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { PurgedOperations } from '../../../../contracts/store/operation.ts'
-import type { PurgeBatch } from '../../../../contracts/store/retention.ts'
+import type { PurgedOperations } from '../../../../contracts/store/operation/operation-store.ts'
+import type { PurgeBatch } from '../../../../contracts/store/purge.ts'
 import type { Connections } from '../connection/connections.ts'
 import { toStoreError } from '../connection/errors.ts'
 import type { PgClient, PgStatement } from '../connection/handle.ts'

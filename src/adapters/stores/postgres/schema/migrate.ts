@@ -10,14 +10,14 @@
  * @module
  */
 
-import {
-  type AppliedMigration,
-  askedIndexes,
-  type MigrateOptions,
-  type MigrationFile,
-  type MigrationReport,
-  type MigrationStep,
+import type {
+  AppliedMigration,
+  MigrateOptions,
+  MigrationFile,
+  MigrationReport,
+  MigrationStep,
 } from '../../../../contracts/store/migration.ts'
+import { askedIndexes } from '../../../../contracts/store/rules/migration-plan.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
 import { booleanOption, integerOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'

@@ -4,13 +4,8 @@
  * @module
  */
 
-import {
-  type AppliedMigration,
-  type MigrationFile,
-  type MigrationPlan,
-  parseMigration,
-  planMigrations,
-} from '../../../../contracts/store/migration.ts'
+import type { AppliedMigration, MigrationFile } from '../../../../contracts/store/migration.ts'
+import { type MigrationPlan, parseMigration, planMigrations } from '../../../../contracts/store/rules/migration-plan.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
 import { bounded } from '../../../../shared/waiting.ts'

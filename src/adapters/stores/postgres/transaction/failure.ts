@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { WorkFailure } from '../../../../contracts/store/operation.ts'
+import type { WorkFailure } from '../../../../contracts/store/operation/operation-store.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { causesOf } from './library-causes.ts'

@@ -6,14 +6,14 @@
  * @module
  */
 
-import type { Isolation } from '../../../../contracts/store/operation.ts'
-import type { OutboxRow } from '../../../../contracts/store/outbox.ts'
-import {
-  type AnyVerdict,
-  type CommitEnd,
-  endByVerdict,
-  type GuardedTransaction,
-} from '../../../../contracts/store/transaction.ts'
+import type { Isolation } from '../../../../contracts/store/operation/operation-store.ts'
+import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
+import { endByVerdict } from '../../../../contracts/store/rules/verdict-end.ts'
+import type {
+  AnyVerdict,
+  CommitEnd,
+  GuardedTransaction,
+} from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'

@@ -7,7 +7,7 @@ import type { Store } from '../../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../../src/domain/operation/identity.ts'
 import { createOnce, found, type Once } from '../../../../../src/index.ts'
 import { deliveryOf, markOf, quarantineOf, waitingOf } from '../../../../../tools/conformance/store/inbox-setup.ts'
-import { ANN, unknownOrder } from '../../../../domain/admin/orders.ts'
+import { ANN, unknownOrder } from '../../../../admin/orders.ts'
 import { mongoCellsWith } from '../../../../support/dump.ts'
 import { advance, openDatabase, ownCollections, sharedMongo, type TestDatabase } from '../../../../support/mongodb.ts'
 

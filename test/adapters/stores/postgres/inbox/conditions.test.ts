@@ -6,7 +6,7 @@ import * as marksSql from '../../../../../src/adapters/stores/postgres/inbox/mar
 import { messageColumns } from '../../../../../src/adapters/stores/postgres/inbox/rows.ts'
 import * as waitingSql from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
-import type { ClaimedDue } from '../../../../../src/contracts/store/inbox.ts'
+import type { ClaimedDue } from '../../../../../src/contracts/store/inbox/inbox-store.ts'
 import { deliveryOf, markOf, waitingOf } from '../../../../../tools/conformance/store/inbox-setup.ts'
 import { type Guard, openGuard } from '../../../../support/scenes/guard.ts'
 

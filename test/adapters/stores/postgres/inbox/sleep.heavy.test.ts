@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
-import type { WaitingClaim } from '../../../../../src/contracts/store/inbox.ts'
+import type { WaitingClaim } from '../../../../../src/contracts/store/inbox/inbox-store.ts'
 import { CONSUMER, deliveryOf, markOf, waitingOf } from '../../../../../tools/conformance/store/inbox-setup.ts'
 import { migratedDatabase } from '../../../../support/database.ts'
 

@@ -4,8 +4,8 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { statements } from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
-import type { ClaimedWaiting, InboxStore, NewWaiting } from '../../../../../src/contracts/store/inbox.ts'
-import { openInbox } from '../../../../../src/contracts/store/open.ts'
+import type { ClaimedWaiting, InboxStore, NewWaiting } from '../../../../../src/contracts/store/inbox/inbox-store.ts'
+import { openInbox } from '../../../../../src/contracts/store/transaction/open.ts'
 import {
   ACT,
   deliveryOf,

@@ -1,7 +1,7 @@
 /** An owner that stops in the middle of sending its COMMIT, so that the server waits for the rest and keeps its locks. */
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
-import type { Lease } from '../../../../../src/contracts/store/job.ts'
+import type { Lease } from '../../../../../src/contracts/store/job/job-store.ts'
 import { tcpProxy } from '../../../../../tools/services/tcp-proxy.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { newJob, newStep, openJobs, recordOf } from '../../../../support/scenes/postgres-jobs.ts'

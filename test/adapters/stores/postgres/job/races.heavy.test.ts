@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, inject, test } from 'vitest'
-import type { Lease, NewJob } from '../../../../../src/contracts/store/job.ts'
+import type { Lease, NewJob } from '../../../../../src/contracts/store/job/job-store.ts'
 import { programOf } from '../../../../support/processes/program.ts'
 import { until } from '../../../../support/scenes/guard.ts'
 import { type JobsDatabase, newJob, newStep, openJobs, recordOf } from '../../../../support/scenes/postgres-jobs.ts'

@@ -1,7 +1,7 @@
 /** The table that judges proofs: it agrees with earlier releases and with the guide, and a stale verdict is never written. */
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { RESOLUTION_RULES } from '../../../../../src/contracts/store/effect-resolution.ts'
+import { RESOLUTION_RULES } from '../../../../../src/contracts/store/rules/effect-resolution.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { EFFECT, type JobsDatabase, newJob, newStep, openJobs } from '../../../../support/scenes/postgres-jobs.ts'
 

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { isRedriveFor } from '../../../../../contracts/store/act.ts'
-import { type BulkPage, type BulkRow, type BulkShelf, NO_ACT } from '../../../../../contracts/store/bulk.ts'
+import { type BulkPage, type BulkRow, type BulkShelf, NO_ACT } from '../../../../../contracts/store/admin/bulk.ts'
+import { isRedriveFor } from '../../../../../contracts/store/rules/repair.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import type { Document } from '../../driver.ts'
 import { WAITING } from '../../inbox/documents.ts'

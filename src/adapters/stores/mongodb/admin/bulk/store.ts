@@ -6,8 +6,9 @@
  * @module
  */
 
-import { type Act, isRedriveFor } from '../../../../../contracts/store/act.ts'
-import { type BulkStore, RELAY_MARGIN_MS, setAsideError } from '../../../../../contracts/store/bulk.ts'
+import { type BulkStore, RELAY_MARGIN_MS, setAsideError } from '../../../../../contracts/store/admin/bulk.ts'
+import type { Act } from '../../../../../contracts/store/admin-act.ts'
+import { isRedriveFor } from '../../../../../contracts/store/rules/repair.ts'
 import { randomUUID } from '../../../../../shared/crypto.ts'
 import { HOLDING_FORMAT, type WaitingDocument } from '../../../documents/documents.ts'
 import type { Holding } from '../../../documents/holding.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Eraser } from '../../../../../contracts/store/eraser.ts'
+import type { Eraser } from '../../../../../contracts/store/admin/eraser.ts'
 import { OnceError } from '../../../../../shared/errors.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'

@@ -4,14 +4,14 @@
  * @module
  */
 
-import type { Act } from '../../../../../contracts/store/act.ts'
 import type {
   ErasePage,
   FinishedPlace,
   MessagePage,
   MessagePlace,
   StoredMessage,
-} from '../../../../../contracts/store/eraser.ts'
+} from '../../../../../contracts/store/admin/eraser.ts'
+import type { Act } from '../../../../../contracts/store/admin-act.ts'
 import { HOLDING_FORMAT, type QuarantineDocument, type WaitingDocument } from '../../../documents/documents.ts'
 import { HeldMessages } from '../../../documents/messages.ts'
 import type { MongoDatabase } from '../../connection/database.ts'

@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { Act } from '../../../../../contracts/store/act.ts'
 import {
   ERASED,
   type ErasedOperations,
@@ -14,7 +13,8 @@ import {
   type OperationsToErase,
   type Searched,
   type StoredOperation,
-} from '../../../../../contracts/store/eraser.ts'
+} from '../../../../../contracts/store/admin/eraser.ts'
+import type { Act } from '../../../../../contracts/store/admin-act.ts'
 import { randomUUID } from '../../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'

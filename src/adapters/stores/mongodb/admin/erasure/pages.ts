@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { ErasePage, Searched } from '../../../../../contracts/store/eraser.ts'
+import type { ErasePage, Searched } from '../../../../../contracts/store/admin/eraser.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
 import type { Cursor, Document } from '../../driver.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Backlog, BacklogName, LaneState } from '../../../../../contracts/store/inspector.ts'
-import { controlName } from '../../../../../contracts/store/job-limits.ts'
+import type { Backlog, BacklogName, LaneState } from '../../../../../contracts/store/admin/inspector.ts'
+import { controlName } from '../../../../../contracts/store/rules/job-limits.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { mongoControls } from '../../control/store.ts'
 import type { Document } from '../../driver.ts'

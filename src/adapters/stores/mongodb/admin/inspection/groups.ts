@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Standstill, StandstillState } from '../../../../../contracts/store/inspector.ts'
+import type { Standstill, StandstillState } from '../../../../../contracts/store/admin/inspector.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
 import type { Document } from '../../driver.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Inspector, StandstillPlace } from '../../../../../contracts/store/inspector.ts'
+import type { Inspector, StandstillPlace } from '../../../../../contracts/store/admin/inspector.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
 import { AUDIT, AUDIT_FORMAT } from '../../schema/audit.ts'

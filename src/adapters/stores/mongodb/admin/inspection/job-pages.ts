@@ -9,7 +9,7 @@ import {
   type JobRange,
   PAYLOAD_START_CHARS,
   type PagedJob,
-} from '../../../../../contracts/store/job-pages.ts'
+} from '../../../../../contracts/store/admin/job-pages.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { NOW } from '../../connection/expressions.ts'
 import type { Document } from '../../driver.ts'

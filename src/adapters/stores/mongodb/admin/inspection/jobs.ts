@@ -4,10 +4,10 @@
  * @module
  */
 
-import { CALL_FAILS_MS } from '../../../../../contracts/store/inspector.ts'
-import { LOOKS_PROVEN } from '../../../../../contracts/store/job.ts'
-import { keyInPayload } from '../../../../../contracts/store/job-key.ts'
-import { controlName } from '../../../../../contracts/store/job-limits.ts'
+import { CALL_FAILS_MS } from '../../../../../contracts/store/admin/inspector.ts'
+import { LOOKS_PROVEN } from '../../../../../contracts/store/job/job-store.ts'
+import { keyInPayload } from '../../../../../contracts/store/rules/job-key-in-payload.ts'
+import { controlName } from '../../../../../contracts/store/rules/job-limits.ts'
 import type { Document } from '../../driver.ts'
 import { JOBS, type JobDocument, STEPS, UNACCOUNTED, UNACCOUNTED_FORMAT, UNFINISHED } from '../../job/documents.ts'
 import { MongoLimits } from '../../job/limits.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Lineages } from '../../../../../contracts/store/lineage.ts'
+import type { Lineages } from '../../../../../contracts/store/admin/lineage.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { JOBS, STEPS } from '../../job/documents.ts'
 import { JobRecords } from '../../job/records.ts'

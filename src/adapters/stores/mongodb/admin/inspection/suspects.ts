@@ -5,8 +5,8 @@
  * @module
  */
 
-import { CALL_FAILS_MS, LEASE_SIGHT_MS } from '../../../../../contracts/store/inspector.ts'
-import { LOOKS_PROVEN } from '../../../../../contracts/store/job.ts'
+import { CALL_FAILS_MS, LEASE_SIGHT_MS } from '../../../../../contracts/store/admin/inspector.ts'
+import { LOOKS_PROVEN } from '../../../../../contracts/store/job/job-store.ts'
 import type { Document } from '../../driver.ts'
 import { HAS_DUE_TIME, HAS_FAILED, JOBS, STEPS } from '../../job/documents.ts'
 import { kindsWithDueTime } from './backlogs.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Futility } from '../../../../../contracts/store/repair.ts'
+import type { Futility } from '../../../../../contracts/store/admin/repair.ts'
 import { randomUUID } from '../../../../../shared/crypto.ts'
 import { base64 } from '../../../documents/rows.ts'
 import type { MongoDatabase } from '../../connection/database.ts'

@@ -5,9 +5,14 @@
  * @module
  */
 
-import type { Act, PartAct } from '../../../../../contracts/store/act.ts'
-import { type RepairStore, UNDO_MS, type UndoAnswer, type UndoableAct } from '../../../../../contracts/store/repair.ts'
-import type { PurgeBatch, Purged } from '../../../../../contracts/store/retention.ts'
+import {
+  type RepairStore,
+  UNDO_MS,
+  type UndoAnswer,
+  type UndoableAct,
+} from '../../../../../contracts/store/admin/repair.ts'
+import type { Act, PartAct } from '../../../../../contracts/store/admin-act.ts'
+import type { PurgeBatch, Purged } from '../../../../../contracts/store/purge.ts'
 import type { Holding } from '../../../documents/holding.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { UndoAnswer } from '../../../../../contracts/store/repair.ts'
+import type { UndoAnswer } from '../../../../../contracts/store/admin/repair.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import type { Document, MongoSession } from '../../driver.ts'
 import type { CollectionDeclaration } from '../../schema/declaration.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { CallFinder, CallRow, HashedPart } from '../../../../../contracts/store/call-finder.ts'
+import type { CallFinder, CallRow, HashedPart } from '../../../../../contracts/store/admin/call-finder.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import type { Document } from '../../driver.ts'
 import { HAS_FACTS, HAS_RESULT, STEPS, UNFINISHED } from '../../job/documents.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Finder, OperationRow } from '../../../../../contracts/store/finder.ts'
+import type { Finder, OperationRow } from '../../../../../contracts/store/admin/finder.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import type { Document } from '../../driver.ts'
 import { LATEST, STEPS, UNFINISHED } from '../../job/documents.ts'

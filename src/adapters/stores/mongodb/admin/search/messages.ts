@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Finder, InboxPlace, MessageRow, Recipient } from '../../../../../contracts/store/finder.ts'
+import type { Finder, InboxPlace, MessageRow, Recipient } from '../../../../../contracts/store/admin/finder.ts'
 import type { Document } from '../../driver.ts'
 import { MARKS, QUARANTINE, WAITING } from '../../inbox/documents.ts'
 import { BY, IS_ASIDE, MESSAGES } from '../../outbox/documents.ts'

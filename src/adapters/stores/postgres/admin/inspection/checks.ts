@@ -1,0 +1,124 @@
+/**
+ * The checks of `doctor` on PostgreSQL. `store.check()` cannot serve, because it lifts sequences and stores the environment.
+ *
+ * @module
+ */
+
+import type { Check, Finding } from '../../../../../contracts/store/admin/doctor-checks.ts'
+import { findingOf, refusalOf } from '../../../../../contracts/store/rules/doctor-findings.ts'
+import { isOnceError } from '../../../../../shared/errors.ts'
+import { Connections } from '../../connection/connections.ts'
+import { otherEnvironment, readOnly } from '../../connection/errors.ts'
+import type { PgClient, PgPool, PgStatement } from '../../connection/handle.ts'
+import { owned } from '../../connection/own-types.ts'
+import { isEmbedded } from '../../connection/place.ts'
+import { StatementRunner } from '../../connection/run.ts'
+import type { PostgresSettings } from '../../connection/settings.ts'
+import { lackingIndexes } from '../../schema/indexes.ts'
+import { checkSchema, shippedMigrations, withClient } from '../../schema/schema.ts'
+import { statements as moveStatements } from '../move/move.sql.ts'
+import { statements } from './checks.sql.ts'
+import { FOUND, indexesOf, type Row, rightsOf, settingsOf, unloggedOf } from './findings.ts'
+
+const CONNECTIONS = { limit: 1, acquireTimeoutMs: 15_000, waitersMax: 1 }
+const STOPS = 'The application cannot start or store anything.'
+
+export function postgresChecks(
+  pool: PgPool,
+  settings: PostgresSettings,
+  environment: string | undefined,
+): readonly Check[] {
+  const runner = new StatementRunner(new Connections<PgClient>(pool, CONNECTIONS), settings)
+  const ask = async (statement: PgStatement) => (await runner.ask(statement, 'checking the database')).rows
+  const [sql, moves] = [statements(settings.schema), moveStatements(settings.schema)]
+  const schemaName = settings.schema.replaceAll('"', '')
+  const place = { pool, schema: schemaName }
+  const inTime = () => AbortSignal.timeout(CONNECTIONS.acquireTimeoutMs + settings.answerTimeoutMs)
+  const onServer = (check: Check) => (isEmbedded(place) ? [] : [check])
+  let server: Row = {}
+
+  const connect = async () => {
+    server = (await ask(sql.server()))[0] ?? {}
+  }
+  const tables = async (): Promise<Finding[]> => {
+    await checkSchema(pool, { schema: schemaName, signal: inTime() })
+    const [look] = await ask(moves.look({ tables: '%' }))
+    return look?.['behind'] === true ? [FOUND.sequenceBehind] : []
+  }
+  const ownEnvironment: Check['run'] = async () => {
+    const stored = (await ask(moves.environment()))[0]?.['environment']
+    if (typeof stored !== 'string' || stored === environment) return []
+    if (environment === undefined)
+      return { unchecked: `The database belongs to ${stored}, but this store has no option environment.` }
+    const consequence = 'Relays, consumers, workers and schedules refuse to start.'
+    return [findingOf('environment', consequence, otherEnvironment(stored, environment, place))]
+  }
+  const pooler: Check['run'] = () =>
+    withClient(place, inTime(), async (client) => {
+      await client.query({ text: 'begin read only' })
+      const { rows } = await client.query(owned(sql.server()))
+      await client.query({ text: 'rollback' })
+      // A pooler makes up the process id that it announces.
+      const announced: unknown = Reflect.get(client, 'processID')
+      if (typeof announced !== 'number')
+        return { unchecked: 'This driver does not show whether a pooler is in between.' }
+      return String(announced) === rows[0]?.['pid'] ? [] : [FOUND.pooler]
+    }).catch((error: unknown) => {
+      const { message } = (isOnceError(error) && error.cause instanceof Error ? error.cause : error) as Error
+      if (message.includes('statement pooling')) return [FOUND.statementPooler]
+      throw error
+    })
+
+  return [
+    { name: 'connection', run: () => refusalOf('connection', STOPS, connect()) },
+    {
+      name: 'primary',
+      needs: 'connection',
+      run: async () => (server['read_only'] === 'on' ? [findingOf('read-only', STOPS, readOnly(place))] : []),
+    },
+    { name: 'schema', needs: 'primary', run: () => tables().catch((error) => [findingOf('schema', STOPS, error)]) },
+    {
+      name: 'indexes',
+      needs: 'schema',
+      run: async () =>
+        indexesOf(await lackingIndexes((statement) => runner.ask(statement, 'checking the database'), schemaName)),
+    },
+    { name: 'environment', needs: 'schema', run: ownEnvironment },
+    {
+      name: 'cluster',
+      needs: 'schema',
+      run: async () => ((await ask(sql.otherCluster()))[0]?.['is_other'] === true ? [FOUND.otherCluster] : []),
+    },
+    {
+      name: 'durability',
+      needs: 'connection',
+      run: async () => [
+        ...(isEmbedded(place) ? [FOUND.embedded] : settingsOf(server)),
+        ...unloggedOf(await ask(sql.unlogged({ schemaName, tables: await created('table') }))),
+      ],
+    },
+    ...onServer({ name: 'pooler', needs: 'connection', run: pooler }),
+    ...onServer({
+      name: 'rights',
+      needs: 'connection',
+      async run() {
+        const rows = await ask(
+          sql.rights({ schemaName, tables: await created('table'), functions: await created('function') }),
+        )
+        if (rows[0]?.['privilege'] === 'no tables') return { unchecked: 'The tables do not exist.' }
+        return rightsOf(rows, schemaName, String(server['role']))
+      },
+    }),
+    ...onServer({
+      name: 'transactions of other roles',
+      needs: 'schema',
+      run: async () => (server['sees_sessions'] === true ? [] : { unchecked: 'The role lacks pg_read_all_stats.' }),
+    }),
+  ]
+}
+
+/** The names of our tables or functions. The schema may also hold those of the application. */
+async function created(what: 'table' | 'function'): Promise<string[]> {
+  const creates = new RegExp(`^create ${what} :schema\\.(\\w+)`, 'gm')
+  return (await shippedMigrations()).flatMap(({ sql }) => Array.from(sql.matchAll(creates), ([, name = '']) => name))
+}

@@ -1,0 +1,144 @@
+/**
+ * Moves on PostgreSQL: the checks before a part of the application starts to work, and the acts after a move or a copy.
+ *
+ * A physical copy has the same system identifier as its original, and a new host and timeline, exactly like a standby after
+ * a fail-over. Only the application knows the difference, so it names its environment.
+ *
+ * @module
+ */
+
+import type { Adoption, CopyReset, MoveStore } from '../../../../../contracts/store/admin/database-move.ts'
+import type { Act } from '../../../../../contracts/store/admin-act.ts'
+import { Connections } from '../../connection/connections.ts'
+import { actError, otherEnvironment, toStoreError } from '../../connection/errors.ts'
+import type { PgClient, PgPool, PgResult } from '../../connection/handle.ts'
+import { unlessBusy } from '../../connection/lock-limit.ts'
+import { owned } from '../../connection/own-types.ts'
+import { StatementRunner } from '../../connection/run.ts'
+import type { PostgresSettings } from '../../connection/settings.ts'
+import type { MoveChecks, Send, Tables } from '../../schema/moved-database.ts'
+import { withClient } from '../../schema/schema.ts'
+import { type Statements, statements } from './move.sql.ts'
+
+/** A limit of its own, so that a check does not wait for a transaction slot. */
+const CONNECTIONS = { limit: 2, acquireTimeoutMs: 5_000, waitersMax: 1_000 }
+/** These transactions read whole tables. */
+const TRANSACTION_MS = 600_000
+
+export class PostgresMoves implements MoveStore, MoveChecks {
+  readonly #pool: PgPool
+  readonly #settings: PostgresSettings
+  readonly ownEnvironment: string | undefined
+  readonly #runner: StatementRunner<PgClient>
+  readonly #sql: Statements
+
+  constructor(pool: PgPool, settings: PostgresSettings, environment?: string) {
+    this.#pool = pool
+    this.#settings = settings
+    this.ownEnvironment = environment
+    this.#runner = new StatementRunner(new Connections<PgClient>(pool, CONNECTIONS), settings)
+    this.#sql = statements(settings.schema)
+  }
+
+  async admit(tables: Tables): Promise<void> {
+    await this.prepare(tables)
+    await this.requireEnvironment()
+  }
+
+  /** `admit` for any environment. */
+  async prepare(tables: Tables): Promise<void> {
+    const { rows } = await this.#runner.ask(this.#sql.look({ tables }), 'checking the tables')
+    if (rows[0]?.['behind'] !== true) return
+    await this.transaction((send) => send(this.#sql.lift())).catch((error: unknown) => {
+      throw toStoreError(error, 'lifting sequences that are behind their tables', this.#settings)
+    })
+  }
+
+  async requireEnvironment(): Promise<void> {
+    const environment = this.ownEnvironment
+    if (environment === undefined) return
+    const ask: Send = (statement) => this.#runner.ask(statement, 'checking the environment')
+    const stored =
+      nameIn(await ask(this.#sql.environment())) ??
+      nameIn(await ask(this.#sql.nameEnvironment({ environment, replace: false })))
+    if (stored !== environment) throw otherEnvironment(String(stored), environment, this.#settings)
+  }
+
+  /** The database's name for its environment, or else this store's. */
+  async environment(): Promise<string | undefined> {
+    return nameIn(await this.#runner.ask(this.#sql.environment(), 'checking the environment')) ?? this.ownEnvironment
+  }
+
+  async requireAllRows(): Promise<void> {
+    await this.#runner.ask(this.#sql.visible({ tables: '%' }), 'checking the tables')
+  }
+
+  async adopt(act: Act, environment: string | undefined): Promise<Adoption> {
+    const result = await this.#act('adopting the database', (send) => this.#adopt(send, act, environment))
+    return result === 'busy' ? { answer: result, lifted: [], renumbered: 0 } : result
+  }
+
+  async resetCopy(act: Act, environment: string, dryRun: boolean): Promise<CopyReset> {
+    const nothing = { outbox: 0, inbox: 0, operations: 0 }
+    const result = await this.#act('resetting a copy', async (send): Promise<CopyReset> => {
+      if (nameIn(await send(this.#sql.environment())) === environment) return { answer: 'unchanged', ...nothing }
+      const [row = {}] = (await send(this.#sql.unfinished({ quotedSchema: this.#settings.schema }))).rows
+      const counts = {
+        outbox: Number(row['outbox']),
+        inbox: Number(row['inbox']),
+        operations: Number(row['operations']),
+      }
+      if (row['in_use'] === true) return { answer: 'inUse', ...counts }
+      if (dryRun) return { answer: 'dryRun', ...counts }
+      await send(this.#sql.deleteUnfinished())
+      await this.#adopt(send, act, environment)
+      await send(this.#sql.audit({ ...act, act: 'database.reset', detail: JSON.stringify(counts) }))
+      return { answer: 'reset', ...counts }
+    })
+    return result === 'busy' ? { answer: result, ...nothing } : result
+  }
+
+  async #adopt(send: Send, act: Act, environment: string | undefined): Promise<Adoption> {
+    // First, because the audit has a sequence too.
+    const [lift = {}] = (await send(this.#sql.lift())).rows
+    const [late = {}] = (await send(this.#sql.renumber())).rows
+    const lifted = String(lift['lifted']).split(',').filter(Boolean)
+    const renumbered = Number(lift['renumbered']) + Number(late['renumbered'])
+    const lanes = (await send(this.#sql.adoptLanes(act))).rowCount ?? 0
+    const former = nameIn(await send(this.#sql.environment()))
+    const isRenamed = environment !== undefined && environment !== former
+    if (isRenamed) await send(this.#sql.nameEnvironment({ environment, replace: true }))
+    const isChanged = isRenamed || lifted.length > 0 || renumbered > 0
+    if (isChanged) {
+      const detail = JSON.stringify({ lifted, renumbered, environment, formerEnvironment: former })
+      await send(this.#sql.audit({ ...act, act: 'database.adopt', detail }))
+    }
+    return { answer: isChanged || lanes > 0 ? 'adopted' : 'unchanged', lifted, renumbered }
+  }
+
+  #act<T>(doing: string, work: (send: Send) => Promise<T>): Promise<T | 'busy'> {
+    const acting = this.transaction(async (send) => {
+      await send(this.#sql.visible({ tables: '%' }))
+      return await work(send)
+    })
+    return unlessBusy(acting).catch((error: unknown) => {
+      throw actError(error, doing, this.#settings)
+    })
+  }
+
+  transaction<T>(work: (send: Send) => Promise<T>): Promise<T> {
+    const place = { pool: this.#pool, schema: this.#settings.schema }
+    return withClient(place, AbortSignal.timeout(TRANSACTION_MS), async (client) => {
+      const send: Send = ({ text, values = [] }) => client.query(owned({ text, values }))
+      await send({ text: 'begin isolation level read committed' })
+      await send(this.#sql.limit({ statementMs: String(TRANSACTION_MS) }))
+      const result = await work(send)
+      await send({ text: 'commit' })
+      return result
+    })
+  }
+}
+
+function nameIn({ rows }: PgResult): string | undefined {
+  return rows[0]?.['environment'] as string | undefined
+}

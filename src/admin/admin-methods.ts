@@ -1,0 +1,114 @@
+/**
+ * Upkeep: the code of `once.admin`, as one module that is loaded at its first use.
+ *
+ * @module
+ */
+
+import { withReadableErrors } from '../domain/encrypted/error-text.ts'
+import type { Engine } from '../domain/operation/engine.ts'
+import { processes } from '../domain/process/read.ts'
+import { asAct } from './act-event.ts'
+import type { LiveAdmin } from './admin-type.ts'
+import { audit } from './audit/audit.ts'
+import { accountForAll } from './bulk/account.ts'
+import { bulk } from './bulk/bulk.ts'
+import { matching } from './bulk/matching.ts'
+import { accountForRows, compare, effectNames } from './comparison/compare.ts'
+import { erase } from './erasure/erase.ts'
+import { evidence } from './evidence/evidence.ts'
+import { standstillsAndFindings } from './inspection/findings.ts'
+import { listHorizons } from './inspection/horizons.ts'
+import { history, unaccounted, unfinished } from './inspection/operations.ts'
+import { overview } from './inspection/overview.ts'
+import { show } from './inspection/show.ts'
+import { pause, resume } from './pause/pause.ts'
+import { withFirstPlaces } from './places.ts'
+import { purge } from './purge/purge.ts'
+import { message } from './reading/message.ts'
+import { refusedJobs } from './refused/list.ts'
+import { accountFor } from './repair/account.ts'
+import { cancel } from './repair/cancel.ts'
+import { finish } from './repair/hand-over.ts'
+import { adopt, resetCopy } from './repair/move.ts'
+import { discardMessages, quarantined, redriveMessages } from './repair/quarantine.ts'
+import { redrive } from './repair/redrive.ts'
+import { resolve } from './repair/resolve.ts'
+import { retire } from './repair/retire.ts'
+import { signal } from './repair/signal.ts'
+import { undo } from './repair/undo.ts'
+import { resendDeadLetters } from './resend/dead-letters.ts'
+import { resend } from './resend/history.ts'
+import { published } from './resend/published.ts'
+import { find } from './search/find.ts'
+import { listJobs } from './search/jobs.ts'
+import { timeline } from './timeline/timeline.ts'
+
+export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }): Omit<LiveAdmin, 'routeCounts'> {
+  const { store } = engine
+  const relays = { ring: () => store.outbox.bell.ring() }
+  // An empty answer must mean that nothing is there.
+  const reading = async <Read>(read: () => Promise<Read>) => {
+    await store.moves?.requireAllRows()
+    return await read()
+  }
+  const listing = async <Listed>(list: () => Promise<Listed>) => withReadableErrors(await reading(list), engine.ring)
+  const acting = <Result>(name: string, given: readonly unknown[], act: () => Promise<Result>) =>
+    asAct(engine.reporter.events, name, given, act)
+  const onOperation =
+    <Given extends unknown[], Answer>(name: string, act: (engine: Engine<Tx>, ...given: Given) => Promise<Answer>) =>
+    async (...given: Given) =>
+      waking(workers, await acting(name, given, () => act(engine, ...given)))
+  return {
+    standstills: (filter) =>
+      listing(async () => await withFirstPlaces(engine, await standstillsAndFindings(store, filter))),
+    overview: () => reading(() => overview(engine)),
+    find: (query) => reading(() => find(engine, query)),
+    show: (...given) => listing(() => show(engine, ...given)),
+    timeline: (reference) => reading(() => timeline(engine, reference)),
+    unfinished: (filter) => listing(() => unfinished(engine, filter)),
+    refused: (filter) => reading(() => refusedJobs(store, filter)),
+    jobs: (filter) => reading(() => listJobs(engine, filter)),
+    history: (reference) => listing(() => history(engine, reference)),
+    evidence: (...given) => reading(() => evidence(engine, ...given)),
+    resolve: onOperation('resolve', resolve) as LiveAdmin['resolve'],
+    redrive: onOperation('redrive', redrive) as LiveAdmin['redrive'],
+    finish: onOperation('finish', finish) as LiveAdmin['finish'],
+    signal: onOperation('signal', signal),
+    cancel: onOperation('cancel', cancel) as LiveAdmin['cancel'],
+    pause: onOperation('pause', pause),
+    resume: onOperation('resume', resume),
+    unaccounted: (filter) => reading(() => unaccounted(engine, filter)),
+    accountFor: onOperation('accountFor', accountFor) as LiveAdmin['accountFor'],
+    accountForAll: (...given) => acting('accountForAll', given, () => reading(() => accountForAll(engine, ...given))),
+    compare: (...given) => reading(() => compare(engine, ...given)),
+    effectNames: () => reading(() => effectNames(engine)),
+    accountForRows: onOperation('accountForRows', accountForRows) as LiveAdmin['accountForRows'],
+    quarantined: (filter) => listing(() => quarantined(store, filter)),
+    redriveMessages: async (...given) =>
+      waking(relays, await acting('redriveMessages', given, () => redriveMessages(engine, ...given))),
+    discardMessages: async (...given) =>
+      waking(relays, await acting('discardMessages', given, () => discardMessages(engine, ...given))),
+    bulk: (act, filter, options) =>
+      reading(() => bulk(engine, filter?.of === 'outbox' ? relays : workers, act, filter, options)),
+    matching: (...given) => reading(() => matching(engine, ...given)),
+    audit: (filter) => reading(() => audit(store, filter)),
+    message: (...given) => reading(() => message(engine, ...given)),
+    published: (filter) => reading(() => published(engine, filter)),
+    resend: (...given) => acting('resend', given, () => reading(() => resend(engine, ...given))),
+    resendDeadLetters: (...given) => acting('resendDeadLetters', given, () => resendDeadLetters(engine, ...given)),
+    undo: async (...given) => waking(workers, await acting('undo', given, () => undo(engine, ...given))),
+    purge: (options) => reading(() => purge(engine, options)),
+    retire: (reference) => reading(() => retire(engine, reference)),
+    erase: (...given) => acting('erase', given, () => reading(() => erase(engine, ...given))),
+    adopt: async (options) => waking(relays, await acting('adopt', [options], () => adopt(store, options))),
+    resetCopy: (options) => acting('resetCopy', [options], () => resetCopy(store, options)),
+    horizons: async () => await listHorizons(engine),
+    processes: async (filter) => await processes(store, filter),
+  }
+}
+
+/** A repair may have made work due, which should not wait for the next poll. */
+function waking<Result>(sleepers: { ring(): void }, result: Result): Result {
+  sleepers.ring()
+  return result
+}

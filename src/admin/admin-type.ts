@@ -1,0 +1,353 @@
+/**
+ * Admin: `once.admin`, the functions for operators.
+ *
+ * @module
+ */
+
+import type { AccountedRows } from '../contracts/store/admin/compared-calls.ts'
+import type { Adoption, CopyReset } from '../contracts/store/admin/database-move.ts'
+import type { RedriveAnswer, UndoAnswer } from '../contracts/store/admin/repair.ts'
+import type { Act } from '../contracts/store/admin-act.ts'
+import type { UnaccountedEffect } from '../contracts/store/effect/unaccounted-calls.ts'
+import type { CancelAnswer } from '../contracts/store/job/cancel.ts'
+import type { JobEvent, JobSummary, ResolveAnswer } from '../contracts/store/job/job-store.ts'
+import type { ProcessRow } from '../contracts/store/process-rows.ts'
+import type { Reconciled } from '../domain/effect/options.ts'
+import type { SignalAnswer } from '../domain/job/step/signal.ts'
+import type { RouteCounts } from '../domain/operation/route-counts.ts'
+import type { ProcessFilter } from '../domain/process/read.ts'
+import type { Horizon } from '../domain/retention/horizon.ts'
+import type { StandstillFilter, Standstills } from '../domain/standstill/standstills.ts'
+import type { ActOptions, DryRunOptions, VersionedActOptions } from './act.ts'
+import type { AuditedAct, AuditFilter } from './audit/audit.ts'
+import type { AccountFilter, AccountOptions, AccountReport } from './bulk/account.ts'
+import type { BulkOptions, BulkReport } from './bulk/bulk.ts'
+import type { RefusedOfKind } from './bulk/close-refused.ts'
+import type { BulkAct, BulkFilter } from './bulk/filter.ts'
+import type { MatchingOptions, MatchingPage } from './bulk/matching.ts'
+import type { CompareOptions, CompareReport } from './comparison/report.ts'
+import type { StatementRow } from './comparison/row.ts'
+import type { EraseReference } from './erasure/erase.ts'
+import type { EraseReport } from './erasure/erasing.ts'
+import type { EraseOptions } from './erasure/options.ts'
+import type { CheckedResolveAnswer, ResolveOptions } from './evidence/checked.ts'
+import type { Evidence } from './evidence/evidence.ts'
+import type { ListedCall } from './inspection/listed-calls.ts'
+import type { UnaccountedFilter, UnfinishedFilter } from './inspection/operations.ts'
+import type { Overview } from './inspection/overview.ts'
+import type { ShownOperation, ShowOptions, ShowReference } from './inspection/show.ts'
+import type { PauseOptions, PauseReference } from './pause/pause.ts'
+import type { PurgeOptions } from './purge/options.ts'
+import type { PurgeReport } from './purge/purge.ts'
+import type { ReadOptions } from './reading/audited.ts'
+import type { ShownMessage } from './reading/message.ts'
+import type { OperationReference, ResolveReference } from './reference.ts'
+import type { RefusedFilter, RefusedJob } from './refused/list.ts'
+import type { AccountAnswer, AccountReference } from './repair/account.ts'
+import type { CancelOptions } from './repair/cancel.ts'
+import type { FinishAnswer, FinishingJob } from './repair/hand-over.ts'
+import type { AdoptOptions, ResetCopyOptions } from './repair/move.ts'
+import type {
+  DiscardedMessage,
+  DiscardReference,
+  Quarantined,
+  QuarantineFilter,
+  QuarantineReference,
+  RedrivenMessage,
+} from './repair/quarantine.ts'
+import type { RedriveOptions } from './repair/redrive.ts'
+import type { RetireReference } from './repair/retire.ts'
+import type { SignalOptions } from './repair/signal.ts'
+import type { UndoReference } from './repair/undo.ts'
+import type { DeadLetterReference } from './resend/dead-letters.ts'
+import type { PublishedEvent, PublishedFilter } from './resend/published.ts'
+import type { ResendOptions, ResendReport } from './resend/resending.ts'
+import type { JobsFilter, JobsPage } from './search/jobs.ts'
+import type { FindQuery, Hits } from './search/query.ts'
+import type { Timeline, TimelineReference } from './timeline/timeline.ts'
+
+/** Only an act that asks for a check can be refused by it, so a switch over the other answers stays complete. */
+export type IfChecked<Option, Answer> = Option extends 'ifVersion' | 'checkEvidence' | 'againstEvidence'
+  ? Answer
+  : never
+
+/** Functions for operators: the type of `once.admin`. Later releases add members. */
+export interface LiveAdmin extends OnceAdmin {
+  /**
+   * Calls that wait for a person: those that a rejected operation has not compensated, and those that took effect in addition
+   * to the recorded result. Oldest first, with the calls of one operation together. Each stays until `accountFor`.
+   */
+  unaccounted(filter?: UnaccountedFilter): Promise<readonly ListedCall[]>
+  /**
+   * Marks a listed call, or all those of an operation, as refunded or accepted. Written to the audit log.
+   *
+   * @throws {TypeError} Without `ifVersion`, if the provider has reported several results for one of the calls.
+   */
+  accountFor<Option extends keyof VersionedActOptions = never>(
+    reference: AccountReference,
+    act: ActOptions & Pick<VersionedActOptions, Option>,
+  ): Promise<AccountAnswer | IfChecked<Option, 'changed'>>
+  accountFor(reference: AccountReference, act: ActOptions): Promise<AccountAnswer>
+  /** Marks a difference as handled: `compare` accepts this many rows for the call. Written to the audit log. */
+  accountForRows<Option extends keyof VersionedActOptions = never>(
+    call: AccountedRows,
+    act: ActOptions & Pick<VersionedActOptions, Option>,
+  ): Promise<AccountAnswer | IfChecked<Option, 'changed'>>
+  accountForRows(call: AccountedRows, act: ActOptions): Promise<AccountAnswer>
+  /** The same for all listed calls of one effect. Each gets its own audit entry, and can be undone by its provider key. */
+  accountForAll(filter: AccountFilter | RefusedOfKind, options: AccountOptions): Promise<AccountReport>
+  /**
+   * Jobs that a provider's refusal has rejected in a worker, oldest first. `redrive` runs one again, and `accountFor` closes it.
+   * Declined payments are not listed.
+   */
+  refused(filter?: RefusedFilter): Promise<readonly RefusedJob[]>
+  /**
+   * One page of jobs by state, kind and scope, also healthy and finished ones. It reads at most about 10,000 rows for each kind,
+   * so a page may be short or empty and still have `after`. `redrive` runs a delayed job now.
+   *
+   * @throws {TypeError} An invalid filter, or a store that cannot browse jobs.
+   */
+  jobs(filter?: JobsFilter): Promise<JobsPage>
+  /** Sends an unfinished job a signal, as `kind.signal` does. Written to the audit log, and cannot be undone. */
+  signal(
+    reference: OperationReference,
+    name: string,
+    value: unknown,
+    options: SignalOptions,
+  ): Promise<SignalAnswer | 'busy' | 'changed'>
+  /**
+   * Pauses a kind, a listener or a consumer in all processes. Its work waits, and nothing fails. Written to the audit log.
+   *
+   * @returns `unknownName` if nothing with this name has left a trace. The pause is stored all the same.
+   * @example
+   * await once.admin.pause({ kind: 'charge' }, { actor: 'ann', reason: 'provider is down', forMs: 1_800_000 })
+   */
+  pause(reference: PauseReference, options: PauseOptions): Promise<'paused' | 'unknownName'>
+  /** Ends a pause. Written to the audit log. */
+  resume(reference: PauseReference, act: ActOptions): Promise<'resumed' | 'notPaused'>
+}
+
+/** The members that `LiveAdmin` had in 0.3.0. */
+export interface OnceAdmin {
+  /**
+   * Everything that stands still and why, in groups with a count and the age of the oldest. It reads every unfinished row,
+   * and watches a backlog for up to three seconds to see whether it moves. Call it for an alert, not for each request.
+   *
+   * @throws {OnceError} `STORE_UNAVAILABLE` or `SCHEMA_MISSING` if no place could be read.
+   */
+  standstills(filter?: StandstillFilter): Promise<Standstills>
+  /** Backlogs, lanes, schedules, processes and queues at this moment. It costs the same with any backlog. */
+  overview(): Promise<Overview>
+  /**
+   * Finds operations and messages by indexes, and names what it could not search. Of their data it returns only `facts`.
+   *
+   * @example
+   * const { hits } = await once.admin.find({ scope: 'acme', key: 'order-4' })
+   */
+  find(query: FindQuery): Promise<Hits>
+  /** One operation with its steps, calls, history and audit entries; undefined if it does not exist or has expired. */
+  show(reference: ShowReference, options?: ShowOptions): Promise<ShownOperation | undefined>
+  /**
+   * The story of a request in plain words, whichever of its jobs or events is named: repeats, jobs, calls, crashes, deliveries
+   * and acts, and what happens next. `unrecorded` names the gaps.
+   */
+  timeline(reference: TimelineReference): Promise<Timeline>
+  /**
+   * Unfinished jobs and operations of `run`, oldest first. By default those that are parked or have an unknown result.
+   */
+  unfinished(filter?: UnfinishedFilter): Promise<readonly JobSummary[]>
+  /** The history of a job or an operation of `run`, oldest entry first. */
+  history(reference: OperationReference): Promise<readonly JobEvent[]>
+  /**
+   * The evidence about the calls of an operation that have no result. With a proof it is the dry run of `resolve`: it also
+   * returns the objections, and what could not be compared. Undefined if there is no such operation or call.
+   */
+  evidence(reference: ResolveReference, proof?: Reconciled<unknown>): Promise<Evidence | undefined>
+  /**
+   * Records the real result of an effect or operation whose result is unknown: `found(value)` or `notApplied()`.
+   * For webhooks, scripts and people; written to the audit log. Every key that the provider ever got names its effect.
+   * If a person gives the proof, set `checkEvidence: true`.
+   *
+   * @returns `unaccounted` if the effect already has another result, so that this call happened in addition. See
+   *   `unaccounted`. `openCall` if the reference names no effect although one has no known result, `ambiguous` if
+   *   several effects have the `providerKey`.
+   */
+  resolve<Option extends keyof ResolveOptions>(
+    reference: ResolveReference,
+    proof: Reconciled<unknown>,
+    act: Act & Pick<ResolveOptions, Option>,
+  ): Promise<ResolveAnswer | IfChecked<Option, CheckedResolveAnswer>>
+  // Its type parameter equals that of `cancel`, or a program that calls either of the two would not compile.
+  /**
+   * Lets a parked operation run again, with new limits for crashes and failures. A job becomes due; a request or an
+   * operation of `run` continues only when its caller retries. A refused job gets a new run, so check first that its customer
+   * has not paid in another way. Written to the audit log.
+   */
+  redrive<Option extends keyof (CancelOptions & RedriveOptions)>(
+    reference: OperationReference,
+    act: Act & Pick<RedriveOptions & { readonly resend?: never }, Option>,
+  ): Promise<RedriveAnswer | IfChecked<Option, 'changed'>>
+  /**
+   * Lets a job finish a request or an operation of `run` whose caller does not come back. A worker continues after the
+   * stored steps. Call it again to correct the job or its payload. Written to the audit log.
+   */
+  finish<Option extends keyof (VersionedActOptions & DryRunOptions)>(
+    reference: OperationReference,
+    job: FinishingJob,
+    act: Act & Pick<VersionedActOptions & DryRunOptions, Option>,
+  ): Promise<FinishAnswer | IfChecked<Option, { readonly answer: 'changed' }>>
+  /**
+   * Ends a job, a request or an operation of `run` as rejected with `{ code: 'CANCELLED' }`, after its work of `op.onRejected`.
+   * A key of `whenExists: 'latest'` names all its unfinished runs, and `id` may be the `operation_ref` of an accepted job.
+   * Cannot be undone. Written to the audit log.
+   */
+  cancel<Option extends keyof (CancelOptions & RedriveOptions)>(
+    reference: OperationReference,
+    options: Act & Pick<CancelOptions & { readonly acceptChanged?: never }, Option>,
+  ): Promise<CancelAnswer | IfChecked<Option, 'changed'>>
+  /**
+   * Calls to providers that took effect in addition to the recorded result, or may have: for example a card that was
+   * charged twice, or a payment that arrived after its refusal. Oldest first. Each one stays in the list until
+   * `accountFor`.
+   */
+  unaccounted(filter?: UnaccountedFilter): Promise<readonly UnaccountedEffect[]>
+  /** Marks such a call as handled, because it was refunded or accepted. Written to the audit log. */
+  accountFor(effect: { readonly providerKey: string }, act: ActOptions): Promise<'accounted' | 'notFound' | 'busy'>
+  /**
+   * Holds the calls of an effect in a period against the rows of a provider's statement. It changes nothing.
+   *
+   * @throws {TypeError} A wrong option or row, or a store that cannot list calls.
+   * @example
+   * const march = { fromMs: Date.parse('2026-03-01'), toMs: Date.parse('2026-04-01') }
+   * const { differences } = await once.admin.compare([{ id: 'ch_1', amount: '12.50' }], { effect: 'charge', ...march })
+   */
+  compare(rows: AsyncIterable<StatementRow> | Iterable<StatementRow>, options: CompareOptions): Promise<CompareReport>
+  /** The first 50 names of effects that have stored calls, for `compare`. Undefined if the store cannot list calls. */
+  effectNames(): Promise<readonly string[] | undefined>
+  /**
+   * Marks a difference as handled: `compare` accepts that the statement has this many rows for the call. Pass the `call` of
+   * the difference. Written to the audit log.
+   */
+  accountForRows(call: AccountedRows, act: ActOptions): Promise<'accounted' | 'notFound' | 'busy'>
+  /** Messages in quarantine: those that could not be published, and those that a consumer could not process. */
+  quarantined(filter?: QuarantineFilter): Promise<Quarantined>
+  /**
+   * Sends messages back from quarantine, to the outbox or to their consumer, with the same ids and new attempts.
+   * Messages of the outbox that wait for their next attempt are sent at once. Written to the audit log.
+   *
+   * @returns One answer for each id. A dry run finds only `behind`, `mismatch` and `needsOverride`.
+   * @throws {TypeError} `actor` or `reason` is missing, or an id is invalid.
+   */
+  redriveMessages(reference: QuarantineReference, act: DryRunOptions): Promise<readonly RedrivenMessage[]>
+  /**
+   * Deletes messages in quarantine. Messages of the outbox that waited for them are published; a message
+   * that the broker delivers again is treated as new. Written to the audit log. Unless `final` is set, a copy for `undo`
+   * stays until the first `purge` after 24 hours.
+   *
+   * @returns One answer for each id.
+   * @throws {TypeError} `actor` or `reason` is missing, or an id is invalid.
+   */
+  discardMessages(reference: DiscardReference, act: ActOptions): Promise<readonly DiscardedMessage[]>
+  /**
+   * Redrives, discards or cancels everything that matches a filter, at a limited rate. Each act is written to the audit log.
+   * It redrives a job or message once for each `reason`, so it may be stopped and called again, also twice at the same time.
+   *
+   * @throws {TypeError} An invalid filter, or a store without `bulk`.
+   * @example
+   * await once.admin.bulk('redrive', { of: 'inbox', cause: 'exhausted' }, { actor: 'ann', reason: 'fix 7', limit: 1 })
+   */
+  bulk(act: BulkAct, filter: BulkFilter, options: BulkOptions): Promise<BulkReport>
+  /**
+   * One page of the rows that a filter of `bulk` selects, without their data. It reads at most about 2,000 rows more than
+   * `limit`, so a page may be short or empty and still have `after`.
+   *
+   * @throws {TypeError} An invalid filter or option.
+   */
+  matching(filter: BulkFilter, options?: MatchingOptions): Promise<MatchingPage>
+  /**
+   * One page of the audit log, newest first.
+   *
+   * @throws {TypeError} An invalid filter, or a store that cannot list its log.
+   */
+  audit(filter?: AuditFilter): Promise<readonly AuditedAct[]>
+  /**
+   * The body and headers of each stored copy of a message: waiting, in quarantine or in the history. Written to the audit log;
+   * if that fails, it warns and still returns them.
+   *
+   * @param reference.id - A message id, or the id of an entry in the quarantine of the inbox.
+   */
+  message(reference: { readonly id: string }, options?: ReadOptions): Promise<readonly ShownMessage[]>
+  /**
+   * Events that a relay with `history: true` has published.
+   *
+   * @param filter.limit - Default 100; 1 to 10_000.
+   */
+  published(filter?: PublishedFilter & { readonly limit?: number | undefined }): Promise<readonly PublishedEvent[]>
+  /**
+   * Returns published events to the outbox, with their first ids and headers. One `reason` sends an event only once, so the
+   * call may be repeated. Sends nothing if an event needs `override`. Cannot be undone. Written to the audit log.
+   */
+  resend(
+    filter: PublishedFilter,
+    options: ResendOptions,
+  ): Promise<ResendReport & { readonly sample: readonly PublishedEvent[] }>
+  /** Puts RabbitMQ's dead letters back into their queue, with their ids and headers. Written to the audit log. */
+  resendDeadLetters(reference: DeadLetterReference, options: ResendOptions): Promise<ResendReport>
+  /**
+   * Takes back a resolve, redrive, finish, discard or account of the last 24 hours, unless later work depends on it. An outcome
+   * that a caller may have got is never taken back. Written to the audit log.
+   *
+   * @example
+   * await once.admin.undo({ resolve: { id, effect: 'charge' } }, { actor: 'ann', reason: 'wrong order' })
+   */
+  undo(reference: UndoReference, act: DryRunOptions & VersionedActOptions): Promise<UndoAnswer>
+  /**
+   * Deletes expired data in short batches: outcomes, stored responses, message ids of consumers and, if you ask for it,
+   * published messages. It never deletes anything that is unfinished, waiting or in quarantine. A process with a worker,
+   * relay, consumer or listener does this by itself. Otherwise call it every few minutes; several processes may do so at once.
+   *
+   * @throws {OnceError} `STORE_UNAVAILABLE`, `SCHEMA_MISSING`, `REPLICA_REFUSED`. Batches before the error stay
+   *   deleted.
+   * @throws {TypeError} An unknown option, or a value out of range.
+   */
+  purge(options?: PurgeOptions): Promise<PurgeReport>
+  /**
+   * Stops reporting a schedule as late, after you have removed it. If it starts again, it continues where it was.
+   *
+   * @returns The number of schedules.
+   */
+  retire(reference: RetireReference): Promise<number>
+  /**
+   * Empties the outcomes, responses, steps and messages of a tenant or a customer, in short batches. Cannot be undone. Written
+   * to the audit log. Unfinished work keeps its data and is listed in the report, with a next step. Keys stay in use until their
+   * retention ends: a late retry fails with `ERASED` and does not run again.
+   *
+   * @throws {OnceError} `SECRET_MISSING` if a message has to be read and its key is missing; `STORE_UNAVAILABLE`,
+   *   `COMMIT_UNRESOLVED`. Batches before the error stay erased, and the call may be repeated.
+   * @example
+   * await once.admin.erase({ scope: 'acme', messages: { header: 'tenant', value: 'acme' } }, { actor: 'ann', reason: 'ticket 7' })
+   */
+  erase(reference: EraseReference, options: EraseOptions): Promise<EraseReport>
+  /**
+   * Confirms that this database replaces the original, after a move, an upgrade or a restore. Lifts sequences that are behind
+   * their tables, restores the order of each key, and lets relays publish. Written to the audit log.
+   */
+  adopt(options: AdoptOptions): Promise<Adoption>
+  /**
+   * Prepares a copy that runs in addition to its original: deletes its unpublished and waiting messages and its unfinished
+   * jobs and operations, and gives it to `environment`. Cannot be undone. Written to the audit log.
+   */
+  resetCopy(options: ResetCopyOptions): Promise<CopyReset>
+  /**
+   * How late a repeat can come at each route, consumer, listener, kind and runner that this process has defined. A call
+   * such as `once.transaction` is listed after its first use with a horizon.
+   */
+  horizons(): Promise<readonly Horizon[]>
+  /**
+   * The processes that run a loop or serve a route, newest first, with their parts, counts, hanging work and queues. Each writes
+   * a row once a minute, which stays for six hours. Empty if the store keeps no such rows.
+   */
+  processes(filter?: ProcessFilter): Promise<readonly ProcessRow[]>
+  /** Requests to each guarded route in this process since it started: all, without a key, replayed and refused. */
+  routeCounts(): RouteCounts[]
+}

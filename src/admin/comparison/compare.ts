@@ -1,0 +1,166 @@
+/**
+ * Compare: holds the calls of an effect against a provider's statement. (R51)
+ *
+ * Most statements show only the provider's id, which may lie in an encrypted result, where no index finds it. So the calls
+ * are read into a compact table first, and the rows then pass by it once.
+ *
+ * @module
+ */
+
+import type { AccountedRows, CallStore } from '../../contracts/store/admin/compared-calls.ts'
+import { knownRings } from '../../domain/job/known-rings.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { RETENTION_DEFAULT_MS } from '../../domain/retention/bounds.ts'
+import { AS_GIVEN, CALLBACK, choice, integer, OptionTable, SIGNAL } from '../../shared/option-table.ts'
+import { integerOption } from '../../shared/options.ts'
+import { storeLack } from '../../shared/store-lack.ts'
+import { nextTurn } from '../../shared/timer.ts'
+import { checkAct, type VersionedActOptions } from '../act.ts'
+import { checkVersion, unlessChanged } from '../evidence/version.ts'
+import { periodOf } from '../period.ts'
+import { checkId, isName } from '../reference.ts'
+import { explain } from '../repair/explain.ts'
+import { REFUSED } from '../repair/notices.ts'
+import { CallTable, NAMES, ROWS_MAX } from './call-table.ts'
+import { type FileRows, storedIdsOf } from './file-rows.ts'
+import { Matching } from './matching.ts'
+import { readCalls } from './read-calls.ts'
+import type { CompareOptions, CompareReport } from './report.ts'
+import type { StatementRow } from './row.ts'
+import { NO_SUCH_CALL, ROWS_ACCOUNTED } from './sentences.ts'
+import { Tally } from './tally.ts'
+
+const WHERE = 'once.admin.compare'
+/** About 1 GiB. */
+const CALLS_MAX = 10_000_000
+/** Past this number, a call outside of the period is kept only if it shares its reference with a kept one. */
+const FAR_CALLS_MAX = 250_000
+const EFFECT_NAMES_MAX = 50
+const PROGRESS_EVERY = 4_096
+
+export const COMPARE_OPTIONS: OptionTable<CompareOptions, 'onDifference' | 'onProgress' | 'signal'> =
+  /* @__PURE__ */ new OptionTable(() => ({
+    effect: AS_GIVEN,
+    fromMs: AS_GIVEN,
+    toMs: AS_GIVEN,
+    resultField: { ...AS_GIVEN, default: 'id' },
+    sign: choice(['positive', 'negative'], 'positive'),
+    edgeMs: integer(0, 30 * 86_400_000, 600_000),
+    onDifference: CALLBACK,
+    onProgress: CALLBACK,
+    signal: SIGNAL,
+  }))
+
+export async function compare(
+  engine: Engine<unknown>,
+  rows: AsyncIterable<StatementRow> | Iterable<StatementRow>,
+  options: CompareOptions,
+): Promise<CompareReport> {
+  const settings = settingsOf(options)
+  const { effects, signal, onDifference, onProgress } = settings
+  const store = await callStoreOf(engine, WHERE)
+  const tally = new Tally()
+  const pause = async () => {
+    onProgress?.({ calls: tally.calls, rows: tally.rows, differences: tally.total })
+    // Rows from memory never let a timer or a signal of the process run.
+    await nextTurn()
+    signal?.throwIfAborted()
+  }
+  const calls = new CallTable()
+  const rings = [...(engine.ring === undefined ? [] : [engine.ring]), ...knownRings(engine)]
+  let farCalls = 0
+  for await (const { page, isFar } of readCalls(store, {
+    ...settings,
+    rings,
+    onUnreadable: () => tally.unreadable++,
+  })) {
+    for (const call of page) if (!isFar || ++farCalls <= FAR_CALLS_MAX || calls.hasReference(call)) calls.add(call)
+    if (calls.size > CALLS_MAX)
+      throw new TypeError(`${WHERE} takes at most ${CALLS_MAX} calls; choose a shorter period`)
+    tally.calls += page.filter(({ zone }) => zone !== 'outside').length
+    await pause()
+  }
+  calls.complete()
+  // After the calls, because a purge may have run meanwhile.
+  const kept = await Promise.all(effects.map((effect) => store.keptSinceMs(effect, RETENTION_DEFAULT_MS)))
+  const known = kept.filter((sinceMs) => sinceMs !== undefined)
+  const matching = new Matching(calls, { ...settings, keptSinceMs: known.length === 0 ? Infinity : Math.max(...known) })
+  const file = rows as Partial<FileRows>
+  file.useStoredIds?.(storedIdsOf(calls))
+  for await (const row of rows) {
+    const line = row?.line ?? tally.rows + 1
+    checkRow(row, line)
+    tally.rows += 1
+    const difference = tally.add(matching.ofRow(row, line))
+    if (difference !== undefined) await onDifference?.(difference)
+    if (tally.rows % PROGRESS_EVERY === 0) await pause()
+  }
+  const { mayLackRows = false, unchecked = [] } = file.omissions?.() ?? {}
+  matching.mayLackRows = mayLackRows
+  for (let call = 0; call < calls.size; call++) {
+    const difference = tally.add(matching.ofCall(call))
+    if (difference !== undefined) await onDifference?.(difference)
+    if (call % PROGRESS_EVERY === 0) await pause()
+  }
+  await pause()
+  return tally.report(known.length > 0, matching.remarks(), [...unchecked, ...matching.unchecked()])
+}
+
+export async function effectNames({ store }: Engine<unknown>): Promise<readonly string[] | undefined> {
+  return store.calls && ((await (await store.calls()).names?.(EFFECT_NAMES_MAX)) ?? [])
+}
+
+export async function accountForRows(
+  engine: Engine<unknown>,
+  call: AccountedRows,
+  act: VersionedActOptions,
+): Promise<'accounted' | 'notFound' | 'busy' | 'changed'> {
+  const where = 'once.admin.accountForRows'
+  checkAct(act)
+  checkVersion(engine.store, act)
+  const id = checkId(call?.id)
+  const rows = integerOption(`${where} rows`, call.rows ?? Number.NaN, { min: 0, max: ROWS_MAX, default: 0 })
+  const { effect } = call
+  const store = await callStoreOf(engine, where)
+  const answer = isName(`${where} effect`, effect)
+    ? await unlessChanged(engine.store, id, act, (by) => store.accountForRows({ id, effect, rows }, by))
+    : 'notFound'
+  const notices = { accounted: ROWS_ACCOUNTED, notFound: NO_SUCH_CALL, busy: REFUSED.busy, changed: REFUSED.changed }
+  await explain(engine, act, { answer }, async () => [notices[answer]])
+  return answer
+}
+
+function settingsOf(options: CompareOptions) {
+  const settings = COMPARE_OPTIONS.read(WHERE, options, `${WHERE} `)
+  const effects = [...new Set([settings.effect].flat())]
+  if (effects.length === 0 || !effects.every((effect) => isName(`${WHERE} effect`, effect))) {
+    throw new TypeError(`${WHERE} needs effect, the name in op.effect`)
+  }
+  if (!isName(`${WHERE} resultField`, settings.resultField)) throw new TypeError(`${WHERE} resultField is empty`)
+  if (settings.fromMs === undefined || settings.toMs === undefined) {
+    throw new TypeError(`${WHERE} needs fromMs and toMs, the period that the statement covers`)
+  }
+  return { ...settings, ...periodOf(WHERE, settings), effects, resultPath: settings.resultField.split('.') }
+}
+
+async function callStoreOf({ store }: Engine<unknown>, where: string): Promise<CallStore> {
+  if (store.calls !== undefined) return await store.calls()
+  throw storeLack(
+    new TypeError(`${where}: the store "${store.name}" cannot list the calls of an effect; PostgreSQL and MongoDB can`),
+  )
+}
+
+function checkRow(row: StatementRow, line: number): void {
+  const problem = problemOf(row)
+  if (problem !== undefined) throw new TypeError(`${WHERE}: the row in line ${line} ${problem}`)
+}
+
+function problemOf(row: StatementRow): string | undefined {
+  if (!NAMES.some((name) => row?.[name])) return 'needs id, providerKey or reference'
+  const { providerKey = '', id = '', reference = '', currency = '', amount = '0', atMs = 0 } = row
+  if ([providerKey, id, reference, currency].some((text) => typeof text !== 'string')) {
+    return 'takes text as id, providerKey, reference and currency'
+  }
+  if (typeof amount !== 'string' || !/^-?\d+(\.\d+)?$/.test(amount)) return "takes text such as '12.50' as amount"
+  return Number.isFinite(atMs) ? undefined : 'takes milliseconds since 1970 as atMs'
+}

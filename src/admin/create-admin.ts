@@ -1,0 +1,73 @@
+/**
+ * Creates `once.admin`. Its code is loaded at the first call.
+ *
+ * @module
+ */
+
+import type { Engine } from '../domain/operation/engine.ts'
+import { FirstUse } from '../shared/first-use.ts'
+import type { LiveAdmin } from './admin-type.ts'
+
+const LATER = [
+  'standstills',
+  'overview',
+  'find',
+  'show',
+  'timeline',
+  'unfinished',
+  'refused',
+  'jobs',
+  'history',
+  'evidence',
+  'resolve',
+  'redrive',
+  'finish',
+  'cancel',
+  'signal',
+  'pause',
+  'resume',
+  'unaccounted',
+  'accountFor',
+  'accountForAll',
+  'compare',
+  'effectNames',
+  'accountForRows',
+  'quarantined',
+  'redriveMessages',
+  'discardMessages',
+  'bulk',
+  'matching',
+  'audit',
+  'message',
+  'published',
+  'resend',
+  'resendDeadLetters',
+  'undo',
+  'purge',
+  'retire',
+  'erase',
+  'adopt',
+  'resetCopy',
+  'horizons',
+  'processes',
+] as const
+
+export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): LiveAdmin {
+  const upkeep = new FirstUse(async () => (await import('./admin-methods.ts')).createUpkeep(engine, workers))
+  // `never` fits every result. With `LiveAdmin[Name]` the compiler gives up on the union of all signatures (TS2590).
+  const later =
+    (name: Exclude<keyof LiveAdmin, 'routeCounts'>) =>
+    async (...given: unknown[]): Promise<never> => {
+      const method = Reflect.get(await upkeep.get(), name) as (...values: unknown[]) => Promise<never>
+      return await method(...given)
+    }
+  const loaded = Object.fromEntries(LATER.map((name) => [name, later(name)]))
+  return {
+    ...(loaded as Record<(typeof LATER)[number], ReturnType<typeof later>>),
+    routeCounts: () =>
+      Array.from(engine.routeCounts.values(), (counts) => {
+        const { route, observing, requests, withoutKey, replayed, refused } = counts
+        return { route, observing, requests, withoutKey, replayed, refused: { ...refused } }
+      }),
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * Findings: trouble that no unfinished row shows. They have a list of their own beside the standstills, so that a program that
+ * switches over the states of those, or alerts on their number, works as before.
+ *
+ * @module
+ */
+
+import type { StandstillPlace } from '../../contracts/store/admin/inspector.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import { ALL_RUNNING, formerRows, processes } from '../../domain/process/read.ts'
+import { scheduleLateness } from '../../domain/schedule/lateness.ts'
+import { captureFindings } from '../../domain/standstill/capture-findings.ts'
+import type { Finding, FindingSource } from '../../domain/standstill/finding.ts'
+import { pausesIn } from '../../domain/standstill/pauses.ts'
+import {
+  GROUPS_DEFAULT,
+  NO_INSPECTOR,
+  PLACES,
+  type StandstillFilter,
+  type Standstills,
+  standstills,
+  withinLimit,
+} from '../../domain/standstill/standstills.ts'
+import { causeOf } from '../../shared/cause.ts'
+import { PURGE_OVERDUE_MS, purgeLag } from '../purge/lag.ts'
+import { refusedGroups } from '../refused/list.ts'
+import { adviceFor } from './advice.ts'
+import { findingsIn } from './process-findings.ts'
+
+/** Rows of processes are a minute apart, so a shorter time would list handlers that have long ended. */
+const HANGING_MS = 60_000
+
+type Read = (store: Store<unknown>, filter: StandstillFilter) => Promise<readonly Finding[]>
+
+const SOURCES: readonly (readonly [FindingSource, readonly StandstillPlace[], Read])[] = [
+  ['purge', ['operations', 'inbox'], overduePurge],
+  ['schedules', ['operations'], lateSchedules],
+  ['processes', ['operations', 'inbox'], ofProcesses],
+  ['pauses', ['operations', 'inbox'], paused],
+  ['debezium', ['outbox'], ({ outbox }) => captureFindings(outbox)],
+]
+
+/** Implements `once.admin.standstills`. */
+export async function standstillsAndFindings(
+  store: Store<unknown>,
+  filter: StandstillFilter = {},
+): Promise<Standstills> {
+  const stuck = await withRefused(store, filter, await standstills(store, filter))
+  const failed = stuck.unread.filter(({ cause }) => cause !== NO_INSPECTOR).map(({ of }) => of)
+  const isWanted = (place: StandstillPlace) => (filter.of ?? place) === place
+  const unread = [...stuck.unread]
+  const found: Finding[] = []
+  for (const [source, places, read] of SOURCES) {
+    const of = places.find(isWanted)
+    // The same tables would fail again, perhaps after the same wait.
+    if (of === undefined || (source === 'purge' && places.some((place) => failed.includes(place)))) continue
+    try {
+      found.push(...(await read(store, filter)).filter((finding) => isWanted(finding.of)))
+    } catch (error) {
+      if (!failed.includes(of)) unread.push({ of, source, cause: causeOf(error) })
+    }
+  }
+  const findings = withinLimit(found, filter.limit ?? GROUPS_DEFAULT)
+  const advice = adviceFor({ ...stuck, findings }, store.name)
+  return { ...stuck, unread, ...(findings.length > 0 && { findings }), ...(advice.length > 0 && { advice }) }
+}
+
+/** Refused jobs are finished, so an inspector does not see them. */
+async function withRefused(store: Store<unknown>, filter: StandstillFilter, stuck: Standstills): Promise<Standstills> {
+  const { of = 'operations', limit = GROUPS_DEFAULT, rowsMax } = filter
+  if (of !== 'operations' || stuck.unread.some((place) => place.of === of)) return stuck
+  try {
+    const all = [...stuck.standstills, ...(await refusedGroups(store, limit, rowsMax))]
+    all.sort((one, other) => PLACES.indexOf(one.of) - PLACES.indexOf(other.of) || other.oldestMs - one.oldestMs)
+    return { ...stuck, standstills: all }
+  } catch (error) {
+    return { ...stuck, unread: [...stuck.unread, { of, cause: causeOf(error) }] }
+  }
+}
+
+async function overduePurge(store: Store<unknown>): Promise<Finding[]> {
+  const { operations, marks } = await purgeLag(store)
+  const all = [
+    { of: 'operations', state: 'purge-overdue', name: 'operations', oldestMs: operations },
+    { of: 'inbox', state: 'purge-overdue', name: 'marks', oldestMs: marks },
+  ] as const
+  return all.filter(({ oldestMs }) => oldestMs >= PURGE_OVERDUE_MS)
+}
+
+async function lateSchedules(store: Store<unknown>): Promise<Finding[]> {
+  return (await scheduleLateness(store))
+    .filter(({ count }) => count > 0)
+    .map(({ name, count, lateMs, scope }) => ({
+      of: 'operations',
+      state: 'schedule-late',
+      name,
+      count,
+      oldestMs: lateMs,
+      // As the application gave it, without the kind of the line.
+      scope: JSON.stringify((JSON.parse(scope) as string[]).slice(1)),
+    }))
+}
+
+async function ofProcesses(store: Store<unknown>, { stillMs = HANGING_MS }: StandstillFilter): Promise<Finding[]> {
+  return findingsIn(await processes(store, ALL_RUNNING), await formerRows(store), stillMs)
+}
+
+async function paused(store: Store<unknown>): Promise<Finding[]> {
+  return (await pausesIn(store)).map((pause) => ({
+    of: pause.part === 'kind' ? 'operations' : 'inbox',
+    state: 'paused',
+    name: `${pause.part} ${pause.name}`,
+    oldestMs: pause.ageMs,
+    pause,
+  }))
+}

@@ -1,0 +1,81 @@
+/**
+ * Listed calls: the unaccounted calls, with what names their order.
+ *
+ * @module
+ */
+
+import type { LeftCause, UnaccountedEffect } from '../../contracts/store/effect/unaccounted-calls.ts'
+import type { LeftOperation, ListedReference } from '../../contracts/store/effect/uncompensated-steps.ts'
+import { keyInPayload } from '../../contracts/store/rules/job-key-in-payload.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import type { CallFacts } from '../../domain/effect/options.ts'
+import { isEncrypted } from '../../encryption/text.ts'
+import { decimalOf } from '../money.ts'
+
+/** Only a call with a `cause` has the further members. Later releases may add members. */
+export interface ListedCall extends UnaccountedEffect {
+  readonly kind?: string | null | undefined
+  /** Null if it is encrypted: `once.admin.show` with `data` then has it in the payload. */
+  readonly key?: string | null | undefined
+  /** Absent if they are encrypted. */
+  readonly facts?: CallFacts | undefined
+  /** The operation's calls that took effect and are not listed. One of them may be the refund. */
+  readonly otherCalls?: readonly string[] | undefined
+}
+
+/** The most calls that one act reads. */
+export const LISTED_MAX = 100_000
+
+export const WHY_LISTED: Readonly<Record<LeftCause | 'extra', string>> = {
+  extra:
+    'It came in addition to the recorded result, or a proof contradicts that result and may be false. Look up all payments with its key at the provider: there may be more than two, and one may be refunded already. Keep the one that the recorded result names (`show --data`), or after an erasure your own order. Give `account` the version from `show` as `--if-version`, so that it refuses if another one is reported meanwhile',
+  cancelled: 'Its operation was cancelled, and no work of op.onRejected compensated it',
+  replaced: 'A newer job replaced its job, and nothing compensated it',
+  resolved: 'An operator ended its operation as not applied, and nothing compensated it',
+  declined: 'Another payment of its operation was declined, and no work of op.onRejected compensated it',
+  refused: 'The provider refused another call of its operation, and no work of op.onRejected compensated it',
+  sibling: 'It ended after a step beside it had made the handler reject, and no work of op.onRejected compensated it',
+  changed:
+    'Code with another request has compensated it or searched for it. It may be refunded already: compare the amounts at the provider',
+  partial: 'Its refunds add up to less than its amount, in its currency. Refund or accept only the rest',
+  signal:
+    'Its job ended before it had acted on this signal or compensated it. The sender relies on the job: if it reported a payment, check for a refund',
+}
+
+/** For example `order.pay, order-7, 42.00 EUR`. */
+export function orderText({ kind, key, facts: { amount, currency = '', reference } = {} }: ListedCall): string {
+  const money = amount === undefined ? undefined : `${decimalOf(Number(amount), currency)} ${currency}`
+  return [...new Set([kind, key, reference, money])].filter(Boolean).join(', ')
+}
+
+export function listedText({ effect, applied, cause }: UnaccountedEffect): string {
+  if (cause === 'signal') return `The signal ${effect.split('#')[0]} was stored. ${WHY_LISTED.signal}`
+  return `The step ${effect} ${applied ? 'took' : 'may have taken'} effect. ${WHY_LISTED[cause ?? 'extra']}`
+}
+
+export async function listedOf({ jobs }: Store<unknown>, of: ListedReference): Promise<readonly UnaccountedEffect[]> {
+  if (jobs.left !== undefined) return await jobs.left.listed(of)
+  const all = await jobs.unaccounted(LISTED_MAX)
+  return all.filter((call) => ('id' in of ? call.id === of.id : call.providerKey === of.providerKey))
+}
+
+/** The calls of one operation follow each other. */
+export async function withOrders({ jobs }: Store<unknown>, calls: readonly UnaccountedEffect[]): Promise<ListedCall[]> {
+  const byId = new Map<string, UnaccountedEffect[]>(calls.map(({ id }) => [id, []]))
+  for (const call of calls) byId.get(call.id)?.push(call)
+  const ids = [...new Set(calls.flatMap(({ id, cause }) => (cause === undefined ? [] : id)))]
+  const operations = ids.length === 0 ? [] : ((await jobs.left?.operations(ids)) ?? [])
+  return [...byId].flatMap(([id, own]) => {
+    const operation = operations.find((one) => one.id === id)
+    return operation === undefined ? own : withOrder(own, operation)
+  })
+}
+
+function withOrder(listed: readonly UnaccountedEffect[], { kind, payload, calls }: LeftOperation): ListedCall[] {
+  const otherCalls = calls.flatMap(({ name }) => (listed.some(({ effect }) => effect === name) ? [] : name))
+  const order = { kind, key: keyInPayload(payload), otherCalls }
+  return listed.map((call) => {
+    const facts = calls.find(({ name }) => name === call.effect)?.facts
+    return { ...call, ...order, ...(facts && !isEncrypted(facts) && { facts: JSON.parse(facts) as CallFacts }) }
+  })
+}

@@ -1,0 +1,38 @@
+/**
+ * The sentences about a pause and a resume.
+ *
+ * @module
+ */
+
+import type { Pausable } from '../../domain/standstill/pauses.ts'
+import { age } from '../age.ts'
+
+const NAMES_MAX = 20
+
+const EFFECTS: Readonly<Record<Pausable['part'], string>> = {
+  kind: 'Its jobs wait, and a running job starts no new call. Calls that are under way finish.',
+  listener: 'Its events wait, and running handlers finish. To stop the jobs that it has started, pause their kind too.',
+  consumer: 'From its next poll on, its messages wait at the broker. Running handlers finish.',
+}
+
+export const RESUMED = 'Its work continues at the next poll of each process.'
+
+export function pauseLines({ part }: Pausable, forMs: number | undefined): string[] {
+  const end = forMs === undefined ? 'The pause lasts until a resume.' : `The pause ends by itself in ${age(forMs)}.`
+  return [EFFECTS[part], end]
+}
+
+export function unknownLines({ part, name }: Pausable, known: readonly string[]): string[] {
+  return [
+    `No ${part} "${name}" is known, so perhaps nothing has stopped. Known: ${listed(known)}.`,
+    'The pause is stored all the same, because a process reports its names only after a minute. If the name is wrong, resume it.',
+  ]
+}
+
+export function notPausedLine({ part, name }: Pausable, pauses: readonly Pausable[]): string {
+  return `The ${part} "${name}" is not paused. Paused: ${listed(pauses.map((one) => `${one.part} ${one.name}`))}.`
+}
+
+function listed(names: readonly string[]): string {
+  return (names.slice(0, NAMES_MAX).join(', ') || 'none') + (names.length > NAMES_MAX ? ' and more' : '')
+}

@@ -1,0 +1,45 @@
+/**
+ * Timer: purges while a worker, relay, consumer or listener runs in this process. ./round.ts is loaded when it first fires.
+ *
+ * @module
+ */
+
+import type { Engine } from '../../domain/operation/engine.ts'
+import { isUnderTest } from '../../domain/standstill/unasked.ts'
+import { type AutoPurgeOptions, checkedPurge } from './auto-options.ts'
+
+/** A process that lives only for a moment never purges. */
+const FIRST_MS = 60_000
+/** Processes of one deploy do not ask in the same instant. */
+const SPREAD_MS = 30_000
+
+export function purgeWhileRunning(engine: Engine<unknown>, given: boolean | AutoPurgeOptions = !isUnderTest()): void {
+  if (given === false) return
+  const options = given === true ? {} : checkedPurge(given)
+  const { registry } = engine
+  let end: (() => unknown) | undefined
+  registry.onLastStop(() => end?.())
+  registry.onFirstLoop(() => {
+    const stop = new AbortController()
+    const state = { ...options, signal: stop.signal, failures: 0 }
+    let timer: NodeJS.Timeout
+    let running: Promise<void> | undefined
+    const look = async () => {
+      if (registry.parts.every(({ kind }) => kind === 'schedule')) return FIRST_MS
+      return await (await import('./round.ts')).purgeIfDue(engine, state)
+    }
+    const plan = (afterMs: number) => {
+      if (stop.signal.aborted) return
+      const purgeNow = () => {
+        running = look().then(plan, () => plan(FIRST_MS))
+      }
+      timer = setTimeout(purgeNow, afterMs + Math.random() * SPREAD_MS).unref()
+    }
+    end = () => {
+      stop.abort()
+      clearTimeout(timer)
+      return running
+    }
+    plan(FIRST_MS)
+  })
+}

@@ -1,0 +1,73 @@
+/**
+ * Outside: results that `once.admin.resolve` attaches are encrypted with the keys of their operation, if this process
+ * knows them.
+ *
+ * Otherwise they are stored as they are, and that is reported: an operation whose payment is proven has to go on. With
+ * `encryption` of createOnce nothing may be stored readable, so the act is refused instead.
+ *
+ * @module
+ */
+
+import type { EffectProof, EffectReference, JobRecord } from '../../contracts/store/job/job-store.ts'
+import { encryptedAnswer, encryptedOutcome, payloadPlace, stepPlace } from '../../domain/job/encrypted.ts'
+import { callerOf, encryptedPart } from '../../domain/job/finish/stored.ts'
+import { knownRings } from '../../domain/job/known-rings.ts'
+import { finisherOf } from '../../domain/operation/caller.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import type { EncodedOutcome } from '../../domain/operation/outcome.ts'
+import type { KeyRing } from '../../encryption/key-ring.ts'
+import { isEncrypted, isEncryptedEverywhere, keyMissing, opens } from '../../encryption/text.ts'
+import { compareIds } from './other-id.ts'
+
+export async function proofFromOutside<Tx>(
+  engine: Engine<Tx>,
+  reference: EffectReference,
+  proof: EffectProof,
+): Promise<EffectProof> {
+  const effect = proof.state === 'notApplied' ? undefined : await engine.store.jobs.effect?.(reference)
+  if (effect === undefined || proof.state === 'notApplied') return proof
+  const { id, name, requestHash } = effect
+  const ring = ringOf(engine, requestHash, stepPlace('hash', id, name))
+  const storedId = await compareIds(engine.store.jobs, effect, proof.result, ring)
+  return { ...proof, ...(ring && encryptedAnswer(proof, id, name, ring)), ...(storedId && { storedId }) }
+}
+
+export async function outcomeFromOutside<Tx>(
+  engine: Engine<Tx>,
+  job: JobRecord,
+  outcome: EncodedOutcome,
+): Promise<EncodedOutcome> {
+  const { id, kind, scope, payload } = job
+  const hasCaller = kind === null || finisherOf(kind) !== undefined
+  const part = hasCaller
+    ? encryptedPart(id, callerOf(job), await engine.store.jobs.steps(id))
+    : { text: payload, place: payloadPlace(kind, scope) }
+  const ring = part === undefined ? engine.ring : ringOf(engine, part.text, part.place)
+  return ring === undefined ? outcome : encryptedOutcome(outcome, id, ring)
+}
+
+/**
+ * The keys that have encrypted this text of an operation. undefined: it is not encrypted, or this process does not know them,
+ * which is reported.
+ *
+ * @throws {OnceError} SECRET_MISSING.
+ */
+export function ringOf<Tx>(
+  engine: Engine<Tx>,
+  text: string | null,
+  place: string,
+  needsKeys = false,
+): KeyRing | undefined {
+  if (!isEncrypted(text)) return engine.ring
+  const ring = knownRings(engine).find((one) => opens(text, place, one))
+  if (ring === undefined && !needsKeys && engine.ring === undefined && !isEncryptedEverywhere(text)) {
+    engine.reporter.report(
+      'result-not-encrypted',
+      'a result that once.admin.resolve has attached is stored unencrypted: this process does not know the keys of the operation. ' +
+        'Make its route or kind, with `encryption`, before once.admin.resolve is called.',
+    )
+  } else if (ring === undefined) {
+    throw keyMissing(text, 'The operation')
+  }
+  return ring
+}

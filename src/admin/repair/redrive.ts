@@ -1,0 +1,79 @@
+/**
+ * The flow of `once.admin.redrive`.
+ *
+ * @module
+ */
+
+import type { RedriveAnswer } from '../../contracts/store/admin/repair.ts'
+import { futileRedrive } from '../../contracts/store/rules/repair.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { refusedCallIn } from '../../shared/refused-reason.ts'
+import { storeLack } from '../../shared/store-lack.ts'
+import { checkAct, type DryRunOptions, flagOf, type VersionedActOptions } from '../act.ts'
+import { checkVersion, unlessChanged } from '../evidence/version.ts'
+import { heldLines } from '../held-advice.ts'
+import { idOf, type OperationReference } from '../reference.ts'
+import { MAY_HAVE_PAID, OWN_KEY_STAYS, SENT_AGAIN } from '../refused/notices.ts'
+import { notShortened, openWait } from '../wait-advice.ts'
+import { explain, nextLine, openCallsOf, undoLine } from './explain.ts'
+import { CHANGE_ACCEPTED, NO_OBSTACLE, notRedriven } from './notices.ts'
+import { rerunNamed } from './rerun.ts'
+
+export interface RedriveOptions extends VersionedActOptions, DryRunOptions {
+  /** The operation continues with its stored calls although the code now has other requests for them. Default false. */
+  readonly acceptChanged?: boolean | undefined
+}
+
+/** Makes a job due again, or lets a caller retry a parked operation, with a fresh budget. (SC54) */
+export async function redrive<Tx>(
+  engine: Engine<Tx>,
+  reference: OperationReference,
+  act: RedriveOptions,
+): Promise<RedriveAnswer | 'changed'> {
+  checkAct(act)
+  checkVersion(engine.store, act)
+  const id = idOf(reference)
+  const { jobs, repairs } = engine.store
+  const dryRun = flagOf('once.admin.redrive dryRun', act.dryRun)
+  const accepts = flagOf('once.admin.redrive acceptChanged', act.acceptChanged)
+  const refused = await jobs.refused?.find(id, !('id' in reference))
+  if (refused !== undefined) return await rerunNamed(engine, refused, act)
+  const found = await jobs.find(id)
+  const wait = openWait(found)
+  const job = repairs === undefined || dryRun ? found : undefined
+  const isResent = refusedCallIn(found?.reason) !== undefined
+  const foreseen = job === undefined ? 'notFound' : 'redriven'
+  const send = async () => (dryRun ? foreseen : await (repairs ?? jobs).redrive(id, act))
+  const accepted = accepts ? await acceptChanged(engine.store, id, act) : undefined
+  const obstacle = accepted === 'accepted' ? undefined : accepted
+  const answer =
+    obstacle ??
+    (wait && 'busy') ??
+    (job && futileRedrive(job)) ??
+    (await unlessChanged<RedriveAnswer>(engine.store, id, act, send))
+  await explain(engine, act, { answer }, async () => {
+    const change = accepted === 'accepted' ? [CHANGE_ACCEPTED] : []
+    if (wait !== undefined) return [...change, notShortened(wait, found?.dueInMs ?? null)]
+    if (answer !== 'redriven') return [...change, notRedriven(answer, id, await openCallsOf(engine, id))]
+    const warning = [...change, ...(isResent ? [MAY_HAVE_PAID, SENT_AGAIN, OWN_KEY_STAYS] : [])]
+    return dryRun
+      ? [...warning, ...heldLines(job?.reason), NO_OBSTACLE]
+      : [...warning, await nextLine(engine, id), await undoLine(engine, 'operation.redrive', id)]
+  })
+  return answer
+}
+
+/** An act of its own, because it also serves a request, which needs no redrive for its caller's next retry. */
+async function acceptChanged(
+  store: Store<unknown>,
+  id: string,
+  act: RedriveOptions,
+): Promise<'accepted' | 'busy' | 'changed' | 'notFound'> {
+  const { left } = store.jobs
+  if (left === undefined) throw storeLack(new TypeError('this store does not support redrive with acceptChanged'))
+  if ((await store.jobs.find(id)) === undefined) return 'notFound'
+  return await unlessChanged(store, id, act, async (by) =>
+    act.dryRun === true ? 'accepted' : await left.acceptChanged(id, by),
+  )
+}

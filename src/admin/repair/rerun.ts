@@ -1,0 +1,59 @@
+/**
+ * Rerun: a refused job runs again as a new run of its key, because a stored outcome never changes. (I3)
+ *
+ * @module
+ */
+
+import type { RedriveAnswer } from '../../contracts/store/admin/repair.ts'
+import type { RefusedEntry, RerunAnswer } from '../../contracts/store/effect/refused-work.ts'
+import { newRunId } from '../../contracts/store/rules/job-runs.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import type { DryRunOptions, VersionedActOptions } from '../act.ts'
+import { unlessChanged } from '../evidence/version.ts'
+import { listedOf } from '../inspection/listed-calls.ts'
+import { MAY_HAVE_PAID, NEW_RUN, NOT_RERUN, OWN_KEY_STAYS } from '../refused/notices.ts'
+import { type Acting, explain } from './explain.ts'
+import { CANCEL_IS_FINAL, notRedriven } from './notices.ts'
+
+type Options = VersionedActOptions & DryRunOptions
+type Answer = RerunAnswer | 'changed' | 'halfDone' | 'erased'
+
+/** `redrive` has no answer for a job that cannot run again, so only the notice says why. */
+export async function rerunNamed(
+  acting: Acting,
+  entry: RefusedEntry,
+  act: Options,
+): Promise<RedriveAnswer | 'changed'> {
+  const runId = newRunId(entry.id)
+  const own = await rerun(acting.store, entry, runId, act)
+  const isBarred = own === 'halfDone' || own === 'erased' || own === 'outdated'
+  const answer = isBarred ? 'notFound' : own
+  if (act.onNotice === undefined && act.dryRun !== true) {
+    const job = `The refused job ${entry.id}`
+    if (isBarred) acting.reporter.trouble('act-refused', `${job} was not redriven. ${NOT_RERUN[own]}`, own)
+    if (own === 'redriven')
+      acting.reporter.trouble('refused-job-redriven', `${job} runs again as ${runId}. ${MAY_HAVE_PAID}`, entry.kind)
+  }
+  await explain(acting, act, { answer }, async () => {
+    if (isBarred) return [NOT_RERUN[own]]
+    if (own !== 'redriven') return [notRedriven(own, entry.id, [])]
+    const after = act.dryRun === true ? [] : [`The new run is ${runId}.`, CANCEL_IS_FINAL]
+    return [MAY_HAVE_PAID, NEW_RUN, OWN_KEY_STAYS, ...after]
+  })
+  return answer
+}
+
+export async function rerunOfMany(store: Store<unknown>, id: string, act: Options): Promise<Answer | 'read'> {
+  const entry = await store.jobs.refused?.find(id)
+  if (entry === undefined) return 'notFound'
+  return entry.state === 'read' ? 'read' : await rerun(store, entry, newRunId(id), act)
+}
+
+async function rerun(store: Store<unknown>, entry: RefusedEntry, runId: string, act: Options): Promise<Answer> {
+  const { id, state, payload } = entry
+  if (payload === null) return 'erased'
+  // A webhook may have proven since that the refused call took effect.
+  if (state === 'half-done' || (await listedOf(store, { id })).length > 0) return 'halfDone'
+  const send = async () => (act.dryRun === true ? 'redriven' : await store.jobs.refused?.rerun(id, runId, act))
+  return (await unlessChanged(store, id, act, send)) ?? 'notFound'
+}

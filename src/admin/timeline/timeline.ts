@@ -1,0 +1,114 @@
+/**
+ * Timeline: one story of a request, its jobs and its events, whichever of them is named.
+ *
+ * @module
+ */
+
+import { normalisedId } from '../../domain/inbox/message/identity.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { repeatEntries } from '../../domain/repeat/entries.ts'
+import { pausesIn } from '../../domain/standstill/pauses.ts'
+import { LINKS_MAX } from '../../domain/transaction/links.ts'
+import { describe, refuseUnknownOptions } from '../../shared/options.ts'
+import { findId, isName } from '../reference.ts'
+import type { Hit } from '../search/query.ts'
+import { Chain, type ChainReference, MESSAGES_MAX, OPERATIONS_MAX, STARTERS_MAX } from './chain.ts'
+import type { Entries } from './entry.ts'
+import { HISTORY_MAX } from './history.ts'
+import { nextOf } from './next.ts'
+import { type Placed, storyOf } from './story.ts'
+
+/** The id of an operation or its `op_` reference, or the id of a message. */
+export type TimelineReference = { readonly id: string } | { readonly messageId: string }
+
+/** It can be passed to `JSON.stringify`. Without entries if nothing is stored under this name. */
+export interface Timeline extends Entries {
+  /** The named message as `find` lists it, if the store has a trace of it. */
+  readonly message?: Hit | undefined
+}
+
+const WHO = 'once.admin.timeline'
+
+export async function timeline(engine: Engine<unknown>, reference: TimelineReference): Promise<Timeline> {
+  const named = await checked(engine, reference)
+  if (named === undefined) return { entries: [], next: [], unrecorded: [] }
+  const { name, traits } = engine.store
+  if (traits?.partitioned === true && 'id' in named) {
+    return {
+      entries: [],
+      next: [],
+      unrecorded: [`The store "${name}" finds no operation by its id, and keeps no links.`],
+    }
+  }
+  const chain = new Chain(engine)
+  const first = await chain.gather(named)
+  const members = [...chain.members.values()]
+  const repeats = await repeatEntries(engine, [...chain.members.keys(), ...chain.messageIds])
+  // Counts outlast their operation, whose id would then pass for a message's.
+  const counts = repeats.entries.filter(({ part, id }) => part === 'delivery' || chain.members.has(id))
+  const others = [...chain.messages, { ...repeats, entries: counts }]
+  const story = members.flatMap((member) => storyOf(member, chain))
+  const hasLinks = (await engine.store.inspector?.())?.lineage !== undefined
+  const gaps = hasLinks
+    ? gapsOf(chain, first)
+    : [`The store "${name}" keeps no links between operations, jobs and events.`]
+  const pauses = members.some(({ job }) => job?.kind) ? await pausesIn(engine.store) : []
+  const entries = sorted(story, others)
+  const namedId = 'messageId' in named ? normalisedId(named.messageId) : undefined
+  const message = chain.messages.flatMap(({ hits = [] }) => hits).find(({ id }) => id === namedId)
+  return {
+    ...(message && { message }),
+    entries,
+    next: [...members.flatMap((member) => nextOf(member, pauses)), ...others.flatMap(({ next }) => next)],
+    unrecorded: [
+      ...new Set([...(entries.length === 0 ? [] : gaps), ...others.flatMap(({ unrecorded }) => unrecorded)]),
+    ],
+  }
+}
+
+async function checked({ store }: Engine<unknown>, reference: TimelineReference): Promise<ChainReference | undefined> {
+  if (typeof reference !== 'object' || reference === null || 'id' in reference === 'messageId' in reference) {
+    throw new TypeError(`${WHO} takes { id } or { messageId }, got ${describe(reference)}`)
+  }
+  refuseUnknownOptions(WHO, reference, ['id', 'messageId'])
+  if ('messageId' in reference) return isName(`${WHO} messageId`, reference.messageId) ? reference : undefined
+  const id = await findId(store, reference)
+  return id === undefined ? undefined : { id }
+}
+
+/** An entry without a time follows the last one of its operation or message. */
+function sorted(story: Placed[], others: readonly Entries[]): Entries['entries'] {
+  const lastMs = new Map(story.map(([placeMs, { id }]) => [id, placeMs]))
+  const added = new Set(story.flatMap(([, { part, id }]) => (part === 'event' ? id : [])))
+  for (const entry of others.flatMap(({ entries }) => entries)) {
+    if (entry.event === 'added' && added.has(entry.id)) continue
+    const placeMs = entry.atMs ?? lastMs.get(entry.id) ?? 0
+    lastMs.set(entry.id, Math.max(placeMs, lastMs.get(entry.id) ?? 0))
+    story.push([placeMs, entry])
+  }
+  return story.sort(([one], [other]) => one - other).map(([, entry]) => entry)
+}
+
+function gapsOf({ members, messageIds, isCut }: Chain, first: ChainReference): string[] {
+  const all = [...members.values()]
+  const root = 'id' in first ? members.get(first.id) : undefined
+  const omitted = all.reduce((sum, member) => sum + member.omitted, 0)
+  const { startedBy } = root?.lineage ?? {}
+  const gaps = {
+    'No operation is linked to this message. It came from elsewhere, its id was given by the application, its operation has expired, or an earlier release added it.':
+      root === undefined,
+    [`The operation ${startedBy}, which started the first job, has expired.`]: startedBy !== undefined && !isCut,
+    'The starter of the first job is not recorded. It was started outside a guarded transaction, or by an earlier release.':
+      root?.part === 'job' && startedBy === undefined,
+    'Jobs and events are not linked if they were made outside a guarded transaction, or by an earlier release.':
+      all.some(({ links }) => links.length === 0),
+    "A consumer's own jobs and events are not linked from its message. Name such a job to see it.": messageIds.size > 0,
+    [`${omitted} more jobs and events are not linked: a transaction links ${LINKS_MAX} of each.`]: omitted > 0,
+    [`The chain goes on: a timeline follows ${STARTERS_MAX} starters, ${OPERATIONS_MAX} operations and ${MESSAGES_MAX} messages. Name one at its edge to see more.`]:
+      isCut,
+    [`Only the newest ${HISTORY_MAX} entries of a history are told.`]: all.some(
+      ({ history, audit }) => Math.max(history.length, audit.length) > HISTORY_MAX,
+    ),
+  }
+  return Object.keys(gaps).filter((text) => gaps[text])
+}

@@ -1,0 +1,59 @@
+/**
+ * Calls: the effects of one name in a period, for a comparison with a provider's statement. (R51)
+ *
+ * @module
+ */
+
+import type { PartAct } from '../admin-act.ts'
+import type { StepState, StoredEffect } from '../job/job-store.ts'
+
+export interface CallStore {
+  /** At most `limit` calls, in the order of their last attempts. */
+  page(query: CallQuery): Promise<readonly StoredCall[]>
+  /**
+   * The store's time minus the shortest retention among the newest calls, or minus `defaultMs` if their operations are all
+   * unfinished. Undefined if no call has this name.
+   */
+  keptSinceMs(effect: string, defaultMs: number): Promise<number | undefined>
+  /** The first names of effects that have calls, sorted. */
+  names?(limit: number): Promise<readonly string[]>
+  /** Sets `accountedRows` of a call. Audited. */
+  accountForRows(call: AccountedRows, act: PartAct): Promise<'accounted' | 'notFound' | 'busy'>
+}
+
+export interface CallQuery {
+  readonly effect: string
+  /** `within`: the last attempt is in the period. `later`: it is after the period, and an earlier attempt may be in it. */
+  readonly lastAttempt: 'within' | 'later'
+  readonly fromMs: number
+  readonly toMs: number
+  /** The `place` of the previous page's last call. */
+  readonly after: StoredCall['place'] | undefined
+  readonly limit: number
+}
+
+export interface StoredCall
+  extends Pick<StoredEffect, 'providerKey' | 'looks' | 'attempts' | 'keyGeneration' | 'evidence'> {
+  /** Id of the operation. */
+  readonly id: string
+  readonly place: readonly [time: number, id: string]
+  readonly state: StepState
+  /** How the operation has ended. Only needed while the call has no answer. */
+  readonly ended: 'succeeded' | 'rejected' | null
+  readonly formerKeys: readonly string[]
+  readonly result: string | null
+  readonly facts: string | null
+  readonly firstAtMs: number
+  readonly lastAtMs: number
+  readonly accountedRows: number | null
+  /** Additional calls that took effect, and that a person has taken off the list of ../effect/unaccounted-calls.ts. */
+  readonly accountedCalls: number
+}
+
+/** Names a call, and the number of rows that the statement has for it. */
+export interface AccountedRows {
+  /** Id of the operation. */
+  readonly id: string
+  readonly effect: string
+  readonly rows: number
+}

@@ -1,0 +1,62 @@
+/**
+ * Refused work: jobs that a provider's refusal has rejected while no caller waited, and refused calls that are sent again.
+ *
+ * A listed job keeps its payload, and a purge spares it. It leaves the list by a new run of its key, a cancel, or `close`.
+ *
+ * @module
+ */
+
+import type { Act, VersionedAct } from '../admin-act.ts'
+
+/**
+ * - `unread`: it can run again.
+ * - `read`: the same, but a caller could read the rejection, and may have acted on it.
+ * - `half-done`: a new run would repeat earlier steps.
+ */
+export type RefusedState = 'unread' | 'read' | 'half-done'
+
+export interface RefusedListing {
+  readonly state: RefusedState
+  readonly reason: string
+}
+
+export interface RefusedRow {
+  readonly id: string
+  /** The `after` of the next page. */
+  readonly position: string
+  readonly scope: string
+  readonly kind: string
+  readonly version: number
+  readonly state: RefusedState
+  /** Null if it is erased, or closed to this role. */
+  readonly reason: string | null
+  readonly sinceMs: number
+  readonly ageMs: number
+}
+
+export interface RefusedEntry extends RefusedRow {
+  /** Null like `reason`. */
+  readonly payload: string | null
+}
+
+/** `outdated`: its key has a newer run. */
+export type RerunAnswer = 'redriven' | 'outdated' | 'notFound' | 'busy'
+
+/** @internal */
+export interface RefusedWork<Lease, Intent> {
+  /** Oldest first. */
+  page(limit: number, after?: string): Promise<readonly RefusedRow[]>
+  /** @param withRuns - `id` is that of a key, and its newest listed run is meant. */
+  find(id: string, withRuns?: boolean): Promise<RefusedEntry | undefined>
+  /** Changes `unread` to `read`. */
+  markRead(id: string): Promise<void>
+  /**
+   * Takes the job off the list, and stores its payload as the newest run of its key. The outcome stays, and its retention
+   * begins again. A later cancel of the job reaches that run. Audited. `notFound` also if it is half done or erased.
+   */
+  rerun(id: string, runId: string, act: VersionedAct): Promise<RerunAnswer>
+  /** Audited. */
+  close(id: string, act: Act): Promise<'accounted' | 'notFound' | 'busy'>
+  /** Gives a refused call this intent, as one that is proven not applied. A call in another state stays as it is. */
+  reopen(lease: Lease, name: string, intent: Intent): Promise<'stored' | 'fenced' | 'unresolved'>
+}

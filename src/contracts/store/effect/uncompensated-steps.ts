@@ -1,0 +1,42 @@
+/**
+ * Left steps: the calls that a rejected operation leaves behind. (I17)
+ *
+ * An owner judges its steps (src/domain/job/owner/ending.ts), and stores the verdicts before the outcome. The store lists the left
+ * ones as unaccounted, in the commit of the outcome, and keeps the payload that names their order.
+ *
+ * @module
+ */
+
+import type { PartAct } from '../admin-act.ts'
+import type { LeftCause, UnaccountedEffect } from './unaccounted-calls.ts'
+
+/** `settled`: the step was compensated, or may stay. */
+export type Verdict = 'settled' | LeftCause
+
+/** By the name of the step. */
+export type Verdicts = ReadonlyMap<string, Verdict>
+
+/** An operation with left steps. Payload and facts may be encrypted. */
+export interface LeftOperation {
+  readonly id: string
+  readonly scope: string
+  readonly kind: string | null
+  readonly payload: string | null
+  /** A success leaves only signals. */
+  readonly hasSucceeded: boolean
+  /** All its calls that took effect, in their order. */
+  readonly calls: readonly { readonly name: string; readonly facts: string | null }[]
+}
+
+export type ListedReference = { readonly id: string } | { readonly providerKey: string }
+
+/** An optional part of a job store. Without it, an owner only warns of the steps that it leaves. @internal */
+export interface LeftSteps<Lease> {
+  judge(lease: Lease, verdicts: Verdicts): Promise<'stored' | 'fenced' | 'unresolved'>
+  /** Sets `mayChange` of the calls that the operation has stored. Audited. */
+  acceptChanged(id: string, act: PartAct): Promise<'accepted' | 'busy'>
+  /** As `unaccounted`, for one operation or key. */
+  listed(reference: ListedReference): Promise<readonly UnaccountedEffect[]>
+  /** Those of these operations that have a left step in the list, also after their retention. */
+  operations(ids: readonly string[]): Promise<readonly LeftOperation[]>
+}

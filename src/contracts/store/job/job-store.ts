@@ -1,0 +1,572 @@
+/**
+ * Store contract, job half: operations that are claimed by a committed lease and worked on in steps.
+ *
+ * A leased operation is in the table of records from its first claim on, as `processing`, so one constraint decides
+ * between every kind of attempt. The fence grows with each ownership; token and fence and a live lease are compared in
+ * the very statement that writes, and the answer `fenced` means that nothing was written. Leases, ages and due times
+ * are the database's; callers keep a local deadline from a monotonic clock that they started BEFORE calling. (I1, I5,
+ * I11, I12, I14, I15)
+ *
+ * A method may be called again if its answer was lost. The second call reports the state that it found.
+ *
+ * @module
+ */
+
+import type { StoredFingerprint } from '../../../fingerprint/stored.ts'
+import type { Act, ProofAct } from '../admin-act.ts'
+import type { RefusedWork } from '../effect/refused-work.ts'
+import type { Unaccounted } from '../effect/unaccounted-calls.ts'
+import type { LeftSteps } from '../effect/uncompensated-steps.ts'
+import type { NewRecord, OperationIdentity } from '../operation/operation-store.ts'
+import type { GuardedTransaction, StepVerdict } from '../transaction/guarded-transaction.ts'
+import type { LegacyStep } from '../transaction/legacy.ts'
+import type { Opens } from '../transaction/open.ts'
+import type { Cancels } from './cancel.ts'
+import type { HandsOver } from './hand-over.ts'
+import type { ClaimLimit, KindControls } from './limits.ts'
+import type { NewJob } from './new-job.ts'
+import type { Overdue } from './overdue.ts'
+import type { Parks } from './park.ts'
+import type { JobReplacing } from './replace.ts'
+import type { JobRuns, RunFacts } from './runs.ts'
+import { SIGNAL_VERSION, type Signal, type Signalled, type Wait } from './signal.ts'
+
+/** One ownership of an operation. */
+export interface Lease {
+  readonly id: string
+  /** Random 128-bit UUID of the attempt. */
+  readonly token: string
+  /** Greater than every fence given out before for this operation. */
+  readonly fence: bigint
+  /** The operation's scope. Scopes take turns while they wait for a connection. */
+  readonly scope?: string | undefined
+}
+
+export type { NewJob }
+
+/** An unfinished operation. */
+export interface JobRecord extends OperationIdentity {
+  readonly state: 'processing' | 'unknown' | 'parked'
+  readonly token: string
+  readonly fence: bigint
+  readonly fingerprint: StoredFingerprint
+  readonly kind: string | null
+  /** The version of the code that started it; negated if the operation is cancelled. */
+  readonly version: number
+  readonly payload: string | null
+  /** Milliseconds until another process may take the operation over; null if no process works on it. */
+  readonly leaseLeftMs: number | null
+  /** Milliseconds until a worker may start the job; null if no worker will. */
+  readonly dueInMs: number | null
+  /** Attempts that ended without a result, for example because their process crashed. */
+  readonly claims: number
+  /** Failed attempts. */
+  readonly failures: number
+  /** Why the operation waits or is parked: the code or name of an error. */
+  readonly reason: string | null
+  /** Milliseconds since the first attempt. */
+  readonly ageMs: number
+  /** An earlier job with the same key, which this one replaces. */
+  readonly behind?: string | null | undefined
+  /** @internal */
+  readonly run?: RunFacts | undefined
+  /** As in `NewJob`. A replacement without one leaves it. */
+  readonly trace?: string | undefined
+  /** @internal As the last release with a `count` has stored it. Void while `failures` is 0, as after a redrive. */
+  readonly excused?: Excused | undefined
+  /** @internal Set by `find`, also after the time-out is due. */
+  readonly wait?: Wait | undefined
+}
+
+/** @internal */
+export interface Excused {
+  /** Failed attempts that do not count towards `failuresMax`. */
+  readonly attempts: number
+  /** For so many milliseconds each attempt has ended with an unavailable provider; null if the last one has not. */
+  readonly waitedMs: number | null
+}
+
+/** A job that `claimDue` took. */
+export interface DueJob extends JobRecord {
+  readonly lease: Lease
+  /** How long the lease was taken for, milliseconds. */
+  readonly leaseMs: number
+}
+
+export interface DueJobs {
+  readonly claimed: readonly DueJob[]
+  readonly parked: readonly JobRecord[]
+  /** Milliseconds until the next one of these kinds is due; null = none is known. */
+  readonly nextDueInMs: number | null
+  readonly ahead?: readonly AheadJob[] | undefined
+  /** `sparesLast` has left a due job unclaimed. */
+  readonly hasSpared?: boolean | undefined
+  /** @internal A due job waits this long for its turn in a limited kind. */
+  readonly turnInMs?: number | undefined
+}
+
+/** A store may ignore each of these. */
+export interface DueOptions {
+  /** Skips jobs that one more crash would park after an earlier one: those with `claimsMax - 1` claims, if that is not 0. */
+  readonly sparesLast?: boolean | undefined
+  /**
+   * After `limit` jobs, which may be 0, claims up to so many of the next ones ahead (../rules/job-prefetch.ts). It stops at the first
+   * job that was claimed before, has a large payload, or whose kind lacks `mayAhead`.
+   */
+  readonly ahead?: number | undefined
+  /** @internal The caller keeps polling, so a job that is costly to find may be left to a later claim. */
+  readonly mayOverlook?: boolean | undefined
+}
+
+/** A job that is claimed ahead. `claims` includes this claim, although the store has not counted it. */
+export interface AheadJob extends DueJob {
+  /** Its due time before the claim, by the store's clock. */
+  readonly wasDueAtMs: number
+}
+
+export interface Settlement {
+  readonly job: AheadJob
+  readonly hasBegun: boolean
+}
+
+export interface TakeOver {
+  readonly id: string
+  readonly former: string
+  readonly token: string
+  readonly leaseMs: number
+  readonly claimsMax: number
+}
+
+/** A kind that a worker can run. */
+export interface ClaimableKind {
+  readonly kind: string
+  readonly version: number
+  readonly leaseMs: number
+  /** With this many unreported claims, a job is parked instead of claimed. */
+  readonly claimsMax: number
+  readonly mayAhead?: boolean | undefined
+  /** @internal Never together with `mayAhead`. */
+  readonly limit?: ClaimLimit | undefined
+  /** @internal Its due jobs count as so much older. */
+  readonly headStartMs?: number | undefined
+}
+
+/**
+ * - `claimed`: this attempt is the first; its fence is 1.
+ * - `exists`: there is a record or a job: look it up. An expired record has been removed: claim again.
+ * - `busy`: a transaction works under this key, or has an uncommitted record or job of it: ask again later.
+ * - `unresolved`: the answer was lost; the claim succeeded if the stored token is the caller's. (SC8)
+ */
+export type ClaimAnswer =
+  | { readonly kind: 'claimed'; readonly fence: bigint }
+  | { readonly kind: 'exists' | 'busy' | 'unresolved' }
+
+/**
+ * - `claimed`: the lease of a silent or gone owner is ours.
+ * - `busy`: another owner holds it or was faster, or it is finished: look it up.
+ * - `parked`: it has killed `claimsMax` owners and now waits for a person.
+ */
+export type TakeOverAnswer =
+  | { readonly kind: 'claimed'; readonly fence: bigint; readonly claims: number }
+  | { readonly kind: 'busy' | 'parked' | 'unresolved' }
+
+/** `locked`: still ours, but a step is committing on it right now; ask again soon. */
+export type RenewAnswer = 'renewed' | 'locked' | 'lost'
+
+/** `fenced`: another owner, no live lease, or no longer unfinished. Nothing was written. */
+export type FencedAnswer = 'stored' | 'fenced' | 'unresolved'
+
+export type StepType = 'transaction' | 'effect' | 'memo'
+
+/**
+ * State of a stored step. Transactions and memos are stored when they are done.
+ * - `intended`: an effect whose call may be on its way, or may have been lost with its owner.
+ * - `done`, `refused`: it has an answer, and that is final.
+ * - `unknown`: it may or may not have happened; waits for reconcile or a person.
+ */
+export type StepState = 'intended' | 'done' | 'refused' | 'unknown'
+
+/** The data that is stored about an effect before its call. */
+export interface EffectIntent {
+  /** keyed | reconciled | at-most-once | at-least-once */
+  readonly delivery: string
+  /**
+   * The frozen request, JSON text: exactly this is sent on every attempt. Stored until its owner writes the answer, and read as
+   * `null` from then on. A proof that comes from elsewhere leaves it until `purge` erases the operation's response.
+   */
+  readonly request: string
+  /** SHA-256 of the request's canonical form, hexadecimal. */
+  readonly requestHash: string
+  /** The key that the provider gets. */
+  readonly providerKey: string
+  /** Text without data of users, for `once.admin.evidence`. Kept until the owner writes the answer. A store may ignore it. */
+  readonly evidence?: string | undefined
+  /** JSON text that stays until the operation is erased. Only a store with `calls` needs to keep it. */
+  readonly facts?: string | undefined
+  /** @internal Comes with encrypted facts (../rules/call-hashes.ts). */
+  readonly referenceHash?: number | null | undefined
+  /** The option of the effect; a stored call also has it after its compensation. A store may ignore it. */
+  readonly mayStay?: true | undefined
+}
+
+export interface NewStep {
+  readonly name: string
+  /** Place in the order in which the handler started its steps, from 0. */
+  readonly position: number
+  readonly type: StepType
+  readonly state: StepState
+  /** JSON text; null when there is none (yet). */
+  readonly result: string | null
+  readonly resultVersion: number
+  /** @internal Comes with the encrypted result of a call (../rules/call-hashes.ts). */
+  readonly idHash?: number | null | undefined
+  readonly effect?: EffectIntent | undefined
+  /** Of a transaction, as in `NewRecord`. */
+  readonly links?: string | undefined
+  /** @internal While this kind is paused, `writeStep` stores nothing and answers `exists`, so that the owner reads the step. */
+  readonly unlessPaused?: string | undefined
+}
+
+export interface StepRecord extends NewStep {
+  /** Fence of the owner that wrote it last. */
+  readonly fence: bigint
+  readonly effect?: StoredEffect | undefined
+}
+
+export interface StoredEffect extends EffectIntent {
+  /** Attempts that were started. */
+  readonly attempts: number
+  /** How often a new provider key was recorded after a proven "nothing happened". 0 at first. */
+  readonly keyGeneration: number
+  /** Times in a row that reconcile has said "not applied" after the last attempt had settled. */
+  readonly looks: number
+  /** Milliseconds, by the database clock, since the start of the first attempt with this provider key. */
+  readonly firstAttemptAgeMs: number
+  /** Milliseconds since the start of the last attempt. */
+  readonly lastAttemptAgeMs: number
+  /** Milliseconds since it became unknown; null when it is not. */
+  readonly unknownAgeMs: number | null
+  /** @internal Set by `LeftSteps.acceptChanged`. */
+  readonly mayChange?: true | undefined
+}
+
+/**
+ * A change of an effect that is `intended` or `unknown`; one that has its answer (a webhook was faster) is `decided`,
+ * and read again.
+ */
+export type EffectChange =
+  /**
+   * Counts attempt number `attempt` before its call, and resets `looks`. A repeated write counts once. Returns
+   * `expired` if the key is older than `keyAgeMaxMs`. An effect that becomes unknown again keeps the age of its doubt,
+   * unless the last look said "not applied".
+   */
+  | { readonly to: 'attempt'; readonly attempt: number; readonly keyAgeMaxMs: number | null }
+  /** A proven "nothing happened" allows a new key. The next attempt is the first with it. The former one still names the effect. */
+  | { readonly to: 'newKey'; readonly providerKey: string }
+  | { readonly to: 'looked'; readonly looks: number; readonly evidence?: string | undefined }
+  /** `attempt` is the attempt whose call returned the result. It is absent if `reconcile` found the result. */
+  | {
+      readonly to: 'done' | 'refused'
+      readonly result: string | null
+      readonly resultVersion: number
+      readonly attempt?: number | undefined
+      /** @internal Comes with the encrypted result of a call (../rules/call-hashes.ts). */
+      readonly idHash?: number | null | undefined
+      /** @internal Also replaces a result that came as a proof for this key. A store that ignores it answers `decided`. */
+      readonly overProofOf?: string | undefined
+    }
+  | { readonly to: 'unknown'; readonly evidence?: string | undefined }
+
+export type EffectAnswer = FencedAnswer | 'decided' | 'expired'
+
+/** Why and how an owner gives an operation back before it is finished. */
+export interface Release {
+  readonly state: 'processing' | 'unknown' | 'parked'
+  /** Milliseconds until a worker may take it; null = none will. Ignored for closures. */
+  readonly dueInMs: number | null
+  /** @internal The handler has called `op.onRejected`. A later release without this does not take it back. */
+  readonly compensates?: boolean | undefined
+  /** @internal The `endName` of the job's wait. Resets `claims`. The job is due at once if a signal came during this lease. */
+  readonly waitsFor?: string | undefined
+  /** Counts a failed attempt. */
+  readonly failed: boolean
+  /** @internal Replaces the stored counts. A store that ignores it counts every failed attempt. */
+  readonly count?: { readonly failures: number; readonly excused: Excused } | undefined
+  /** @internal For the history, in place of `reason` (../rules/failure-text.ts). It must not be shortened. */
+  readonly detail?: string | undefined
+  /** Code or name, at most 500 characters; for people. */
+  readonly reason: string
+}
+
+/** The transaction of a step. Its commit compares the fence again, and blocks a takeover until it is done. */
+export type StepTransaction<Tx> = GuardedTransaction<Tx, StepVerdict, NewStep>
+export type OpenStep<Tx> = LegacyStep<Tx, NewStep>
+
+export interface StepOpenOptions {
+  /** Milliseconds after which the store ends a transaction whose owner is silent. */
+  readonly idleTimeoutMs: number
+  /** @internal A caller waits for the operation, and no worker runs it. */
+  readonly hasCaller?: boolean
+}
+
+/** Names the effect to resolve. */
+export type EffectReference =
+  | { readonly id: string; readonly name: string }
+  /** Any key that the provider was ever given for it; webhooks carry it. `of` chooses among effects that share the key. */
+  | { readonly providerKey: string; readonly of?: { readonly id: string; readonly name: string } }
+
+/** An effect that a reference names. */
+export interface FoundEffect {
+  /** Another effect has the provider key by which this one was found. */
+  readonly isShared?: boolean
+  /** @internal Its call was attempted more than once. */
+  readonly isRepeated?: boolean
+  readonly id: string
+  readonly name: string
+  readonly requestHash: string
+}
+
+/** One call of an effect, as described by the owner that made it. */
+export interface EffectCall {
+  readonly id: string
+  readonly name: string
+  readonly requestHash: string
+  readonly providerKey: string
+  /** Which attempt of the effect it was; the first is 1. */
+  readonly attempt: number
+  /** Milliseconds since its start, rounded down. */
+  readonly ageMs: number
+  /** The lease under which it was made, and how long the operation's outcome is kept. */
+  readonly owner?: (Pick<Lease, 'token' | 'fence'> & { readonly retentionMs: number }) | undefined
+}
+
+/**
+ * An owner's knowledge of a call without a result.
+ * - `turnedAway`: neither this attempt nor an earlier one did anything, as after a 429.
+ * - `refused`: the provider has refused the effect, which contradicts a proof of success.
+ * - `doubted`: it may have taken effect otherwise than the stored step says.
+ *
+ * @internal
+ */
+export type CallFinding = 'turnedAway' | 'refused' | 'doubted'
+
+export type EffectProof =
+  | {
+      readonly state: 'done' | 'refused'
+      readonly result: string | null
+      readonly resultVersion: number
+      /** @internal Comes with the encrypted result of a call (../rules/call-hashes.ts). */
+      readonly idHash?: number | null | undefined
+      /** @internal What the sender found when it compared this result's id with the stored one. */
+      readonly storedId?: 'other' | 'unreadable'
+    }
+  /**
+   * Proven that nothing happened: the effect may be attempted again, with the same key. It becomes `intended`, with
+   * `looks` = LOOKS_PROVEN.
+   */
+  | { readonly state: 'notApplied' }
+
+/** `looks` of an effect that is proven not to have been applied. It exceeds every value of the option `looks`. */
+export const LOOKS_PROVEN = 32_767
+
+/**
+ * `looks` of an effect that the provider reported as applied, without a result. A later "not applied" then proves
+ * nothing.
+ */
+export const LOOKS_REFUTED = -32_768
+
+/** `resultVersion` of an effect that is done without a result that could be kept: a proof may still bring one. */
+export const NO_RESULT = 0
+
+/** Added to the version of an encrypted result or outcome: 1001 is version 1, encrypted. */
+export const ENCRYPTED = 1_000
+
+/**
+ * `resultVersion` of the memo that holds the failure of a step. It exceeds ENCRYPTED on purpose: release 0.2.0 then gives the
+ * operation back before its handler starts. That release would pass any other error to the handler's `catch`.
+ */
+export const FAILURE_VERSION = 2_001
+
+/** `resultVersion` of the memo that holds the rejection of a compensating operation. It exceeds ENCRYPTED for the same reason. */
+export const REJECTION_VERSION = 2_002
+
+/** The name of that memo. Handlers cannot use it. */
+export const REJECTION_STEP = '#rejected'
+
+/** Its position. The steps of the handler come before it, and those of the compensation after it. */
+export const REJECTION_POSITION = 1_000
+
+/**
+ * - `resolved`: the result was stored. The operation continues, unless it is parked.
+ * - `decided`: there already was a result, and it stays.
+ * - `unaccounted`: the call took effect, but the operation has another result. Nothing was changed; see `unaccounted`.
+ * - `notFound`: there is no such effect or operation.
+ * - `busy`: a process is working on it; nothing was changed.
+ * - `openCall`: the operation has a call without a result; nothing was changed. Name it, or set `wholeOperation`.
+ * - `ambiguous`: several effects have this provider key; nothing was changed. Name the operation and the effect.
+ */
+export type ResolveAnswer = 'resolved' | 'decided' | 'unaccounted' | 'notFound' | 'busy' | 'openCall' | 'ambiguous'
+
+/** A call to another service that may or may not have taken effect. Without its request, which may contain personal data. */
+export interface UnknownEffect {
+  readonly name: string
+  /** Milliseconds since its result became unknown, or since its last attempt began. */
+  readonly ageMs: number
+  /** The key that the provider got. Use it to look the call up there. */
+  readonly providerKey: string
+}
+
+/** An unfinished operation in a list. Without its payload and results. */
+export interface JobSummary extends Omit<JobRecord, 'payload' | 'fingerprint' | 'token' | 'trace'> {
+  /** Null if it is encrypted, or if an earlier release stored this request or operation of `once.run`. */
+  readonly key: string | null
+  /** Set by `once.admin.unfinished`, whose `version` is never negated. */
+  readonly cancelled?: true
+  /** The file and line of the last error. Set by `once.admin.unfinished`. */
+  readonly place?: string | undefined
+  /** Calls without a known result, including those that a crashed process left open. */
+  readonly unknownEffects: readonly UnknownEffect[]
+}
+
+/** An entry in the history of an operation. Oldest first. */
+export interface JobEvent {
+  readonly atMs: number
+  readonly fence: bigint
+  readonly event:
+    | 'takenOver'
+    | 'released'
+    | 'failed'
+    | 'unknown'
+    | 'parked'
+    | 'replaced'
+    | 'cancelled'
+    | 'resolved'
+    | 'redriven'
+    | 'undone'
+    | 'unaccounted'
+  readonly detail: string | null
+  /** The file and line of the attempt's error. Set by `once.admin`. */
+  readonly place?: string | undefined
+}
+
+export interface JobStore<Tx>
+  extends Opens<Lease, StepOpenOptions, StepTransaction<Tx>>,
+    Cancels<Tx>,
+    HandsOver,
+    JobReplacing<Tx>,
+    Parks<Tx>,
+    Unaccounted,
+    Overdue {
+  /** @internal So many steps wait for a connection that a further request of this scope should not begin. */
+  isOverloaded?(scope: string): boolean
+  /**
+   * Claims a new operation: inserts it as `processing` under the unique constraint. Concurrent claims share a
+   * statement; each has its own answer and its own error.
+   */
+  claim(job: NewJob, leaseMs: number): Promise<ClaimAnswer>
+  /** Stores a job without claiming it; due in `delayMs`. Grouped like `claim`. */
+  enqueue(job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy' | 'unresolved'>
+  /**
+   * The same in the caller's own transaction. `busy`: another transaction has an uncommitted claim on it, so it is not
+   * known yet whether it exists (B27).
+   */
+  enqueueIn(tx: Tx, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'>
+  /** @internal */
+  readonly runs?: JobRuns<Tx, Lease> | undefined
+  /** @internal */
+  readonly controls?: KindControls | undefined
+  /** The unfinished operation; undefined when there is none, or it is finished. */
+  find(id: string): Promise<JobRecord | undefined>
+  /**
+   * Takes an operation whose lease is over or given back, if it is still as it was read: `former` is the token that
+   * `find` returned. Every takeover, replacement and reuse of the key changes the token. Of any number of callers
+   * exactly one is `claimed`. (SC3)
+   */
+  takeOver(job: TakeOver): Promise<TakeOverAnswer>
+  /**
+   * Claims up to `limit` due operations of these kinds and versions, oldest due first, without waiting for locks.
+   * Exactly the rows that are returned were claimed (B30). Those that have killed too many owners come back as parked.
+   */
+  claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs>
+  /**
+   * The `nextDueInMs` of a claim that takes no job. Without it, each idle worker polls by itself.
+   *
+   * @internal
+   */
+  nextDueInMs?(kinds: readonly ClaimableKind[]): Promise<number | null>
+  /**
+   * Counts the claim of each job that has begun. The others become what they were before it: no owner has used their
+   * fence. Leaves a job as it is if it has moved on. Never waits for a lock. Optional: without it, nothing is claimed ahead.
+   */
+  settleAhead?(settlements: readonly Settlement[]): Promise<readonly ('settled' | 'locked')[]>
+  /**
+   * Renews leases, on a connection of its own that no other work can take. One statement per thousand leases; never
+   * waits for a lock.
+   */
+  renew(leases: readonly { readonly lease: Lease; readonly leaseMs: number }[]): Promise<readonly RenewAnswer[]>
+  /**
+   * The steps of an operation in the order of their positions.
+   *
+   * @param options.mayBeStale - They are only shown, so a read-only connection may answer.
+   */
+  steps(id: string, options?: { readonly mayBeStale?: boolean | undefined }): Promise<readonly StepRecord[]>
+  /** `openGuarded` in the words of release 0.1.0 (../transaction/legacy.ts). */
+  openStep(lease: Lease, options: StepOpenOptions): Promise<OpenStep<Tx>>
+  /**
+   * Stores a step that needs no transaction of the user: an intent (its first attempt is counted), a memo, an effect that is recorded afterwards. Grouped.
+   * `exists`: a step of this name is there.
+   */
+  writeStep(lease: Lease, step: NewStep): Promise<FencedAnswer | 'exists'>
+  changeEffect(lease: Lease, name: string, change: EffectChange): Promise<EffectAnswer>
+  /** Writes the outcome and ends the lease. Grouped. `fenced` when the record is not this owner's to finish. */
+  complete(lease: Lease, record: NewRecord): Promise<FencedAnswer>
+  /**
+   * Gives the operation back; the claim is counted as reported. Given back as `unknown` after one of its effects was
+   * resolved during this ownership, it becomes `processing` and due at once: the proof may be the one it would wait for.
+   */
+  release(lease: Lease, release: Release): Promise<FencedAnswer>
+  /**
+   * The effect that `resolveEffect` would change. Optional: without it, proofs for an encrypted operation are stored
+   * unencrypted.
+   */
+  effect?(reference: EffectReference): Promise<FoundEffect | undefined>
+  /**
+   * Applies a proof to an effect by the table in ../rules/effect-resolution.ts, even while an owner works. Audited. Also
+   * returns `busy` if the row stays locked for too long; the act then never takes effect.
+   */
+  resolveEffect(effect: EffectReference, proof: EffectProof, act: ProofAct): Promise<ResolveAnswer>
+  /**
+   * Like `resolveEffect`, for the answer to a call whose owner may have lost its lease. Unless the delivery is `keyed`,
+   * two attempts can both take effect, so the table also compares their numbers. Returns `notFound` if the key now
+   * names another request, or an operation that was first claimed after the call.
+   */
+  resolveCall(call: EffectCall, result: Pick<StepRecord, 'result' | 'resultVersion'>, act: Act): Promise<ResolveAnswer>
+  /** @internal Like `resolveCall`, for a call without a result. */
+  reportCall?(call: EffectCall, finding: CallFinding, act: ProofAct): Promise<ResolveAnswer>
+  /**
+   * Attaches an outcome to an unfinished operation without an owner. `record.token` is new. Audited. `busy` while an
+   * owner works. A store with `cancel` answers `decided` to a success if the operation is cancelled or has a `REJECTION_STEP`.
+   */
+  resolveOperation(record: NewRecord, act: Act): Promise<ResolveAnswer>
+  /** Makes an unfinished operation without an owner due now, with a fresh budget of claims and failures (SC54). Audited. */
+  redrive(id: string, act: Act): Promise<'redriven' | 'notFound' | 'busy'>
+  /**
+   * Unfinished operations in these states, oldest first, after the one with id `after`. At most `limit`. `unknown`
+   * includes closures in the state `processing` that have no owner and are, or may be, half done: no worker continues
+   * them, and their caller may never come back. (I11)
+   */
+  list(filter: {
+    readonly states: readonly JobRecord['state'][]
+    readonly limit: number
+    readonly after?: string | undefined
+  }): Promise<readonly JobSummary[]>
+  history(id: string): Promise<readonly JobEvent[]>
+  /** @internal By id, the summary in the newest of the `ATTEMPT_ENDS` of each history (../rules/failure-text.ts). */
+  lastEnds?(ids: readonly string[]): Promise<ReadonlyMap<string, string>>
+  /** @internal Stores a signal, and makes a job that waits for it due. Its history gets the event `resolved`. */
+  signal?(signal: Signal, tx?: Tx): Promise<Signalled>
+  /** @internal */
+  readonly left?: LeftSteps<Lease> | undefined
+  /** @internal */
+  readonly refused?: RefusedWork<Lease, EffectIntent> | undefined
+}

@@ -1,0 +1,42 @@
+/**
+ * Store contract: how jobs obey the control of their kind (../pauses-and-limits.ts).
+ *
+ * Each claim brings its limits along, and the control holds only their use. So a limit ends with the code that has set it.
+ * A place is taken while its job has a live lease: the end of a job writes nothing more, and a dead worker leaks none.
+ *
+ * @module
+ */
+
+/** One object for all versions of a kind and its finishing jobs. */
+export interface ClaimLimit {
+  /** The name in `once.define`. */
+  readonly name: string
+  /** The time between two claims; 0 without a rate. */
+  readonly everyMs: number
+  readonly concurrency: number | undefined
+  /** The versions that the worker knows. Only their backlog is explained by the limit. */
+  readonly versions: readonly number[]
+}
+
+/**
+ * A store that has this keeps `limit` and `headStartMs` in `claimDue`, and leaves out a paused kind with its finishing jobs.
+ * For a job of a paused kind, `claim` and `takeOver` answer `busy`.
+ *
+ * @internal
+ */
+export interface KindControls {
+  /** @param claimedMs - Monotonic instant of the job's claim. With it, the answer `false` may be a second old. */
+  isPaused(name: string, claimedMs?: number): Promise<boolean>
+  /** Claims with a limit take no job of the kind for this time. It never shortens an earlier hold. */
+  holdBack(name: string, forMs: number): Promise<void>
+  /** The kinds whose next turn is ahead, or has waited less than `TURN_TAKEN_MS`. Their due jobs lack no worker. */
+  limited(): Promise<readonly Pick<ClaimLimit, 'name' | 'versions'>[]>
+}
+
+export const TURN_TAKEN_MS = 3_000
+
+/**
+ * Begins the stored kind of a request that a job finishes. No defined kind has a colon, so workers of earlier releases never
+ * take such an operation as an ordinary job.
+ */
+export const FINISHING = 'finish:'

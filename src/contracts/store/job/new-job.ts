@@ -1,0 +1,27 @@
+/**
+ * A leased operation as it is first stored: by a claim, by `enqueue`, or in the place of an older job.
+ *
+ * @module
+ */
+
+import type { StoredFingerprint } from '../../../fingerprint/stored.ts'
+import type { OperationIdentity } from '../operation/operation-store.ts'
+
+export interface NewJob extends OperationIdentity {
+  readonly token: string
+  readonly fingerprint: StoredFingerprint
+  /** Name of the defined kind; null for a bare closure, which only a caller can resume. */
+  readonly kind: string | null
+  /** Version of the code that starts it. */
+  readonly version: number
+  /** JSON text that the kind's handler gets; null for a closure. */
+  readonly payload: string | null
+  /** The trace context of its start, at most 600 ASCII characters. A store may ignore it. */
+  readonly trace?: string | undefined
+  /** Text that names the operation or message in whose transaction it is started. A store may ignore it. */
+  readonly startedBy?: string | undefined
+  /** @internal For `EvidenceStore.runs`. */
+  readonly retentionMs?: number | undefined
+  /** @internal From `OperationStore.markedIn`. */
+  readonly mark?: unknown
+}

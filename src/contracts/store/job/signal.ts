@@ -1,0 +1,55 @@
+/**
+ * Signals and waits. A wait is two memos: `NAME` has its deadline, and `NAME#signal` its signal or its time-out. A step is stored
+ * only once, so exactly one of the two wins. The job's lock orders a signal and a cancel.
+ *
+ * A signal is stored with the verdict `signal`. So every ending lists it (../effect/uncompensated-steps.ts), unless an owner has settled it.
+ *
+ * @module
+ */
+
+import type { VersionedAct } from '../admin-act.ts'
+
+/** `resultVersion` of a deadline and of a time-out. It exceeds ENCRYPTED on purpose: release 0.3.0 then gives the job back. */
+export const WAIT_VERSION = 2_003
+/** `resultVersion` of a signal, which still distinguishes it from a time-out after an erasure. */
+export const SIGNAL_VERSION = 2_004
+/** The end of a wait is no part of the handler's path, because a signal may come first. */
+export const END_POSITION = -1
+/** For one job. */
+export const SIGNALS_MAX = 1_000
+
+/** The `op.waitFor` (`signal`) or `op.sleep` (`time`) that a job is in. It lasts until the job is due. */
+export interface Wait {
+  readonly name: string
+  readonly for: 'signal' | 'time'
+}
+
+export interface StoredEnd {
+  /** Null after an erasure. */
+  readonly result: string | null
+  readonly resultVersion: number
+}
+
+export interface Signal extends StoredEnd {
+  readonly id: string
+  readonly kind: string
+  readonly name: string
+  /** Only answers, and takes no lock. */
+  readonly dryRun?: boolean | undefined
+  /** Set if an operator sends it, which is audited. */
+  readonly act?: VersionedAct | undefined
+  /** As in `NewJob`. */
+  readonly mark?: unknown
+}
+
+/** Only `delivered` and `early` have stored the signal. `run`: send it to this newer run of the key. */
+export type Signalled =
+  | 'delivered'
+  | 'early'
+  | 'ended'
+  | 'succeeded'
+  | 'notFound'
+  | 'full'
+  | 'busy'
+  | StoredEnd
+  | { readonly run: string }

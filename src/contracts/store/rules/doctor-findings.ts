@@ -1,0 +1,25 @@
+/**
+ * Turns the error of a check into a finding of `doctor` (../admin/doctor-checks.ts).
+ *
+ * @module
+ */
+
+import { isOnceError } from '../../../shared/errors.ts'
+import type { Finding } from '../admin/doctor-checks.ts'
+
+/** The error with which `checking` fails, as a finding. */
+export async function refusalOf(code: string, consequence: string, checking: Promise<unknown>): Promise<Finding[]> {
+  try {
+    await checking
+    return []
+  } catch (error) {
+    return [findingOf(code, consequence, error)]
+  }
+}
+
+export function findingOf(code: string, consequence: string, error: unknown): Finding {
+  const message = error instanceof Error ? error.message : String(error)
+  const cure = isOnceError(error) ? error.hint : 'Correct this, and run doctor again.'
+  const fact = isOnceError(error) ? message.replace(` ${cure} [${error.code}]`, '') : message
+  return { code, level: 'error', fact, consequence, cure }
+}

@@ -1,0 +1,247 @@
+/**
+ * Resolution: how a store treats a proof about an effect. The proof comes from a webhook, an operator or a late answer.
+ *
+ * No proof replaces an effect's answer. A call that was applied but cannot become that answer is listed as unaccounted,
+ * because it may have moved money (I11). Both stores decide by this table; docs/reference/effects.md shows it.
+ *
+ * @module
+ */
+
+import type { ProofAct } from '../admin-act.ts'
+import {
+  type CallFinding,
+  type EffectCall,
+  type EffectProof,
+  ENCRYPTED,
+  LOOKS_PROVEN,
+  LOOKS_REFUTED,
+  NO_RESULT,
+  type StepState,
+} from '../job/job-store.ts'
+import { areOfOtherTexts, idHashOf, NO_TEXT } from './call-hashes.ts'
+import { isEncryptedResult } from './result-version.ts'
+
+/** A stored effect and its operation, read at one moment. */
+export interface EffectFacts {
+  /** An unfinished operation is `held` while it has a live lease, and `free` otherwise. */
+  readonly operation: 'held' | 'free' | 'succeeded' | 'rejected'
+  readonly operationAgeMs: number
+  readonly operationToken: string
+  readonly operationFence: bigint
+  readonly state: StepState
+  readonly resultVersion: number
+  readonly delivery: string
+  readonly requestHash: string
+  readonly providerKey: string
+  readonly formerKeys: readonly string[]
+  /** No call was made with the present key yet. */
+  readonly unused: boolean
+  readonly looks: number
+  readonly attempts: number
+  /** The attempt whose call returned the stored result; null if the result came another way. */
+  readonly answeredAttempt: number | null
+  readonly idHash?: number | null | undefined
+  readonly evidence?: string | undefined
+}
+
+/** The call that a proof is about. Only the process that made the call knows its `attempt`. */
+export interface ProvenCall {
+  readonly providerKey: string
+  readonly attempt?: number | undefined
+  /** @internal Decides instead of the table. */
+  readonly finding?: CallFinding | undefined
+}
+
+interface Conditions {
+  readonly proof: EffectProof['state']
+  readonly key: 'present' | 'former'
+  readonly effect: 'open' | 'done' | 'doneWithoutResult' | 'doneByOtherCall' | 'perhapsByOtherCall' | 'refused'
+  readonly operation: EffectFacts['operation']
+}
+
+/**
+ * - `store`: the proof is written to the effect, and the operation can continue.
+ * - `listApplied`, `listPossible`: the call is listed as unaccounted.
+ * - `unlist`: the call is taken off that list, if it is there as possibly applied.
+ * - `decided`, `busy`: nothing changes.
+ */
+type Verdict = 'store' | 'listApplied' | 'listPossible' | 'unlist' | 'decided' | 'busy'
+
+type Rule = { readonly [Name in keyof Conditions]?: readonly Conditions[Name][] } & { readonly verdict: Verdict }
+
+/** The first matching rule decides. If none matches, the proof is stored. */
+export const RESOLUTION_RULES: readonly Rule[] = [
+  { proof: ['done'], effect: ['refused', 'doneByOtherCall'], verdict: 'listApplied' },
+  { proof: ['done'], effect: ['perhapsByOtherCall'], verdict: 'listPossible' },
+  { proof: ['done'], key: ['former'], effect: ['done', 'doneWithoutResult'], verdict: 'listApplied' },
+  { proof: ['done'], key: ['former'], operation: ['succeeded'], verdict: 'listApplied' },
+  { proof: ['done'], effect: ['open'], operation: ['rejected'], verdict: 'listApplied' },
+  { proof: ['refused', 'notApplied'], key: ['former'], verdict: 'unlist' },
+  { operation: ['succeeded', 'rejected'], verdict: 'decided' },
+  { proof: ['done'], effect: ['doneWithoutResult'], verdict: 'store' },
+  { effect: ['done', 'doneWithoutResult', 'refused'], verdict: 'decided' },
+  // The owner's call may still be on its way, so it cannot be proven never to happen.
+  { proof: ['notApplied'], operation: ['held'], verdict: 'busy' },
+]
+
+export interface Resolution {
+  readonly verdict: Verdict
+  /** The call to list as unaccounted. With `store` it is a later call that may have been applied as well. */
+  readonly listed?: { readonly providerKey: string; readonly applied: boolean }
+  /** The hash of the id in the proof that lists the call. The step keeps it, so that a repeated webhook differs from a further charge. */
+  readonly extraHash?: number | undefined
+}
+
+export function resolutionOf(facts: EffectFacts, proof: EffectProof, call: ProvenCall): Resolution {
+  if (call.finding !== undefined) return resolutionOfFinding(facts, call)
+  const key = call.providerKey === facts.providerKey ? 'present' : 'former'
+  // Calls with one key are one effect if the provider drops repeats. Otherwise each attempt counts by itself.
+  const attempt = key === 'present' && facts.delivery !== 'keyed' ? call.attempt : undefined
+  const knowsBothAttempts = attempt !== undefined && facts.answeredAttempt !== null
+  const byIds = key === 'present' && !knowsBothAttempts ? conditionByIds(facts, proof, call) : undefined
+  const effect = byIds ?? effectCondition(facts, attempt)
+  const verdict = verdictOf({ proof: proof.state, key, effect, operation: facts.operation })
+  if (verdict === 'listApplied' || verdict === 'listPossible') {
+    const listed = { providerKey: call.providerKey, applied: verdict === 'listApplied' }
+    return { verdict, listed, extraHash: extraHashOf(facts, proof.state === 'done' ? idHashOf(proof) : null) }
+  }
+  const hasLaterCall = key === 'former' ? !facts.unused : attempt !== undefined && facts.attempts > attempt
+  if (verdict === 'store' && hasLaterCall && isInDoubt(facts.state, facts.looks)) {
+    return { verdict, listed: { providerKey: facts.providerKey, applied: false } }
+  }
+  return { verdict }
+}
+
+function extraHashOf(facts: EffectFacts, hash: number | null = null): number | undefined {
+  return hash === null || hash === NO_TEXT || ignoresIds(facts) ? undefined : hash
+}
+
+/** One attempt cannot take effect twice, and an `at-least-once` call may. */
+function ignoresIds({ delivery, attempts }: EffectFacts): boolean {
+  return delivery === 'at-least-once' || attempts < 2
+}
+
+/**
+ * The entry that a proof puts on the list; undefined if the proof says nothing new. A closed entry begins anew, because the person has
+ * dealt with what it said. PostgreSQL has the same rule in effect_list.
+ */
+export function entryAfter<At>(
+  known: { readonly applied: boolean; readonly foundAt: At; readonly isOpen: boolean } | undefined,
+  { applied, hasNewId }: { readonly applied: boolean; readonly hasNewId: boolean },
+  now: At,
+): { readonly applied: boolean; readonly foundAt: At } | undefined {
+  const isNews = known === undefined || hasNewId || (applied && !known.applied)
+  if (!isNews) return undefined
+  return known?.isOpen ? { applied: applied || known.applied, foundAt: known.foundAt } : { applied, foundAt: now }
+}
+
+function resolutionOfFinding(facts: EffectFacts, { finding, providerKey, attempt }: ProvenCall): Resolution {
+  const isProven = facts.state === 'done' && facts.answeredAttempt === null
+  // The owner replaces that proof with its own answer, so the proof's charge becomes an extra one.
+  const extraHash = isProven ? extraHashOf(facts, facts.idHash) : undefined
+  if (finding === 'doubted') return { verdict: 'listPossible', listed: { providerKey, applied: false }, extraHash }
+  // The finding says nothing about a later attempt.
+  if (providerKey !== facts.providerKey || attempt !== facts.attempts) return { verdict: 'decided' }
+  if (finding === 'refused') {
+    return isProven
+      ? { verdict: 'listApplied', listed: { providerKey, applied: true }, extraHash }
+      : { verdict: 'decided' }
+  }
+  const isUnfinished = facts.operation === 'held' || facts.operation === 'free'
+  const isOpen = isInDoubt(facts.state, facts.looks) && facts.looks !== LOOKS_REFUTED
+  return { verdict: isUnfinished && isOpen ? 'store' : 'decided' }
+}
+
+/** The members of the effect that the verdict `store` writes. Its key becomes the one that the answer belongs to. */
+export function withProof(
+  facts: EffectFacts,
+  proof: EffectProof,
+  { providerKey, attempt }: ProvenCall,
+  act: ProofAct,
+): Pick<EffectFacts, 'state' | 'resultVersion' | 'looks' | 'providerKey' | 'answeredAttempt' | 'evidence'> & {
+  readonly result: string | null
+  readonly idHash: number | null
+} {
+  const { evidence, note } = act
+  const idHash = proof.state === 'notApplied' ? null : idHashOf(proof)
+  const call = { providerKey, idHash, answeredAttempt: attempt ?? facts.answeredAttempt }
+  // The mark goes with a person's unchecked result, or every owner would wait for a key to read nothing.
+  const resultVersion = facts.resultVersion - (isEncryptedResult(facts.resultVersion) ? ENCRYPTED : 0)
+  const proven =
+    proof.state === 'notApplied'
+      ? { ...call, state: 'intended' as const, result: null, resultVersion, looks: LOOKS_PROVEN }
+      : { ...call, state: proof.state, result: proof.result, resultVersion: proof.resultVersion, looks: facts.looks }
+  if (evidence === undefined) return note === undefined ? proven : { ...proven, evidence: note }
+  return { ...proven, state: facts.state, looks: facts.looks === LOOKS_PROVEN ? 0 : facts.looks, evidence }
+}
+
+/**
+ * Undo must never bring back a "not applied" that a proof has refuted: the call would be made again. Nor may a person who takes back
+ * an unchecked proof hit the webhook that has replaced it.
+ */
+export function isUndoable({ looks, evidence }: EffectFacts, { delayMs }: ProofAct): boolean {
+  return looks < LOOKS_PROVEN && (delayMs !== undefined || evidence?.includes('"proof":') !== true)
+}
+
+/** Whether a late answer belongs to this effect. */
+export function isCallOf(facts: EffectFacts, call: EffectCall): boolean {
+  const hasKey = facts.providerKey === call.providerKey || facts.formerKeys.includes(call.providerKey)
+  // An erased effect has no hash, and its extra call must still be listed.
+  return hasKey && ['', call.requestHash].includes(facts.requestHash) && isSameLife(facts, call)
+}
+
+/**
+ * An operation that is younger than the call reuses an expired key. After a fail-over to a server whose clock is behind, it
+ * only looks younger: then it still has the caller's token, or it was taken over and cannot have expired yet.
+ */
+function isSameLife(facts: EffectFacts, { ageMs, owner }: EffectCall): boolean {
+  if (facts.operationAgeMs >= ageMs) return true
+  if (owner === undefined) return false
+  return facts.operationToken === owner.token || (facts.operationFence > owner.fence && ageMs < owner.retentionMs)
+}
+
+/** Whether the last call of an effect may have been applied although no answer is stored. */
+export function isInDoubt(state: StepState, looks = 0): boolean {
+  return state === 'unknown' || (state === 'intended' && looks < LOOKS_PROVEN)
+}
+
+function verdictOf({ proof, key, effect, operation }: Conditions): Verdict {
+  const allows = (values: readonly string[] | undefined, value: string) => values?.includes(value) ?? true
+  const matches = (rule: Rule) =>
+    allows(rule.proof, proof) &&
+    allows(rule.key, key) &&
+    allows(rule.effect, effect) &&
+    allows(rule.operation, operation)
+  return RESOLUTION_RULES.find(matches)?.verdict ?? 'store'
+}
+
+/**
+ * Two attempts with one key can both take effect: after a wrong "not applied", or if the provider has forgotten the key. Only the
+ * ids in their results tell them apart. Another id makes the call certain, which lists it again if a person has closed it as only
+ * possible. If the stored id is erased or cannot be decrypted, a person has to look.
+ */
+function conditionByIds(facts: EffectFacts, proof: EffectProof, call: ProvenCall): Conditions['effect'] | undefined {
+  const { state, requestHash, idHash = null } = facts
+  if (state !== 'done' || proof.state !== 'done' || ignoresIds(facts)) return undefined
+  if (proof.storedId === 'other' || areOfOtherTexts(idHash, idHashOf(proof))) return 'doneByOtherCall'
+  const isUnreadable =
+    call.attempt === undefined ? proof.storedId === 'unreadable' : mayDifferFromProof(facts, idHashOf(proof))
+  return isUnreadable || requestHash === '' ? 'perhapsByOtherCall' : undefined
+}
+
+/** A late answer is compared by its hash alone. The hash of the stored proof may have another key, and 0.3.0 stored none. */
+function mayDifferFromProof({ answeredAttempt, resultVersion, idHash }: EffectFacts, hash: number | null): boolean {
+  const mayHaveId = resultVersion !== NO_RESULT && idHash !== NO_TEXT
+  return answeredAttempt === null && mayHaveId && hash !== null && hash !== NO_TEXT && hash !== idHash
+}
+
+function effectCondition(facts: EffectFacts, attempt: number | undefined): Conditions['effect'] {
+  const { state, answeredAttempt } = facts
+  if (state !== 'done') return state === 'refused' ? state : 'open'
+  if (attempt !== undefined && answeredAttempt !== attempt) {
+    if (answeredAttempt !== null) return 'doneByOtherCall'
+    // A result from `reconcile` or a webhook may belong to this call or to a later one.
+    if (facts.attempts > attempt) return 'perhapsByOtherCall'
+  }
+  return facts.resultVersion === NO_RESULT ? 'doneWithoutResult' : 'done'
+}

@@ -1,0 +1,11 @@
+/**
+ * Distinguishes a record with an outcome from an unfinished one.
+ *
+ * @module
+ */
+
+import type { FoundRecord, OperationRecord } from '../operation/operation-store.ts'
+
+export function isFinished(record: FoundRecord): record is OperationRecord {
+  return record.state === 'succeeded' || record.state === 'rejected'
+}

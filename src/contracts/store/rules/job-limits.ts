@@ -1,0 +1,57 @@
+/**
+ * Rules for the limit of a kind (../job/limits.ts): how many jobs a claim may take, and when the next one may.
+ *
+ * @module
+ */
+
+import type { ClaimLimit } from '../job/limits.ts'
+import { FINISHING, TURN_TAKEN_MS } from '../job/limits.ts'
+
+/** Claims make up for this much lateness, because no timer is exact. Older turns are lost, so a rest earns no burst. */
+export const CATCH_UP_MS = 40
+
+/** The shortest wait for a turn, so that a high rate takes several jobs in each claim. */
+export const TURN_MIN_MS = 10
+
+/** While a full kind has had a claim within `TURN_TAKEN_MS`, a place is expected after this time. */
+const PLACE_MS = 500
+
+export interface Allowance {
+  /** How many jobs may be claimed now. */
+  readonly room: number
+  /** When the next may be; null while long jobs take all places. */
+  readonly opensInMs: number | null
+}
+
+/** The function `job_allowance` is the same rule for PostgreSQL. @param nextInMs - Negative if the next turn has come. */
+export function allowance({ everyMs, concurrency }: ClaimLimit, nextInMs: number, running: number): Allowance {
+  if (nextInMs > 0) return { room: 0, opensInMs: Math.max(nextInMs, TURN_MIN_MS) }
+  const turns = everyMs === 0 ? Number.POSITIVE_INFINITY : Math.floor(Math.min(-nextInMs, CATCH_UP_MS) / everyMs) + 1
+  const room = concurrency === undefined ? turns : Math.min(turns, concurrency - running)
+  return room > 0 ? { room, opensInMs: 0 } : { room: 0, opensInMs: -nextInMs < TURN_TAKEN_MS ? PLACE_MS : null }
+}
+
+/** `nextInMs` after so many claims. */
+export function nextTurnInMs({ everyMs }: ClaimLimit, nextInMs: number, claims: number): number {
+  return Math.max(nextInMs, -CATCH_UP_MS) + claims * everyMs
+}
+
+/** The times in `DueJobs`, from the jobs that a claim has left. */
+export function nextLook(left: readonly { readonly dueInMs: number; readonly opensInMs: number | null }[]): {
+  readonly nextDueInMs: number | null
+  readonly turnInMs?: number
+} {
+  const next: { nextDueInMs: number | null; turnInMs?: number } = { nextDueInMs: null }
+  for (const { dueInMs, opensInMs } of left) {
+    const inMs = dueInMs > 0 ? dueInMs : opensInMs
+    if (inMs === null) continue
+    next.nextDueInMs = Math.min(inMs, next.nextDueInMs ?? inMs)
+    if (dueInMs <= 0 && inMs > 0) next.turnInMs = Math.min(inMs, next.turnInMs ?? inMs)
+  }
+  return next
+}
+
+/** The defined kind behind a stored kind, whose controls it obeys. */
+export function controlName(kind: string): string {
+  return kind.startsWith(FINISHING) ? kind.slice(FINISHING.length) : kind
+}

@@ -1,0 +1,318 @@
+/**
+ * Creates `once`: checks its options and connects each member to the flow that implements it.
+ *
+ * @module
+ */
+
+import { createAdmin } from '../admin/create-admin.ts'
+import type { AutoPurgeOptions } from '../admin/purge/auto-options.ts'
+import { purgeWhileRunning } from '../admin/purge/timer.ts'
+import type { PartialStore } from '../contracts/store/partial-store.ts'
+import type { Store } from '../contracts/store/store.ts'
+import { encryptedStore } from '../domain/encrypted/store.ts'
+import { createConsumer } from '../domain/inbox/create-consumer.ts'
+import { createInbox } from '../domain/inbox/hosted/create-inbox.ts'
+import { defineKind } from '../domain/job/define-kind.ts'
+import { rememberRing } from '../domain/job/known-rings.ts'
+import { runLeased } from '../domain/job/run.ts'
+import { stopRuns } from '../domain/job/stop.ts'
+import { Wakes } from '../domain/job/wakes.ts'
+import { createWorker } from '../domain/job/worker/create-worker.ts'
+import { createLifecycle } from '../domain/lifecycle/create-lifecycle.ts'
+import { called } from '../domain/operation/call.ts'
+import { type Engine, lendEngine } from '../domain/operation/engine.ts'
+import { InFlight } from '../domain/operation/in-flight.ts'
+import { inTransaction } from '../domain/operation/inner.ts'
+import { OUTCOME_BYTES_MAX } from '../domain/operation/outcome.ts'
+import { Runs } from '../domain/operation/runs.ts'
+import { runStatement } from '../domain/operation/statement.ts'
+import { completed, requirePart } from '../domain/operation/store-parts.ts'
+import { runTransaction } from '../domain/operation/transaction.ts'
+import {
+  type OutboxOptions,
+  outboxLimits,
+  PAYLOAD_BYTES,
+  refuseWithDebezium,
+  slotOf,
+} from '../domain/outbox/options.ts'
+import { RowTimer } from '../domain/process/timer.ts'
+import { createRelay } from '../domain/relay/create-relay.ts'
+import { repeatsOf } from '../domain/repeat/repeats.ts'
+import { type HorizonOptions, Horizons } from '../domain/retention/horizon.ts'
+import { createScheduler } from '../domain/schedule/index.ts'
+import { CaptureWatch } from '../domain/standstill/capture-watch.ts'
+import { FollowUp } from '../domain/standstill/follow-up.ts'
+import { reportOlderVersions } from '../domain/standstill/older-versions.ts'
+import { Unstarted } from '../domain/standstill/unstarted.ts'
+import { inBackground, withoutWork } from '../domain/transaction/running.ts'
+import { type EncryptionKeys, type KeyRing, keyRing } from '../encryption/key-ring.ts'
+import { type FingerprintSecrets, validateFingerprintSecrets } from '../fingerprint/stored.ts'
+import { reportChangedLibrariesTo } from '../shared/changed-libraries.ts'
+import { type ErrorAbout, ErrorChannel } from '../shared/error-channel.ts'
+import { copyOf, EventStream } from '../shared/events/stream.ts'
+import { FirstUse } from '../shared/first-use.ts'
+import { failureOf } from '../shared/listener.ts'
+import { type LogEntry, type Logger, log } from '../shared/logger.ts'
+import { AS_GIVEN, boolean, CALLBACK, choice, integer, OptionTable } from '../shared/option-table.ts'
+import { describe } from '../shared/options.ts'
+import { Registry } from '../shared/registry.ts'
+import { Reporter, type Warning } from '../shared/reporter.ts'
+import { deprecatedMembers } from './deprecated-members.ts'
+import type { LiveOnce } from './live-type.ts'
+import { type OnceOn, onceOn, type WithMembers } from './on-partial-store.ts'
+
+export interface OnceOptions<Tx> {
+  /** The database, for example `postgres(pool)`. */
+  readonly store: Store<Tx>
+  /** Secrets for the stored fingerprints (HMAC-SHA-256). Without them, short payloads can be guessed from the table. */
+  readonly secrets?: FingerprintSecrets | undefined
+  /**
+   * Encrypts stored data with AES-256-GCM: outcomes, responses, jobs, steps, messages and error texts. Every process needs
+   * the keys, also relays. Set `secrets` too. Default: no encryption.
+   */
+  readonly encryption?: EncryptionKeys | undefined
+  /** Lanes and size limits of messages. */
+  readonly outbox?: OutboxOptions | undefined
+  /**
+   * How long after the first attempt your clients and senders can send a duplicate. A retention shorter than that causes a
+   * warning. Default: nothing is known.
+   */
+  readonly horizon?: HorizonOptions | undefined
+  /**
+   * Whether a process with a worker, relay, consumer or listener deletes expired rows by itself. With `{ historyMs }` it also
+   * deletes older published messages. Default: true, except in tests and drills.
+   */
+  readonly purge?: boolean | AutoPurgeOptions | undefined
+  /** Largest result of an operation, bytes of JSON. Default 262_144; 1_024 to 16_777_216. */
+  readonly outcomeBytesMax?: number | undefined
+  /**
+   * Largest payload of a job with its key, bytes of JSON. Default 8 MiB; 1_024 to 128 MiB. The default is that of messages, or
+   * `outcomeBytesMax` if that is larger.
+   */
+  readonly jobPayloadBytesMax?: number | undefined
+  /**
+   * How to treat a key that two intents are likely to share, such as `1` or a date: `report` (default) it once for each
+   * scope, `refuse` it with IDEMPOTENCY_KEY_INVALID, or `allow` it.
+   */
+  readonly weakKeys?: 'report' | 'refuse' | 'allow' | undefined
+  /**
+   * Called with warnings: mistakes once for each cause, and failures, whose repeats are summed up. Default: one line each
+   * on stderr.
+   */
+  readonly onEvent?: ((event: Warning) => unknown) | undefined
+  /** pino or `console`. It gets every warning with a level and fields, in place of stderr. Default: none. */
+  readonly logger?: Logger | undefined
+  /** Gets the original error of each failure in any part, for an error tracker. It silences nothing, and is not awaited. Default: none. */
+  readonly onError?: ((error: unknown, about: ErrorAbout) => unknown) | undefined
+  /** Logs and stores the message, causes and stack of errors, which may quote personal data. Default false. */
+  readonly errorDetails?: boolean | undefined
+  /** Turns off warnings on stderr. Default false. */
+  readonly quiet?: boolean | undefined
+  /** Adds keys, scopes and correlation ids to events, logs and spans. Default false. */
+  readonly identify?: boolean | undefined
+}
+
+/** The options for a store with the members `Has`, which may lack parts. */
+interface OptionsOn<Tx, Has extends PropertyKey> extends Omit<OnceOptions<Tx>, 'store'> {
+  /** The database, for example `postgres(pool)`. */
+  readonly store: PartialStore<Tx> | (PartialStore<Tx> & WithMembers<Has>)
+}
+
+export const ONCE_OPTIONS: OptionTable<
+  OnceOptions<unknown>,
+  'secrets' | 'encryption' | 'outbox' | 'horizon' | 'purge' | 'onEvent' | 'logger' | 'onError'
+> = /* @__PURE__ */ new OptionTable(() => ({
+  store: AS_GIVEN,
+  secrets: AS_GIVEN,
+  encryption: AS_GIVEN,
+  outbox: AS_GIVEN,
+  horizon: AS_GIVEN,
+  purge: AS_GIVEN,
+  outcomeBytesMax: integer(1_024, 16_777_216, OUTCOME_BYTES_MAX),
+  // Earlier releases limited these payloads by `outcomeBytesMax`.
+  jobPayloadBytesMax: ({ outcomeBytesMax }) =>
+    integer(1_024, PAYLOAD_BYTES.max, Math.max(PAYLOAD_BYTES.default, outcomeBytesMax)),
+  weakKeys: choice(['report', 'refuse', 'allow'], 'report'),
+  onEvent: AS_GIVEN,
+  logger: { default: undefined, check: loggerOption },
+  onError: CALLBACK,
+  errorDetails: boolean(false),
+  quiet: boolean(false),
+  identify: boolean(false),
+}))
+
+function loggerOption(name: string, logger: Logger | null): unknown {
+  if ((['info', 'warn', 'error'] as const).every((level) => typeof logger?.[level] === 'function')) return logger
+  throw new TypeError(
+    `${name} takes an object with info, warn and error, such as pino() or console, got ${describe(logger)}`,
+  )
+}
+
+const chunks = new FirstUse(() => import('../domain/progress/chunk.ts'))
+const listening = new FirstUse(() => import('../domain/listener/listen.ts'))
+
+/**
+ * Creates the object that an application uses for everything else. Create one for each process.
+ *
+ * @throws {TypeError} An unknown or invalid option.
+ * @example
+ * const once = createOnce({ store: postgres(pool) })
+ */
+export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: OptionsOn<Tx, Has>): OnceOn<Tx, Has> {
+  const engine = createEngine(options as OnceOptions<Tx>)
+  const { store, followUp, ring, registry } = engine
+  const { events } = engine.reporter
+  if (ring !== undefined) rememberRing(engine, ring)
+  const unstarted = new Unstarted(engine.reporter)
+  const wakes = new Wakes(store.outbox.bell)
+  purgeWhileRunning(engine, options.purge)
+  const admin = createAdmin(engine, wakes)
+  const consumerHost = {
+    store: store.inbox,
+    engine,
+    traits: engine.traits,
+    secrets: engine.secrets,
+    reporter: engine.reporter,
+    outbox: engine.outboxLimits,
+    origin: engine.flow.origin,
+    afterCommit: engine.flow.afterCommit,
+    horizons: engine.horizons,
+    repeats: engine.repeats,
+    nowMs: store.nowMs,
+  }
+  const once: LiveOnce<Tx> = {
+    transaction: (operation, work, given) =>
+      events.isHeard
+        ? called(events, 'transaction', 'transaction', given, (call) =>
+            runTransaction(engine, operation, work, given, false, call),
+          )
+        : runTransaction(engine, operation, work, given),
+    statement: (operation, statement, given) =>
+      events.isHeard
+        ? called(events, 'transaction', 'statement', given, (call) =>
+            runStatement(engine, operation, statement, given, call),
+          )
+        : runStatement(engine, operation, statement, given),
+    in: (tx) => inTransaction(engine, tx),
+    run: (operation, handler, given) =>
+      events.isHeard
+        ? called(events, 'run', 'run', given, (call) => runLeased(engine, operation, handler, given, call))
+        : runLeased(engine, operation, handler, given),
+    // The types that a schema gives to payloads and bodies end here.
+    define: (name, kindOptions) => defineKind(engine, wakes, name, kindOptions as never),
+    worker: (workerOptions) => unstarted.follow(createWorker(engine, wakes, workerOptions, registry), followUp.jobs),
+    schedule: (name, scheduleOptions) =>
+      unstarted.follow(createScheduler(engine, name, scheduleOptions), `schedule "${name}"`),
+    chunk: async (chunkOptions, work) => await (await chunks.get()).runUsersChunk(engine, chunkOptions, work),
+    checkpoint: async (stream) => await (await chunks.get()).readCheckpoint(engine, stream),
+    stop: (stopOptions) => stopRuns(engine, stopOptions),
+    ...createLifecycle(engine, [unstarted, followUp.jobs, followUp.outbox, wakes]),
+    relay(relayOptions) {
+      refuseWithDebezium(engine.outboxLimits, 'once.relay')
+      const routing = async () => (await import('../domain/listener/routing.ts')).relayRouting(engine)
+      const relay = createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, routing, registry)
+      return unstarted.follow(relay, followUp.outbox)
+    },
+    listen: (listeners, given) =>
+      inBackground(
+        async () => await unstarted.after((await listening.get()).listen(engine, wakes, listeners as never, given)),
+      ),
+    consumer: (consumerOptions) =>
+      unstarted.follow(
+        createConsumer(consumerOptions as never, consumerHost, registry),
+        `consumer "${consumerOptions.name}"`,
+      ),
+    inbox: (inboxOptions) => createInbox(inboxOptions as never, consumerHost),
+    wake: () => store.outbox.bell.ring(),
+    migrate: (migrateOptions) => {
+      engine.tables.checked ||= migrateOptions?.dryRun !== true
+      return unstarted.after(store.migrate(migrateOptions))
+    },
+    check: () => {
+      engine.tables.checked = true
+      return unstarted.after(store.check().then(() => engine.outboxLimits.capture?.check()))
+    },
+    subscribe(listener) {
+      if (typeof listener !== 'function')
+        throw new TypeError(`once.subscribe takes a function, got ${describe(listener)}`)
+      const { reporter } = engine
+      return reporter.events.subscribe(
+        (event) => withoutWork(() => listener(copyOf(event))),
+        failureOf('of once.subscribe', reporter),
+      )
+    },
+    admin,
+    ...deprecatedMembers(admin),
+  }
+  lendEngine(once, engine)
+  reportOlderVersions(engine.reporter)
+  reportChangedLibrariesTo(engine.reporter)
+  return onceOn(once, engine.parts)
+}
+
+function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
+  if (typeof options !== 'object' || options === null) throw new TypeError('createOnce takes { store }')
+  const settings = ONCE_OPTIONS.read<typeof options>('createOnce', options)
+  const { store: given, secrets, encryption, outbox, outcomeBytesMax, jobPayloadBytesMax, onEvent, quiet } = settings
+  if (typeof given !== 'object' || given === null || !given.operations) {
+    throw new TypeError('createOnce needs a store, for example postgres(pool)')
+  }
+  if (secrets !== undefined) validateFingerprintSecrets(secrets)
+  if (onEvent !== undefined && typeof onEvent !== 'function') {
+    throw new TypeError(`createOnce: onEvent must be a function, got ${describe(onEvent)}`)
+  }
+  const { store: whole, parts } = completed(given)
+  const traits = given.traits ?? {}
+  const chosen = outboxLimits(outbox)
+  if (chosen.readBy === 'debezium') requirePart(parts, 'outbox.readBy', 'outbox')
+  if (encryption !== undefined) refuseWithDebezium(chosen, 'encryption')
+  if (traits.partitioned === true) refuseWithDebezium(chosen, 'A partitioned store')
+  // A warning about a request must not be rolled back with it, if the callback stores it or starts a job.
+  const listener = onEvent && ((event: Warning) => withoutWork(() => onEvent(event)))
+  const { logger, identify, onError, errorDetails } = settings
+  const receiver = onError && {
+    onError: (error: unknown, about: ErrorAbout) => withoutWork(() => onError(error, about)),
+    onFailure: (error: unknown): void => failureOf('onError of createOnce', reporter)(error),
+    identifies: identify,
+  }
+  const events = new EventStream(identify, new ErrorChannel(errorDetails, receiver))
+  const toLogger = logger && ((entry: LogEntry) => withoutWork(() => log(logger, identify, entry, errorDetails)))
+  const reporter = new Reporter({ onEvent: listener, log: toLogger, quiet, events }, () => given.shortage?.())
+  given.reportTo?.(reporter)
+  const origin = { store: given.identity ?? given, reporter }
+  const ring: KeyRing | undefined =
+    encryption === undefined ? undefined : { ...keyRing(encryption), isEverywhere: true }
+  const store = ring === undefined ? whole : encryptedStore(whole, ring, secrets === undefined ? reporter : undefined)
+  const followUp = { jobs: new FollowUp(store, 'jobs', reporter), outbox: new FollowUp(store, 'outbox', reporter) }
+  const registry = new Registry()
+  const capture =
+    chosen.readBy === 'debezium' ? new CaptureWatch(store.outbox, slotOf(chosen), reporter, registry) : undefined
+  const limits = { ...chosen, capture, events, requireOutbox: () => requirePart(parts, 'outbox.add', 'outbox') }
+  const afterCommit = () => {
+    followUp.outbox.added()
+    if (limits.readBy === 'relay') store.outbox.bell.ring()
+  }
+  const counted = { store, reporter, registry, routeCounts: new Map() }
+  return {
+    store,
+    parts,
+    traits,
+    secrets,
+    ring,
+    outcomeBytesMax,
+    jobPayloadBytesMax,
+    weakKeys: settings.weakKeys,
+    outboxLimits: limits,
+    flow: { store: store.operations, outbox: limits, afterCommit, origin, traits },
+    inFlight: new InFlight(),
+    runs: new Runs(),
+    registry,
+    horizons: new Horizons(options.horizon, reporter),
+    routeCounts: counted.routeCounts,
+    rows: new RowTimer(counted),
+    repeats: repeatsOf(counted),
+    tables: { checked: false },
+    reporter,
+    followUp,
+  }
+}

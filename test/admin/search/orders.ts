@@ -1,0 +1,24 @@
+/** Paid orders with random keys, as clients make them. */
+import { randomUUID } from 'node:crypto'
+import { identify } from '../../../src/domain/operation/identity.ts'
+import type { FindQuery, Once } from '../../../src/index.ts'
+
+/** Returns the id of the operation. */
+export async function pay(
+  once: Once<unknown>,
+  reference: string,
+  result: unknown,
+  scope = 'acme',
+  delivery: 'keyed' | 'at-least-once' = 'keyed',
+): Promise<string> {
+  const key = randomUUID()
+  const facts = { amount: 1250, currency: 'EUR', reference }
+  await once.run({ scope, key, payload: null }, async (op) => {
+    await op.effect('charge', { request: null, delivery, facts, call: () => result })
+  })
+  return identify(scope, key).id
+}
+
+export async function idsOf({ admin }: Once<unknown>, query: FindQuery): Promise<string[]> {
+  return (await admin.find(query)).hits.map(({ id }) => id)
+}
