@@ -1,5 +1,5 @@
 import type { KnipConfig } from 'knip'
-import { doors } from './scripts/build/doors.ts'
+import { doors } from './scripts/build/entry-points.ts'
 
 /** Dead code. Types are left out: a contract names its parts whether or not somebody imports them by name. */
 const config: KnipConfig = {

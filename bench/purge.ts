@@ -7,7 +7,7 @@
 import type pg from 'pg'
 import { statements } from '../src/adapters/stores/postgres/retention/batch.sql.ts'
 import { PURGE_BEGIN } from '../src/adapters/stores/postgres/retention/batch.ts'
-import { PACE } from '../src/admin/purge/round.ts'
+import { PACE } from '../src/admin/purge/automatic-purge.ts'
 import { startDatabase } from './database.ts'
 import { type Result, valueResult } from './report.ts'
 import { core, stores } from './subject.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { BulkProgress } from '../../src/admin/bulk/loop.ts'
+import type { BulkProgress } from '../../src/admin/bulk/batch-loop.ts'
 import type { Bulk, Failure } from '../../tools/console/protocol.ts'
 import { ask, failureOf, run } from '../data/ask.ts'
 import { linkTo } from '../data/place.ts'

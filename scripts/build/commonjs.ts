@@ -7,7 +7,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { rolldown } from 'rolldown'
-import type { Door } from './doors.ts'
+import type { Door } from './entry-points.ts'
 
 export async function writeCommonJs(doors: readonly Door[], folder: string): Promise<void> {
   const build = await rolldown({

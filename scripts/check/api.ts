@@ -7,7 +7,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import { Extractor, ExtractorConfig, ExtractorLogLevel } from '@microsoft/api-extractor'
-import { doors } from '../build/doors.ts'
+import { doors } from '../build/entry-points.ts'
 
 const REPORT = 'doors.api.md'
 const check = process.argv.includes('--check')

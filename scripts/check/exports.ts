@@ -7,7 +7,7 @@ import { builtinModules } from 'node:module'
 import { dirname, join, normalize } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
-import { type Door, doors, manifest } from '../build/doors.ts'
+import { type Door, doors, manifest } from '../build/entry-points.ts'
 
 const builtins = new Set(builtinModules)
 

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { doors, manifest } from '../build/doors.ts'
+import { doors, manifest } from '../build/entry-points.ts'
 import { isForContributors, linksOf } from '../docs/markdown.ts'
 
 /** It only catches an accident, such as a packed folder of tests. */

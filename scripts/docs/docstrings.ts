@@ -155,7 +155,7 @@ declare function report(job: unknown, poison: unknown): void`,
 import PgBoss, { type Job } from 'pg-boss'
 import { workHandler } from 'effectively-once/pg-boss'
 const boss = new PgBoss(connectionString)`,
-  'src/adapters/stores/postgres/operation/existing.ts': `
+  'src/adapters/stores/postgres/operation/unique-violation.ts': `
 import type { Response } from 'express'
 import pg from 'pg'
 import { madeOrExisting } from 'effectively-once/postgres'

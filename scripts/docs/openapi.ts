@@ -8,7 +8,7 @@ import {
   replayHeaders,
   statusSchema,
 } from '../../src/http/openapi/components.ts'
-import { manifest } from '../build/doors.ts'
+import { manifest } from '../build/entry-points.ts'
 
 const OPENAPI = '3.1.0'
 const HEAD = `# Components for the OpenAPI description of guarded routes with the default options. Refer to them:

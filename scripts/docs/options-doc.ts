@@ -173,7 +173,7 @@ const SECTIONS: readonly Section[] = [
   {
     title: 'retryBudget',
     text: '`retryBudget()` makes a value for the option `budget`. Each retry costs tokens, and each response that is not a server failure refunds some, so the client stops retrying while most requests fail. First attempts are free.',
-    options: ['src/client/budget.ts', 'RetryBudgetOptions'],
+    options: ['src/client/retry-budget.ts', 'RetryBudgetOptions'],
   },
   { title: 'indexedDbStorage', options: ['src/client/storages/indexed-db.ts', 'IndexedDbOptions'] },
   { title: 'localStorageStorage', options: ['src/client/storages/local-storage.ts', 'LocalStorageOptions'] },

@@ -13,7 +13,7 @@ export const actMutants: readonly Mutant[] = [
   ...inFile('src/admin/repair/undo.ts', {
     'undo-ignores-version': ['unlessChanged(acting.store, id, by, undoBy)', 'undoBy(by)', ACTS, 'a stale undo'],
   }),
-  ...inFile('src/admin/evidence/checked.ts', {
+  ...inFile('src/admin/evidence/checked-proof.ts', {
     'not-applied-over-a-done-call': ['needsName && subject.steps.length > 0', 'needsName', ACTS, 'over a done call'],
   }),
 ]

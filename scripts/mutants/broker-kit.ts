@@ -13,7 +13,7 @@ export const brokerKitMutants: readonly Mutant[] = [
       'under random faults each message settles once',
     ],
   }),
-  ...inFile('src/adapters/brokers/kit/locks.ts', {
+  ...inFile('src/adapters/brokers/kit/lock-renewal.ts', {
     'kit-holds-a-delivery-whose-renewal-was-refused': [
       'if (refused !== undefined && refused.length > 0) this.#holder.lose(refused)',
       '',

@@ -14,10 +14,10 @@ export const cancelMutants: readonly Mutant[] = [
     ],
     'cancel-reported-as-lost-lease': ["entry.event === 'cancelled'", 'false', CANCEL, 'is aborted at once'],
   }),
-  ...inFile('src/domain/effect/decide.ts', {
+  ...inFile('src/domain/effect/next-action.ts', {
     'cancel-sends-before-it-asks': ['isHalted === true && doubt', 'false', CANCEL, 'does not send its call again'],
   }),
-  ...inFile('src/domain/job/owner/cancelled.ts', {
+  ...inFile('src/domain/job/owner/cancelled-replay.ts', {
     'cancelled-job-not-compensated': [
       '!finishes || run.isBegun || ending instanceof Rejection',
       'ending instanceof Rejection',
@@ -33,7 +33,7 @@ export const cancelMutants: readonly Mutant[] = [
       'postgres, pipelined pool I5: a cancelled job with steps is claimed only under its negated version',
     ],
   }),
-  ...inFile('src/domain/job/cancel/of-kind.ts', {
+  ...inFile('src/domain/job/cancel/kind-method.ts', {
     'cancel-survives-rollback': ['around?.open === true', 'false', CANCEL, 'commits and rolls back'],
   }),
 ]

@@ -4,7 +4,7 @@ import { inFile, type Mutant } from './mutant.ts'
 const MATCHING = 'test/admin/comparison/matching.test.ts'
 
 export const comparisonMutants: readonly Mutant[] = [
-  ...inFile('src/admin/comparison/coverage.ts', {
+  ...inFile('src/admin/comparison/statement-coverage.ts', {
     'not-applied-beyond-the-rows': ['isBetweenRows && ', '', MATCHING, 'gets no advice'],
     'missing-beyond-the-rows': [
       'if (!this.#hasDates) return true',

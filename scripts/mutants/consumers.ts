@@ -10,7 +10,7 @@ export const consumerMutants: readonly Mutant[] = [
   ...inFile('src/domain/inbox/consumer.ts', {
     'paused-consumer-starts-its-deliveries': ['!this.#isPaused &&', '', PAUSE, 'memory a paused consumer keeps'],
   }),
-  ...inFile('src/domain/inbox/takeovers.ts', {
+  ...inFile('src/domain/inbox/log-crash-detection.ts', {
     'stop-hides-the-crash-of-a-later-owner': [
       '(isOwn ? STOPPED : undefined)',
       'STOPPED',
@@ -18,7 +18,7 @@ export const consumerMutants: readonly Mutant[] = [
       'on memory an idle part is not suspected after a clean stop',
     ],
   }),
-  ...inFile('src/domain/inbox/hosted/receipts.ts', {
+  ...inFile('src/domain/inbox/hosted/message-results.ts', {
     'key-goes-on-after-a-failure': [
       'this.#drop(rest)',
       'this.#drop([])',
@@ -64,7 +64,7 @@ export const consumerMutants: readonly Mutant[] = [
       'on memory handle: an outage of the registry uses up no attempt',
     ],
   }),
-  ...inFile('src/domain/inbox/message/content.ts', {
+  ...inFile('src/domain/inbox/message/content-fingerprint.ts', {
     'marks-of-whole-envelopes-forgotten': [
       ', former.fingerprint, ...former.formers]',
       ', ...former.formers]',

@@ -37,7 +37,7 @@ export const cosmosMutants: readonly Mutant[] = [
       'a message waits behind one that another process has stored',
     ],
   }),
-  ...inFile(`${COSMOS}/outbox/feed.ts`, {
+  ...inFile(`${COSMOS}/outbox/change-feed.ts`, {
     'cosmos-copied-messages-copied-again': [
       'rows.slice(copied[id] ?? 0)',
       'rows',

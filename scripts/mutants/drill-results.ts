@@ -2,7 +2,7 @@
 import { inFile, type Mutant } from './mutant.ts'
 
 export const drillResultMutants: readonly Mutant[] = [
-  ...inFile('tools/drill/run/tally.ts', {
+  ...inFile('tools/drill/run/collect-results.ts', {
     'interrupted-drill-keeps-late-verdicts': [
       'add(results: readonly WindowResult[]): void { if (this.ended.aborted) return',
       'add(results: readonly WindowResult[]): void {',

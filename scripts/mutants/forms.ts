@@ -16,7 +16,7 @@ export const formMutants: readonly Mutant[] = [
       'another browser with the same key gets no cookies',
     ],
   }),
-  ...inFile('src/domain/operation/weak-key-rule.ts', {
+  ...inFile('src/domain/operation/weak-key.ts', {
     'weak-key-in-use-is-refused': [
       ' || (await isInUse(engine, attempt, tx))',
       '',

@@ -29,7 +29,7 @@ export const httpMutants: readonly Mutant[] = [
       'only a class without it is reported',
     ],
   }),
-  ...inFile('src/adapters/frameworks/nestjs/marks.ts', {
+  ...inFile('src/adapters/frameworks/nestjs/decorated-handlers.ts', {
     'traced-handler-runs-unguarded': [
       'isSameRoute(method, handler)',
       'method === handler',
@@ -53,7 +53,7 @@ export const httpMutants: readonly Mutant[] = [
       'continues from the end of a late body',
     ],
   }),
-  ...inFile('src/http/node/connection.ts', {
+  ...inFile('src/http/node/deferred-close.ts', {
     'connection-cut-before-the-answer-has-left': [
       "connection[CUT] = 'later'",
       'connection[CUT] = undefined',
@@ -147,7 +147,7 @@ export const httpMutants: readonly Mutant[] = [
       'records under each name from before table file 0015 are found',
     ],
   }),
-  ...inFile('src/client/decide.ts', {
+  ...inFile('src/client/classify-answer.ts', {
     'formatted-refusal-ends-doubt': [
       "if (rule !== undefined && rule !== 'refused') return false",
       '',
@@ -167,7 +167,7 @@ export const httpMutants: readonly Mutant[] = [
     'late-write-after-a-timeout-answer-commits': [
       'status < 500 && status !== 408',
       'true',
-      'test/adapters/stores/postgres/guarded/late.test.ts',
+      'test/adapters/stores/postgres/guarded/late-queries.test.ts',
       'cannot duplicate the writes of its retry',
     ],
   }),

@@ -1,7 +1,7 @@
 /** Mutants of the calls that join a guarded transaction, and of loops that leave it. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const JOINED = 'test/domain/transaction/joined.test.ts'
+const JOINED = 'test/domain/transaction/joined-calls.test.ts'
 
 export const joinedMutants: readonly Mutant[] = [
   ...inFile('src/domain/transaction/flow.ts', {
@@ -20,7 +20,7 @@ export const joinedMutants: readonly Mutant[] = [
       'the job of a failed attempt of once.transaction does not exist',
     ],
   }),
-  ...inFile('src/domain/transaction/running.ts', {
+  ...inFile('src/domain/transaction/current-work.ts', {
     'work-ends-before-its-start': [
       'own.joined?.isBusy === true',
       'own.joined === null',

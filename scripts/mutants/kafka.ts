@@ -24,7 +24,7 @@ export const kafkaMutants: readonly Mutant[] = [
       'I15: after a crash, deliveries stay within prefetch of the committed offset',
     ],
   }),
-  ...inFile('src/adapters/brokers/kafka/kafkajs-mends.ts', {
+  ...inFile('src/adapters/brokers/kafka/kafkajs-workarounds.ts', {
     'kafka-trusts-the-order-of-aborts': [
       'Number(b.firstOffset) - Number(a.firstOffset)',
       'Number(a.firstOffset) - Number(b.firstOffset)',

@@ -214,35 +214,35 @@ export const leasedMutants: readonly Mutant[] = [
       on('I11: an effect keeps its first answer; a later proof gets `decided`, and nothing is audited'),
     ],
   }),
-  ...inFile('src/domain/effect/decide.ts', {
+  ...inFile('src/domain/effect/next-action.ts', {
     'doubt-ignored': [
       "return hasReconcile ? 'reconcile' : 'unknown'",
       "return 'call'",
-      'test/domain/effect/decide.test.ts',
+      'test/domain/effect/next-action.test.ts',
       'I10, I11, R17: with doubt nothing is called but by a key that is alive',
     ],
     'earlier-doubt-forgotten': [
       'return { refused: false, doubt: !settled, keySpoiled: false }',
       'return { refused: false, doubt: false, keySpoiled: false }',
-      'test/domain/effect/decide.test.ts',
+      'test/domain/effect/next-action.test.ts',
       'R44, B86, B87: transient of the attempt, doubt before: true',
     ],
     'spoiled-key-sent-again': [
       'if (keyed && keyAlive && !keySpoiled) return',
       'if (keyed && keyAlive) return',
-      'test/domain/effect/decide.test.ts',
+      'test/domain/effect/next-action.test.ts',
       'I10, I11, R17: with doubt nothing is called but by a key that is alive',
     ],
     'expired-key-sent-again': [
       'if (keyed && keyAlive && !keySpoiled) return',
       'if (keyed && !keySpoiled) return',
-      'test/domain/effect/decide.test.ts',
+      'test/domain/effect/next-action.test.ts',
       'I10, I11, R17: with doubt nothing is called but by a key that is alive',
     ],
     'not-applied-believed-at-once': [
       'if (left > 0) return',
       'if (left > Number.POSITIVE_INFINITY) return',
-      'test/domain/effect/decide.test.ts',
+      'test/domain/effect/next-action.test.ts',
       'not while the last attempt may still be under way',
     ],
   }),
@@ -256,7 +256,7 @@ export const leasedMutants: readonly Mutant[] = [
     'changed-own-key-is-sent': [
       'const known = resumed(effect, state,',
       'const known = resumed({ ...effect, providerKey: key ?? effect.providerKey }, state,',
-      'test/domain/effect/own-key.test.ts',
+      'test/domain/effect/custom-key.test.ts',
       'memory R16, I10: with keyed, a key that changes between attempts is reported, and the first one is sent again',
     ],
     'key-made-anew-for-each-attempt': [
@@ -280,7 +280,7 @@ export const leasedMutants: readonly Mutant[] = [
       'I11, at-most-once: a result that is too large to be kept is no failure: the operation goes on with it',
     ],
   }),
-  ...inFile('src/domain/effect/fetched.ts', {
+  ...inFile('src/domain/effect/fetch-response.ts', {
     'declined-fetch-taken-for-a-result': [
       'if (!isFetched(result) || result.ok) return result',
       'if (!isFetched(result) || result.status > 0) return result',
@@ -371,13 +371,13 @@ export const leasedMutants: readonly Mutant[] = [
     'second-charge-under-one-key': [
       '|| attempts < 2',
       '|| attempts < 3',
-      'test/domain/effect/own-key.test.ts',
+      'test/domain/effect/custom-key.test.ts',
       'only the webhook of the first charge lists a call',
     ],
     'further-charge-after-account': [
       ' || hasNewId',
       '',
-      'test/domain/effect/provider-trouble.test.ts',
+      'test/domain/effect/provider-failures.test.ts',
       'is listed again by a further charge',
     ],
     'late-answer-in-a-new-life': [
@@ -387,7 +387,7 @@ export const leasedMutants: readonly Mutant[] = [
       on('I11, SC20: the answer to a call says nothing about another request, nor about a later life of its key'),
     ],
   }),
-  ...inFile('src/domain/job/owner/settle.ts', {
+  ...inFile('src/domain/job/owner/claim-and-run.ts', {
     'handler-begins-behind-stop': [
       'if (engine.runs.isStopping) throw new Stopping()',
       '',

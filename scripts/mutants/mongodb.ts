@@ -24,7 +24,7 @@ export const mongodbMutants: readonly Mutant[] = [
     ],
     'mongodb-silent-shard-ignored': ['return false', 'return true', ROUTERS, 'stores nothing if it misses its order'],
   }),
-  ...inFile(`${STORE}/transaction/misses.ts`, {
+  ...inFile(`${STORE}/transaction/stale-snapshot.ts`, {
     'mongodb-missed-order-is-final': ['options)) !== null', 'options)) === undefined', ROUTERS, 'work that logs'],
   }),
   ...inFile(`${STORE}/schema/check.ts`, {
@@ -97,7 +97,7 @@ export const mongodbMutants: readonly Mutant[] = [
     ],
     'mongodb-half-transaction-commits': ['return isHalf ?', 'return false ?', MONGOOSE, 'and ends late'],
   }),
-  ...inFile(`${STORE}/connection/heartbeat/watch.ts`, {
+  ...inFile(`${STORE}/connection/heartbeat/end-dead-sessions.ts`, {
     'mongodb-kills-empty-list': ['killSessions.length > 0', 'dead.length > 0', SESSIONS, 'lists none'],
   }),
   ...inFile(`${STORE}/connection/heartbeat/documents.ts`, {
@@ -111,10 +111,10 @@ export const mongodbMutants: readonly Mutant[] = [
   ...inFile(`${STORE}/connection/heartbeat/heartbeat.ts`, {
     'mongodb-killed-call-is-final': ['this.#lapses += 1', 'this.#lapses += 0', LIVING, 'stores no refusal'],
   }),
-  ...inFile(`${STORE}/outbox/calls.ts`, {
+  ...inFile(`${STORE}/outbox/snapshot-calls.ts`, {
     'mongodb-relay-without-majority': ["level: 'snapshot'", "level: 'local'", MAJORITY, 'the relay does not read'],
   }),
-  ...inFile(`${STORE}/job/fields.ts`, {
+  ...inFile(`${STORE}/job/update-expressions.ts`, {
     'mongodb-owner-without-fence': ["'job.fence': Number(fence),", '', JOB_CASES, 'token and fence are both compared'],
   }),
   ...inFile(`${STORE}/job/due.ts`, {

@@ -52,7 +52,7 @@ export const postgresJsMutants: readonly Mutant[] = [
       'postgres.js 3 an outdated prepared query that is in flight at a rollback is not sent again after it',
     ],
   }),
-  ...inFile('src/shared/overlaid.ts', {
+  ...inFile('src/shared/with-overrides.ts', {
     'postgres-js-tx-bound-like-a-method': [
       " && name !== 'tx'",
       '',

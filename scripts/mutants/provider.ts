@@ -1,13 +1,13 @@
 /** Mutants of waits for a provider, and of its answers beside a proof. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const TROUBLE = 'test/domain/effect/provider-trouble.test.ts'
+const TROUBLE = 'test/domain/effect/provider-failures.test.ts'
 
 export const providerMutants: readonly Mutant[] = [
   ...inFile('src/domain/job/owner/failure-count.ts', {
     'outage-parks-job': ['!isWait || waitedMs === null', 'true', TROUBLE, 'a job is listed during an outage'],
   }),
-  ...inFile('src/domain/effect/answers.ts', {
+  ...inFile('src/domain/effect/store-answer.ts', {
     'proof-beats-decline': ['failure === undefined ||', 'true ||', TROUBLE, 'yields to a decline'],
     'search-replaces-another-charge': [
       'isSameKey && this.',

@@ -9,7 +9,7 @@ export const waitMutants: readonly Mutant[] = [
     'signal-beats-earlier-cancel': ['job.version < 0', 'false', WAIT, 'beats a later signal'],
     'late-signal-taken-by-compensation': ['lateSignals.includes(name)', 'false', WAIT, 'stays ended'],
   }),
-  ...inFile('src/domain/job/wait/send.ts', {
+  ...inFile('src/domain/job/wait/send-signal.ts', {
     'late-payment-is-kept': [
       "return 'timedOut'",
       "return 'repeated'",

@@ -34,7 +34,7 @@ export const webhookMutants: readonly Mutant[] = [
       'a parked event whose id another route has used since is listed again',
     ],
   }),
-  ...inFile('src/http/webhook/former.ts', {
+  ...inFile('src/http/webhook/former-event-ids.ts', {
     'placeholder-hides-other-events': [
       'if (record?.scope === placeholder.scope) return await settle(engine, own, work, settings)',
       '',

@@ -1,7 +1,7 @@
 /** `npm run schema`: migrates a private PostgreSQL, and writes its schema into schema/. With `--check` a difference is an error. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import pg from 'pg'
-import { INDEXES, SHIPPED } from '../../src/adapters/stores/postgres/schema/shipped.ts'
+import { INDEXES, SHIPPED } from '../../src/adapters/stores/postgres/schema/migration-files.ts'
 import { startPostgres } from '../../tools/services/postgres.ts'
 import { uncalledFunctions } from './callers.ts'
 import { type Catalog, readCatalog, SCHEMA } from './catalog.ts'

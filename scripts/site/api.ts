@@ -14,7 +14,7 @@ import {
   type TypeDocOptions,
 } from 'typedoc'
 import type { PluginOptions } from 'typedoc-plugin-markdown'
-import { doors } from '../build/doors.ts'
+import { doors } from '../build/entry-points.ts'
 import { writeSqlModules } from '../build/sql-modules.ts'
 
 /** Has only the entry points: the project's own tsconfig.json would make TypeDoc read all tests too. */

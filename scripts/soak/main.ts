@@ -34,11 +34,11 @@ import { Faults } from './faults.ts'
 import { History } from './history.ts'
 import { DEADLY, SCOPE, TICKET } from './names.ts'
 import { operate } from './operator.ts'
-import { Patience } from './patience.ts'
 import { Slot } from './processes.ts'
 import { STORES } from './stores/all.ts'
 import { Buyers, type Ticket } from './tickets.ts'
 import { verdictOf } from './verdict.ts'
+import { Patience } from './wait-limit.ts'
 
 const CALLERS = 6
 const LOOK_MS = 1_000

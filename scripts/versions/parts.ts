@@ -86,7 +86,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
       ...ABOVE_STORES,
       ...OF_LIBRARIES,
       // It needs the option `pipeline`, which pg 8.11 ignores.
-      'adapters/stores/postgres/connection/tenure.',
+      'adapters/stores/postgres/connection/client-checkout.',
     ],
   },
   // Also the other kinds of pools, and the time limits that the server has only since PostgreSQL 17.
@@ -98,7 +98,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
       ...SLOW,
       ...CONFORMANCE,
       'adapters/stores/postgres/job/frozen-step.',
-      'domain/admin/resend/history.',
+      'admin/resend/history.',
     ],
     // It needs the option `pipeline` too.
     except: ['crash/guard-shared-connections.'],

@@ -1,7 +1,8 @@
 /** Run: one path from its traces to the verdict on each of its windows. */
-import { checkedDrill } from '../../tools/drill/file/checked.ts'
+
 import type { Compiled } from '../../tools/drill/file/compile.ts'
 import type { DrillFile } from '../../tools/drill/file/format.ts'
+import { checkedDrill } from '../../tools/drill/file/validate.ts'
 import { baselineOf } from '../../tools/drill/run/baseline.ts'
 import { execute, type RunResult } from '../../tools/drill/run/execute.ts'
 import { isGood } from '../../tools/drill/run/judge.ts'

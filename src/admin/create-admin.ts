@@ -5,7 +5,7 @@
  */
 
 import type { Engine } from '../domain/operation/engine.ts'
-import { FirstUse } from '../shared/first-use.ts'
+import { FirstUse } from '../shared/lazy.ts'
 import type { LiveAdmin } from './admin-type.ts'
 
 const LATER = [

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ACT_FLAGS, CLI } from '../shared/command.ts'
+import { ACT_FLAGS, CLI } from '../shared/cli-command.ts'
 
 /** A task for the reader, and the commands that do it. */
 export type NextStep = readonly [task: string, ...commands: string[]]

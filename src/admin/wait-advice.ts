@@ -6,8 +6,8 @@
 
 import type { JobRecord } from '../contracts/store/job/job-store.ts'
 import type { Wait } from '../contracts/store/job/signal.ts'
-import { waitWords } from '../domain/job/step/waiting.ts'
-import { age } from './age.ts'
+import { waitWords } from '../domain/job/step/suspend-for-wait.ts'
+import { age } from './age-text.ts'
 
 /** Undefined after its deadline: the job is then due like any other. */
 export function openWait(job: JobRecord | undefined): Wait | undefined {

@@ -5,7 +5,7 @@
  */
 
 import { type ScopeInput, scopeParts } from '../domain/operation/identity.ts'
-import { storeLack } from '../shared/store-lack.ts'
+import { storeLack } from '../shared/unsupported-by-store.ts'
 
 /** Returns a test of whether a stored scope begins with these parts. The closing quote keeps `acme` apart from `acme-2`. */
 export function withinScope(scope: ScopeInput | undefined): (stored: string | undefined) => boolean {

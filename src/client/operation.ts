@@ -5,12 +5,11 @@
  */
 
 import { freezeBody } from './body.ts'
-import { entryIn, pendingAs, stored } from './entry.ts'
 import { type GivenHeaders, splitHeaders, withContentType } from './headers.ts'
 import { isKey, newKey } from './key.ts'
-import { isMethod, type OperationRecord } from './record.ts'
 import type { Completed, OperationResult, Refused, UnknownReason } from './result.ts'
 import { Sending } from './send.ts'
+import { obtainTurn } from './sender-lock.ts'
 import {
   type ClientOptions,
   oneOf,
@@ -20,7 +19,8 @@ import {
   sendingAlso,
   settingsOf,
 } from './settings.ts'
-import { obtainTurn } from './turn.ts'
+import { entryIn, pendingAs, stored } from './storage-entry.ts'
+import { isMethod, type OperationRecord } from './stored-record.ts'
 
 export interface OperationOptions extends ClientOptions {
   /** An http or https URL, absolute or relative to the page. */

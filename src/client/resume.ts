@@ -5,9 +5,9 @@
  */
 
 import { type SendOperation, sendable } from './operation.ts'
-import { decodeRecord, type OperationRecord, type UnreadableReason } from './record.ts'
 import type { OperationResult } from './result.ts'
 import { type ClientOptions, positive, type SendCall, type Settings, settingsOf } from './settings.ts'
+import { decodeRecord, type OperationRecord, type UnreadableReason } from './stored-record.ts'
 
 export interface PendingOptions extends ClientOptions {
   /**

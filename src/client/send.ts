@@ -1,26 +1,26 @@
 /**
  * Sends one operation: stores it first, retries until there is an answer, then deletes it from the storage.
  *
- * The loop checks the time of the next attempt (`nextAt`) after every wait, because timers may fire early. ./decide.ts
+ * The loop checks the time of the next attempt (`nextAt`) after every wait, because timers may fire early. ./classify-answer.ts
  * classifies the answers and ./backoff.ts computes the waits.
  *
  * @module
  */
 
-import { answerOf, statusOf, statusUrlOf } from './accepted.ts'
+import { answerOf, statusOf, statusUrlOf } from './accepted-status.ts'
 import { type Answer, type Attempted, attempt, responseOf } from './attempt.ts'
 import { backoffMs } from './backoff.ts'
-import { hostBudget, type RetryBudget, type RetryCause } from './budget.ts'
-import { type Decision, decide, type Seen, turnedAway } from './decide.ts'
-import type { Entry } from './entry.ts'
+import { type Decision, decide, type Seen, turnedAway } from './classify-answer.ts'
 import { type GivenHeaders, headersOfAttempt, pairsOf } from './headers.ts'
 import { keyHeader } from './key.ts'
 import { problemOf, problemOfRefusal } from './problem.ts'
-import type { OperationRecord } from './record.ts'
 import type { GaveUpReason, LastSeen, OperationResult, UnknownReason } from './result.ts'
 import { retryAfterMs } from './retry-after.ts'
+import { hostBudget, type RetryBudget, type RetryCause } from './retry-budget.ts'
+import type { HeldTurn } from './sender-lock.ts'
 import type { Settings } from './settings.ts'
-import type { HeldTurn } from './turn.ts'
+import type { Entry } from './storage-entry.ts'
+import type { OperationRecord } from './stored-record.ts'
 
 interface Accepted {
   readonly answer: Answer

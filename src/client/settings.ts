@@ -6,10 +6,10 @@
 
 import type { Fetch } from './attempt.ts'
 import type { BackoffOptions } from './backoff.ts'
-import type { RetryBudget } from './budget.ts'
 import { type Clock, systemClock } from './clock.ts'
 import { type GivenHeaders, type HeaderPairs, pairsOf } from './headers.ts'
 import type { Completed, Refused } from './result.ts'
+import type { RetryBudget } from './retry-budget.ts'
 import type { OperationStorage } from './storage.ts'
 import { memoryStorage } from './storages/memory.ts'
 

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { excusedInBuild } from '../shared/build.ts'
-import { readKeys } from '../shared/keys.ts'
+import { readKeys } from '../shared/key-options.ts'
+import { excusedInBuild } from '../shared/next-build.ts'
 import { booleanOption } from '../shared/options.ts'
 
 /**

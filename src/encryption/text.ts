@@ -12,7 +12,7 @@
 
 import { createHmac, createSecretKey } from '../shared/crypto.ts'
 import { isOnceError, OnceError } from '../shared/errors.ts'
-import { KEY_ID } from '../shared/keys.ts'
+import { KEY_ID } from '../shared/key-options.ts'
 import { decrypt, encrypt, type Format, keyIdOf } from './cipher.ts'
 import type { KeyRing } from './key-ring.ts'
 

@@ -10,9 +10,9 @@
  */
 
 import type { KeyObject } from 'node:crypto'
-import { excusedInBuild } from '../shared/build.ts'
 import { createHmac, createSecretKey, timingSafeEqual } from '../shared/crypto.ts'
-import { readKeys } from '../shared/keys.ts'
+import { readKeys } from '../shared/key-options.ts'
+import { excusedInBuild } from '../shared/next-build.ts'
 import type { Difference } from './difference.ts'
 import type { Fingerprint, FingerprintMode } from './fingerprint.ts'
 
@@ -34,7 +34,7 @@ export interface StoredFingerprint {
   readonly memberDigests?: Uint8Array | undefined
 }
 
-/** The fingerprint of an attempt. It has `members` if `secrets` or `ignoreMembers` are set (./members/members.ts). */
+/** The fingerprint of an attempt. It has `members` if `secrets` or `ignoreMembers` are set (./members/compare-members.ts). */
 export interface AskedFingerprint extends Fingerprint {
   readonly members?:
     | {

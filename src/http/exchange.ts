@@ -6,11 +6,11 @@
 
 import type { Kind } from '../domain/job/kind.ts'
 import type { LiveOp, Op } from '../domain/job/step/op.ts'
-import type { Call } from '../domain/operation/call.ts'
+import type { Call } from '../domain/operation/call-event.ts'
 import type { LiveWorkContext, WorkContext } from '../domain/transaction/context.ts'
-import type { Watch } from '../domain/transaction/watch.ts'
+import type { Watch } from '../domain/transaction/watchdog.ts'
 import type { RequestHeaders } from '../fingerprint/request.ts'
-import type { Waiting } from './reports/crowd.ts'
+import type { Waiting } from './reports/overload.ts'
 import type { ProblemResponse } from './response/problem.ts'
 import type { HeaderList, Produced, WholeResponse } from './response/response.ts'
 

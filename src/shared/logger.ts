@@ -7,9 +7,9 @@
  * @module
  */
 
-import { causeOf } from './cause.ts'
 import { detailsOf } from './error-details.ts'
 import { framesOf } from './error-name.ts'
+import { causeOf } from './error-text.ts'
 import type { Identity } from './events/event.ts'
 
 /** pino, `console`, or another object whose methods take the fields first, as those of pino do. */
@@ -118,7 +118,7 @@ function oneLine(text: string): string {
   return line.length > LINE_MAX ? `${line.slice(0, LINE_MAX)}...` : line
 }
 
-/** A new error with the name, code and frames of `error`, and the words that ./cause.ts allows or its details. */
+/** A new error with the name, code and frames of `error`, and the words that ./error-text.ts allows or its details. */
 function copyOf(error: unknown, hasDetails: boolean): Error {
   const copy = new Error(oneLine(causeOf(error)))
   let frames: readonly string[] = []

@@ -10,7 +10,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { isOnceError } from './errors.ts'
-import { Wake } from './wake.ts'
+import { Wake } from './wakeable-sleep.ts'
 
 type LoopState = 'idle' | 'running' | 'stopping' | 'stopped'
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Wake } from './wake.ts'
+import type { Wake } from './wakeable-sleep.ts'
 
 /** Returns those of the subjects for which work may be due. */
 type Ask<Subject> = (subjects: readonly Subject[]) => Promise<readonly Subject[]>

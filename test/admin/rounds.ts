@@ -1,7 +1,7 @@
 /** Rounds of the purge that runs by itself, without its timer, and the claims that hold on every store. */
 import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
-import { purgeIfDue } from '../../src/admin/purge/round.ts'
+import { purgeIfDue } from '../../src/admin/purge/automatic-purge.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { createOnce, type Once, type OnceOptions, type Warning } from '../../src/index.ts'

@@ -7,11 +7,11 @@
  */
 import pg from 'pg'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { jobAheadCases } from '../../tools/conformance/store/job-ahead.cases.ts'
-import { claimJobsAhead } from '../support/any-order/ahead.ts'
+import { jobAheadCases } from '../../tools/conformance/store/job-prefetch.cases.ts'
 import { type Case, drawCase, drawRush } from '../support/any-order/case.ts'
 import { PATHS } from '../support/any-order/paths.ts'
 import { type Played, play } from '../support/any-order/play.ts'
+import { claimJobsAhead } from '../support/any-order/prefetch.ts'
 import { shrink } from '../support/any-order/shrink.ts'
 import { SLEEP_PATHS, SleepingRows } from '../support/any-order/sleeping.ts'
 import { migratedDatabase } from '../support/database.ts'

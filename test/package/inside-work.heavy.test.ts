@@ -2,7 +2,7 @@
 import pg from 'pg'
 import { afterAll, describe, expect, test } from 'vitest'
 import { transactionBehind } from '../../src/adapters/stores/postgres/transaction/user-handle.ts'
-import { workInTransaction } from '../../src/domain/transaction/running.ts'
+import { workInTransaction } from '../../src/domain/transaction/current-work.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { fresh, publicApi } from './inside-work.ts'
 

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { manifest } from '../../scripts/build/doors.ts'
+import { manifest } from '../../scripts/build/entry-points.ts'
 import { command } from '../support/built.ts'
 
 /** As text, the older version is the greater one. */

@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto'
 import pg from 'pg'
 import { inject } from 'vitest'
-import { parted } from '../../tools/services/parting.ts'
+import { parted } from '../../tools/services/closing-clients.ts'
 
 export interface Database {
   /** Its connection string. */

@@ -2,7 +2,7 @@
 import { expect } from 'vitest'
 import { resetWatches } from './watches.ts'
 
-resetWatches({ mayStart: expect.getState().testPath?.endsWith('watch.test.ts') === true })
+resetWatches({ mayStart: expect.getState().testPath?.endsWith('watchdog.test.ts') === true })
 
 /** `@hono/node-server` replaces these globals in every process it serves in. */
 const NAMES = ['Request', 'Response'] as const

@@ -5,10 +5,10 @@ export const THREE_SIZES: readonly string[] = [
   'adapters/stores/mongodb/same-as-plain/mongoose.heavy',
   'adapters/stores/postgres/isolation.heavy',
   'tools/conformance/postgres-js',
-  'domain/admin/nothing-is-left',
+  'admin/nothing-is-left',
   'domain/any-order',
   'domain/books-balance',
-  'domain/admin/acts',
+  'admin/acts',
   'domain/standstill/list-states',
   'adapters/stores/mongodb/job/once.heavy',
   'adapters/stores/postgres/guarded/random',
@@ -20,7 +20,7 @@ export const THREE_SIZES: readonly string[] = [
 
 /** Test files that `npm test` runs with a sample, and the heavy run with more (./sized.ts). */
 export const SIZED: readonly string[] = [
-  'domain/gauges/sampler',
+  'admin/gauges/sampler',
   'domain/inbox/random',
   'domain/standstill/healthy-rows',
   'domain/schedule/schedule',

@@ -3,7 +3,7 @@
  * quick run starts watches only in files that ask for them, and none outlives its file. The heavy run starts them all.
  */
 import { beforeAll } from 'vitest'
-import { Watch } from '../../src/domain/transaction/watch.ts'
+import { Watch } from '../../src/domain/transaction/watchdog.ts'
 
 const restart = Reflect.get(Watch.prototype, 'restart')
 const started = new Set<Watch>()

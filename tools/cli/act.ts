@@ -8,10 +8,10 @@
 import type { Command } from 'commander'
 import type { ActNotice, VersionedActOptions } from '../../src/admin/act.ts'
 import type { LiveAdmin } from '../../src/admin/admin-type.ts'
-import { ACT_FLAGS } from '../../src/shared/command.ts'
+import { ACT_FLAGS } from '../../src/shared/cli-command.ts'
 import { shellWord } from '../../src/shared/shell-word.ts'
 import { type CliIo, ToldError } from './io.ts'
-import { type OnceFlags, onceOptions, withOnce } from './with-once.ts'
+import { type OnceFlags, onceOptions, withOnce } from './load-once.ts'
 
 export interface ActFlags extends OnceFlags {
   readonly actor: string

@@ -10,11 +10,11 @@ import type { BulkAct, BulkFilter } from '../../src/admin/bulk/filter.ts'
 import { withPlace } from '../../src/contracts/store/rules/failure-text.ts'
 import type { ActFlags } from './act.ts'
 import { type CliIo, ToldError, UsageError } from './io.ts'
-import { type PaceFlags, paceOptions, withProgress } from './pace.ts'
+import { withOnce } from './load-once.ts'
 import { type PeriodFlags, periodOptions } from './period-flags.ts'
+import { type PaceFlags, paceOptions, withProgress } from './rate-flags.ts'
 import { SCOPE_FILTER } from './scope-flag.ts'
 import { jsonLine, paragraphs, tableText } from './table.ts'
-import { withOnce } from './with-once.ts'
 
 export interface BulkFlags
   extends ActFlags,

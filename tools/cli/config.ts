@@ -13,7 +13,7 @@ import { pathToFileURL } from 'node:url'
 import type { RelayOptions } from '../../src/domain/relay/options.ts'
 import type { LiveOnce } from '../../src/once/live-type.ts'
 import { type CliIo, UsageError } from './io.ts'
-import { refuseUtf16 } from './misread.ts'
+import { refuseUtf16 } from './windows-input.ts'
 
 const NAMES = ['mjs', 'js', 'ts'].map((end) => `effectively-once.config.${end}`)
 

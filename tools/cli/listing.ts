@@ -4,16 +4,16 @@
  * @module
  */
 
-import { isHeldEvent } from '../../src/admin/held-advice.ts'
-import { isKept } from '../../src/admin/next-steps.ts'
+import { isKept } from '../../src/admin/operation-advice.ts'
+import { isHeldEvent } from '../../src/admin/parked-webhook-advice.ts'
 import type { RefusedJob } from '../../src/admin/refused/list.ts'
 import type { ProcessRow } from '../../src/contracts/store/process-rows.ts'
 import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
+import { stepsForEntries } from './list/bulk-commands.ts'
 import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
 import { findingTable, pauseTable } from './list/findings.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
-import { stepsForEntries } from './list/many.ts'
 import { processesText } from './list/processes.ts'
 import { refusedText } from './list/refused.ts'
 import { command, flattened, jsonLine, type NextStep, paragraphs, tableText } from './table.ts'

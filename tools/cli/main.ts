@@ -7,7 +7,7 @@
  */
 
 import { constants } from 'node:os'
-import { markAsCommand } from '../../src/domain/standstill/unasked.ts'
+import { markAsCommand } from '../../src/domain/standstill/background-checks.ts'
 import { PACKAGE_VERSION as version } from '../../src/shared/process-wide.ts'
 import { EXIT } from './io.ts'
 import { run } from './run.ts'

@@ -10,7 +10,7 @@ import { messageOf } from '../drill/error-message.ts'
 import { printable } from '../drill/printable.ts'
 import * as commands from './commands.ts'
 import { type CliIo, DifferencesFound, EXIT, ToldError, UsageError } from './io.ts'
-import { refuseMisreadWords } from './misread.ts'
+import { refuseMisreadWords } from './windows-input.ts'
 
 const EXIT_CODES = `
 Exit codes: 0 success, 1 failure, 2 wrong arguments or configuration, 3 differences (compare), 130 or 143 stopped by SIGINT or SIGTERM.`

@@ -5,7 +5,7 @@
  * @module
  */
 
-export { age } from '../../src/admin/age.ts'
+export { age } from '../../src/admin/age-text.ts'
 
 import type { NextStep } from '../../src/admin/next-step.ts'
 import { flattened } from '../drill/printable.ts'

@@ -5,7 +5,7 @@
  */
 
 import { bounded } from '../../src/shared/waiting.ts'
-import { Refusal } from './answering.ts'
+import { Refusal } from './handler-types.ts'
 import type { Incoming } from './hosts.ts'
 
 export const JSON_BYTES_MAX = 1_048_576

@@ -7,9 +7,9 @@
 import { describeError } from '../../src/shared/error-name.ts'
 import { isOnceError } from '../../src/shared/errors.ts'
 import type { Reporter } from '../../src/shared/reporter.ts'
-import { isStoreLack } from '../../src/shared/store-lack.ts'
+import { isStoreLack } from '../../src/shared/unsupported-by-store.ts'
 import { StatementError } from '../statement/options.ts'
-import { Refusal } from './answering.ts'
+import { Refusal } from './handler-types.ts'
 import type { Failure } from './protocol.ts'
 
 export const STATUS: Readonly<Record<Failure['kind'], number>> = {

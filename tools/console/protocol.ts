@@ -9,13 +9,13 @@
  */
 
 import type { AuditedAct, AuditFilter } from '../../src/admin/audit/audit.ts'
+import type { BulkProgress } from '../../src/admin/bulk/batch-loop.ts'
 import type { BulkItem, BulkReport } from '../../src/admin/bulk/bulk.ts'
 import type { BulkAct, BulkFilter } from '../../src/admin/bulk/filter.ts'
-import type { BulkProgress } from '../../src/admin/bulk/loop.ts'
 import type { CompareOptions, CompareReport, Difference } from '../../src/admin/comparison/report.ts'
-import type { StatementRow } from '../../src/admin/comparison/row.ts'
-import type { ListedCall } from '../../src/admin/inspection/listed-calls.ts'
+import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
 import type { ShownOperation } from '../../src/admin/inspection/show.ts'
+import type { ListedCall } from '../../src/admin/inspection/unaccounted-calls.ts'
 import type { ShownMessage } from '../../src/admin/reading/message.ts'
 import type { UndoReference } from '../../src/admin/repair/undo.ts'
 import type { JobsFilter, JobsPage } from '../../src/admin/search/jobs.ts'

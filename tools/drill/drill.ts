@@ -7,18 +7,18 @@
 import { availableParallelism } from 'node:os'
 import { relative, resolve } from 'node:path'
 import { bounded } from '../../src/shared/waiting.ts'
-import { checkedDrill, nameOfFile } from './file/checked.ts'
 import { compile, load } from './file/compile.ts'
 import { uncaughtError } from './file/hook.ts'
-import { refuseLiveKeys, refuseProduction } from './refuse.ts'
+import { checkedDrill, nameOfFile } from './file/validate.ts'
 import { type DrillResult, resultOf, type WindowResult } from './result.ts'
 import { type CampaignOptions, campaign, isolateDeliveries, isPossible, NO_FAULT } from './run/campaign.ts'
+import { Tally } from './run/collect-results.ts'
 import { execute, plainRun, type RunResult } from './run/execute.ts'
 import type { FoundWindow } from './run/find-windows.ts'
 import { stepsAtWork } from './run/polls.ts'
 import { openResources, type Resources } from './run/resources.ts'
-import { Tally } from './run/tally.ts'
 import { readToken, tokenOf, type Window, windowName } from './run/window.ts'
+import { refuseLiveKeys, refuseProduction } from './safety-checks.ts'
 
 export type { DrillResult }
 

@@ -10,9 +10,9 @@ import { type Baseline, refuseTraffic, type Sample, sample, worked } from './bas
 import { membersOf, named } from './body.ts'
 import { isCut, isInterrupted, type Play, type Played } from './faults.ts'
 import { type Cause, causeOf, type Evidence } from './judge.ts'
-import { asksTooMuch, isBusy } from './patience.ts'
 import { type Recognition, recognitionOf } from './recognition.ts'
 import { hasPlaceholder } from './request.ts'
+import { asksTooMuch, isBusy } from './retry-policy.ts'
 import { type Attempt, invitesRetry, isFinalRefusal, isOutage, succeeded } from './send.ts'
 import { moved, type Scene, TRIES_MAX, Trial } from './trial.ts'
 

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { Hold, NotRun } from './hold.ts'
-import { PATIENCE_MS } from './patience.ts'
 import { otherRequestOf } from './request.ts'
+import { PATIENCE_MS } from './retry-policy.ts'
 import { type Attempt, isFinalRefusal, succeeded } from './send.ts'
+import { Hold, NotRun } from './table-locks.ts'
 import { isSame, POLL_MS, pause, quietMs, type Trial } from './trial.ts'
 
 export type Fault = 'repeat' | 'race' | 'dropped' | 'hung-up' | 'other-body' | 'cut' | 'cut-later' | 'cut-after'

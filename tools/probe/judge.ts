@@ -6,7 +6,7 @@
 
 import { accepts } from '../drill/run/success.ts'
 import { isCut, type Played } from './faults.ts'
-import { isBusy } from './patience.ts'
+import { isBusy } from './retry-policy.ts'
 import { type Attempt } from './send.ts'
 
 export type Cause =

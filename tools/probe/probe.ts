@@ -5,16 +5,16 @@
  * @module
  */
 
-import type { Permissions } from '../drill/refuse.ts'
+import type { Permissions } from '../drill/safety-checks.ts'
 import { isFailure, isPass, NO_FAILURE } from './advice.ts'
 import { type Baseline, findBaseline, learnRepeat } from './baseline.ts'
 import { nameOf } from './body.ts'
 import { connector, tablesRead } from './database.ts'
 import { Examiner, type Finding } from './examine.ts'
 import { cutAfter, cutAt, dropAnswer, hangUp, otherBody, type Play, race, repeat } from './faults.ts'
-import { NotRun } from './hold.ts'
 import { decoded, newIds, type RequestOptions, templateOf } from './request.ts'
 import { hider, refuseTargets, refuseValuable } from './safety.ts'
+import { NotRun } from './table-locks.ts'
 import { isSame, type Scene } from './trial.ts'
 
 /** In their order. The cut comes last, because a service may not survive it. */

@@ -12,7 +12,7 @@ import {
   type Permissions,
   refuseDatabase,
   refuseHost,
-} from '../drill/refuse.ts'
+} from '../drill/safety-checks.ts'
 import type { Session } from './database.ts'
 import { ProbeRefused } from './refusal.ts'
 import { decoded, secretsOf, type Template } from './request.ts'

@@ -6,8 +6,8 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { count, nextTransaction, rowsSince, type Session } from './database.ts'
-import { isDuplicateNotice, patienceMs, type Situation } from './patience.ts'
 import { type Ids, newIds, type Request, requestOf, type Template } from './request.ts'
+import { isDuplicateNotice, patienceMs, type Situation } from './retry-policy.ts'
 import { type Attempt, invitesRetry, isOutage, send } from './send.ts'
 
 /** The service and the database, and all that the probe has learned about them so far. */

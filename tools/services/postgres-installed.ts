@@ -10,7 +10,7 @@ import { once } from 'node:events'
 import { chown, mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { PARTING_MS } from './parting.ts'
+import { PARTING_MS } from './closing-clients.ts'
 import { scramSecret } from './scram-secret.ts'
 
 const run: (file: string, args: string[], options?: Account) => Promise<{ stdout: string }> = promisify(execFile)

@@ -13,8 +13,8 @@ import { access, constants, copyFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, delimiter, join } from 'node:path'
 import { pause } from '../../src/shared/waiting.ts'
-import { answerTo } from './greeting.ts'
 import { freePort } from './postgres.ts'
+import { answerTo } from './readiness.ts'
 
 /** A running private server. */
 export interface RedisService {

@@ -7,8 +7,8 @@
 import { plain } from './cells.ts'
 import { type Filter, ruleFilter } from './filters.ts'
 import { LAYOUTS } from './layouts/all.ts'
+import { ANY_FILE } from './layouts/generic.ts'
 import type { Layout, Names } from './layouts/layout.ts'
-import { ANY_FILE } from './layouts/usual.ts'
 import { quoted, ROLES, type Role, StatementError, type StatementOptions } from './options.ts'
 
 /** All numbers are positions in the header. */

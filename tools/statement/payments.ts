@@ -6,8 +6,8 @@
  * @module
  */
 
-import { hashOf } from '../../src/admin/comparison/columns.ts'
-import type { StatementRow } from '../../src/admin/comparison/row.ts'
+import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
+import { hashOf } from '../../src/admin/comparison/typed-columns.ts'
 import { sumOf } from './amount.ts'
 import { type Cells, plain, textAt } from './cells.ts'
 import type { Columns } from './columns.ts'

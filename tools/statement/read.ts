@@ -7,7 +7,7 @@
  */
 
 import type { FileRows, Omissions, StoredIds } from '../../src/admin/comparison/file-rows.ts'
-import type { StatementRow } from '../../src/admin/comparison/row.ts'
+import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
 import type { Cells, Table } from './cells.ts'
 import { chooseColumns, exportAgain, knownNames, requireIds } from './columns.ts'
 import { withIdColumn } from './id-column.ts'

@@ -8,7 +8,7 @@
  */
 
 import type { StoredIds } from '../../src/admin/comparison/file-rows.ts'
-import type { StatementRow } from '../../src/admin/comparison/row.ts'
+import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
 import { decimalsOf } from '../../src/admin/money.ts'
 import { currencyOf, jsonNumber, numberOf, shifted, writtenAmount } from './amount.ts'
 import { type Cells, idIn, plain, textAt } from './cells.ts'

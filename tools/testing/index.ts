@@ -75,11 +75,11 @@ export {
   type RequestDelivery,
   type Started,
 } from '../drill/file/format.ts'
-export { DrillRefused } from '../drill/refuse.ts'
 export { writeReports as writeDrillReports } from '../drill/report/files.ts'
 export type { EndedEarly, WindowResult, WindowStatus } from '../drill/result.ts'
 export type { Verdict } from '../drill/run/judge.ts'
 export { assertPassed, drill, replayDrill } from '../drill/runner/in-tests.ts'
+export { DrillRefused } from '../drill/safety-checks.ts'
 export { type MemoryBroker, type MemoryBrokerOptions, memoryBroker } from '../memory/broker/index.ts'
 export { type MemoryStore, type MemoryTx, memory } from '../memory/store/index.ts'
 export {

@@ -8,7 +8,7 @@ import type { Wiper } from '../../src/contracts/store/admin/wiper.ts'
 import { isIdle } from '../../src/domain/job/stop.ts'
 import { subscriptionsId } from '../../src/domain/listener/subscriptions.ts'
 import { type Engine, engineOf } from '../../src/domain/operation/engine.ts'
-import { isUnderTest } from '../../src/domain/standstill/unasked.ts'
+import { isUnderTest } from '../../src/domain/standstill/background-checks.ts'
 import { after } from '../../src/shared/timer.ts'
 import { pause } from '../../src/shared/waiting.ts'
 

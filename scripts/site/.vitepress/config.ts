@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { defineConfig } from 'vitepress'
-import { doors, manifest } from '../../build/doors.ts'
+import { doors, manifest } from '../../build/entry-points.ts'
 import { slugOf } from '../../docs/markdown.ts'
 import { PAGES, SITE } from '../folders.ts'
 import { boost, boostDocument, extractField, fuzzy, prefix, processTerm } from '../search.ts'

@@ -7,6 +7,7 @@
  * @module
  */
 
+import { Gate } from '../../contracts/broker/condition-waiters.ts'
 import type {
   Broker,
   ConnectionState,
@@ -15,7 +16,6 @@ import type {
   PublisherOptions,
   PublishResult,
 } from '../../contracts/broker/contract.ts'
-import { Gate } from '../../contracts/broker/gate.ts'
 import { describe, shown } from '../../shared/options.ts'
 
 interface Target {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PgResult, PgStatement } from '../stores/postgres/connection/handle.ts'
+import type { PgResult, PgStatement } from '../stores/postgres/connection/driver-types.ts'
 import type { CheckedMovement, NewEntry, NewReversal } from './content.ts'
 import type { Instant } from './instant.ts'
 

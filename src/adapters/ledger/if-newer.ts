@@ -11,7 +11,7 @@ import { quoted } from '../../shared/identifier.ts'
 import { describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { classify } from '../stores/postgres/connection/classify.ts'
 import { toOnceError } from '../stores/postgres/connection/errors.ts'
-import { owned } from '../stores/postgres/connection/own-types.ts'
+import { owned } from '../stores/postgres/connection/type-parsers.ts'
 import type { LedgerConnection } from './contract.ts'
 
 /** A version of a row in your table. Names are lower-case identifiers; values are passed as parameters. */

@@ -5,7 +5,7 @@
  * @module
  */
 
-export type { PgResult, PgStatement } from '../stores/postgres/connection/handle.ts'
+export type { PgResult, PgStatement } from '../stores/postgres/connection/driver-types.ts'
 export type { Amount, CheckedMovement, Movement, NewEntry, NewReversal } from './content.ts'
 export type {
   AsOf,

@@ -8,19 +8,18 @@
  * @module
  */
 
-import { joinedOf, type WorkInTransaction } from '../../domain/transaction/running.ts'
+import { joinedOf, type WorkInTransaction } from '../../domain/transaction/current-work.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../shared/identifier.ts'
 import { integerOption, refuseUnknownOptions, signalOption } from '../../shared/options.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import { classify, sqlState } from '../stores/postgres/connection/classify.ts'
+import type { PgResult, PgStatement } from '../stores/postgres/connection/driver-types.ts'
 import { toOnceError } from '../stores/postgres/connection/errors.ts'
-import type { PgResult, PgStatement } from '../stores/postgres/connection/handle.ts'
-import { owned } from '../stores/postgres/connection/own-types.ts'
 import { inReadCommitted, isSerializationFailure } from '../stores/postgres/connection/read-committed.ts'
+import { owned } from '../stores/postgres/connection/type-parsers.ts'
 import { requireTransaction } from '../stores/postgres/transaction/transaction-check.ts'
-import { connectionOf, isKeptOut, reportAlone, workOn } from './around.ts'
 import {
   checkedCurrency,
   checkedMovements,
@@ -39,6 +38,7 @@ import type {
   Posted,
   Reversed,
 } from './contract.ts'
+import { connectionOf, isKeptOut, reportAlone, workOn } from './enclosing-transaction.ts'
 import { instantText } from './instant.ts'
 import { type Statements, statements } from './ledger.sql.ts'
 

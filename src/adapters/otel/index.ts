@@ -5,7 +5,7 @@
  */
 
 import { engineOf } from '../../domain/operation/engine.ts'
-import { loopWrappers } from '../../shared/detached.ts'
+import { loopWrappers } from '../../shared/detach-async-context.ts'
 import { describeError } from '../../shared/error-name.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { OpenTelemetryApi } from './api.ts'

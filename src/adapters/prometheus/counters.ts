@@ -5,7 +5,7 @@
  */
 
 import type { OnceEvent } from '../../shared/events/event.ts'
-import { Durations, NAMES_MAX, type Sample, Tally } from './tally.ts'
+import { Durations, NAMES_MAX, type Sample, Tally } from './bounded-counts.ts'
 
 export const PREFIX = 'effectively_once_'
 

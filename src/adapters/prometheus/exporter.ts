@@ -8,8 +8,8 @@
 import { GAUGES, type GaugeName, hangingHandlers, type Reading } from '../../admin/gauges/gauges.ts'
 import { Sampler } from '../../admin/gauges/sampler.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { labelOf, NAMES_MAX, type Sample } from './bounded-counts.ts'
 import { Counters, type Family, PREFIX } from './counters.ts'
-import { labelOf, NAMES_MAX, type Sample } from './tally.ts'
 
 /** The members of a `Registry` that this package calls. */
 export interface PrometheusRegistry {

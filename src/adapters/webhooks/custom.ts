@@ -8,6 +8,7 @@ import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.t
 import { type WebhookReply, wholeReply } from '../../http/webhook/reply.ts'
 import { describeError, inOwnWords } from '../../shared/error-name.ts'
 import { choiceOption, functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { isBrokenJson } from './body-formats.ts'
 import {
   DAY_MS,
   type Delivery,
@@ -18,7 +19,6 @@ import {
   toleranceOf,
   type Unchecked,
 } from './define.ts'
-import { isBrokenJson } from './formats.ts'
 import { type HeaderPart, type HmacSignature, hmacScheme } from './hmac.ts'
 import type { WebhookSecrets } from './secrets.ts'
 

@@ -4,21 +4,21 @@
  * @module
  */
 
-import { plausible } from '../../domain/retention/age.ts'
 import { RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'
+import { plausible } from '../../domain/retention/key-age.ts'
 import { NO_BODY, type WholeResponse } from '../../http/response/response.ts'
 import type { ReadEvent, SignedPost, SignOptions, WebhookPost, WebhookProvider } from '../../http/webhook/provider.ts'
-import { excusedInBuild } from '../../shared/build.ts'
 import { hash, randomUUID } from '../../shared/crypto.ts'
 import { stringifyExactly } from '../../shared/exact-json.ts'
+import { excusedInBuild } from '../../shared/next-build.ts'
 import { booleanOption, functionOption, integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { LookedUpHashes } from './looked-up.ts'
+import { type Scheme, signerOf } from './match-secret.ts'
 import { instantOf, payloadOf } from './payload.ts'
+import { LookedUpHashes } from './secret-lookup.ts'
 import { type KeyMaker, readLookedUp, readSecrets, type Secret, type WebhookSecrets } from './secrets.ts'
-import { type Scheme, signerOf } from './signer.ts'
 import { utf8Post } from './utf8-post.ts'
 
-export { NO_MATCH, type Scheme } from './signer.ts'
+export { NO_MATCH, type Scheme } from './match-secret.ts'
 
 export const HOUR_MS = 3_600_000
 export const DAY_MS: number = 24 * HOUR_MS

@@ -10,8 +10,8 @@
 
 import type { WebhookProvider, WebhookRequest } from '../../http/webhook/provider.ts'
 import { hash } from '../../shared/crypto.ts'
+import { isWholeXml } from './body-formats.ts'
 import { type Delivery, defineProvider, HOUR_MS, type ProviderOptions, type Unchecked } from './define.ts'
-import { isWholeXml } from './formats.ts'
 import { hmacScheme } from './hmac.ts'
 import { memberOf } from './payload.ts'
 

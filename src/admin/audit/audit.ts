@@ -7,7 +7,7 @@
 import type { AuditEntry } from '../../contracts/store/admin/inspector.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { storeLack } from '../../shared/store-lack.ts'
+import { storeLack } from '../../shared/unsupported-by-store.ts'
 import { periodOf } from '../period.ts'
 import { isName } from '../reference.ts'
 import { actSentence } from './sentence.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { AuditEntry } from '../../contracts/store/admin/inspector.ts'
-import { age } from '../age.ts'
+import { age } from '../age-text.ts'
 
 const DEEDS: ReadonlyMap<string, string> = new Map(
   Object.entries({

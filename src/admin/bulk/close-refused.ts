@@ -9,10 +9,10 @@ import type { RefusedRow } from '../../contracts/store/effect/refused-work.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
-import { LISTED_MAX } from '../inspection/listed-calls.ts'
+import { LISTED_MAX } from '../inspection/unaccounted-calls.ts'
 import { CANCEL_IS_FINAL } from '../repair/notices.ts'
 import { withinScope } from '../within-scope.ts'
-import { type Pace, type PacedReport, runPaced } from './loop.ts'
+import { type Pace, type PacedReport, runPaced } from './batch-loop.ts'
 
 /** Takes refused jobs instead of calls. Their listed calls stay. */
 export interface RefusedOfKind {

@@ -6,7 +6,7 @@
 
 import { type BulkRow, type BulkShelf, setAsideError } from '../../contracts/store/admin/bulk.ts'
 import { withPlace } from '../../contracts/store/rules/failure-text.ts'
-import { OTHER_SECRET, SHARED_ID } from '../../domain/job/held-event.ts'
+import { OTHER_SECRET, SHARED_ID } from '../../domain/job/parked-webhook-reasons.ts'
 import { EXPIRED } from '../../domain/operation/expired/permit.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { booleanOption, choiceOption, describe, refuseUnknownOptions } from '../../shared/options.ts'

@@ -18,7 +18,7 @@ import { isRedriveFor } from '../../contracts/store/rules/repair.ts'
 import { withReadableErrors } from '../../domain/encrypted/error-text.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { hasKeyOf, isEncrypted, keyMissing } from '../../encryption/text.ts'
-import { withPlaces } from '../places.ts'
+import { withPlaces } from '../failure-locations.ts'
 import { type BulkFilter, causeOf, type Shelf } from './filter.ts'
 
 /** An operation or a message that matches. */

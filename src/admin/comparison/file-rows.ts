@@ -5,7 +5,7 @@
  */
 
 import type { CallTable } from './call-table.ts'
-import type { StatementRow } from './row.ts'
+import type { StatementRow } from './statement-row.ts'
 
 export interface StoredIds {
   /** One of the ids, which shows their form. */

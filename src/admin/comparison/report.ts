@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { StatementRow } from './row.ts'
+import type { StatementRow } from './statement-row.ts'
 
 export interface CompareOptions {
   /** The name in `op.effect`, or the names of all effects whose calls the statement lists. */

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { ACT_FLAGS, CLI } from '../../shared/command.ts'
+import { ACT_FLAGS, CLI } from '../../shared/cli-command.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 import type { ApartReason, ComparedCall, Difference, DifferenceKind } from './report.ts'
-import type { StatementRow } from './row.ts'
+import type { StatementRow } from './statement-row.ts'
 
 export type Finding =
   | { readonly is: 'missing' | 'amount' | 'failed' | 'applied' | 'appliedAfterAll' | 'notApplied' | 'otherPeriod' }

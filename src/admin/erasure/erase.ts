@@ -7,17 +7,17 @@
  */
 
 import type { AuditedError, MessagePlace, StoredMessage } from '../../contracts/store/admin/eraser.ts'
-import { isAcceptedJob } from '../../domain/job/accepted.ts'
+import { isAcceptedJob } from '../../domain/job/accepted-by-route.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify, type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct } from '../act.ts'
 import { audit } from '../audit/audit.ts'
 import { checkId } from '../reference.ts'
-import { type EraseReport, Erasing } from './erasing.ts'
-import { eraseAcceptedBy, eraseKey, isSender } from './key.ts'
-import { AUDIT_ID, leftAudit, leftMessage, leftOperation, leftResent, leftStream } from './left.ts'
-import { checkMatches, Matcher, type MessageMatch, refuseFileMarks } from './match.ts'
+import { type EraseReport, Erasing } from './batches.ts'
+import { eraseAcceptedBy, eraseKey, isSender } from './by-key.ts'
+import { checkMatches, Matcher, type MessageMatch, refuseFileMarks } from './customer-match.ts'
+import { AUDIT_ID, leftAudit, leftMessage, leftOperation, leftResent, leftStream } from './not-erased.ts'
 import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 
 /** Whose data to erase. It needs `scope` or `id`, `messages`, or both. */

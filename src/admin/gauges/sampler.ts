@@ -8,7 +8,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { detached } from '../../shared/detached.ts'
+import { detached } from '../../shared/detach-async-context.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { bounded } from '../../shared/waiting.ts'
 import { type Reading, seconds } from './gauges.ts'

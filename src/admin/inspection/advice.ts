@@ -7,9 +7,9 @@
 import type { Standstill, StandstillState } from '../../contracts/store/admin/inspector.ts'
 import type { FindingState } from '../../domain/standstill/finding.ts'
 import type { Standstills, StateAdvice } from '../../domain/standstill/standstills.ts'
-import { heldSteps } from '../held-advice.ts'
 import { actCommand, command, inFull, type NextStep } from '../next-step.ts'
-import { callerStep, redriveStep, refusedStep, resolveStep } from '../next-steps.ts'
+import { callerStep, redriveStep, refusedStep, resolveStep } from '../operation-advice.ts'
+import { heldSteps } from '../parked-webhook-advice.ts'
 
 /** States whose operations and messages `list` shows one by one, because an operator acts on each. */
 type EntryState = 'unknown' | 'parked' | 'refused' | 'needs-caller' | 'unaccounted' | 'quarantined'

@@ -21,7 +21,7 @@ import {
   standstills,
   withinLimit,
 } from '../../domain/standstill/standstills.ts'
-import { causeOf } from '../../shared/cause.ts'
+import { causeOf } from '../../shared/error-text.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../purge/lag.ts'
 import { refusedGroups } from '../refused/list.ts'
 import { adviceFor } from './advice.ts'

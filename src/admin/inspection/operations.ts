@@ -11,9 +11,9 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { loggable } from '../../shared/loggable.ts'
 import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
-import { placedEvent, withPlaces } from '../places.ts'
+import { placedEvent, withPlaces } from '../failure-locations.ts'
 import { checkId, idOf, type OperationReference } from '../reference.ts'
-import { type ListedCall, withOrders } from './listed-calls.ts'
+import { type ListedCall, withOrders } from './unaccounted-calls.ts'
 
 export interface UnaccountedFilter {
   /** Default 100; 1 to 1_000. */

@@ -11,7 +11,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { processes } from '../../domain/process/read.ts'
 import { scheduleLateness } from '../../domain/schedule/lateness.ts'
 import { isAmong, type Pause, pausesIn, unheldKinds } from '../../domain/standstill/pauses.ts'
-import { causeOf } from '../../shared/cause.ts'
+import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
 
 /** A member is null if the store lacks it, or if `unread` names it. */

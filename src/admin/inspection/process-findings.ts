@@ -5,7 +5,7 @@
  */
 
 import type { ProcessPart, ProcessRow } from '../../contracts/store/process-rows.ts'
-import { hasOnlyOwn, type Reader, sharedPlaces } from '../../domain/process/sharing.ts'
+import { hasOnlyOwn, type Reader, sharedPlaces } from '../../domain/process/shared-queues.ts'
 import type { Finding } from '../../domain/standstill/finding.ts'
 
 interface Report extends ProcessPart {

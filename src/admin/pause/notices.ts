@@ -5,7 +5,7 @@
  */
 
 import type { Pausable } from '../../domain/standstill/pauses.ts'
-import { age } from '../age.ts'
+import { age } from '../age-text.ts'
 
 const NAMES_MAX = 20
 

@@ -8,10 +8,10 @@ import type { ControlStore } from '../../contracts/store/pauses-and-limits.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { controlOf, type Pausable, pausableOf, pausesIn } from '../../domain/standstill/pauses.ts'
 import { integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { storeLack } from '../../shared/store-lack.ts'
+import { storeLack } from '../../shared/unsupported-by-store.ts'
 import { type ActOptions, checkAct } from '../act.ts'
-import { explain } from '../repair/explain.ts'
-import { knownNames } from './known.ts'
+import { explain } from '../repair/state-after-repair.ts'
+import { knownNames } from './known-names.ts'
 import { notPausedLine, pauseLines, RESUMED, unknownLines } from './notices.ts'
 
 /** The name that `once.define`, `once.listen` or `once.consumer` got. */

@@ -1,11 +1,11 @@
 /**
- * Timer: purges while a worker, relay, consumer or listener runs in this process. ./round.ts is loaded when it first fires.
+ * Timer: purges while a worker, relay, consumer or listener runs in this process. ./automatic-purge.ts is loaded when it first fires.
  *
  * @module
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { isUnderTest } from '../../domain/standstill/unasked.ts'
+import { isUnderTest } from '../../domain/standstill/background-checks.ts'
 import { type AutoPurgeOptions, checkedPurge } from './auto-options.ts'
 
 /** A process that lives only for a moment never purges. */
@@ -26,7 +26,7 @@ export function purgeWhileRunning(engine: Engine<unknown>, given: boolean | Auto
     let running: Promise<void> | undefined
     const look = async () => {
       if (registry.parts.every(({ kind }) => kind === 'schedule')) return FIRST_MS
-      return await (await import('./round.ts')).purgeIfDue(engine, state)
+      return await (await import('./automatic-purge.ts')).purgeIfDue(engine, state)
     }
     const plan = (afterMs: number) => {
       if (stop.signal.aborted) return

@@ -7,7 +7,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { tell } from '../../shared/listener.ts'
+import { tell } from '../../shared/safe-callback.ts'
 import { type ActOptions, checkAct } from '../act.ts'
 
 export interface ReadOptions {

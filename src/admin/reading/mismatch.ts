@@ -6,12 +6,12 @@
 
 import type { InboxQuarantineEntry, InboxStore } from '../../contracts/store/inbox/inbox-store.ts'
 import { inflatedBody } from '../../domain/inbox/message/compression.ts'
-import { contentFingerprint } from '../../domain/inbox/message/content.ts'
+import { contentFingerprint } from '../../domain/inbox/message/content-fingerprint.ts'
 import { type Difference, notKnown } from '../../fingerprint/difference.ts'
-import { DIFFERENCES_MAX } from '../../fingerprint/members/members.ts'
-import { differencesOf, jsonOrOpaque, treeOf } from '../../fingerprint/members/tree.ts'
+import { DIFFERENCES_MAX } from '../../fingerprint/members/compare-members.ts'
+import { differencesOf, jsonOrOpaque, treeOf } from '../../fingerprint/members/digest-tree.ts'
 import { sameBytes } from '../../shared/bytes.ts'
-import type { Content, Copy } from './copies.ts'
+import type { Content, Copy } from './stored-bodies.ts'
 
 const INFLATED_BYTES_MAX = 16_777_216
 /** The sentence of `Members`, which the consumer has stored if it has `secrets`. */

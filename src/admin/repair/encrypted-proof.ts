@@ -10,14 +10,14 @@
 
 import type { EffectProof, EffectReference, JobRecord } from '../../contracts/store/job/job-store.ts'
 import { encryptedAnswer, encryptedOutcome, payloadPlace, stepPlace } from '../../domain/job/encrypted.ts'
-import { callerOf, encryptedPart } from '../../domain/job/finish/stored.ts'
-import { knownRings } from '../../domain/job/known-rings.ts'
-import { finisherOf } from '../../domain/operation/caller.ts'
+import { callerOf, encryptedPart } from '../../domain/job/finish/caller-data.ts'
+import { knownRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { EncodedOutcome } from '../../domain/operation/outcome.ts'
+import { finisherOf } from '../../domain/operation/stored-caller.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { isEncrypted, isEncryptedEverywhere, keyMissing, opens } from '../../encryption/text.ts'
-import { compareIds } from './other-id.ts'
+import { compareIds } from './conflicting-id.ts'
 
 export async function proofFromOutside<Tx>(
   engine: Engine<Tx>,

@@ -6,30 +6,30 @@
 
 import type { StepRecord } from '../../contracts/store/job/job-store.ts'
 import { isCancelled } from '../../contracts/store/rules/cancel.ts'
-import { callerOf, dataOf, encryptedPart, hasBegun } from '../../domain/job/finish/stored.ts'
+import { callerOf, dataOf, encryptedPart, hasBegun } from '../../domain/job/finish/caller-data.ts'
 import { KIND_NAME } from '../../domain/job/kind.ts'
-import { knownRings } from '../../domain/job/known-rings.ts'
+import { knownRings } from '../../domain/job/known-key-rings.ts'
 import { pathOf } from '../../domain/job/step/failure-rows.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { identify } from '../../domain/operation/identity.ts'
+import { encodeOutcome, JOB_PAYLOAD } from '../../domain/operation/outcome.ts'
 import {
   type CallerRules,
   encodeCaller,
   finisherOf,
   finishingKind,
   type ResponseRules,
-} from '../../domain/operation/caller.ts'
-import type { Engine } from '../../domain/operation/engine.ts'
-import { identify } from '../../domain/operation/identity.ts'
-import { encodeOutcome, JOB_PAYLOAD } from '../../domain/operation/outcome.ts'
+} from '../../domain/operation/stored-caller.ts'
 import { isEncryptedEverywhere, keyMissing, opens } from '../../encryption/text.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
-import { storeLack } from '../../shared/store-lack.ts'
+import { storeLack } from '../../shared/unsupported-by-store.ts'
 import { checkAct, type DryRunOptions, flagOf, type VersionedActOptions } from '../act.ts'
-import { checkVersion, unlessChanged } from '../evidence/version.ts'
-import { peek } from '../peek.ts'
+import { checkVersion, unlessChanged } from '../evidence/version-check.ts'
+import { peek } from '../peek-operation.ts'
 import { idOf, type OperationReference } from '../reference.ts'
-import { explain } from './explain.ts'
 import { queuedFinish, refusedFinish } from './finish-notice.ts'
 import { NO_OBSTACLE } from './notices.ts'
+import { explain } from './state-after-repair.ts'
 
 /** The job that an operator names to finish an operation. */
 export interface FinishingJob {

@@ -16,7 +16,7 @@ import type { CancelAnswer } from '../../contracts/store/job/cancel.ts'
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
 import { isCancelled } from '../../contracts/store/rules/cancel.ts'
 import { controlName } from '../../contracts/store/rules/job-limits.ts'
-import { ACT_FLAGS, CLI } from '../../shared/command.ts'
+import { ACT_FLAGS, CLI } from '../../shared/cli-command.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 
 const HOURS = `${UNDO_MS / 3_600_000} hours`

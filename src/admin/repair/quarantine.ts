@@ -13,9 +13,9 @@ import type { OutboxStore, QuarantinedView } from '../../contracts/store/outbox/
 import type { Store } from '../../contracts/store/store.ts'
 import { describe, integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { type ActOptions, checkAct, type DryRunOptions, flagOf } from '../act.ts'
-import { refuseVersion } from '../evidence/version.ts'
-import { type Acting, explain, undoLine } from './explain.ts'
+import { refuseVersion } from '../evidence/version-check.ts'
 import { ERASED, KEPT, MESSAGE_NEXT, MESSAGE_REFUSED, NO_OBSTACLE } from './notices.ts'
+import { type Acting, explain, undoLine } from './state-after-repair.ts'
 
 export interface QuarantineFilter {
   /** Which quarantine. Default: both. */

@@ -9,11 +9,11 @@ import type { RefusedEntry, RerunAnswer } from '../../contracts/store/effect/ref
 import { newRunId } from '../../contracts/store/rules/job-runs.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { DryRunOptions, VersionedActOptions } from '../act.ts'
-import { unlessChanged } from '../evidence/version.ts'
-import { listedOf } from '../inspection/listed-calls.ts'
+import { unlessChanged } from '../evidence/version-check.ts'
+import { listedOf } from '../inspection/unaccounted-calls.ts'
 import { MAY_HAVE_PAID, NEW_RUN, NOT_RERUN, OWN_KEY_STAYS } from '../refused/notices.ts'
-import { type Acting, explain } from './explain.ts'
 import { CANCEL_IS_FINAL, notRedriven } from './notices.ts'
+import { type Acting, explain } from './state-after-repair.ts'
 
 type Options = VersionedActOptions & DryRunOptions
 type Answer = RerunAnswer | 'changed' | 'halfDone' | 'erased'

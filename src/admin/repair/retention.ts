@@ -7,7 +7,7 @@
 
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
 import { hasCaller } from '../../domain/job/cancel/outcome.ts'
-import { callerOf } from '../../domain/job/finish/stored.ts'
+import { callerOf } from '../../domain/job/finish/caller-data.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'
 

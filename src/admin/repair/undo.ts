@@ -9,13 +9,13 @@
 import type { UndoAnswer, UndoableAct } from '../../contracts/store/admin/repair.ts'
 import type { PartAct, VersionedAct } from '../../contracts/store/admin-act.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import { storeLack } from '../../shared/store-lack.ts'
+import { storeLack } from '../../shared/unsupported-by-store.ts'
 import { checkAct, type DryRunOptions, flagOf } from '../act.ts'
-import { checkVersion, refuseVersion, unlessChanged } from '../evidence/version.ts'
+import { checkVersion, refuseVersion, unlessChanged } from '../evidence/version-check.ts'
 import { effectOf, idOf, isName, type OperationReference, type ResolveReference } from '../reference.ts'
-import { type Acting, explain, nextLine } from './explain.ts'
 import { NO_OBSTACLE, OBSTACLES, REDO, RELISTED, REQUARANTINED } from './notices.ts'
 import { checkEntry, checkMessage } from './quarantine.ts'
+import { type Acting, explain, nextLine } from './state-after-repair.ts'
 
 /** One message, by the id that the act was given. */
 export type MessageReference = { readonly outbox: string } | { readonly inbox: string }

@@ -9,10 +9,10 @@ import { normalisedId } from '../../domain/inbox/message/identity.ts'
 import { madeAtMs } from '../../domain/inbox/message/time.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import { runPaced } from '../bulk/loop.ts'
+import { runPaced } from '../bulk/batch-loop.ts'
 import { UUID } from '../reference.ts'
+import { type ResendOptions, type ResendReport, refusalsOf, resendingOf } from './confirmation.ts'
 import { pagesOf, questionOf } from './published.ts'
-import { type ResendOptions, type ResendReport, refusalsOf, resendingOf } from './resending.ts'
 
 export interface DeadLetterReference {
   /** As for a relay. */

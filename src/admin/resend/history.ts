@@ -7,7 +7,8 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import { runPaced } from '../bulk/loop.ts'
+import { runPaced } from '../bulk/batch-loop.ts'
+import { type ResendOptions, type ResendReport, refusalsOf, resendingOf } from './confirmation.ts'
 import {
   FILTER_NAMES,
   historyOf,
@@ -18,7 +19,6 @@ import {
   questionOf,
   toEvent,
 } from './published.ts'
-import { type ResendOptions, type ResendReport, refusalsOf, resendingOf } from './resending.ts'
 
 const WHERE = 'once.admin.resend'
 const NONE = 'No event matches. The history has only events that a relay has published with history: true.'

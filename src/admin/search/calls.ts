@@ -14,7 +14,7 @@ import {
   referenceIn,
 } from '../../contracts/store/rules/call-hashes.ts'
 import { stepPlace } from '../../domain/job/encrypted.ts'
-import { knownRings } from '../../domain/job/known-rings.ts'
+import { knownRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, isEncrypted } from '../../encryption/text.ts'

@@ -14,7 +14,7 @@ import { messageHits, whereabouts } from './messages.ts'
 import { ofCustomer, ofKey } from './operations.ts'
 import { ofOrder, recentOrders, withCalls } from './orders.ts'
 import { afterOf, type FindQuery, HITS_DEFAULT, type Hit, type Hits, type Question, questionOf } from './query.ts'
-import { ifAllowed, Search } from './search.ts'
+import { ifAllowed, Search } from './shared-state.ts'
 
 interface Matches {
   readonly operations: readonly OperationRow[]

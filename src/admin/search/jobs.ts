@@ -14,11 +14,11 @@ import { withWait } from '../../contracts/store/rules/wait-names.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { choiceOption, describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
-import { storeLack } from '../../shared/store-lack.ts'
+import { storeLack } from '../../shared/unsupported-by-store.ts'
 import { UUID } from '../reference.ts'
 import { withinScope } from '../within-scope.ts'
 import { callSearch } from './calls.ts'
-import { ifAllowed } from './search.ts'
+import { ifAllowed } from './shared-state.ts'
 
 export const JOB_STATES = [
   'processing',

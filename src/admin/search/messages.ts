@@ -11,7 +11,7 @@ import { markId, normalisedId } from '../../domain/inbox/message/identity.ts'
 import { consumerOf, readSubscriptions } from '../../domain/listener/subscriptions.ts'
 import { UUID } from '../reference.ts'
 import type { Hit } from './query.ts'
-import { HASHES_MAX, SAMPLE_ROWS, type Search } from './search.ts'
+import { HASHES_MAX, SAMPLE_ROWS, type Search } from './shared-state.ts'
 
 interface OfMessage {
   readonly messageId: string

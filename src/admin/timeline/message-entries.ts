@@ -7,10 +7,10 @@
 import { placeIn } from '../../contracts/store/rules/failure-text.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { actSentence } from '../audit/sentence.ts'
-import { act } from '../next-steps.ts'
+import { act } from '../operation-advice.ts'
 import { messageHits, type PlacedRow, type Whereabouts, whereabouts } from '../search/messages.ts'
 import type { Hit } from '../search/query.ts'
-import { Search } from '../search/search.ts'
+import { Search } from '../search/shared-state.ts'
 import type { Entries, TimelineEntry } from './entry.ts'
 
 export interface MessageEntries extends Entries {

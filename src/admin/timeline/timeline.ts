@@ -6,17 +6,17 @@
 
 import { normalisedId } from '../../domain/inbox/message/identity.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
-import { repeatEntries } from '../../domain/repeat/entries.ts'
+import { repeatEntries } from '../../domain/repeat/timeline-entries.ts'
 import { pausesIn } from '../../domain/standstill/pauses.ts'
 import { LINKS_MAX } from '../../domain/transaction/links.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { findId, isName } from '../reference.ts'
 import type { Hit } from '../search/query.ts'
-import { Chain, type ChainReference, MESSAGES_MAX, OPERATIONS_MAX, STARTERS_MAX } from './chain.ts'
 import type { Entries } from './entry.ts'
 import { HISTORY_MAX } from './history.ts'
-import { nextOf } from './next.ts'
-import { type Placed, storyOf } from './story.ts'
+import { Chain, type ChainReference, MESSAGES_MAX, OPERATIONS_MAX, STARTERS_MAX } from './linked-records.ts'
+import { nextOf } from './next-step.ts'
+import { type Placed, storyOf } from './operation-entries.ts'
 
 /** The id of an operation or its `op_` reference, or the id of a message. */
 export type TimelineReference = { readonly id: string } | { readonly messageId: string }

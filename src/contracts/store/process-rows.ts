@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Depth } from '../../shared/registry.ts'
+import type { Depth } from '../../shared/running-parts.ts'
 
 /** A route or a loop of a process. */
 export interface ProcessPart {

@@ -5,7 +5,7 @@
  */
 
 import type { InboxQuarantineReason } from '../../contracts/store/inbox/inbox-store.ts'
-import { type FormerName, formerName } from '../../shared/former-name.ts'
+import { type FormerName, formerName } from '../../shared/former-event-name.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
 
 export type ConsumerState = 'idle' | 'starting' | 'running' | 'paused' | 'disconnected' | 'stopping' | 'stopped'

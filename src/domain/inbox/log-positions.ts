@@ -7,7 +7,7 @@
 
 import type { LogPositions, PartPositions } from '../../contracts/broker/contract.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { resultOfError } from '../operation/call.ts'
+import { resultOfError } from '../operation/call-event.ts'
 import type { Engine } from '../operation/engine.ts'
 import { readCheckpoint, runChunk } from '../progress/chunk.ts'
 import { isTrouble } from './apply/attempt.ts'

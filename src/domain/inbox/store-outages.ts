@@ -5,12 +5,12 @@
  * @module
  */
 
-import { causeOf } from '../../shared/cause.ts'
+import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { checkAtStart, type Loop, startsDespite } from '../../shared/loop.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
-import type { ConnectionTrouble } from '../standstill/connection-trouble.ts'
-import { watched } from '../transaction/watching.ts'
+import type { ConnectionTrouble } from '../standstill/connection-warnings.ts'
+import { watched } from '../transaction/watchdog-wrappers.ts'
 import type { Dispatcher } from './dispatch/dispatcher.ts'
 import { kindOfError } from './fallback/message-events.ts'
 

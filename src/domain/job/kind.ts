@@ -8,7 +8,7 @@
 import type { CancelAnswer } from '../../contracts/store/job/cancel.ts'
 import type { LibraryTransaction } from '../../contracts/store/transaction/library-transaction.ts'
 import type { EncryptionKeys } from '../../encryption/key-ring.ts'
-import { IGNORE_MEMBERS } from '../../fingerprint/members/option.ts'
+import { IGNORE_MEMBERS } from '../../fingerprint/members/ignore-members-option.ts'
 import { AS_GIVEN, backoff, choice, integer, OptionTable } from '../../shared/option-table.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'
 import { type StandardSchema, schemaOption } from '../../shared/standard-schema.ts'
@@ -22,7 +22,7 @@ import { LEASE_OPTIONS, type LeaseOptions, type LeaseSettings, type RunOptions, 
 import type { Started } from './start.ts'
 import type { StartedMany, StartManyOptions } from './start-many.ts'
 import type { LiveOp, Op } from './step/op.ts'
-import type { Signals } from './wait/of-kind.ts'
+import type { Signals } from './wait/kind-methods.ts'
 
 /** The handler of a kind of job. It gets the stored payload, in whichever process it runs. */
 export type KindHandler<Tx, Payload, Result> = (op: Op<Tx>, payload: Payload) => Result

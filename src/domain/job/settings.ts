@@ -8,8 +8,8 @@ import { boolean, choice, integer, OptionTable, type Settings, SIGNAL } from '..
 import type { StandardSchema } from '../../shared/standard-schema.ts'
 import type { Backoff } from '../../shared/waiting.ts'
 import { RETENTION } from '../operation/options.ts'
-import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-options.ts'
-import { WARN_AFTER_MS } from '../transaction/watch.ts'
+import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-repeat-options.ts'
+import { WARN_AFTER_MS } from '../transaction/watchdog.ts'
 import type { Encryption } from './encrypted.ts'
 import type { KindLimit } from './limit.ts'
 

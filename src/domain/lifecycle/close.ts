@@ -12,7 +12,7 @@
  */
 
 import type { OutboxStore } from '../../contracts/store/outbox/outbox-store.ts'
-import type { RunningPart } from '../../shared/registry.ts'
+import type { RunningPart } from '../../shared/running-parts.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
 import { stopRuns } from '../job/stop.ts'
 import type { Engine } from '../operation/engine.ts'

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { detached } from '../../shared/detached.ts'
+import { detached } from '../../shared/detach-async-context.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import type { PartKind, PartState } from '../../shared/registry.ts'
+import type { PartKind, PartState } from '../../shared/running-parts.ts'
 import { bounded } from '../../shared/waiting.ts'
 import type { Engine } from '../operation/engine.ts'
 

@@ -6,7 +6,7 @@
 
 import type { Delivery, OutgoingMessage } from '../../contracts/broker/contract.ts'
 import type { NewWaiting } from '../../contracts/store/inbox/inbox-store.ts'
-import { contentFingerprint } from '../inbox/message/content.ts'
+import { contentFingerprint } from '../inbox/message/content-fingerprint.ts'
 import { markId } from '../inbox/message/identity.ts'
 import { toStored } from '../inbox/message/stored-delivery.ts'
 import { madeAtMs } from '../inbox/message/time.ts'

@@ -1,7 +1,7 @@
 /**
  * Attempt: one try of an operation. The question is whether its key is free; the record is its outcome.
  *
- * ./transaction.ts decides whether to try again, wait or give up.
+ * ./retry-loop.ts decides whether to try again, wait or give up.
  *
  * @module
  */
@@ -12,9 +12,9 @@ import { openOperation } from '../../contracts/store/transaction/open.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import type { End } from '../transaction/ends.ts'
 import { DISCARD, type FlowOptions, type Guard, runGuarded, serverLimitMs } from '../transaction/flow.ts'
-import { endingOf } from './ending.ts'
 import type { Engine } from './engine.ts'
 import { newRecord } from './operation.ts'
+import { endingOf } from './work-result.ts'
 
 export interface AttemptOptions extends FlowOptions {
   /** False skips the question; the record's unique constraint then decides alone. */

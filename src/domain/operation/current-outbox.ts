@@ -7,7 +7,7 @@
 import { OnceError } from '../../shared/errors.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
-import { workInTransaction } from '../transaction/running.ts'
+import { workInTransaction } from '../transaction/current-work.ts'
 
 /**
  * Returns the outbox of the transaction in which the caller runs: that of a guarded route, `once.transaction`, a listener,

@@ -25,11 +25,11 @@ import { randomUUID } from '../../shared/crypto.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { likelyKeyTimeMs } from '../retention/age.ts'
-import type { KeptResponse } from './ending.ts'
+import { likelyKeyTimeMs } from '../retention/key-age.ts'
 import { identify, type ScopeInput } from './identity.ts'
 import { decodeOutcome, type EncodedOutcome, encodeOutcome, erased, OUTCOME_VERSION } from './outcome.ts'
 import type { Rejected } from './rejected.ts'
+import type { KeptResponse } from './work-result.ts'
 
 interface Intent {
   /** Tenant and kind of operation. The same key in another scope is another operation. */

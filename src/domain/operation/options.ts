@@ -7,7 +7,7 @@
 import type { Isolation } from '../../contracts/store/operation/operation-store.ts'
 import { boolean, choice, integer, OptionTable, type Rule, SIGNAL } from '../../shared/option-table.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../retention/bounds.ts'
-import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-options.ts'
+import { HORIZON, type LateRepeatOptions, WHEN_EXPIRED } from '../retention/late-repeat-options.ts'
 
 export interface TransactionOptions extends LateRepeatOptions {
   /**

@@ -5,7 +5,7 @@
  */
 
 import type { Attempt, FoundRecord, OperationRecord } from '../../contracts/store/operation/operation-store.ts'
-import { ownCodeOf, resultOfError } from './call.ts'
+import { ownCodeOf, resultOfError } from './call-event.ts'
 import type { Engine } from './engine.ts'
 import { type Outcome, outcomeOf, ownOutcome } from './operation.ts'
 

@@ -9,8 +9,8 @@ import type { PartialStore } from '../../contracts/store/partial-store.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { StoreTraits } from '../../contracts/store/traits.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
-import { overlaid } from '../../shared/overlaid.ts'
-import { storeLack } from '../../shared/store-lack.ts'
+import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { overlaid } from '../../shared/with-overrides.ts'
 
 /** `claimIn` stands for all methods that work in a transaction of the application. */
 export type Part = 'outbox' | 'inbox' | 'jobs' | 'progress' | 'statement' | 'claimIn'

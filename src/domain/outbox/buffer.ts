@@ -9,10 +9,10 @@
  */
 
 import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
-import { usedLate } from '../../shared/used-late.ts'
+import { usedLate } from '../../shared/used-after-end.ts'
 import { type Message, toRow } from './message.ts'
 import type { OutboxLimits } from './options.ts'
-import { traced } from './traced.ts'
+import { traced } from './trace-headers.ts'
 
 /** Adds messages to a transaction. */
 export interface Outbox {

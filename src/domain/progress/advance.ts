@@ -10,9 +10,9 @@
 import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/progress.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { TransactionOptions } from '../operation/options.ts'
-import { runTransaction } from '../operation/transaction.ts'
+import { runTransaction } from '../operation/retry-loop.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
-import { workInTransaction } from '../transaction/running.ts'
+import { workInTransaction } from '../transaction/current-work.ts'
 import { PROGRESS_SCOPE } from './progress.ts'
 
 /** The result of a step's work. */

@@ -16,10 +16,10 @@ import type {
   ParkReason,
   PendingRow,
 } from '../../contracts/store/outbox/outbox-store.ts'
-import type { Wake } from '../../shared/wake.ts'
+import type { Wake } from '../../shared/wakeable-sleep.ts'
 import { AT_MOST_ONCE } from '../outbox/message.ts'
+import type { OwnLease } from './lane-lease.ts'
 import type { RelaySettings } from './options.ts'
-import type { OwnLease } from './own-lease.ts'
 import { NOT_AT_MOST_ONCE, toOutgoing } from './sender.ts'
 
 /** If a full window gets no answer for this long, further rows are dropped, because the lane cannot read past them. */

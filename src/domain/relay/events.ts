@@ -5,7 +5,7 @@
  */
 
 import type { ParkReason, QuarantineReason } from '../../contracts/store/outbox/outbox-store.ts'
-import { type FormerName, formerName } from '../../shared/former-name.ts'
+import { type FormerName, formerName } from '../../shared/former-event-name.ts'
 
 export type RelayReport =
   /** This relay now publishes the lane. `deaths`: relays that crashed on it in a row. */

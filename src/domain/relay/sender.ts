@@ -6,11 +6,11 @@
 
 import type { OutgoingMessage, Publisher, PublishResult } from '../../contracts/broker/contract.ts'
 import type { PendingRow } from '../../contracts/store/outbox/outbox-store.ts'
-import type { Wake } from '../../shared/wake.ts'
-import type { Flight, Landing } from './flight.ts'
+import type { Wake } from '../../shared/wakeable-sleep.ts'
+import type { Flight, Landing } from './in-flight-message.ts'
+import type { OwnLease } from './lane-lease.ts'
 import type { RelaySettings } from './options.ts'
 import type { Outage } from './outage.ts'
-import type { OwnLease } from './own-lease.ts'
 import type { Follow } from './stopped-keys.ts'
 import type { Window } from './window.ts'
 

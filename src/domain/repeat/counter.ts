@@ -8,10 +8,10 @@
  */
 
 import type { NewRepeats } from '../../contracts/store/repeat-counts.ts'
-import { causeOf } from '../../shared/cause.ts'
-import { detached } from '../../shared/detached.ts'
+import { detached } from '../../shared/detach-async-context.ts'
+import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { isUnderTest } from '../standstill/unasked.ts'
+import { isUnderTest } from '../standstill/background-checks.ts'
 import { EVENTS, type Repeat, type RepeatHost } from './repeat.ts'
 import { DROPPED, idOfMessage } from './rows.ts'
 

@@ -6,8 +6,8 @@
 
 import type { Store } from '../../contracts/store/store.ts'
 import type { ErrorCode } from '../../shared/errors.ts'
-import type { Registry } from '../../shared/registry.ts'
 import type { Reporter } from '../../shared/reporter.ts'
+import type { Registry } from '../../shared/running-parts.ts'
 
 /** `run` also stands for transactions and statements, `job` for its starts, and `delivery` for consumers and listeners. */
 export type RepeatPart = 'request' | 'webhook' | 'run' | 'job' | 'delivery'

@@ -5,7 +5,7 @@
  */
 
 import type { EventStream } from '../../shared/events/stream.ts'
-import { type FormerName, formerName } from '../../shared/former-name.ts'
+import { type FormerName, formerName } from '../../shared/former-event-name.ts'
 import { loggable } from '../../shared/loggable.ts'
 import type { Tick } from './schedule.ts'
 

@@ -1,7 +1,7 @@
 /**
  * Overlap: the policy for a tick's job that is unfinished when the next tick is due. (SC52)
  *
- * A job that is parked, or that ../job/outdated.ts keeps, continues alongside its successor (I11).
+ * A job that is parked, or that ../job/superseded.ts keeps, continues alongside its successor (I11).
  *
  * @module
  */
@@ -9,7 +9,7 @@
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
 import type { EndAnswer } from '../../contracts/store/job/replace.ts'
 import { kinds } from '../job/kind.ts'
-import { endOutdated, type Outdated } from '../job/outdated.ts'
+import { endOutdated, type Outdated } from '../job/superseded.ts'
 import type { Engine } from '../operation/engine.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
 import { RETENTION_DEFAULT_MS } from '../retention/bounds.ts'

@@ -9,12 +9,12 @@
 
 import type { CaptureStore, Slot } from '../../contracts/store/outbox/debezium-capture.ts'
 import type { OutboxStore } from '../../contracts/store/outbox/outbox-store.ts'
-import { causeOf } from '../../shared/cause.ts'
-import { detached } from '../../shared/detached.ts'
-import type { Registry } from '../../shared/registry.ts'
+import { detached } from '../../shared/detach-async-context.ts'
+import { causeOf } from '../../shared/error-text.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { Watch } from '../transaction/watch.ts'
-import { mayCheckUnasked } from './unasked.ts'
+import type { Registry } from '../../shared/running-parts.ts'
+import { Watch } from '../transaction/watchdog.ts'
+import { mayCheckUnasked } from './background-checks.ts'
 
 /** Pause between two checks. */
 const REST_MS = 30_000

@@ -8,7 +8,7 @@
 
 import { loadedVersions, PACKAGE_VERSION, processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { withoutWork } from '../transaction/running.ts'
+import { withoutWork } from '../transaction/current-work.ts'
 
 const LOOK_AGAIN_MS = 3_000
 

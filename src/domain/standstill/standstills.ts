@@ -16,7 +16,7 @@ import type {
 } from '../../contracts/store/admin/inspector.ts'
 import { withMark } from '../../contracts/store/rules/cancel.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { causeOf } from '../../shared/cause.ts'
+import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { pause } from '../../shared/waiting.ts'

@@ -6,12 +6,12 @@
  * @module
  */
 
-import { causeOf } from '../../shared/cause.ts'
 import { nameOfError } from '../../shared/error-name.ts'
+import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS } from '../transaction/watch.ts'
-import { watched } from '../transaction/watching.ts'
+import { WARN_AFTER_MS } from '../transaction/watchdog.ts'
+import { watched } from '../transaction/watchdog-wrappers.ts'
 
 const CODES = { Jobs: 'jobs-unavailable', Schedules: 'schedules-unavailable' } as const
 

@@ -7,8 +7,8 @@
 import type { WorkFailure } from '../../contracts/store/operation/operation-store.ts'
 import { endByVerdict } from '../../contracts/store/rules/verdict-end.ts'
 import type { AnyVerdict, GuardedTransaction } from '../../contracts/store/transaction/guarded-transaction.ts'
-import { wordsOf } from '../../shared/cause.ts'
 import { withReason } from '../../shared/error-reason.ts'
+import { wordsOf } from '../../shared/error-text.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { conflictFactsOf, withConflictFacts } from './contention.ts'
 

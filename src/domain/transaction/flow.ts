@@ -23,10 +23,10 @@ import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import { conflictFactsOf } from './contention.ts'
 import { type LiveWorkContext, TransactionContext } from './context.ts'
+import { startWork, type WorkInTransaction } from './current-work.ts'
 import { type End, endedByWork, type FailureJudge, leftOpen, Reasons, refusalBy, type WorkKind } from './ends.ts'
-import type { Origin } from './joined.ts'
+import type { Origin } from './joined-calls.ts'
 import { storedLinks } from './links.ts'
-import { startWork, type WorkInTransaction } from './running.ts'
 
 /** The part that differs by kind. `T` is the store's transaction. */
 export interface Guard<

@@ -1,5 +1,5 @@
 /**
- * Links: the jobs and events of one transaction, as its record or step stores them. ../../admin/timeline/chain.ts reads them.
+ * Links: the jobs and events of one transaction, as its record or step stores them. ../../admin/timeline/linked-records.ts reads them.
  *
  * A job names its starter in `startedBy`: the id of an operation, or the id of a message as a JSON string. An event is deleted
  * when it is published, so its id leads back: it begins like the id of its operation.

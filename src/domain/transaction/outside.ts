@@ -4,7 +4,7 @@
  * @module
  */
 
-import { outsideTransaction } from './running.ts'
+import { outsideTransaction } from './current-work.ts'
 
 /**
  * Runs `work` outside of the guarded transaction: its jobs, its ledger entries and its queries through a guarded pool commit by

@@ -5,8 +5,8 @@
  */
 
 import { hash } from '../../shared/crypto.ts'
-import { lengthPrefixed } from '../fields.ts'
 import { formPairs } from '../form.ts'
+import { lengthPrefixed } from '../length-prefixed-fields.ts'
 import type { MediaType } from '../media-type.ts'
 import { type MultipartPart, multipartParts } from '../multipart.ts'
 import { inside, isIgnored, type Path } from './path.ts'

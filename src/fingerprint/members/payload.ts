@@ -7,8 +7,8 @@
 import { parseExactly } from '../../shared/exact-json.ts'
 import { type Fingerprint, fingerprint } from '../fingerprint.ts'
 import type { AskedFingerprint } from '../stored.ts'
+import { Members } from './compare-members.ts'
 import { withoutMembers } from './json.ts'
-import { Members } from './members.ts'
 import { ignoredOf } from './path.ts'
 
 /**

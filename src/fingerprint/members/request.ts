@@ -17,10 +17,10 @@ import {
   pathAndQuery,
   requestFingerprint,
 } from '../request.ts'
+import { type Content, jsonOrOpaque, MEMBERS_BYTES_MAX, opaque } from './digest-tree.ts'
 import { formOf } from './form.ts'
 import { jsonOfBytes, withoutMembers } from './json.ts'
 import type { Path } from './path.ts'
-import { type Content, jsonOrOpaque, MEMBERS_BYTES_MAX, opaque } from './tree.ts'
 
 const NO_BODY = new Uint8Array(0)
 

@@ -11,7 +11,7 @@ import { whenReady } from '../hooks.ts'
 import { SetupError } from '../reports/setup-error.ts'
 import { type HeaderList, headOf, type Produced, sharedHeaders, type WholeResponse } from '../response/response.ts'
 import { consumeBody, readClonedBody, withBody } from './body.ts'
-import { type Captured, captureResponse } from './capture.ts'
+import { type Captured, captureResponse } from './capture-response.ts'
 
 export interface FetchExchange<Req> {
   /** The framework's request, for hooks. */

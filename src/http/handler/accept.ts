@@ -7,7 +7,7 @@
  * @module
  */
 
-import { acceptedScopePart, storedRequestId } from '../../domain/job/accepted.ts'
+import { acceptedScopePart, storedRequestId } from '../../domain/job/accepted-by-route.ts'
 import { DIGESTS, definedKind, type Kind } from '../../domain/job/kind.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
@@ -16,7 +16,7 @@ import { inOwnWords } from '../../shared/error-name.ts'
 import type { AcceptedJob, Exchange } from '../exchange.ts'
 import { callScope } from '../hooks.ts'
 import type { Policy } from '../policy.ts'
-import { tenantOf } from '../request/intent.ts'
+import { tenantOf } from '../request/operation-identity.ts'
 import { routesOf } from '../routes/registry.ts'
 
 /** One request, and the route that it has reached. */

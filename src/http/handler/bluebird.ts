@@ -5,7 +5,7 @@
  * @module
  */
 
-import { currentWork, withoutWork } from '../../domain/transaction/running.ts'
+import { currentWork, withoutWork } from '../../domain/transaction/current-work.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 
 const MAIN_FILE = /[\\/]bluebird[\\/]js[\\/]\w+[\\/]bluebird\.js$/

@@ -9,7 +9,7 @@ import type { Once } from '../../once/released-type.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { RELEASE } from '../../shared/process-wide.ts'
 import type { LiveRouteContext } from '../exchange.ts'
-import { placeOfCaller } from '../reports/place.ts'
+import { placeOfCaller } from '../reports/call-site.ts'
 
 /** A member and no WeakMap: entries of one for each request are work for the garbage collector. */
 const CONTEXT = Symbol.for(`${RELEASE} context`)

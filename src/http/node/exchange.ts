@@ -14,7 +14,7 @@ import { headOf, NO_BODY, type Produced, type WholeResponse } from '../response/
 import { knownBody, type ParsedRequest, peekBody, rawHeadersOf, readBody } from './body.ts'
 import { HeldResponse } from './held-response.ts'
 import { bindEvents } from './request-overlay.ts'
-import { headerList, sendWhole, writeHeaders } from './whole.ts'
+import { headerList, sendWhole, writeHeaders } from './whole-response.ts'
 
 /** One request on the server of Node.js, with the framework's additions. */
 export interface NodeExchange<Req> {
@@ -126,7 +126,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
   })
 }
 
-/** A held response hides its socket and its end (./hang-up.ts). A response of HTTP/2 has a stream. */
+/** A held response hides its socket and its end (./client-disconnect.ts). A response of HTTP/2 has a stream. */
 function closeWatch(response: ServerResponse & { readonly stream?: { readonly destroyed?: unknown } }): () => boolean {
   const connection = response.stream ?? response.socket
   return () => response.destroyed || connection?.destroyed === true

@@ -6,7 +6,7 @@
 
 import type { ServerResponse } from 'node:http'
 import { groupedHeaders, headerOf, type WholeResponse } from '../response/response.ts'
-import { sendWhole } from './whole.ts'
+import { sendWhole } from './whole-response.ts'
 
 /** The part of Fastify's reply that is used. */
 export interface FastifyReply {

@@ -14,10 +14,10 @@
  */
 
 import { type ServerResponse, STATUS_CODES } from 'node:http'
-import { currentWork, isInside } from '../../domain/transaction/running.ts'
+import { currentWork, isInside } from '../../domain/transaction/current-work.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { microtask } from '../../shared/timer.ts'
-import { addPiece, joinPieces } from '../request/pieces.ts'
+import { addPiece, joinPieces } from '../request/body-chunks.ts'
 import {
   type HeaderList,
   type Produced,
@@ -25,9 +25,15 @@ import {
   type UnstorableReason,
   type WholeResponse,
 } from '../response/response.ts'
-import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './connection.ts'
-import { HangUp } from './hang-up.ts'
-import { type Holder, type NativeMethods, redirectMethods, type Trailers, watchHeaderChanges } from './overlay.ts'
+import { HangUp } from './client-disconnect.ts'
+import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './deferred-close.ts'
+import {
+  type Holder,
+  type NativeMethods,
+  redirectMethods,
+  type Trailers,
+  watchHeaderChanges,
+} from './response-overlay.ts'
 import {
   type HeaderEntry,
   hasBody,
@@ -37,7 +43,7 @@ import {
   setHead,
   setReasonPhrase,
   writeHeaders,
-} from './whole.ts'
+} from './whole-response.ts'
 import {
   applyHeadArguments,
   bodyArguments,
@@ -45,7 +51,7 @@ import {
   checkTrailers,
   headersSentError,
   invalidChunkError,
-} from './written.ts'
+} from './write-arguments.ts'
 
 /**
  * - `holding`: the handler is answering.

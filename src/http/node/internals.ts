@@ -4,8 +4,8 @@
  * Tested on Node.js 20.20 and 24.16. For another version, run test/http/node/node-internals.test.ts first: it has a test for
  * each function here.
  *
- * Public members are replaced too, always on one object and never on a prototype: those of the response in ./overlay.ts, of
- * the socket in ./connection.ts, and of the request in ./request-overlay.ts.
+ * Public members are replaced too, always on one object and never on a prototype: those of the response in ./response-overlay.ts, of
+ * the socket in ./deferred-close.ts, and of the request in ./request-overlay.ts.
  *
  * @module
  */

@@ -12,7 +12,7 @@ import { storedFingerprint } from '../../fingerprint/stored.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 import { routeOf } from '../reports/route-name.ts'
-import { fingerprintOfRequest, type Intent, reportHashedSecret } from './intent.ts'
+import { fingerprintOfRequest, type Intent, reportHashedSecret } from './operation-identity.ts'
 import { partitionOf } from './partition.ts'
 
 /** The rules of a route for requests that have such a key. */

@@ -8,8 +8,8 @@ import { charsetOf, inUtf8 } from '../../shared/charset.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
 import type { FingerprintBody } from '../options.ts'
 import type { Policy } from '../policy.ts'
+import { inflatedRequest } from './decompress.ts'
 import { requestHeader } from './header.ts'
-import { inflatedRequest } from './inflated.ts'
 
 type Parse = (text: string) => unknown
 

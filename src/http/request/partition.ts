@@ -8,7 +8,7 @@ import { checkedPartition } from '../../domain/operation/identity.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 import { hookBody } from './hook-body.ts'
-import { asSetupError } from './intent.ts'
+import { asSetupError } from './operation-identity.ts'
 
 const UNREAD = { bytes: undefined, json: () => undefined }
 

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { Ending } from '../../domain/operation/ending.ts'
 import {
   type BodyState,
   isFinalStatus,
@@ -14,6 +13,7 @@ import {
   type ResponseMeta,
 } from '../../domain/operation/response.ts'
 import { encodeResponse } from '../../domain/operation/stored-response.ts'
+import { Ending } from '../../domain/operation/work-result.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { describe } from '../../shared/options.ts'

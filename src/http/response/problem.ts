@@ -9,7 +9,7 @@
 
 import { ERRORS, type ErrorCode, type OnceError } from '../../shared/errors.ts'
 import { type HeaderList, NO_BODY, type WholeResponse } from './response.ts'
-import { retentionHeader } from './retention.ts'
+import { retentionHeader } from './retention-header.ts'
 
 /** The addresses that name and explain problems. */
 export interface ProblemSettings {

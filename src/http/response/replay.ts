@@ -21,13 +21,13 @@ import type { Exchange } from '../exchange.ts'
 import { awaitHook } from '../hooks.ts'
 import type { ReplayMeta } from '../options.ts'
 import type { Policy } from '../policy.ts'
-import { readableFor } from './coding.ts'
+import { readableFor } from './content-encoding.ts'
 import { type FormSender, withCookies } from './form-cookies.ts'
 import { metaOf } from './outcome.ts'
 import { plainProblem, problemOf } from './problem.ts'
 import { type HeaderList, RECORDED, type WholeResponse } from './response.ts'
-import { retentionOfRecord } from './retention.ts'
-import { leaveSessionUnsaved } from './session.ts'
+import { retentionOfRecord } from './retention-header.ts'
+import { leaveSessionUnsaved } from './session-on-replay.ts'
 
 /**
  * The answer to a repeat with this fingerprint.

@@ -1,10 +1,10 @@
 /**
- * Events: the beginning and the end of the call (../../domain/operation/call.ts) of a request.
+ * Events: the beginning and the end of the call (../../domain/operation/call-event.ts) of a request.
  *
  * @module
  */
 
-import { Call } from '../../domain/operation/call.ts'
+import { Call } from '../../domain/operation/call-event.ts'
 import type { EventStream } from '../../shared/events/stream.ts'
 import type { Exchange, GuardAnswer } from '../exchange.ts'
 import type { Policy } from '../policy.ts'

@@ -5,8 +5,8 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { mayCheckUnasked } from '../../domain/standstill/unasked.ts'
-import { detached } from '../../shared/detached.ts'
+import { mayCheckUnasked } from '../../domain/standstill/background-checks.ts'
+import { detached } from '../../shared/detach-async-context.ts'
 import { outageOf } from '../reports/outage.ts'
 
 /** Applications often define their routes first and call `migrate` a moment later. Milliseconds. */

@@ -6,16 +6,16 @@
  * @module
  */
 
-import { isHeldReason, OTHER_SECRET, SHARED_ID } from '../../domain/job/held-event.ts'
-import { GivenBack } from '../../domain/job/owner/given-back.ts'
+import { GivenBack } from '../../domain/job/owner/release-without-failure.ts'
+import { isHeldReason, OTHER_SECRET, SHARED_ID } from '../../domain/job/parked-webhook-reasons.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { type Applied, type Applier, type Scoped, scopeOf } from './apply.ts'
-import { HELD_VERSION } from './hold.ts'
-import { Offers } from './offers.ts'
+import { areOthers, senderScope, sendersOf } from './id-collisions.ts'
+import { HELD_VERSION } from './park-ambiguous-repeat.ts'
 import type { WebhookEvent } from './provider.ts'
 import type { Setup } from './setup.ts'
-import { areOthers, senderScope, sendersOf } from './shared-id.ts'
+import { Offers } from './shared-job-kind.ts'
 import type { StoredEvent } from './stored-event.ts'
 
 const FORMER_ID =

@@ -7,7 +7,7 @@
  */
 
 import { withoutScope } from '../../domain/job/kind.ts'
-import { Call } from '../../domain/operation/call.ts'
+import { Call } from '../../domain/operation/call-event.ts'
 import { type Engine, engineOf } from '../../domain/operation/engine.ts'
 import type { Once } from '../../once/released-type.ts'
 import { hasReason } from '../../shared/error-reason.ts'
@@ -15,8 +15,8 @@ import { isOnceError } from '../../shared/errors.ts'
 import { during } from '../../shared/events/activity.ts'
 import type { ReadBody } from '../exchange.ts'
 import { SetupError } from '../reports/setup-error.ts'
-import { inflatedPost } from '../request/inflated.ts'
-import { fullDiskError } from '../response/causes.ts'
+import { inflatedPost } from '../request/decompress.ts'
+import { fullDiskError } from '../response/database-failures.ts'
 import { problemOrRethrow } from '../response/failure.ts'
 import { failureProblem, problemOf } from '../response/problem.ts'
 import { headerOf, NO_BODY, type WholeResponse } from '../response/response.ts'
@@ -24,12 +24,12 @@ import { countRefusal, countRequest } from '../routes/counts.ts'
 import { endByResponse } from '../routes/events.ts'
 import { checkTablesSoon } from '../routes/start-check.ts'
 import { type Applied, Applier, Declined, formerOf, type Scoped, scopeOf } from './apply.ts'
-import { headersOfKept } from './kept-text.ts'
 import type { LiveWebhookHandler, LiveWebhookHandlers, WebhookOptions } from './options.ts'
 import { type ParkedEvents, Parking } from './parking.ts'
 import type { ReadEvent, WebhookEvent, WebhookPost, WebhookRequest } from './provider.ts'
 import { Refusals } from './refusals.ts'
 import { readSetup, type Setup } from './setup.ts'
+import { headersOfKept } from './text-body.ts'
 
 /** One request, as an adapter sees it. */
 export interface WebhookExchange extends WebhookRequest {

@@ -13,7 +13,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { describe, shown } from '../../shared/options.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { type Policy, readPolicy } from '../policy.ts'
-import { placeOfCaller } from '../reports/place.ts'
+import { placeOfCaller } from '../reports/call-site.ts'
 import { type LiveWebhookHandler, WEBHOOK_OPTIONS, type WebhookOptions, type WebhookSettings } from './options.ts'
 import type { ReadEvent, WebhookEvent } from './provider.ts'
 

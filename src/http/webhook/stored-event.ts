@@ -8,8 +8,8 @@ import type { Job } from '../../domain/job/kind.ts'
 import { parseExactly, stringifyExactly } from '../../shared/exact-json.ts'
 import { NO_BODY } from '../response/response.ts'
 import { keyOf, type Scoped } from './apply.ts'
+import { senderScope, sendersOf } from './id-collisions.ts'
 import type { Setup } from './setup.ts'
-import { senderScope, sendersOf } from './shared-id.ts'
 
 export const PARKED = 'parked'
 

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { ErrorChannel } from '../error-channel.ts'
-import { tell } from '../listener.ts'
+import { ErrorChannel } from '../on-error.ts'
+import { tell } from '../safe-callback.ts'
 import { Activity } from './activity.ts'
+import { Tally } from './counters.ts'
 import type { EventFacts, EventName, OnceEvent, Part } from './event.ts'
-import { Tally } from './tally.ts'
 import type { Carrier, Span, Tracer } from './tracer.ts'
 
 interface Channel {

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/hono/index.ts'
-import { templateOf } from '../../../src/adapters/frameworks/hono/template.ts'
+import { templateOf } from '../../../src/adapters/frameworks/hono/route-pattern.ts'
 import { createOnce } from '../../../src/index.ts'
 import type { OpenStore } from '../../../tools/conformance/store/harness.ts'
 import { memoryHarness } from '../../support/harnesses/memory.ts'

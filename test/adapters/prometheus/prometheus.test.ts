@@ -1,8 +1,8 @@
-/** The door on the real prom-client. The events are put into the stream directly; ./troubles.heavy.test.ts has a real shop. */
+/** The door on the real prom-client. The events are put into the stream directly; ./warnings.heavy.test.ts has a real shop. */
 import promClient, { AggregatorRegistry, Histogram, Registry } from 'prom-client'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { NAMES_MAX } from '../../../src/adapters/prometheus/bounded-counts.ts'
 import { type PrometheusOptions, prometheus } from '../../../src/adapters/prometheus/index.ts'
-import { NAMES_MAX } from '../../../src/adapters/prometheus/tally.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { createOnce } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type Call, CallTable } from '../../../src/admin/comparison/call-table.ts'
 import { Matching } from '../../../src/admin/comparison/matching.ts'
-import { Tally } from '../../../src/admin/comparison/tally.ts'
+import { Tally } from '../../../src/admin/comparison/verdict-counts.ts'
 import type { StatementRow } from '../../../src/index.ts'
 
 const at = (hour: number) => Date.UTC(2026, 2, 10) + hour * 3_600_000

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { createOnce, found, notApplied, stillUnknown } from '../../../src/index.ts'
-import { overlaid } from '../../../src/shared/overlaid.ts'
+import { overlaid } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { keyOf } from '../../support/scenes/card.ts'
 import { actCases } from './acts.cases.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { overlaid } from '../../../src/shared/overlaid.ts'
+import { overlaid } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { ACT } from '../../domain/job/cancel/cancel.cases.ts'
 import { Desk } from './desk.ts'

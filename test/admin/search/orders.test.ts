@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { hashOf } from '../../../src/contracts/store/rules/call-hashes.ts'
 import { createOnce, type Once } from '../../../src/index.ts'
-import { hitsText } from '../../../tools/cli/list/hits.ts'
+import { hitsText } from '../../../tools/cli/list/search-results.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { idsOf, pay } from './orders.ts'
 

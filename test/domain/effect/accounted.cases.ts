@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { found, notApplied } from '../../../src/index.ts'
 import { ACT, CANCELLED, down, type Shop } from '../job/cancel/cancel.cases.ts'
-import { answer, type Call, keyOf, listed, prove, SOON, stateOf, WAITS } from './trouble-setup.ts'
+import { answer, type Call, keyOf, listed, prove, SOON, stateOf, WAITS } from './failure-setup.ts'
 
 /** The cases of a store share its list. */
 const chargesWith = (key: { providerKey: string }) => ({

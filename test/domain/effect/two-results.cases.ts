@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest'
 import { found, notApplied, stillUnknown } from '../../../src/index.ts'
 import { ACT, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
-import { answer, type Call, keyOf, listed, POLL, prove, SOON, WAITS } from './trouble-setup.ts'
+import { answer, type Call, keyOf, listed, POLL, prove, SOON, WAITS } from './failure-setup.ts'
 
 type Delivery = 'keyed' | 'at-most-once'
 

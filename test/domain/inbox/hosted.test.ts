@@ -212,7 +212,7 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
         init(_id, type, _trigger, resource) {
           // The summary of repeated warnings only prints, and holds no process.
           const stack = /Timeout|Immediate/.test(type) ? String(new Error('here').stack) : ''
-          if (/domain.inbox/.test(stack) && !stack.includes('troubles.ts')) timers.push(resource)
+          if (/domain.inbox/.test(stack) && !stack.includes('warning-throttle.ts')) timers.push(resource)
         },
       }).enable()
       await inbox.receiveAll([paid('a'), paid('b'), paid(''), paid('c', { deliveryCount: 1 })])

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { type DispatchState, type DispatchStep, LINGER_MS, next } from '../../../src/domain/inbox/dispatch/next.ts'
+import { type DispatchState, type DispatchStep, LINGER_MS, next } from '../../../src/domain/inbox/dispatch/next-work.ts'
 
 const IDLE: DispatchState = {
   blocked: false,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { mayTake } from '../../../src/domain/job/owner/may-take.ts'
+import { mayTake } from '../../../src/domain/job/owner/takeover-rule.ts'
 
 const DUE = { state: 'processing', kind: 'pay', version: 1, fence: 1n, leaseLeftMs: null, dueInMs: 0 } as const
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { IdlePoll } from '../../../src/domain/job/worker/poll.ts'
+import { IdlePoll } from '../../../src/domain/job/worker/poll-interval.ts'
 
 const MAX_MS = 1_000
 

@@ -1,10 +1,10 @@
 /** Plans: every statement on the operation table that looks for a record finds it by the primary key. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { PgStatement } from '../../../src/adapters/stores/postgres/connection/handle.ts'
+import type { PgStatement } from '../../../src/adapters/stores/postgres/connection/driver-types.ts'
 import { statements } from '../../../src/adapters/stores/postgres/operation/operation.sql.ts'
 import { recordInsert } from '../../../src/adapters/stores/postgres/operation/record.ts'
-import { SingleStatements } from '../../../src/adapters/stores/postgres/operation/single.ts'
+import { SingleStatements } from '../../../src/adapters/stores/postgres/operation/single-statement.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import { type Guard, openGuard } from '../../support/scenes/guard.ts'
 

@@ -3,7 +3,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import type { Claim } from '../../../src/domain/operation/inner.ts'
+import type { Claim } from '../../../src/domain/operation/in-callers-transaction.ts'
 import { createOnce, type Once, type OnceError } from '../../../src/index.ts'
 import { startGuardChild } from '../../support/crash/guard-child.ts'
 import { createDatabase } from '../../support/database.ts'

@@ -9,7 +9,7 @@ import { custom } from '../../../src/adapters/webhooks/index.ts'
 import type { InboxPart } from '../../../src/contracts/store/partial-store.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { createOnce, type ReceivedMessage } from '../../../src/index.ts'
-import { overlaid } from '../../../src/shared/overlaid.ts'
+import { overlaid } from '../../../src/shared/with-overrides.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { bareStore } from '../../support/scenes/partial-store.ts'
 

@@ -1,6 +1,6 @@
 /** Plans: due rows are found through an index, whether many are due or none. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { PgStatement } from '../../../src/adapters/stores/postgres/connection/handle.ts'
+import type { PgStatement } from '../../../src/adapters/stores/postgres/connection/driver-types.ts'
 import { statements } from '../../../src/adapters/stores/postgres/retention/batch.sql.ts'
 import { PURGE_BEGIN } from '../../../src/adapters/stores/postgres/retention/batch.ts'
 import { type Guard, openGuard } from '../../support/scenes/guard.ts'

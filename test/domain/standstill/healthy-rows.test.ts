@@ -9,7 +9,7 @@ import { memoryHarness } from '../../support/harnesses/memory.ts'
 import { postgresHarness } from '../../support/harnesses/postgres.ts'
 import { hanging, onPostgres, UNTIL } from '../../support/scenes/list.ts'
 import { sized } from '../../support/sized.ts'
-import { causeTroubles, job, TROUBLES } from './troubles.ts'
+import { causeTroubles, job, TROUBLES } from './warnings.ts'
 
 const HOUR_MS = 3_600_000
 

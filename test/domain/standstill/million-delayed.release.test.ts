@@ -12,7 +12,7 @@ import { causes } from '../../../tools/console/reads/causes.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { freshDatabase, sharedMongo } from '../../support/mongodb.ts'
 import { sceneOn, UNTIL } from '../../support/scenes/list.ts'
-import { causeTroubles, job, TROUBLES } from './troubles.ts'
+import { causeTroubles, job, TROUBLES } from './warnings.ts'
 
 const JOBS_COUNT = 1_000_000
 /** MongoDB takes minutes to store a million. Any number above `READ_MAX` reveals a scan. */

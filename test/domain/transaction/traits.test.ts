@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import type { StoreTraits } from '../../../src/contracts/store/traits.ts'
 import { createOnce } from '../../../src/index.ts'
-import { overlaid } from '../../../src/shared/overlaid.ts'
+import { overlaid } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { bareStore } from '../../support/scenes/partial-store.ts'
 

@@ -2,6 +2,8 @@
  * The memory broker as one process sees it. Each publisher and subscription has a connection of its own, which keeps the order
  * of its packets and loses all that are on their way when it ends.
  */
+
+import { Gate } from '../../../src/contracts/broker/condition-waiters.ts'
 import type {
   Broker,
   ConnectionState,
@@ -14,7 +16,6 @@ import type {
   Subscription,
   SubscriptionOptions,
 } from '../../../src/contracts/broker/contract.ts'
-import { Gate } from '../../../src/contracts/broker/gate.ts'
 import { type History, numberOf, type Publication } from './history.ts'
 import type { Fault, Life } from './network.ts'
 

@@ -3,8 +3,8 @@ import type { ClaimedWaiting, InboxStore } from '../../../src/contracts/store/in
 import type { JobStore } from '../../../src/contracts/store/job/job-store.ts'
 import type { MemoryInbox } from '../../../tools/memory/store/inbox.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
-import { isAhead, tableOf } from './ahead.ts'
 import { AUDIT, eventOf, type History, numberOf } from './history.ts'
+import { isAhead, tableOf } from './prefetch.ts'
 
 type Jobs = Required<JobStore<MemoryTx>>
 

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { ChangeFeedStartFrom } from '@azure/cosmos'
 import { Account } from '../../../src/adapters/stores/cosmos/connection/account.ts'
-import { OwnPartition } from '../../../src/adapters/stores/cosmos/connection/own.ts'
+import { OwnPartition } from '../../../src/adapters/stores/cosmos/connection/internal-partitions.ts'
 import { type CosmosTx, cosmos } from '../../../src/adapters/stores/cosmos/index.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { partialHarness } from '../../../tools/conformance/store/partial-harness.ts'

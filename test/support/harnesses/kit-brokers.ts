@@ -7,8 +7,8 @@ import {
   pullSubscription,
   type Receiver,
 } from '../../../src/adapters/brokers/index.ts'
+import { Gate } from '../../../src/contracts/broker/condition-waiters.ts'
 import type { Depth, OutgoingMessage, PublishResult, Source } from '../../../src/contracts/broker/contract.ts'
-import { Gate } from '../../../src/contracts/broker/gate.ts'
 import type { BrokerHarness } from '../../../tools/conformance/broker/index.ts'
 
 /** The broker ends locks only in `loseLocks`. */

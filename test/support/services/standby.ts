@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { chmod, cp, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import pg from 'pg'
-import { PARTING_MS } from '../../../tools/services/parting.ts'
+import { PARTING_MS } from '../../../tools/services/closing-clients.ts'
 import { freePort, type PostgresService } from '../../../tools/services/postgres.ts'
 
 export interface Standby {

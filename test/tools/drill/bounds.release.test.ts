@@ -16,7 +16,7 @@ import {
   refuseLiveKeys,
   refuseProduction,
   refuseQueues,
-} from '../../../tools/drill/refuse.ts'
+} from '../../../tools/drill/safety-checks.ts'
 import { type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
 import { DRILL_MS, drillHandler as drillAlone, drillWindow, failed, ofFault, statement } from './verdicts.ts'
 

@@ -1,11 +1,11 @@
 /** The windows that `quick` and `only` choose. */
 import { expect, test } from 'vitest'
-import { checkedDrill } from '../../../tools/drill/file/checked.ts'
+import { checkedDrill } from '../../../tools/drill/file/validate.ts'
 import type { Boundary } from '../../../tools/drill/run/boundary.ts'
 import { phasesOf } from '../../../tools/drill/run/campaign.ts'
-import { named, withEqualOnes } from '../../../tools/drill/run/choose.ts'
-import { everydayWindows } from '../../../tools/drill/run/everyday.ts'
+import { everydayWindows } from '../../../tools/drill/run/common-windows.ts'
 import { windowsOf } from '../../../tools/drill/run/find-windows.ts'
+import { named, withEqualOnes } from '../../../tools/drill/run/select-windows.ts'
 
 /** A star marks a step whose result lasts. */
 function handler(steps: readonly string[], file: object = {}) {

@@ -3,9 +3,9 @@ import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { expect, test } from 'vitest'
-import { checkedDrill } from '../../../tools/drill/file/checked.ts'
 import { compile } from '../../../tools/drill/file/compile.ts'
 import { callHook } from '../../../tools/drill/file/hook.ts'
+import { checkedDrill } from '../../../tools/drill/file/validate.ts'
 
 const start = () => {}
 const effects = 'select 1'

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { checkedDrill } from '../../../tools/drill/file/checked.ts'
+import { checkedDrill } from '../../../tools/drill/file/validate.ts'
 import { openGateway } from '../../../tools/drill/process/gateway.ts'
 import { otherRoutes } from '../../../tools/drill/resources/other-routes.ts'
 import { openRedisServers } from '../../../tools/drill/resources/redis.ts'

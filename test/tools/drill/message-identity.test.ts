@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { checkedDrill } from '../../../tools/drill/file/checked.ts'
+import { checkedDrill } from '../../../tools/drill/file/validate.ts'
+import type { AmqpMessage } from '../../../tools/drill/resources/drivers.ts'
 import { identityOf } from '../../../tools/drill/resources/message-identity.ts'
-import type { AmqpMessage } from '../../../tools/drill/resources/vendors.ts'
 
 const counted = (...bodies: readonly string[]): number =>
   new Set(bodies.map((body) => identityOf({ content: Buffer.from(body), properties: {} }))).size

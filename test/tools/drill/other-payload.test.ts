@@ -1,7 +1,7 @@
 /** The other payload that the drill sends under the same key if the file names no such payload. */
 import { expect, test } from 'vitest'
-import { checkedDrill } from '../../../tools/drill/file/checked.ts'
 import type { RequestDelivery } from '../../../tools/drill/file/format.ts'
+import { checkedDrill } from '../../../tools/drill/file/validate.ts'
 import { otherPayloadOf } from '../../../tools/drill/run/find-windows.ts'
 
 const other = (body: unknown): unknown => {

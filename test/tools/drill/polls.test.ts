@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { checkedDrill } from '../../../tools/drill/file/checked.ts'
+import { checkedDrill } from '../../../tools/drill/file/validate.ts'
 import { createUptime } from '../../../tools/drill/resources/uptime.ts'
 import { windowsOf } from '../../../tools/drill/run/find-windows.ts'
 import { createTracer, type Tracer } from '../../../tools/drill/run/tracer.ts'

@@ -1,9 +1,9 @@
 /** Results of drills that never ran, for tests of the reports. */
 import { resolve } from 'node:path'
 import { resultOf, type WindowResult } from '../../../tools/drill/result.ts'
+import { Tally } from '../../../tools/drill/run/collect-results.ts'
 import type { RunResult } from '../../../tools/drill/run/execute.ts'
 import type { FoundWindow } from '../../../tools/drill/run/find-windows.ts'
-import { Tally } from '../../../tools/drill/run/tally.ts'
 import { type Fault, windowName } from '../../../tools/drill/run/window.ts'
 
 export const found = (fault: Fault): FoundWindow => ({ window: { fault }, name: windowName({ fault }) })

@@ -1,7 +1,7 @@
 /** The failures that the command prints while a drill runs. */
 import { expect, test } from 'vitest'
 import { Stories } from '../../../tools/cli/drill/stories.ts'
-import type { Tally } from '../../../tools/drill/run/tally.ts'
+import type { Tally } from '../../../tools/drill/run/collect-results.ts'
 import { begun, found, ran } from './results.ts'
 
 const taken = (stories: Stories, tally: Tally) =>

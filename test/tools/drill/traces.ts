@@ -1,7 +1,7 @@
 /** Runs of a drill that are written by hand, one event on each line. */
 import { notRun, resultOf, type WindowResult } from '../../../tools/drill/result.ts'
 import type { Boundary } from '../../../tools/drill/run/boundary.ts'
-import { countedOf } from '../../../tools/drill/run/counted.ts'
+import { countedOf } from '../../../tools/drill/run/count-targets.ts'
 import type { RunEvent } from '../../../tools/drill/run/event.ts'
 import type { RunResult } from '../../../tools/drill/run/execute.ts'
 import type { Verdict } from '../../../tools/drill/run/judge.ts'

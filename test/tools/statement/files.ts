@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream'
-import type { StatementRow } from '../../../src/admin/comparison/row.ts'
+import type { StatementRow } from '../../../src/admin/comparison/statement-row.ts'
 import type { StatementOptions } from '../../../tools/statement/options.ts'
 import { openStatement, type Reading } from '../../../tools/statement/read.ts'
 

@@ -5,16 +5,16 @@
  */
 
 import type { Command } from 'commander'
-import type { AccountFilter } from '../../../src/admin/bulk/account.ts'
+import type { AccountFilter } from '../../../src/admin/bulk/account-for-all.ts'
 import type { RefusedOfKind } from '../../../src/admin/bulk/close-refused.ts'
 import { UUID } from '../../../src/admin/reference.ts'
 import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { effectTable } from '../list/entries.ts'
-import { type PaceFlags, paceOptions, withProgress } from '../pace.ts'
+import { withOnce } from '../load-once.ts'
+import { type PaceFlags, paceOptions, withProgress } from '../rate-flags.ts'
 import { SCOPE_FILTER } from '../scope-flag.ts'
 import { jsonLine, paragraphs, tableText } from '../table.ts'
-import { withOnce } from '../with-once.ts'
 
 interface AccountFlags extends ActFlags, PaceFlags, Pick<AccountFilter, 'cause' | 'scope'> {
   readonly all?: boolean

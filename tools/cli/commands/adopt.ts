@@ -7,7 +7,7 @@
 import type { Command } from 'commander'
 import { type ActFlags, actOptions } from '../act.ts'
 import { type CliIo, ToldError } from '../io.ts'
-import { withOnce } from '../with-once.ts'
+import { withOnce } from '../load-once.ts'
 
 export function adopt(program: Command, io: CliIo): void {
   const what = 'confirm that this database replaces the original, after a move, an upgrade or a restore'

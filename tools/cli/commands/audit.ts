@@ -7,10 +7,10 @@
 import type { Command } from 'commander'
 import type { AuditFilter } from '../../../src/admin/audit/audit.ts'
 import type { CliIo } from '../io.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { type PeriodFlags, periodOptions } from '../period-flags.ts'
 import { jsonLine, type NextStep, tableText } from '../table.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 type AuditFlags = OnceFlags & PeriodFlags & Omit<AuditFilter, 'fromMs' | 'toMs'>
 

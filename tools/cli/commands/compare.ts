@@ -8,9 +8,9 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { DATE_ORDERS, DECIMALS, ROLES, type StatementOptions } from '../../statement/options.ts'
 import type { CompareFlags } from '../compare/file.ts'
 import type { CliIo } from '../io.ts'
+import { onceOptions } from '../load-once.ts'
 import { zonedPeriodOptions } from '../period-flags.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { onceOptions } from '../with-once.ts'
 
 export function compare(program: Command, io: CliIo): void {
   const command = program

@@ -9,8 +9,8 @@ import { userInfo } from 'node:os'
 import type { Command } from 'commander'
 import { findConfig } from '../config.ts'
 import { type CliIo, UsageError } from '../io.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 interface ConsoleFlags extends OnceFlags {
   readonly port?: number

@@ -9,7 +9,7 @@ import { actOnMessages, actOptions } from '../act.ts'
 import { actOnMany, type BulkFlags, bulkOptions, isBulk } from '../bulk.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { printList } from '../listing.ts'
-import { withOnce } from '../with-once.ts'
+import { withOnce } from '../load-once.ts'
 
 export function discard(program: Command, io: CliIo): void {
   bulkOptions(

@@ -10,8 +10,8 @@ import type { Check, Finding } from '../../../src/contracts/store/admin/doctor-c
 import { findConfig } from '../config.ts'
 import { checksOf, failureOf } from '../doctor/checks.ts'
 import { type CliIo, ToldError } from '../io.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { flattened, jsonLine, paragraphs } from '../table.ts'
-import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 interface DoctorFlags extends OnceFlags {
   readonly accept?: readonly string[]

@@ -7,15 +7,15 @@
 import { resolve } from 'node:path'
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { type DrillOptions, type DrillResult, replayDrill, watchedDrill } from '../../drill/drill.ts'
-import { DrillRefused } from '../../drill/refuse.ts'
 import { REPORTS_FOLDER } from '../../drill/report/files.ts'
 import { replayLines } from '../../drill/report/story.ts'
 import { lastLine, outcomeOf, whyEnded } from '../../drill/report/summary.ts'
+import { DrillRefused } from '../../drill/safety-checks.ts'
 import { DrillOutput, type OutputFlags } from '../drill/output.ts'
 import { type ReportFlags, SavedReports } from '../drill/saved-reports.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
-import { refuseUtf16 } from '../misread.ts'
 import { refuseMongo } from '../mongodb.ts'
+import { refuseUtf16 } from '../windows-input.ts'
 
 interface DrillFlags extends ReportFlags, OutputFlags {
   readonly quick?: boolean

@@ -6,16 +6,16 @@
  */
 
 import type { Command } from 'commander'
+import type { EraseReport } from '../../../src/admin/erasure/batches.ts'
+import type { MessageMatch } from '../../../src/admin/erasure/customer-match.ts'
 import type { EraseReference } from '../../../src/admin/erasure/erase.ts'
-import type { EraseReport } from '../../../src/admin/erasure/erasing.ts'
-import { AUDIT_ID } from '../../../src/admin/erasure/left.ts'
-import type { MessageMatch } from '../../../src/admin/erasure/match.ts'
+import { AUDIT_ID } from '../../../src/admin/erasure/not-erased.ts'
 import { type ActFlags, actOptions } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { withOnce } from '../load-once.ts'
 import { SCOPE_EXAMPLE, scopeOf } from '../scope-flag.ts'
 import { jsonLine, tableText } from '../table.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { withOnce } from '../with-once.ts'
 
 interface EraseFlags extends ActFlags {
   readonly scope?: string

@@ -10,7 +10,7 @@ import type { FinishingJob } from '../../../src/admin/repair/hand-over.ts'
 import { type ActFlags, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { jsonFlag } from '../json-flag.ts'
-import { withOnce } from '../with-once.ts'
+import { withOnce } from '../load-once.ts'
 
 interface FinishFlags extends ActFlags {
   readonly job: string

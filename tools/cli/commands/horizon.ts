@@ -8,8 +8,8 @@ import type { Command } from 'commander'
 import type { Horizon } from '../../../src/domain/retention/horizon.ts'
 import { findConfig } from '../config.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { type OnceFlags, withOnce } from '../load-once.ts'
 import { age, jsonLine, tableText } from '../table.ts'
-import { type OnceFlags, withOnce } from '../with-once.ts'
 
 const IMPORT = 'that exports `once` and imports the modules that define your routes, consumers and jobs'
 

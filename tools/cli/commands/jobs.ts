@@ -6,13 +6,13 @@
 
 import { type Command, Option } from 'commander'
 import { JOB_STATES, type JobsFilter, type JobsPage } from '../../../src/admin/search/jobs.ts'
-import { waitWords } from '../../../src/domain/job/step/waiting.ts'
+import { waitWords } from '../../../src/domain/job/step/suspend-for-wait.ts'
 import type { CliIo } from '../io.ts'
-import { withSameTarget } from '../list/same-target.ts'
+import { withSameTarget } from '../list/target-flags.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { SCOPE_FILTER } from '../scope-flag.ts'
 import { actCommand, jsonLine, type NextStep, tableText } from '../table.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 export function jobs(program: Command, io: CliIo): void {
   onceOptions(program.command('jobs').description('list jobs by kind and state, with key and due time'))

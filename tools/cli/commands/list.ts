@@ -12,10 +12,10 @@ import { NO_INSPECTOR, PLACES, type Standstills } from '../../../src/domain/stan
 import type { LiveOnce } from '../../../src/once/live-type.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { runningProcesses } from '../list/processes.ts'
-import { withSameTarget } from '../list/same-target.ts'
+import { withSameTarget } from '../list/target-flags.ts'
 import { type Listed, printList } from '../listing.ts'
+import { isOnMongo, type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { isOnMongo, type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 interface ListFlags extends OnceFlags {
   readonly only?: StandstillPlace

@@ -7,9 +7,9 @@
 import type { Command } from 'commander'
 import type { CliIo } from '../io.ts'
 import { eventsText, type HistoryFlags, historyFilter, historyOptions } from '../list/published.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { jsonLine } from '../table.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 export function published(program: Command, io: CliIo): void {
   historyOptions(onceOptions(program.command('published [id...]').description('list events in the history')))

@@ -7,8 +7,8 @@
 import type { Command } from 'commander'
 import type { PurgeReport } from '../../../src/admin/purge/purge.ts'
 import type { CliIo } from '../io.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 interface PurgeFlags extends OnceFlags {
   readonly batchRows?: number

@@ -10,13 +10,13 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import type { RelayOptions } from '../../../src/domain/relay/options.ts'
 import type { Relay } from '../../../src/domain/relay/relay.ts'
-import { markAsCommand } from '../../../src/domain/standstill/unasked.ts'
+import { markAsCommand } from '../../../src/domain/standstill/background-checks.ts'
 import type { Once } from '../../../src/once/released-type.ts'
 import { type Bounded, bounded } from '../../../src/shared/waiting.ts'
 import { findConfig, loadConfig } from '../config.ts'
 import { type CliIo, UsageError } from '../io.ts'
+import { databaseOptions, isOnMongo, type OnceFlags, withOnce } from '../load-once.ts'
 import { leftInOutbox, relayLog } from '../relay-log.ts'
-import { databaseOptions, isOnMongo, type OnceFlags, withOnce } from '../with-once.ts'
 
 interface RelayFlags extends OnceFlags {
   readonly untilDrained?: boolean

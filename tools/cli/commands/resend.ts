@@ -5,16 +5,16 @@
  */
 
 import type { Command } from 'commander'
+import type { ResendReport } from '../../../src/admin/resend/confirmation.ts'
 import type { PublishedEvent } from '../../../src/admin/resend/published.ts'
-import type { ResendReport } from '../../../src/admin/resend/resending.ts'
 import type { Once } from '../../../src/once/released-type.ts'
 import { type ActFlags, actOptions } from '../act.ts'
 import { findConfig, loadConfig } from '../config.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { eventsText, type HistoryFlags, historyFilter, historyOptions } from '../list/published.ts'
-import { type PaceFlags, paceOptions, withProgress } from '../pace.ts'
+import { withOnce } from '../load-once.ts'
+import { type PaceFlags, paceOptions, withProgress } from '../rate-flags.ts'
 import { jsonLine, paragraphs } from '../table.ts'
-import { withOnce } from '../with-once.ts'
 
 interface ResendFlags extends ActFlags, HistoryFlags, PaceFlags {
   readonly deadLetters?: string

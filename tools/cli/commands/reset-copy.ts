@@ -8,7 +8,7 @@ import type { Command } from 'commander'
 import type { CopyReset } from '../../../src/contracts/store/admin/database-move.ts'
 import { type ActFlags, actOptions } from '../act.ts'
 import { type CliIo, ToldError } from '../io.ts'
-import { withOnce } from '../with-once.ts'
+import { withOnce } from '../load-once.ts'
 
 interface ResetFlags extends ActFlags {
   readonly environment: string

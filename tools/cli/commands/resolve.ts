@@ -5,15 +5,15 @@
  */
 
 import type { Command } from 'commander'
-import { evidenceLines } from '../../../src/admin/evidence/checked.ts'
+import { evidenceLines } from '../../../src/admin/evidence/checked-proof.ts'
 import type { ResolveReference } from '../../../src/admin/reference.ts'
 import { openCalls, REFUSED } from '../../../src/admin/repair/notices.ts'
 import { found, notApplied, type Reconciled } from '../../../src/domain/effect/options.ts'
 import { losesDigits } from '../../../src/shared/exact-json.ts'
 import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { withOnce } from '../load-once.ts'
 import { flattened, jsonLine } from '../table.ts'
-import { withOnce } from '../with-once.ts'
 
 interface ResolveFlags extends ActFlags {
   readonly effect?: string

@@ -6,8 +6,8 @@
 
 import type { Command } from 'commander'
 import { type CliIo, ToldError } from '../io.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { scopeOf } from '../scope-flag.ts'
-import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 export function retire(program: Command, io: CliIo): void {
   onceOptions(program.command('retire <schedule>').description('stop reporting a removed schedule as late'))

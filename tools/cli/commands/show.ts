@@ -13,16 +13,16 @@ import type { Timeline, TimelineReference } from '../../../src/admin/timeline/ti
 import { REFERENCE } from '../../../src/domain/operation/reference-text.ts'
 import { isOnceError } from '../../../src/shared/errors.ts'
 import { type CliIo, UsageError } from '../io.ts'
-import { callsText, hitsText, messageText } from '../list/hits.ts'
 import { type ReadFlags, readerOf, readOptions, withMessageData } from '../list/message-data.ts'
 import { operationText } from '../list/operation.ts'
-import { withSameTarget } from '../list/same-target.ts'
+import { callsText, hitsText, messageText } from '../list/search-results.ts'
+import { withSameTarget } from '../list/target-flags.ts'
 import { timelineText } from '../list/timeline.ts'
+import { type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 import { type PeriodFlags, periodOptions } from '../period-flags.ts'
 import { SCOPE_EXAMPLE, scopeOf } from '../scope-flag.ts'
 import { jsonLine, paragraphs } from '../table.ts'
 import { wholeNumber } from '../whole-number.ts'
-import { type OnceFlags, onceOptions, withOnce } from '../with-once.ts'
 
 interface ShowFlags extends OnceFlags, PeriodFlags, ReadFlags {
   readonly scope?: string

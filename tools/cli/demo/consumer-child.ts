@@ -8,7 +8,7 @@
 import type { Source } from '../../../src/contracts/broker/contract.ts'
 import { dieNow, report } from './child.ts'
 import { projectingConsumer } from './projection.ts'
-import { openWorld, type WorldSettings } from './world.ts'
+import { openWorld, type WorldSettings } from './services.ts'
 
 const settings = JSON.parse(process.argv[2] ?? '{}') as WorldSettings
 const world = await openWorld(settings)

@@ -5,7 +5,7 @@
  */
 
 import type { Consumer } from '../../../src/domain/inbox/options.ts'
-import type { World } from './world.ts'
+import type { World } from './services.ts'
 
 /** The result of one delivery. */
 export interface Told {

@@ -6,7 +6,7 @@
 
 import { dieNow, report } from './child.ts'
 import { watchingConfirms } from './confirms.ts'
-import { LEASE_MS, openWorld, type WorldSettings } from './world.ts'
+import { LEASE_MS, openWorld, type WorldSettings } from './services.ts'
 
 const world = await openWorld(JSON.parse(process.argv[2] ?? '{}') as WorldSettings)
 const broker = watchingConfirms(world.broker, (messageId) => {

@@ -9,7 +9,7 @@ import { pause } from '../../../src/shared/waiting.ts'
 import { type Child, startChild } from './child.ts'
 import { watchingConfirms } from './confirms.ts'
 import { projectingConsumer, type Told } from './projection.ts'
-import { CREDIT_LIMIT, LEASE_MS, ORDER_AUDITED, placeOrder, type World, type WorldSettings } from './world.ts'
+import { CREDIT_LIMIT, LEASE_MS, ORDER_AUDITED, placeOrder, type World, type WorldSettings } from './services.ts'
 
 /** The result of the demo; the JSON of `demo --json`. */
 export interface DemoResult {

@@ -14,7 +14,7 @@ import { slotOf } from '../../../src/domain/outbox/options.ts'
 import { ALL_RUNNING } from '../../../src/domain/process/read.ts'
 import { gapOf } from '../../../src/domain/standstill/capture-watch.ts'
 import type { Once } from '../../../src/once/released-type.ts'
-import { causeOf } from '../../../src/shared/cause.ts'
+import { causeOf } from '../../../src/shared/error-text.ts'
 import { age } from '../table.ts'
 
 const CLOCK_MS_MAX = 5_000

@@ -4,9 +4,8 @@
  * @module
  */
 
-import { heldSteps, isHeldEvent } from '../../../src/admin/held-advice.ts'
 import { ACCOUNT_STEP, quarantineStep } from '../../../src/admin/inspection/advice.ts'
-import { type ListedCall, orderText, WHY_LISTED } from '../../../src/admin/inspection/listed-calls.ts'
+import { type ListedCall, orderText, WHY_LISTED } from '../../../src/admin/inspection/unaccounted-calls.ts'
 import { inFull } from '../../../src/admin/next-step.ts'
 import {
   type Advice,
@@ -20,7 +19,8 @@ import {
   reasonText,
   redriveStep,
   resolveStep,
-} from '../../../src/admin/next-steps.ts'
+} from '../../../src/admin/operation-advice.ts'
+import { heldSteps, isHeldEvent } from '../../../src/admin/parked-webhook-advice.ts'
 import type { Quarantined } from '../../../src/admin/repair/quarantine.ts'
 import type { JobSummary } from '../../../src/contracts/store/job/job-store.ts'
 import { withPlace } from '../../../src/contracts/store/rules/failure-text.ts'

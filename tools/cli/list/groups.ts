@@ -8,7 +8,7 @@ import { GROUP_STEPS, GROUP_STEPS_ON_MONGO } from '../../../src/admin/inspection
 import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/admin/inspector.ts'
 import { withPlace } from '../../../src/contracts/store/rules/failure-text.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
-import { stepsForGroups } from './many.ts'
+import { stepsForGroups } from './bulk-commands.ts'
 
 type Columns = Record<string, (group: Standstill) => string | number | undefined>
 /** A state with its own layout is left out of the table of its place. */

@@ -5,7 +5,7 @@
  */
 
 import type { ShownOperation, ShownStep } from '../../../src/admin/inspection/show.ts'
-import { needsCaller, reasonText } from '../../../src/admin/next-steps.ts'
+import { needsCaller, reasonText } from '../../../src/admin/operation-advice.ts'
 import type { Timeline } from '../../../src/admin/timeline/timeline.ts'
 import { age, flattened, paragraphs, tableText } from '../table.ts'
 import { marked, NO_KIND } from './groups.ts'

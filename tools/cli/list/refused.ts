@@ -5,7 +5,7 @@
  */
 
 import { inFull } from '../../../src/admin/next-step.ts'
-import { refusedStep } from '../../../src/admin/next-steps.ts'
+import { refusedStep } from '../../../src/admin/operation-advice.ts'
 import type { RefusedJob } from '../../../src/admin/refused/list.ts'
 import type { Standstill } from '../../../src/contracts/store/admin/inspector.ts'
 import { actCommand, age, type NextStep, paragraphs, tableText } from '../table.ts'

@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ClaimedWaiting, WaitingClaim } from '../../../src/contracts/store/inbox/inbox-store.ts'
-import { aheadCases } from './inbox-ahead.cases.ts'
+import { aheadCases } from './inbox-prefetch.cases.ts'
 import {
   ACT,
   CONSUMER,

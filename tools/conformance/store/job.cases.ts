@@ -4,7 +4,6 @@
  * @module
  */
 
-import { jobAheadCases } from './job-ahead.cases.ts'
 import { jobCallCases } from './job-call.cases.ts'
 import { jobCancelCases } from './job-cancel.cases.ts'
 import { jobClaimCases } from './job-claim.cases.ts'
@@ -15,6 +14,7 @@ import { jobHandOverCases } from './job-hand-over.cases.ts'
 import { jobLimitCases } from './job-limit.cases.ts'
 import { jobOperatorCases } from './job-operator.cases.ts'
 import { jobParkCases } from './job-park.cases.ts'
+import { jobAheadCases } from './job-prefetch.cases.ts'
 import { jobRepairCases } from './job-repair.cases.ts'
 import { jobReplaceCases } from './job-replace.cases.ts'
 import { jobSignalCases } from './job-signal.cases.ts'

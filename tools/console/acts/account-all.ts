@@ -8,15 +8,15 @@
  */
 
 import type { LiveAdmin } from '../../../src/admin/admin-type.ts'
-import type { AccountOptions } from '../../../src/admin/bulk/account.ts'
-import { orderText } from '../../../src/admin/inspection/listed-calls.ts'
+import type { AccountOptions } from '../../../src/admin/bulk/account-for-all.ts'
+import { orderText } from '../../../src/admin/inspection/unaccounted-calls.ts'
 import type { RefusedRow } from '../../../src/contracts/store/effect/refused-work.ts'
 import type { UnaccountedEffect } from '../../../src/contracts/store/effect/unaccounted-calls.ts'
-import { type Asking, Refusal } from '../answering.ts'
+import { type Asking, Refusal } from '../handler-types.ts'
 import type { Bulk, Runs } from '../protocol.ts'
 import { bulkCommand } from './command.ts'
-import { checkShape, text } from './given.ts'
-import { markOf } from './seen.ts'
+import { markOf } from './subject-version.ts'
+import { checkShape, text } from './validate-input.ts'
 
 /** Their marks must fit into the body of a question. */
 const ENTRIES_MAX = 50_000

@@ -6,13 +6,13 @@
 
 import { createHash } from 'node:crypto'
 import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
-import { type Asking, type Perform, Refusal } from '../answering.ts'
+import { type Asking, type Perform, Refusal } from '../handler-types.ts'
 import type { Act, Acted, Acts } from '../protocol.ts'
-import { checkAct, checkReason, checkShape, object, text } from './given.ts'
-import { type Seen, seenOf } from './seen.ts'
+import { REFUSALS } from './notices.ts'
 import { dryRun, send } from './send.ts'
+import { type Seen, seenOf } from './subject-version.ts'
 import { undoOf } from './undoing.ts'
-import { REFUSALS } from './words.ts'
+import { checkAct, checkReason, checkShape, object, text } from './validate-input.ts'
 
 /** After the oldest ticket is forgotten, the version or the missing row refuses its repeat, as in another process. */
 const TICKETS_MAX = 1_000

@@ -8,7 +8,7 @@ import type { AuditedAct } from '../../../src/admin/audit/audit.ts'
 import { UUID } from '../../../src/admin/reference.ts'
 import type { TimelineReference } from '../../../src/admin/timeline/timeline.ts'
 import { UNDO_MS } from '../../../src/contracts/store/admin/repair.ts'
-import type { Read } from '../answering.ts'
+import type { Read } from '../handler-types.ts'
 import type { Act } from '../protocol.ts'
 import { standing, undoOf } from './undoing.ts'
 

@@ -5,12 +5,12 @@
  */
 
 import type { BulkReport } from '../../../src/admin/bulk/bulk.ts'
-import type { Perform, Run } from '../answering.ts'
+import type { Perform, Run } from '../handler-types.ts'
 import type { Bulk } from '../protocol.ts'
 import { accountForAll } from './account-all.ts'
 import { bulkCommand } from './command.ts'
-import { checkReason, checkShape, flag, object, optional, text } from './given.ts'
-import { inPageWords } from './words.ts'
+import { inPageWords } from './notices.ts'
+import { checkReason, checkShape, flag, object, optional, text } from './validate-input.ts'
 
 const count = optional(Number.isSafeInteger)
 /** A command takes ids only for waiting messages, and the page sends none. */

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { CLI } from '../../../src/shared/command.ts'
+import { CLI } from '../../../src/shared/cli-command.ts'
 import { shellWord } from '../../../src/shared/shell-word.ts'
 import type { Act, Bulk, Person } from '../protocol.ts'
-import { jsonOf } from './given.ts'
 import { targetOf } from './undoing.ts'
+import { jsonOf } from './validate-input.ts'
 
 type Flags = Readonly<Record<string, string | number | boolean | null | undefined>>
 

@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { Perform, Read, Run } from '../answering.ts'
+import type { Perform, Read, Run } from '../handler-types.ts'
 import type { Acts } from '../protocol.ts'
 import { oncePerTicket } from './act.ts'
 import { audit } from './audit.ts'
 import { bulk, stop } from './bulk.ts'
-import { messageData, operationData } from './data.ts'
 import { preview } from './preview.ts'
+import { messageData, operationData } from './read-data.ts'
 import { story } from './story.ts'
 
 export const actReads: { readonly story: Read<'story'>; readonly audit: Read<'audit'> } = { story, audit }

@@ -6,7 +6,7 @@
 
 import type { ActOptions } from '../../../src/admin/act.ts'
 import type { LiveAdmin, OnceAdmin } from '../../../src/admin/admin-type.ts'
-import { age } from '../../../src/admin/age.ts'
+import { age } from '../../../src/admin/age-text.ts'
 import { pauseLines, RESUMED } from '../../../src/admin/pause/notices.ts'
 import type { PauseReference } from '../../../src/admin/pause/pause.ts'
 import type { Pause } from '../../../src/domain/standstill/pauses.ts'

@@ -5,25 +5,25 @@
  */
 
 import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
-import { age } from '../../../src/admin/age.ts'
+import { age } from '../../../src/admin/age-text.ts'
 import { NO_SUCH_CALL, ROWS_UNDOING } from '../../../src/admin/comparison/sentences.ts'
-import { heldLines } from '../../../src/admin/held-advice.ts'
-import { type ListedCall, listedText, orderText } from '../../../src/admin/inspection/listed-calls.ts'
+import { type ListedCall, listedText, orderText } from '../../../src/admin/inspection/unaccounted-calls.ts'
+import { heldLines } from '../../../src/admin/parked-webhook-advice.ts'
 import { CLOSED, MAY_HAVE_PAID, OWN_KEY_STAYS, SENT_AGAIN } from '../../../src/admin/refused/notices.ts'
 import * as said from '../../../src/admin/repair/notices.ts'
 import { UNDO_MS } from '../../../src/contracts/store/admin/repair.ts'
 import { ATTEMPT_ENDS, withPlace } from '../../../src/contracts/store/rules/failure-text.ts'
 import { refusedCallIn } from '../../../src/shared/refused-reason.ts'
-import type { Perform } from '../answering.ts'
+import type { Perform } from '../handler-types.ts'
 import type { Act, Preview } from '../protocol.ts'
 import { commandOf } from './command.ts'
-import { checkAct, checkShape, object } from './given.ts'
+import { inPageWords, withPageVerbs } from './notices.ts'
 import { foreseePause } from './pausing.ts'
 import { resolving } from './resolving.ts'
-import { delayOf, type Seen, seenOf, UNACCOUNTED_MAX, whyHeld } from './seen.ts'
 import { dryRun, type Triable } from './send.ts'
+import { delayOf, type Seen, seenOf, UNACCOUNTED_MAX, whyHeld } from './subject-version.ts'
 import { ifLacking, targetOf, undoOf } from './undoing.ts'
-import { inPageWords, withPageVerbs } from './words.ts'
+import { checkAct, checkShape, object } from './validate-input.ts'
 
 type Foreseen = Pick<Preview, 'effect'> & Partial<Awaited<ReturnType<typeof resolving>>>
 

@@ -8,8 +8,8 @@ import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
 import type { ShownOperation } from '../../../src/admin/inspection/show.ts'
 import { CALLED_AGAIN, operationEnded, REFUSED } from '../../../src/admin/repair/notices.ts'
 import type { Act, Preview } from '../protocol.ts'
+import { inPageWords, REFUSALS } from './notices.ts'
 import { proofOf } from './send.ts'
-import { inPageWords, REFUSALS } from './words.ts'
 
 type Resolve = Act & { readonly act: 'resolve' }
 

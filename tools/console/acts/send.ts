@@ -8,11 +8,11 @@ import type { DryRunOptions, VersionedActOptions } from '../../../src/admin/act.
 import type { LiveAdmin, OnceAdmin } from '../../../src/admin/admin-type.ts'
 import { CHANGE_ACCEPTED } from '../../../src/admin/repair/notices.ts'
 import { found, notApplied, type Reconciled } from '../../../src/domain/effect/options.ts'
-import { Refusal } from '../answering.ts'
+import { Refusal } from '../handler-types.ts'
 import type { Act, Acted } from '../protocol.ts'
-import { jsonOf } from './given.ts'
+import { inPageWords, REFUSALS } from './notices.ts'
 import { sendPause } from './pausing.ts'
-import { inPageWords, REFUSALS } from './words.ts'
+import { jsonOf } from './validate-input.ts'
 
 type Sent = Omit<Acted, 'undo'>
 type By = VersionedActOptions & DryRunOptions

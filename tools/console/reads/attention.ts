@@ -7,7 +7,7 @@
 import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
 import type { RowSet, StandstillPlace } from '../../../src/contracts/store/admin/inspector.ts'
 import type { FindingSource } from '../../../src/domain/standstill/finding.ts'
-import { withPageVerbs } from '../acts/words.ts'
+import { withPageVerbs } from '../acts/notices.ts'
 import type { Attention } from '../protocol.ts'
 
 const ROWS_MAX = 5_000

@@ -8,7 +8,7 @@ import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
 import { type BulkFilter, listedName } from '../../../src/admin/bulk/filter.ts'
 import type { MatchingPage } from '../../../src/admin/bulk/matching.ts'
 import type { BulkItem } from '../../../src/admin/bulk/rows.ts'
-import { countPlaces } from '../../../src/admin/places.ts'
+import { countPlaces } from '../../../src/admin/failure-locations.ts'
 import type { Cause, Causes } from '../protocol.ts'
 
 /** Of each shelf, so that a flood on one hides no other. */

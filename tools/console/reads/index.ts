@@ -5,8 +5,8 @@
  */
 
 import type { LiveAdmin } from '../../../src/admin/admin-type.ts'
-import { orderText } from '../../../src/admin/inspection/listed-calls.ts'
-import type { Read } from '../answering.ts'
+import { orderText } from '../../../src/admin/inspection/unaccounted-calls.ts'
+import type { Read } from '../handler-types.ts'
 import { attention } from './attention.ts'
 import { causes } from './causes.ts'
 import { searchUnquoted } from './search.ts'

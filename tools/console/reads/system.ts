@@ -6,7 +6,7 @@
 
 import type { Overview } from '../../../src/admin/inspection/overview.ts'
 import type { BacklogName } from '../../../src/contracts/store/admin/inspector.ts'
-import type { Read } from '../answering.ts'
+import type { Read } from '../handler-types.ts'
 import type { Series, System } from '../protocol.ts'
 import { Rates } from './rates.ts'
 

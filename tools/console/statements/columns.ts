@@ -4,16 +4,16 @@
  * @module
  */
 
-import type { StatementRow } from '../../../src/admin/comparison/row.ts'
+import type { StatementRow } from '../../../src/admin/comparison/statement-row.ts'
 import { clockOf } from '../../statement/clock.ts'
 import { DAY_MS } from '../../statement/date.ts'
 import { StatementError } from '../../statement/options.ts'
 import { openTable, type Statement, statementOf } from '../../statement/read.ts'
 import { zoneOf } from '../../statement/zone.ts'
-import type { Upload } from '../answering.ts'
+import type { Upload } from '../handler-types.ts'
 import type { Failure } from '../protocol.ts'
-import { checkedStart } from './given.ts'
-import { forPage, inPageWords } from './words.ts'
+import { forPage, inPageWords } from './error-texts.ts'
+import { checkedStart } from './validate-input.ts'
 
 const ROWS_SHOWN = 5
 

@@ -10,10 +10,10 @@ import { shellWord } from '../../../src/shared/shell-word.ts'
 import { CSV_HEADER, csvLine, keepFirst } from '../../statement/differences.ts'
 import { StatementError } from '../../statement/options.ts'
 import { openStatement } from '../../statement/read.ts'
-import { Refusal, type Upload } from '../answering.ts'
+import { Refusal, type Upload } from '../handler-types.ts'
 import type { Compared, Comparing } from '../protocol.ts'
-import { checkedComparing } from './given.ts'
-import { forPage, inPageWords } from './words.ts'
+import { forPage, inPageWords } from './error-texts.ts'
+import { checkedComparing } from './validate-input.ts'
 
 const SHOWN_MAX = 100
 /** About 25,000 differences. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Upload } from '../answering.ts'
+import type { Upload } from '../handler-types.ts'
 import type { Uploads } from '../protocol.ts'
 
 /** A million rows of a wide report have about half of it. */

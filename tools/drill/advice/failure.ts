@@ -5,7 +5,7 @@
  */
 
 import type { Boundary } from '../run/boundary.ts'
-import type { Counted } from '../run/counted.ts'
+import type { Counted } from '../run/count-targets.ts'
 import type { RunResult } from '../run/execute.ts'
 import type { Fault } from '../run/window.ts'
 import {

@@ -9,9 +9,9 @@
 
 import type { Verdict } from '../run/judge.ts'
 import * as duplicates from './duplicates.ts'
+import * as outside from './external-effects.ts'
 import { callCure, type Diagnosis, type Failure, named, type Rule, repeatedCalls, withoutStableKey } from './failure.ts'
 import * as losses from './losses.ts'
-import * as outside from './outside.ts'
 import * as records from './records.ts'
 import * as retries from './retries.ts'
 import { isRecord } from './steps.ts'

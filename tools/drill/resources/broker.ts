@@ -6,10 +6,10 @@
 
 import { type RabbitService, startRabbit } from '../../services/rabbitmq.ts'
 import { findRabbit } from '../../services/rabbitmq-search.ts'
-import type { Drill } from '../file/checked.ts'
+import type { Drill } from '../file/validate.ts'
 import type { Address } from '../process/gateway.ts'
-import { type Permissions, refuseHost, refuseQueues } from '../refuse.ts'
-import { type Amqp, vendor } from './vendors.ts'
+import { type Permissions, refuseHost, refuseQueues } from '../safety-checks.ts'
+import { type Amqp, vendor } from './drivers.ts'
 import { OpenVhost, type Vhost } from './vhost.ts'
 
 export interface Broker {

@@ -5,13 +5,13 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { parted } from '../../services/parting.ts'
+import { parted } from '../../services/closing-clients.ts'
 import { MissingPostgres, type PostgresService, startPostgres } from '../../services/postgres.ts'
 import type { DrillFile, DrillPlace } from '../file/format.ts'
 import { callHook } from '../file/hook.ts'
 import type { Address } from '../process/gateway.ts'
-import { MARKER_TABLE, type Permissions, refuseDatabase } from '../refuse.ts'
-import { type Pg, type PgClient, reach, vendor } from './vendors.ts'
+import { MARKER_TABLE, type Permissions, refuseDatabase } from '../safety-checks.ts'
+import { type Pg, type PgClient, reach, vendor } from './drivers.ts'
 
 export interface Databases {
   readonly address: Address

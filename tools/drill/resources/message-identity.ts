@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { AmqpMessage } from './vendors.ts'
+import type { AmqpMessage } from './drivers.ts'
 
 /** Equal for copies. A message without an id equals no other, because its consumer cannot recognise a copy either. */
 export type Identity = string | symbol

@@ -8,9 +8,9 @@
  */
 
 import { findRedis, type RedisService, startRedis } from '../../services/redis.ts'
-import type { Drill } from '../file/checked.ts'
 import type { DrillPlace } from '../file/format.ts'
 import { withPortsUsed } from '../file/own-connections.ts'
+import type { Drill } from '../file/validate.ts'
 import type { Address } from '../process/gateway.ts'
 import { askRedis } from './redis-client.ts'
 import { expireLocks, type Finished, lifetimesIn } from './redis-locks.ts'

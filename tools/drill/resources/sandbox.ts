@@ -4,16 +4,16 @@
  * @module
  */
 
-import type { Drill } from '../file/checked.ts'
 import type { Count, DrillPlace, DrillProvider, DrillWorld } from '../file/format.ts'
 import { callHook } from '../file/hook.ts'
+import type { Drill } from '../file/validate.ts'
 import type { Route } from '../process/gateway.ts'
 import type { Broker } from './broker.ts'
 import { type Databases, rowsOf } from './databases.ts'
+import type { PgClient } from './drivers.ts'
 import { otherRoutes } from './other-routes.ts'
 import { type RedisServers, type RunRedis, withRedisUrl } from './redis.ts'
 import type { Uptime } from './uptime.ts'
-import type { PgClient } from './vendors.ts'
 import type { Vhost } from './vhost.ts'
 
 export interface Sandbox {

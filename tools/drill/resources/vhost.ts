@@ -8,10 +8,10 @@
 
 import { pause } from '../../../src/shared/waiting.ts'
 import type { MessageDelivery } from '../file/format.ts'
-import { isThrowAway, type Permissions } from '../refuse.ts'
+import { isThrowAway, type Permissions } from '../safety-checks.ts'
 import { createQueueHandover, type HandOver } from '../wire/queue-handover.ts'
+import { type Amqp, type AmqpChannel, type AmqpConnection, type AmqpMessage, reach } from './drivers.ts'
 import { identityOf } from './message-identity.ts'
-import { type Amqp, type AmqpChannel, type AmqpConnection, type AmqpMessage, reach } from './vendors.ts'
 
 /** The virtual host of one run. */
 export interface Vhost {

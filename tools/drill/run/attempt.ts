@@ -5,8 +5,8 @@
  */
 
 import { request } from 'node:http'
-import { isJob, isRequest } from '../file/checked.ts'
 import type { Delivery, RequestDelivery } from '../file/format.ts'
+import { isJob, isRequest } from '../file/validate.ts'
 import type { HandlerProcess } from '../process/handler-process.ts'
 import { isRetryStatus } from './retry-statuses.ts'
 

@@ -4,16 +4,16 @@
  * @module
  */
 
-import { DrillRefused } from '../refuse.ts'
 import { resultOf, type WindowResult } from '../result.ts'
-import { firstFaultOf, matching, named, namesPair, withEqualOnes } from './choose.ts'
-import { everydayWindows } from './everyday.ts'
+import { DrillRefused } from '../safety-checks.ts'
+import type { Tally } from './collect-results.ts'
+import { everydayWindows } from './common-windows.ts'
 import { execute, PLAIN, type RunResult } from './execute.ts'
 import { deliveryWindows, type FoundWindow, isAtExchange, pairsOf, windowsOf } from './find-windows.ts'
 import { isGood } from './judge.ts'
 import { inPool } from './pool.ts'
 import type { Resources } from './resources.ts'
-import type { Tally } from './tally.ts'
+import { firstFaultOf, matching, named, namesPair, withEqualOnes } from './select-windows.ts'
 import { type Fault, faultText, type Window, windowName } from './window.ts'
 
 export type { WindowResult }

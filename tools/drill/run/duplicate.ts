@@ -5,11 +5,11 @@
  */
 
 import { bounded, pause } from '../../../src/shared/waiting.ts'
-import { isMessage } from '../file/checked.ts'
+import { isMessage } from '../file/validate.ts'
 import type { Baseline } from './baseline.ts'
 import { stepName } from './boundary.ts'
+import { untilSettled } from './retry-delivery.ts'
 import { type Actor, LOOK_MS, PING_MS, type Run } from './run.ts'
-import { untilSettled } from './settle.ts'
 import type { Window } from './window.ts'
 
 /** A second process that has waited this long for an answer is blocked by the first. */

@@ -5,7 +5,7 @@
  */
 
 import { pause } from '../../../src/shared/waiting.ts'
-import type { Drill } from '../file/checked.ts'
+import type { Drill } from '../file/validate.ts'
 import type { Decision, Side } from '../process/link.ts'
 import { deliverDuplicate } from './duplicate.ts'
 import { expireLocks } from './lock-expiry.ts'

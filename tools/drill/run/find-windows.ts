@@ -10,8 +10,8 @@
  */
 
 import { isDeepStrictEqual } from 'node:util'
-import { type Drill, isRequest } from '../file/checked.ts'
 import type { RequestDelivery } from '../file/format.ts'
+import { type Drill, isRequest } from '../file/validate.ts'
 import type { Side } from '../process/link.ts'
 import { asStatement, type Boundary, isExchange, type Trace } from './boundary.ts'
 import { type Placed, withoutEmptyPolls } from './polls.ts'

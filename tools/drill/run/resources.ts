@@ -4,16 +4,16 @@
  * @module
  */
 
-import type { Drill } from '../file/checked.ts'
 import type { Compiled } from '../file/compile.ts'
+import type { Drill } from '../file/validate.ts'
 import { processEntry } from '../process/handler-process.ts'
-import { type Spares, spareProcesses } from '../process/spares.ts'
-import type { Permissions } from '../refuse.ts'
+import { type Spares, spareProcesses } from '../process/spare-processes.ts'
 import { openBroker } from '../resources/broker.ts'
 import { openDatabases } from '../resources/databases.ts'
 import { openRedisServers } from '../resources/redis.ts'
 import { openSandbox, type Sandbox } from '../resources/sandbox.ts'
 import { createUptime } from '../resources/uptime.ts'
+import type { Permissions } from '../safety-checks.ts'
 import { type Baseline, NO_BASELINE } from './baseline.ts'
 import type { Restarts } from './faults.ts'
 

@@ -6,8 +6,8 @@
 
 import { setMaxListeners } from 'node:events'
 import { bounded, pause } from '../../../src/shared/waiting.ts'
-import { type Drill, isRequest } from '../file/checked.ts'
 import type { Delivery, RequestDelivery } from '../file/format.ts'
+import { type Drill, isRequest } from '../file/validate.ts'
 import type { HandlerProcess } from '../process/handler-process.ts'
 import type { Sandbox } from '../resources/sandbox.ts'
 import type { Step } from '../wire/codec.ts'
@@ -16,8 +16,8 @@ import type { Baseline } from './baseline.ts'
 import { type Boundary, boundaryText, stepName } from './boundary.ts'
 import type { Death, RunEvent } from './event.ts'
 import type { Ended } from './judge.ts'
-import { type Reading, readAs } from './reading.ts'
 import { StallDetector } from './stall-detector.ts'
+import { type Reading, readAs } from './status-meaning.ts'
 import { createTracer, type Tracer } from './tracer.ts'
 
 /** One process in a run. */

@@ -10,8 +10,8 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import type { DrillOptions } from '../drill.ts'
-import { DrillRefused } from '../refuse.ts'
 import type { DrillResult } from '../result.ts'
+import { DrillRefused } from '../safety-checks.ts'
 import type { FromDrill, Task, ToDrill } from './protocol.ts'
 
 export interface Host {

@@ -5,6 +5,7 @@
  */
 
 import { settleSoon, type Ticket, Unconfirmed } from '../../../src/adapters/brokers/kit/unconfirmed.ts'
+import { Gate } from '../../../src/contracts/broker/condition-waiters.ts'
 import type {
   ConnectionState,
   OutgoingMessage,
@@ -12,7 +13,6 @@ import type {
   PublisherOptions,
   PublishResult,
 } from '../../../src/contracts/broker/contract.ts'
-import { Gate } from '../../../src/contracts/broker/gate.ts'
 import type { MemoryLink } from './link.ts'
 
 export class MemoryPublisher implements Publisher {

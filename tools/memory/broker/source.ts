@@ -4,6 +4,7 @@
  * @module
  */
 
+import { Gate } from '../../../src/contracts/broker/condition-waiters.ts'
 import type {
   ConnectionState,
   Delivery,
@@ -14,7 +15,6 @@ import type {
   Subscription,
   SubscriptionOptions,
 } from '../../../src/contracts/broker/contract.ts'
-import { Gate } from '../../../src/contracts/broker/gate.ts'
 import type { MemoryLink } from './link.ts'
 import { deliveryOf } from './message.ts'
 import type { MemoryQueue, QueueConsumer, QueuedMessage } from './topology.ts'

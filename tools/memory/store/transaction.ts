@@ -11,7 +11,7 @@ import type {
   CommitEnd,
   GuardedTransaction,
 } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
-import { usedLate } from '../../../src/shared/used-late.ts'
+import { usedLate } from '../../../src/shared/used-after-end.ts'
 import { type MemoryDatabase, MemoryTransaction, type MemoryTx } from './database.ts'
 
 /** The question and the record of one kind. */

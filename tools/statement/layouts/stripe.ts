@@ -4,8 +4,8 @@
  * @module
  */
 
+import { ANY_FILE, REFERENCES, STATUS } from './generic.ts'
 import { containing, type Layout, oneOf } from './layout.ts'
-import { ANY_FILE, REFERENCES, STATUS } from './usual.ts'
 
 const ITEMIZED =
   'In the Dashboard, open Reports > Balance > Balance change from activity > Download, and choose Itemized and all columns'

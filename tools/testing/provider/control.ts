@@ -7,10 +7,10 @@
  */
 
 import { integerOption } from '../../../src/shared/options.ts'
-import type { ProviderEffect, ProviderRequest } from './book.ts'
 import type { ProviderFault } from './fault.ts'
+import type { ProviderEffect, ProviderRequest } from './ledger.ts'
 import type { HeldFilter, HeldRequest, Provider, ProviderState } from './state.ts'
-import type { WaitOptions } from './watch.ts'
+import type { WaitOptions } from './wait-until.ts'
 
 /** The command in a control request. */
 export type ControlCommand =

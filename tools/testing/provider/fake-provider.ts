@@ -13,14 +13,14 @@ import type { AddressInfo, Socket } from 'node:net'
 import type { ProviderProfile } from '../../../src/domain/effect/provider/index.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../../src/shared/options.ts'
-import type { ProviderEffect, ProviderRequest } from './book.ts'
 import { type ControlCommand, obey } from './control.ts'
 import type { ProviderFault, SeededFaults } from './fault.ts'
+import { type Ending, work } from './handle-request.ts'
+import type { ProviderEffect, ProviderRequest } from './ledger.ts'
 import { type LookUpSettings, look, PROVIDER_LOOK_UPS, type ProviderLookUp } from './look-up.ts'
 import { type Mode, modeOf, PROVIDER_KEYS, type ProviderKeys } from './mode.ts'
 import { type HeldFilter, type HeldRequest, Provider, type ProviderState } from './state.ts'
-import type { WaitOptions } from './watch.ts'
-import { type Ending, work } from './work.ts'
+import type { WaitOptions } from './wait-until.ts'
 
 export interface FakeProviderOptions {
   /** How the provider treats idempotency keys. Default `stripe-v1`. */

@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { Book, ProviderEffect } from './book.ts'
 import type { MetFault } from './fault.ts'
+import { answerWith, type Ending, refuse, view } from './handle-request.ts'
+import type { Book, ProviderEffect } from './ledger.ts'
 import { invalid, notFound, RATE_LIMITED, UNAVAILABLE } from './mode.ts'
-import { answerWith, type Ending, refuse, view } from './work.ts'
 
 /** `reference`: `GET /path?reference=R`. `list`: only pages of all effects. `none`: only by the id of an effect. */
 export type ProviderLookUp = 'reference' | 'list' | 'none'

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { Book, type ProviderEffect, type ProviderRequest } from './book.ts'
 import { FaultScript, type ProviderFault, type SeededFaults } from './fault.ts'
-import { Watch } from './watch.ts'
+import { Book, type ProviderEffect, type ProviderRequest } from './ledger.ts'
+import { Watch } from './wait-until.ts'
 
 /** A request that is held open. */
 export interface HeldRequest {

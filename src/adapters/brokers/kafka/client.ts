@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Session } from '../kit/link.ts'
+import type { Session } from '../kit/reconnecting-link.ts'
 
 /** A `Kafka` object of `kafkajs`, or of `KafkaJS` in `@confluentinc/kafka-javascript`. */
 export interface KafkaClient {

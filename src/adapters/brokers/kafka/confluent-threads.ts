@@ -8,7 +8,7 @@
  * @module
  */
 
-import { Gate } from '../../../contracts/broker/gate.ts'
+import { Gate } from '../../../contracts/broker/condition-waiters.ts'
 import { bounded } from '../../../shared/waiting.ts'
 
 const POOL_DEFAULT = 4

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { Backlog } from './backlog.ts'
 import type { IncomingRecord, TopicPartition } from './client.ts'
+import { Backlog } from './fetch-buffer.ts'
 
 /** How many times `prefetch` records a partition is read carefully after a crash. */
 const CAREFUL_WINDOWS = 100

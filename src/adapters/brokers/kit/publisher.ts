@@ -14,8 +14,8 @@ import type {
 } from '../../../contracts/broker/contract.ts'
 import { integerOption } from '../../../shared/options.ts'
 import { microtask } from '../../../shared/timer.ts'
-import { CLOSED_BY_USER, type Connector, Link, type Open } from './link.ts'
-import { reasonOf } from './reason.ts'
+import { reasonOf } from './error-text.ts'
+import { CLOSED_BY_USER, type Connector, Link, type Open } from './reconnecting-link.ts'
 import { settleSoon, type Ticket, Unconfirmed } from './unconfirmed.ts'
 
 export interface Encoded<Wire> {

@@ -7,11 +7,17 @@
 import type { Subscription, SubscriptionOptions } from '../../../contracts/broker/contract.ts'
 import { soon } from '../../../shared/timer.ts'
 import { bounded, pause } from '../../../shared/waiting.ts'
-import type { Open } from './link.ts'
-import { ANSWER_TIMEOUT_MS, type Intake, LockedSubscription, type Received, type Settler } from './locked.ts'
-import { openedSubscription } from './opened.ts'
-import { reasonOf } from './reason.ts'
-import { within } from './within.ts'
+import { within } from './bounded-wait.ts'
+import { reasonOf } from './error-text.ts'
+import {
+  ANSWER_TIMEOUT_MS,
+  type Intake,
+  LockedSubscription,
+  type Received,
+  type Settler,
+} from './locking-subscription.ts'
+import type { Open } from './reconnecting-link.ts'
+import { openedSubscription } from './subscription-start.ts'
 
 export type { Received }
 

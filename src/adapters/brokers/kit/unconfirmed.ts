@@ -6,7 +6,7 @@
 
 import type { PublishResult } from '../../../contracts/broker/contract.ts'
 import { microtask } from '../../../shared/timer.ts'
-import { callApart } from './reason.ts'
+import { callApart } from './error-text.ts'
 
 export interface Ticket {
   readonly settled: (result: PublishResult) => void

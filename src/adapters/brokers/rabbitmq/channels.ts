@@ -7,9 +7,9 @@
 
 import { microtask } from '../../../shared/timer.ts'
 import { type Backoff, bounded } from '../../../shared/waiting.ts'
-import type { Connector, Session } from '../kit/link.ts'
-import { reasonOf } from '../kit/reason.ts'
-import { within } from '../kit/within.ts'
+import { within } from '../kit/bounded-wait.ts'
+import { reasonOf } from '../kit/error-text.ts'
+import type { Connector, Session } from '../kit/reconnecting-link.ts'
 import { type AmqpChannel, type AmqpConnection, type AmqpError, peerFacts } from './amqp.ts'
 import { connectError } from './classify.ts'
 import type { ConnectOptions } from './options.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { reasonOf } from '../kit/reason.ts'
+import { reasonOf } from '../kit/error-text.ts'
 import type { AmqpError } from './amqp.ts'
 
 const BASIC_CLASS = 60

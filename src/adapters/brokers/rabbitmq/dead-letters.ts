@@ -8,8 +8,8 @@
 
 import type { DeadLetterQueue, Delivery } from '../../../contracts/broker/contract.ts'
 import { bounded } from '../../../shared/waiting.ts'
-import { reasonOf } from '../kit/reason.ts'
-import { within } from '../kit/within.ts'
+import { within } from '../kit/bounded-wait.ts'
+import { reasonOf } from '../kit/error-text.ts'
 import type { AmqpConfirmChannel, AmqpMessage, AmqpPublishOptions, AmqpTag } from './amqp.ts'
 import { dial, hangUp } from './channels.ts'
 import { limitHeaderDepth } from './deep-headers.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { reasonOf } from '../kit/reason.ts'
+import { reasonOf } from '../kit/error-text.ts'
 import { type AmqpChannel, type AmqpConnection, onOwnChannel, peerFacts } from './amqp.ts'
 import { DEAD_LETTER_LIMIT, limitsDeliveries } from './delivery-limit.ts'
 import type { QueueSpec, Topology } from './topology.ts'

@@ -11,7 +11,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { type BusClient, type BusConnection, connectionOf } from './client.ts'
-import { watchForSilence } from './silence.ts'
+import { watchForSilence } from './dead-connection.ts'
 
 /** In this time a call that notices the cut fails by itself, with the better reason. */
 const DELAY_MS = 10

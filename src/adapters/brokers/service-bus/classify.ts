@@ -5,7 +5,7 @@
  */
 
 import type { PublishResult } from '../../../contracts/broker/contract.ts'
-import { reasonOf } from '../kit/reason.ts'
+import { reasonOf } from '../kit/error-text.ts'
 
 /** The code of a `ServiceBusError`. For `GeneralError` the client puts the service's own code before the message. */
 export function codeOf(error: unknown): string | undefined {

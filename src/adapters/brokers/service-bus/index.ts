@@ -5,10 +5,9 @@
  */
 
 import type { Broker, Depth, Source } from '../../../contracts/broker/contract.ts'
-import { openedSubscription } from '../kit/opened.ts'
+import { openedSubscription } from '../kit/subscription-start.ts'
 import { advise } from './classify.ts'
 import { type BusClient, neverRetries } from './client.ts'
-import { takeMessages } from './messages.ts'
 import {
   SERVICE_BUS_OPTIONS,
   SERVICE_BUS_QUEUE_OPTIONS,
@@ -17,6 +16,7 @@ import {
 } from './options.ts'
 import { isEntityName, openPublisher } from './publisher.ts'
 import { Entity } from './receiver.ts'
+import { takeMessages } from './sessionless-receiver.ts'
 import { takeSessions } from './sessions.ts'
 import { busSubscription, type Take } from './subscription.ts'
 

@@ -9,9 +9,9 @@
 
 import type { OutgoingMessage, Publisher, PublisherOptions, PublishResult } from '../../../contracts/broker/contract.ts'
 import { pause } from '../../../shared/waiting.ts'
+import { type Check, Rechecks } from '../kit/destination-checks.ts'
 import { ORDERING_KEY_HEADER } from '../kit/headers.ts'
 import { batchPublisher } from '../kit/publisher.ts'
-import { type Check, Rechecks } from '../kit/rechecks.ts'
 import { called } from './abort.ts'
 import { isAboutMessages, isThrottled, resultOf, rethrow } from './classify.ts'
 import { type BusClient, type BusMessage, type BusSender, type BusTopicAdmin, neverRetries } from './client.ts'

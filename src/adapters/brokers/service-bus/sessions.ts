@@ -9,13 +9,13 @@
 import { setMaxListeners } from 'node:events'
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { pause } from '../../../shared/waiting.ts'
-import type { Session } from '../kit/link.ts'
-import { type Lock, Locks } from '../kit/locks.ts'
+import { type Lock, Locks } from '../kit/lock-renewal.ts'
+import type { Session } from '../kit/reconnecting-link.ts'
 import { codeOf, hadLock, isThrottled, troubleOf } from './classify.ts'
 import type { BusReceived, BusSessionReceiver } from './client.ts'
+import { suspicionOf } from './crash-detection.ts'
 import { type Entity, lockMsUntil, type Outcome, settlerOf } from './receiver.ts'
 import type { BusSubscription, Receivers } from './subscription.ts'
-import { suspicionOf } from './suspicion.ts'
 
 /** Calls that wait for a free session. Each needs several round trips. */
 const ACCEPTS_MAX = 4

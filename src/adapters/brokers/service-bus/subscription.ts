@@ -6,8 +6,8 @@
 
 import type { SubscriptionOptions } from '../../../contracts/broker/contract.ts'
 import { bounded } from '../../../shared/waiting.ts'
-import type { Session } from '../kit/link.ts'
-import { LockedSubscription } from '../kit/locked.ts'
+import { LockedSubscription } from '../kit/locking-subscription.ts'
+import type { Session } from '../kit/reconnecting-link.ts'
 import { rethrow } from './classify.ts'
 import type { Entity, Outcome } from './receiver.ts'
 

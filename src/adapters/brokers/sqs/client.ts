@@ -5,7 +5,7 @@
  */
 
 import { describe } from '../../../shared/options.ts'
-import { requestWithin } from '../kit/within.ts'
+import { requestWithin } from '../kit/bounded-wait.ts'
 import type { SqsAttribute, SqsFields, SqsRecord } from './message.ts'
 
 export interface AwsCallOptions {

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { reasonOf } from '../kit/reason.ts'
+import { reasonOf } from '../kit/error-text.ts'
 import type { AwsAttributes, AwsBatchResult } from './client.ts'
 import { nameOf } from './message.ts'
 

@@ -5,8 +5,8 @@
  */
 
 import type { Broker, OutgoingMessage, PublisherOptions, PublishResult } from '../../../contracts/broker/contract.ts'
+import { type Check, Rechecks } from '../kit/destination-checks.ts'
 import { batchPublisher, type Sender } from '../kit/publisher.ts'
-import { type Check, Rechecks } from '../kit/rechecks.ts'
 import { sendUntilDone } from './batch.ts'
 import { type AwsBatchResult, type AwsCallOptions, type AwsClient, BATCH_MAX, callWithin, sendsOnce } from './client.ts'
 import { advise, type Failure, failureOf, failuresIn, type Request } from './failure.ts'

@@ -9,7 +9,7 @@
 import { randomUUID } from '../../../shared/crypto.ts'
 import type { Settings } from '../../../shared/option-table.ts'
 import { type Backoff, backoffMs, pause } from '../../../shared/waiting.ts'
-import type { Session } from '../kit/link.ts'
+import type { Session } from '../kit/reconnecting-link.ts'
 import type { Received, Receiver } from '../kit/subscription.ts'
 import { BATCH_MAX, callWithin, type SqsClient } from './client.ts'
 import { advise, type Failure, failureOf } from './failure.ts'

@@ -15,7 +15,7 @@ import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../htt
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once/released-type.ts'
-import { watchFirstSend } from './first-send.ts'
+import { watchFirstSend } from './reply-mistakes.ts'
 import { optionsOfHook } from './swagger.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'

@@ -10,7 +10,7 @@
 import { engineOf } from '../../../domain/operation/engine.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { readPolicy } from '../../../http/policy.ts'
-import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/routes/marked.ts'
+import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/routes/declared-routes.ts'
 import type { Once } from '../../../once/released-type.ts'
 import { shown } from '../../../shared/options.ts'
 import { type FastifyRequest, idempotency } from './index.ts'

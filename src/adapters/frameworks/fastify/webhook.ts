@@ -7,8 +7,8 @@
 import type { IncomingMessage } from 'node:http'
 import { readReplacedBody } from '../../../http/node/body.ts'
 import { type FastifyReply, sendReply } from '../../../http/node/fastify-reply.ts'
-import { HOST_FIX, nodeExchange } from '../../../http/webhook/hosts.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import { HOST_FIX, nodeExchange } from '../../../http/webhook/request-adapters.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once/released-type.ts'
 

@@ -5,8 +5,8 @@
  */
 
 import type { ReadBody } from '../../../http/exchange.ts'
-import { headersOf } from '../../../http/webhook/hosts.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import { headersOf } from '../../../http/webhook/request-adapters.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once/released-type.ts'
 

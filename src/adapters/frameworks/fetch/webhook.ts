@@ -5,8 +5,8 @@
  */
 
 import { responseOf } from '../../../http/fetch/exchange.ts'
-import { fetchExchange } from '../../../http/webhook/hosts.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import { fetchExchange } from '../../../http/webhook/request-adapters.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once/released-type.ts'
 

@@ -14,7 +14,7 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once/released-type.ts'
 import { addEarlierHeaders, nonceOf, noteNonce, withNonce } from './replay.ts'
 import { type LentRequest, lendRequest } from './request.ts'
-import { type RoutedRequest, templateOf } from './template.ts'
+import { type RoutedRequest, templateOf } from './route-pattern.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {

@@ -10,8 +10,8 @@
 import { tap } from 'rxjs'
 import { processWide } from '../../../shared/process-wide.ts'
 import { Reporter } from '../../../shared/reporter.ts'
+import { type Controller, markOf } from './decorated-handlers.ts'
 import { isIntercepted, type NestInterceptor } from './interceptor.ts'
-import { type Controller, markOf } from './marks.ts'
 import { changeInterceptors, injectOptional } from './metadata.ts'
 
 /** The token under which the module provides its `Preparer`. */

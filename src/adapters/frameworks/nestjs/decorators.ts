@@ -8,8 +8,8 @@ import { onceOf } from '../../../http/handler/context.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { shown } from '../../../shared/options.ts'
 import { addCheck } from './controller-check.ts'
+import { addMark, type Controller } from './decorated-handlers.ts'
 import type { NestRequest } from './interceptor.ts'
-import { addMark, type Controller } from './marks.ts'
 import { addParameter } from './metadata.ts'
 
 /**

@@ -13,8 +13,8 @@ import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once/released-type.ts'
 import { expectOwnInterceptor } from './controller-check.ts'
+import { guardsByMark, type Mark, optionsByMark } from './decorated-handlers.ts'
 import { interceptor, type NestInterceptor, type NestRequest, send } from './interceptor.ts'
-import { guardsByMark, type Mark, optionsByMark } from './marks.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {

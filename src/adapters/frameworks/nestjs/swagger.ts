@@ -6,8 +6,8 @@
 
 import { GuardedOperations } from '../../../http/openapi/document.ts'
 import { describe } from '../../../shared/options.ts'
+import { type Controller, methodsOf } from './decorated-handlers.ts'
 import { optionsOfInterceptor } from './interceptor.ts'
-import { type Controller, methodsOf } from './marks.ts'
 import { addExtension, interceptorsOf, isRoute } from './metadata.ts'
 
 /** The private members of Nest's application that `@nestjs/swagger` reads too. */

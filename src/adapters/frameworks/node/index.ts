@@ -9,7 +9,7 @@ import type { HandlerContext, LiveRouteContext } from '../../../http/exchange.ts
 import { Guard } from '../../../http/guard.ts'
 import type { ParsedRequest } from '../../../http/node/body.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
-import { sendWhole } from '../../../http/node/whole.ts'
+import { sendWhole } from '../../../http/node/whole-response.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { failureProblem } from '../../../http/response/problem.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'

@@ -5,9 +5,9 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { sendWhole } from '../../../http/node/whole.ts'
-import { HOST_FIX, nodeExchange } from '../../../http/webhook/hosts.ts'
+import { sendWhole } from '../../../http/node/whole-response.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
+import { HOST_FIX, nodeExchange } from '../../../http/webhook/request-adapters.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
 import type { Once } from '../../../once/released-type.ts'
 

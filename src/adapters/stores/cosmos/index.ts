@@ -9,11 +9,11 @@ import type { InboxPart, OperationPart, PartialStore } from '../../../contracts/
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import type { CosmosContainer } from './client.ts'
 import { Account } from './connection/account.ts'
-import { OwnPartition } from './connection/own.ts'
+import { OwnPartition } from './connection/internal-partitions.ts'
 import { CosmosInbox } from './inbox/store.ts'
 import { CosmosOperations } from './operations.ts'
 import { COSMOS_OPTIONS, type CosmosOptions } from './options.ts'
-import { Feed } from './outbox/feed.ts'
+import { Feed } from './outbox/change-feed.ts'
 import { cosmosOutbox } from './outbox/store.ts'
 import type { CosmosTx } from './transaction/handle.ts'
 

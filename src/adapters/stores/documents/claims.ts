@@ -9,9 +9,9 @@
 
 import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../contracts/store/inbox/inbox-store.ts'
 import { storedAttempts } from '../../../contracts/store/rules/inbox-claim-fence.ts'
+import { inGroups, REQUESTS_MAX } from './bounded-concurrency.ts'
 import type { Shelf } from './documents.ts'
 import type { HoldingDocuments } from './holding-documents.ts'
-import { inGroups, REQUESTS_MAX } from './in-groups.ts'
 import type { HeldMessages } from './messages.ts'
 import { toDelivery, toMark, withEvent } from './rows.ts'
 import type { Row, WaitingRows } from './waiting.ts'

@@ -30,10 +30,10 @@ import type {
 } from '../../../contracts/store/inbox/inbox-store.ts'
 import { summaryIn } from '../../../contracts/store/rules/failure-text.ts'
 import { isRedriveFor } from '../../../contracts/store/rules/repair.ts'
+import { inGroups } from './bounded-concurrency.ts'
 import { DueClaims } from './claims.ts'
 import type { WaitingDocument } from './documents.ts'
 import type { HoldingDocuments } from './holding-documents.ts'
-import { inGroups } from './in-groups.ts'
 import { contended, HeldMessages, TURNS_MAX } from './messages.ts'
 import { ID_DIGITS, QuarantineEntries, type WholeEntry } from './quarantine.ts'
 import {

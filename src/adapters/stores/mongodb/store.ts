@@ -19,7 +19,7 @@ import type { OperationPart, PartialStore } from '../../../contracts/store/parti
 import type { ProgressStore } from '../../../contracts/store/progress.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import { ADMIN_COLLECTIONS } from './admin/documents.ts'
-import { mongoReferences, mongoRoutes } from './admin/names.ts'
+import { mongoReferences, mongoRoutes } from './admin/references-and-routes.ts'
 import { mongoRepairs } from './admin/repair/store.ts'
 import { MongoDatabase } from './connection/database.ts'
 import type { HeartbeatSettings } from './connection/heartbeat/heartbeat.ts'
@@ -29,14 +29,14 @@ import { CONTROLS } from './control/documents.ts'
 import type { DriverDb, MongoTx } from './driver.ts'
 import { INBOX_COLLECTIONS } from './inbox/documents.ts'
 import { MongoInbox } from './inbox/store.ts'
+import { leasedParts } from './job/dependent-documents.ts'
 import { JOB_COLLECTIONS } from './job/documents.ts'
-import { leasedParts } from './job/leased-parts.ts'
 import { type MongoJobs, mongoJobs } from './job/store.ts'
 import { OPERATIONS } from './operation/documents.ts'
 import { MongoOperations } from './operation/store.ts'
-import { OutboxCalls } from './outbox/calls.ts'
 import { LANES, MESSAGES } from './outbox/documents.ts'
 import { insertRows } from './outbox/insert.ts'
+import { OutboxCalls } from './outbox/snapshot-calls.ts'
 import { mongoOutbox } from './outbox/store.ts'
 import { PROGRESS } from './progress/documents.ts'
 import { MongoProgress } from './progress/store.ts'
@@ -116,7 +116,7 @@ export function storeOn(
     evidence: async () => (await import('./admin/evidence.ts')).mongoEvidence(database),
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),
     bulk: async () => (await import('./admin/bulk/store.ts')).mongoBulk(outbox, inbox),
-    calls: async () => (await import('./admin/calls.ts')).mongoCalls(database),
+    calls: async () => (await import('./admin/compared-calls.ts')).mongoCalls(database),
     wiper: async () => (await import('./admin/wiper.ts')).mongoWiper(database, COLLECTIONS),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),

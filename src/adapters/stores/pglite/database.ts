@@ -16,8 +16,8 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { PgliteInstance, PgliteModule } from './driver-types.ts'
 import { LOCK, lockFolder, UnusableFolder } from './folder-lock.ts'
-import type { PgliteInstance, PgliteModule } from './handle.ts'
 import { whyNotStarted } from './versions.ts'
 
 /** A PGlite that this package has opened. */

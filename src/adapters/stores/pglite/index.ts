@@ -7,16 +7,23 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
-import { isBuild } from '../../../shared/build.ts'
+import { isBuild } from '../../../shared/next-build.ts'
 import { booleanOption, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
 import { Connection } from './connection.ts'
+import { folderOf } from './data-location.ts'
 import { type OpenDatabase, openFolder, openInMemory } from './database.ts'
-import type { PgliteInstance, PgliteModule, PglitePool, PgModule } from './handle.ts'
-import { folderOf } from './place.ts'
+import type { PgliteInstance, PgliteModule, PglitePool, PgModule } from './driver-types.ts'
 import { Session } from './session.ts'
 import { refuseUnfit } from './versions.ts'
 
-export type { PgliteInstance, PglitePool, PooledClient, PooledResult, PooledStatement, Queryable } from './handle.ts'
+export type {
+  PgliteInstance,
+  PglitePool,
+  PooledClient,
+  PooledResult,
+  PooledStatement,
+  Queryable,
+} from './driver-types.ts'
 
 export interface PgliteOptions {
   /** Do not print where the data is stored. Default false. */

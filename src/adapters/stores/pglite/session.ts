@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { PgliteInstance } from './handle.ts'
+import type { PgliteInstance } from './driver-types.ts'
 
 /** Receives notifications. */
 export interface Listener {

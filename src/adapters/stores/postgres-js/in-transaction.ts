@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { PgClient } from '../postgres/connection/handle.ts'
-import { hasMethod, memberOf } from '../postgres/connection/members.ts'
-import { notOpen } from '../postgres/libraries/not-open.ts'
-import { asText, resultOf } from '../postgres/libraries/through-library.ts'
+import type { PgClient } from '../postgres/connection/driver-types.ts'
+import { hasMethod, memberOf } from '../postgres/connection/read-member.ts'
+import { notOpen } from '../postgres/libraries/no-transaction-error.ts'
+import { asText, resultOf } from '../postgres/libraries/raw-queries.ts'
 import { transactionBehind } from '../postgres/transaction/user-handle.ts'
 import { type Sql, UNKNOWN } from './driver.ts'
-import { SCOPE, type Scope } from './scope.ts'
+import { SCOPE, type Scope } from './nested-transactions.ts'
 
 /** Version 3 sends the query of an ended transaction on its old connection, which may be in another caller's transaction. */
 const states = new WeakMap<object, { readonly hasEnded: boolean }>()

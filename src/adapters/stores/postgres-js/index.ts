@@ -1,7 +1,7 @@
 /**
  * The PostgreSQL store on the driver postgres.js, versions 3 and 4.
  *
- * Reading order: ./guard.ts (decides where a query goes), ./scope.ts (`sql.begin`), ./run.ts (a query becomes statements),
+ * Reading order: ./guarded-sql.ts (decides where a query goes), ./nested-transactions.ts (`sql.begin`), ./run.ts (a query becomes statements),
  * ./client.ts (sends them), ./version-3.ts and ./version-4.ts (the driver's internals).
  *
  * @module
@@ -9,11 +9,11 @@
 
 import type { Store } from '../../../contracts/store/store.ts'
 import { processWide } from '../../../shared/process-wide.ts'
-import type { PgClient, PgPool } from '../postgres/connection/handle.ts'
+import type { PgClient, PgPool } from '../postgres/connection/driver-types.ts'
 import { type PostgresOptions, postgres } from '../postgres/index.ts'
+import { versionOf } from './detect-version.ts'
 import type { Sql } from './driver.ts'
-import { Guard } from './guard.ts'
-import { versionOf } from './recognise.ts'
+import { Guard } from './guarded-sql.ts'
 
 /** The result of `postgres()` of postgres.js. */
 export interface PostgresJsSql {

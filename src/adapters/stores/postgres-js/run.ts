@@ -4,9 +4,9 @@
  * @module
  */
 
-import { workInTransaction } from '../../../domain/transaction/running.ts'
-import type { PgResult, PgStatement } from '../postgres/connection/handle.ts'
-import { memberOf } from '../postgres/connection/members.ts'
+import { workInTransaction } from '../../../domain/transaction/current-work.ts'
+import type { PgResult, PgStatement } from '../postgres/connection/driver-types.ts'
+import { memberOf } from '../postgres/connection/read-member.ts'
 import { type Built, type Query, type Rows, rowsOf, type Sql, type Version } from './driver.ts'
 
 /** The guarded pool judges the text and the values. ./client.ts sends the query itself. */

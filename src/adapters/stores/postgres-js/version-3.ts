@@ -1,18 +1,18 @@
 /**
  * Version 3 of postgres.js. It reuses the object of a closed connection, so a `sql` from `reserve()` would send its next statement
  * to another caller's session, where it commits. `reserve()` also loses callers and connections when a connection closes.
- * So a connection is taken as `sql.begin` takes it: by a query with `onexecute`. ./watch-3.ts saves that query from then on.
+ * So a connection is taken as `sql.begin` takes it: by a query with `onexecute`. ./version-3-reserve.ts saves that query from then on.
  *
  * @module
  */
 
 import { soon } from '../../../shared/timer.ts'
 import { sqlState } from '../postgres/connection/classify.ts'
-import { memberOf } from '../postgres/connection/members.ts'
+import { memberOf } from '../postgres/connection/read-member.ts'
 import { isConnectionLoss } from '../postgres/transaction/failure.ts'
 import { driverError, type End, type Link, type Query, type Rows, type Sql, UNKNOWN, type Version } from './driver.ts'
-import { destroy, executeWithoutDelay } from './socket-3.ts'
-import { type Connection, watch } from './watch-3.ts'
+import { type Connection, watch } from './version-3-reserve.ts'
+import { destroy, executeWithoutDelay } from './version-3-socket.ts'
 
 /** The driver writes at once when it has this many bytes. */
 const FLUSH_BYTES = 1_024

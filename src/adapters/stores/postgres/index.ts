@@ -10,9 +10,9 @@ import { refuseUnknownOptions } from '../../../shared/options.ts'
 import { processWide } from '../../../shared/process-wide.ts'
 import { PostgresMoves } from './admin/move/store.ts'
 import { PostgresRepairs } from './admin/repair/store.ts'
-import type { ClientOf, PgClient, PgPool } from './connection/handle.ts'
-import { connectionsOf } from './connection/of-store.ts'
+import type { ClientOf, PgClient, PgPool } from './connection/driver-types.ts'
 import type { PostgresSettings } from './connection/settings.ts'
+import { connectionsOf } from './connection/store-connections.ts'
 import { wireOf } from './connection/wire/strategies.ts'
 import { forOtherDriver, storePool } from './guarded/guarded-pool.ts'
 import { PostgresInbox } from './inbox/store.ts'
@@ -27,7 +27,7 @@ import { migrate } from './schema/migrate.ts'
 import { checkSchema } from './schema/schema.ts'
 
 export { outside } from '../../../domain/transaction/outside.ts'
-export type { ClientOf, PgClient, PgPool, PgResult, PgStatement } from './connection/handle.ts'
+export type { ClientOf, PgClient, PgPool, PgResult, PgStatement } from './connection/driver-types.ts'
 export { guardedPool } from './guarded/guarded-pool.ts'
 export { joinPool } from './libraries/join-pool.ts'
 export {
@@ -35,7 +35,7 @@ export {
   type MadeOrExistingOptions,
   madeOrExisting,
   uniqueViolation,
-} from './operation/existing.ts'
+} from './operation/unique-violation.ts'
 export type { PostgresOptions } from './options.ts'
 export type { PostgresMigrateOptions } from './schema/migrate.ts'
 

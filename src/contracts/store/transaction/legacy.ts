@@ -7,7 +7,7 @@
  * @module
  */
 
-import { handled } from '../../../shared/forgotten.ts'
+import { handled } from '../../../shared/unawaited.ts'
 import type { OutboxRow } from '../outbox/outbox-store.ts'
 import { endByVerdict } from '../rules/verdict-end.ts'
 import type {

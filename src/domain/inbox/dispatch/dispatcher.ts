@@ -3,7 +3,7 @@
  *
  * A delivery goes into the local queue, `next` decides when it starts, and an attempt runs its transaction. It is
  * acknowledged after that commit, or after the fallback has stored it. The methods are in that order.
- * A waiting row enters the queue through ./holder.ts.
+ * A waiting row enters the queue through ./row-claims.ts.
  *
  * @module
  */
@@ -13,8 +13,8 @@ import type { EventStream } from '../../../shared/events/stream.ts'
 import { soon } from '../../../shared/timer.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import { Attempts } from '../apply/attempt.ts'
+import { OTHER_TYPES, Works } from '../apply/call-handler.ts'
 import { Replies } from '../apply/replies.ts'
-import { OTHER_TYPES, Works } from '../apply/work.ts'
 import type { ConsumerReport } from '../events.ts'
 import { APPLIED, type Disposition, WAITING } from '../fallback/disposition.ts'
 import { Fallback, type NotApplied } from '../fallback/fallback.ts'
@@ -25,12 +25,12 @@ import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
 import type { Outlet } from './acks.ts'
 import { runBatch } from './batch.ts'
-import { Holder } from './holder.ts'
+import { Suspects } from './crash-suspects.ts'
+import { Refusals } from './invalid-deliveries.ts'
 import { LocalQueue } from './local-queue.ts'
-import { type DispatchState, next } from './next.ts'
+import { type DispatchState, next } from './next-work.ts'
 import type { PollerHost } from './poller.ts'
-import { Refusals } from './refusals.ts'
-import { Suspects } from './suspects.ts'
+import { Holder } from './row-claims.ts'
 import { Timers } from './timers.ts'
 
 export interface DispatcherHost {

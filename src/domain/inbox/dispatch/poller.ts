@@ -37,7 +37,7 @@ export interface PollerSettings {
   readonly purgeMax: number
 }
 
-/** ./holder.ts, as the poller sees it. */
+/** ./row-claims.ts, as the poller sees it. */
 export interface ClaimHolder {
   /** Undefined if it can take no more claims now. */
   nextClaim(): ClaimDueOptions | undefined
@@ -52,7 +52,7 @@ export interface PollerHost {
   readonly store: Pick<InboxStore<never>, 'claimDue' | 'dueConsumers' | 'renew' | 'purgeMarks'>
   readonly loop: Pick<Loop, 'signal' | 'wake'>
   readonly holder: ClaimHolder
-  /** Returns the rows that a handler can get, and deals with the others (../fallback/unreadable.ts). */
+  /** Returns the rows that a handler can get, and deals with the others (../fallback/undecryptable.ts). */
   readonly readable?: (rows: readonly ClaimedWaiting[]) => Promise<readonly ClaimedWaiting[]>
   readonly purged: (count: number) => void
   /** An operator's pause, which arrives with the answer to a claim. */

@@ -5,7 +5,7 @@
  */
 
 import { after } from '../../../shared/timer.ts'
-import { LINGER_MS } from './next.ts'
+import { LINGER_MS } from './next-work.ts'
 
 export class Timers {
   /** The next batch has waited for `LINGER_MS`. */

@@ -17,11 +17,11 @@ import { failureText, placeIn, withPlace } from '../../../contracts/store/rules/
 import { isPartitionThrottled } from '../../../contracts/store/rules/throttled-partition.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
-import { originalOf } from '../../../shared/error-channel.ts'
 import { detailsOf } from '../../../shared/error-details.ts'
 import { describeError, isOwnError } from '../../../shared/error-name.ts'
 import { sourceOf } from '../../../shared/error-source.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
+import { originalOf } from '../../../shared/on-error.ts'
 import { type AttemptResult, isTrouble } from '../apply/attempt.ts'
 import type { Replies } from '../apply/replies.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
@@ -29,8 +29,8 @@ import { afterFailure, afterVerdict, type Decision, type RetryLimits, type WaitD
 import { APPLIED, DEAD_LETTER, type Disposition, DUPLICATE, QUARANTINED, WAITING } from './disposition.ts'
 import type { MessageEvents } from './message-events.ts'
 import { judgeMismatch } from './mismatch.ts'
-import { isOutage } from './outage.ts'
-import { limitsFor, returned } from './returned.ts'
+import { limitsFor, returned } from './retry-by-host.ts'
+import { isOutage } from './schema-registry-outage.ts'
 
 /**
  * Why a message was not applied. `exhausted`: the process died during its last permitted attempt. `expired`: it is older than

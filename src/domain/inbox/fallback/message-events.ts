@@ -7,9 +7,9 @@
 
 import type { InboxQuarantineReason } from '../../../contracts/store/inbox/inbox-store.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
-import { causeOf } from '../../../shared/cause.ts'
+import { causeOf } from '../../../shared/error-text.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'
-import type { Repeats } from '../../repeat/repeats.ts'
+import type { Repeats } from '../../repeat/report-repeats.ts'
 import type { AttemptResult } from '../apply/attempt.ts'
 import { type ConsumerReport, FAILURES } from '../events.ts'
 import { type Envelope, type Refusal } from '../message/envelope.ts'

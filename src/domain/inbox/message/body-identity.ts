@@ -8,12 +8,12 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import { standingFor } from '../../../shared/error-channel.ts'
 import { describeError } from '../../../shared/error-name.ts'
+import { standingFor } from '../../../shared/on-error.ts'
 import { readJson, UndecodableBody } from './body.ts'
 import type { StructuredEvent } from './cloud-event.ts'
 import type { BodySettings } from './compression.ts'
-import type { Framed } from './frameworks.ts'
+import type { Framed } from './framework-envelopes.ts'
 import { type Identify, identityOf, type MessageIdentity } from './identity.ts'
 import { DeliveredMessage } from './message.ts'
 import { utf8Body } from './text.ts'

@@ -10,7 +10,7 @@
 import type { ClaimedWaiting } from '../../../contracts/store/inbox/inbox-store.ts'
 import { duration } from '../../../shared/duration.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
-import { isPastRetention } from '../../retention/age.ts'
+import { isPastRetention } from '../../retention/key-age.ts'
 import type { ReceivedMessage } from './message.ts'
 
 export interface ExpiredMessage {

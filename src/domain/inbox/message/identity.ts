@@ -20,7 +20,7 @@ import {
   requireNamed,
   type StructuredEvent,
 } from './cloud-event.ts'
-import { FRAMEWORK_HEADERS, type Framed } from './frameworks.ts'
+import { FRAMEWORK_HEADERS, type Framed } from './framework-envelopes.ts'
 
 /** An id and the namespace in which it is unique. */
 export interface MessageIdentity {

@@ -9,9 +9,9 @@
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { headerText } from '../../../contracts/broker/headers.ts'
-import { likelyKeyTimeMs, plausible } from '../../retention/age.ts'
+import { likelyKeyTimeMs, plausible } from '../../retention/key-age.ts'
 import { cloudEventAttribute } from './cloud-event.ts'
-import type { Framed } from './frameworks.ts'
+import type { Framed } from './framework-envelopes.ts'
 
 /** NServiceBus writes `2026-02-20 07:36:07:493470 Z`. */
 const NSERVICEBUS = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d):\d{6} Z$/

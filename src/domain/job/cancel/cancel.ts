@@ -1,22 +1,22 @@
 /**
  * Cancel: marks an operation in the store, and aborts its handler if that runs in this process. A later attempt
- * compensates (../owner/cancelled.ts).
+ * compensates (../owner/cancelled-replay.ts).
  *
  * @module
  */
 
 import type { Cancel, CancelAnswer } from '../../../contracts/store/job/cancel.ts'
 import type { JobStore, Lease } from '../../../contracts/store/job/job-store.ts'
-import { detached } from '../../../shared/detached.ts'
+import { detached } from '../../../shared/detach-async-context.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'
-import { storeLack } from '../../../shared/store-lack.ts'
+import { storeLack } from '../../../shared/unsupported-by-store.ts'
 import { checkLeasesOf } from '../../lease/lease.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput } from '../../operation/identity.ts'
-import { joinedOf, refuseOwnClaim, type WorkInTransaction } from '../../transaction/running.ts'
+import { joinedOf, refuseOwnClaim, type WorkInTransaction } from '../../transaction/current-work.ts'
 import { cancelledEnding, storedOutcome } from './outcome.ts'
-import { noteCancel } from './restart.ts'
+import { noteCancel } from './start-after-cancel.ts'
 
 export interface JobName {
   readonly scope: ScopeInput

@@ -8,11 +8,11 @@ import type { Cancel } from '../../../contracts/store/job/cancel.ts'
 import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
-import { finisherOf } from '../../operation/caller.ts'
-import { Ending } from '../../operation/ending.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
+import { finisherOf } from '../../operation/stored-caller.ts'
+import { Ending } from '../../operation/work-result.ts'
+import { callerOf } from '../finish/caller-data.ts'
 import { endingOfJob, rejectedResponse } from '../finish/response.ts'
-import { callerOf } from '../finish/stored.ts'
 
 /** The rejection of a cancelled operation. */
 export interface Cancelled {

@@ -8,8 +8,6 @@
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { EffectRefused } from '../../effect/failure.ts'
-import type { ResponseRules } from '../../operation/caller.ts'
-import { Ending, endingOf } from '../../operation/ending.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'
 import {
   isFinalStatus,
@@ -20,7 +18,9 @@ import {
   type ResponseMeta,
   type WholeResponse,
 } from '../../operation/response.ts'
+import type { ResponseRules } from '../../operation/stored-caller.ts'
 import { encodeResponse } from '../../operation/stored-response.ts'
+import { Ending, endingOf } from '../../operation/work-result.ts'
 
 /** The largest `responseBytesMax` of a route. */
 const BODY_BYTES_MAX = 16_777_216

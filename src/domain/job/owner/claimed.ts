@@ -9,9 +9,9 @@ import type { Attempt, OperationRecord } from '../../../contracts/store/operatio
 import type { OnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import type { HeldLease } from '../../lease/lease.ts'
-import type { Subject } from '../../operation/subject.ts'
+import type { Subject } from '../../operation/warning-subject.ts'
 import type { LeaseSettings } from '../settings.ts'
-import type { Waiting } from '../step/waiting.ts'
+import type { Waiting } from '../step/suspend-for-wait.ts'
 
 /** A claimed operation. */
 export interface Claimed {

@@ -8,13 +8,13 @@ import type { Release } from '../../../contracts/store/job/job-store.ts'
 import { failureText, withPlace } from '../../../contracts/store/rules/failure-text.ts'
 import { encryptedDetails } from '../../../encryption/error-details.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
-import { originalOf } from '../../../shared/error-channel.ts'
 import { detailsOf } from '../../../shared/error-details.ts'
 import { sourceOf } from '../../../shared/error-source.ts'
+import { originalOf } from '../../../shared/on-error.ts'
 import { EffectRefused } from '../../effect/failure.ts'
 import { Suspended } from '../../effect/suspended.ts'
-import { LeftToCaller } from '../../operation/caller.ts'
-import { isGivenBack } from './given-back.ts'
+import { LeftToCaller } from '../../operation/stored-caller.ts'
+import { isGivenBack } from './release-without-failure.ts'
 
 /** Leaves room for the place in an encrypted summary. */
 const REASON_CHARS_MAX = 150

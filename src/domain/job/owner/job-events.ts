@@ -8,8 +8,8 @@ import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import type { Activity } from '../../../shared/events/activity.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'
-import { LeftToCaller } from '../../operation/caller.ts'
-import { isGivenBack } from './given-back.ts'
+import { LeftToCaller } from '../../operation/stored-caller.ts'
+import { isGivenBack } from './release-without-failure.ts'
 import { Stopping } from './stopping.ts'
 
 /** Ends an attempt that has left the job in `state`, without an outcome. */

@@ -5,6 +5,6 @@
  */
 
 export { keeperOf } from '../../lease/lease.ts'
-export { encodeCaller } from '../../operation/caller.ts'
+export { encodeCaller } from '../../operation/stored-caller.ts'
 export { decryptedRecord, encryptedPayload } from '../encrypted.ts'
-export { settle } from './settle.ts'
+export { settle } from './claim-and-run.ts'

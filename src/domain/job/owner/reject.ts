@@ -12,8 +12,8 @@ import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { isDecline } from '../../effect/decline.ts'
 import { EffectRefused } from '../../effect/failure.ts'
-import { encodeDone } from '../../operation/done-outcome.ts'
-import type { Ending } from '../../operation/ending.ts'
+import { encodeDone } from '../../operation/irreversible-outcome.ts'
+import type { Ending } from '../../operation/work-result.ts'
 import { StepHistory } from '../step/history.ts'
 import type { LiveOp } from '../step/op.ts'
 import type { OpRun } from '../step/op-run.ts'
@@ -24,8 +24,8 @@ import {
   type RejectionCause,
   rejectionRow,
 } from '../step/rejection-row.ts'
-import { Accounts } from './accounts.ts'
-import type { Judgement } from './ending.ts'
+import { Accounts } from './step-verdicts.ts'
+import type { Judgement } from './uncompensated-steps.ts'
 
 /** The parts of an attempt (./attempt.ts) that a rejection needs. */
 export interface Rejecting<Tx> {

@@ -9,10 +9,10 @@
 
 import type { StepRecord, StepType } from '../../../contracts/store/job/job-store.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
-import { type EffectPort, writeStep } from '../../effect/record.ts'
+import { type EffectPort, writeStep } from '../../effect/step-writes.ts'
 import { failureRow } from './failure-rows.ts'
 import type { StartedStep, StepHistory } from './history.ts'
-import { decodeThrown, encodeThrown } from './thrown.ts'
+import { decodeThrown, encodeThrown } from './stored-error.ts'
 
 interface Failure {
   readonly step: StartedStep

@@ -16,9 +16,9 @@ import {
 } from '../../../contracts/store/job/job-store.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
-import type { DoneOutcome } from '../../operation/done-outcome.ts'
-import { Ending, type KeptResponse } from '../../operation/ending.ts'
+import type { DoneOutcome } from '../../operation/irreversible-outcome.ts'
 import type { EncodedOutcome } from '../../operation/outcome.ts'
+import { Ending, type KeptResponse } from '../../operation/work-result.ts'
 
 export { REJECTION_POSITION }
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type FormerName, formerName } from '../../../shared/former-name.ts'
+import { type FormerName, formerName } from '../../../shared/former-event-name.ts'
 import { loggable } from '../../../shared/loggable.ts'
 
 export type WorkerReport =

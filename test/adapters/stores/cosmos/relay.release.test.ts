@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { Account } from '../../../../src/adapters/stores/cosmos/connection/account.ts'
-import { OwnPartition } from '../../../../src/adapters/stores/cosmos/connection/own.ts'
+import { OwnPartition } from '../../../../src/adapters/stores/cosmos/connection/internal-partitions.ts'
 import type { Broker, OutgoingMessage, PublishResult, RelayEvent } from '../../../../src/index.ts'
 import { memoryBroker } from '../../../../tools/testing/index.ts'
 import { isRealAccount } from '../../../support/azure/cosmos/account.ts'

@@ -14,7 +14,7 @@ import { memory } from '../../../../tools/memory/store/index.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
-import { providerTroubleCases } from '../../effect/provider-trouble.cases.ts'
+import { providerTroubleCases } from '../../effect/provider-failures.cases.ts'
 import { callCases } from './calls.cases.ts'
 import { ACT, CANCELLED, cancelCases, down, Gate, REFUNDED, Shop } from './cancel.cases.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { overlaid } from '../../../../src/shared/overlaid.ts'
+import { overlaid } from '../../../../src/shared/with-overrides.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { callCases } from './calls.cases.ts'
 import { ACT, cancelCases, down, Shop } from './cancel.cases.ts'

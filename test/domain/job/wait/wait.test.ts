@@ -3,7 +3,7 @@ import { addFacts, errorType } from '../../../../src/adapters/otel/conventions.t
 import { SIGNALS_MAX } from '../../../../src/contracts/store/job/signal.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import type { LiveOp, OnceEvent } from '../../../../src/index.ts'
-import { overlaid } from '../../../../src/shared/overlaid.ts'
+import { overlaid } from '../../../../src/shared/with-overrides.ts'
 import { oncePerTicket } from '../../../../tools/console/acts/act.ts'
 import { preview } from '../../../../tools/console/acts/preview.ts'
 import { story } from '../../../../tools/console/acts/story.ts'

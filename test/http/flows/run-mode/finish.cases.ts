@@ -1,4 +1,4 @@
-/** A job finishes the request of a route. test/http/flows/finish.test.ts has the cases that do not depend on the framework. */
+/** A job finishes the request of a route. test/http/flows/finish-by-job.test.ts has the cases that do not depend on the framework. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { Op } from '../../../../src/index.ts'

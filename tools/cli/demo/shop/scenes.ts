@@ -9,8 +9,8 @@ import { found, stillUnknown } from '../../../../src/domain/effect/options.ts'
 import { engineOf } from '../../../../src/domain/operation/engine.ts'
 import { References } from '../../../../src/http/routes/references.ts'
 import { type App, COUNTED, CUSTOMERS, definePay, orderOf, PAID, type Shop, startApp } from './app.ts'
+import { Past } from './backdate.ts'
 import { localTime, startOfDay } from './local-time.ts'
-import { Past } from './past.ts'
 import { chargeId, type Order, type Payments } from './provider.ts'
 
 const MINUTE_MS = 60_000

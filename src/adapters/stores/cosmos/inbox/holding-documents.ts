@@ -5,6 +5,7 @@
  * @module
  */
 
+import { inGroups } from '../../documents/bounded-concurrency.ts'
 import type {
   BegunAct,
   Content,
@@ -14,10 +15,9 @@ import type {
   WaitingDocument,
 } from '../../documents/documents.ts'
 import type { DueQuery, HoldingDocuments, QuarantineQuery, Read } from '../../documents/holding-documents.ts'
-import { inGroups } from '../../documents/in-groups.ts'
 import { base64 } from '../../documents/rows.ts'
 import type { Account } from '../connection/account.ts'
-import { OwnPartition } from '../connection/own.ts'
+import { OwnPartition } from '../connection/internal-partitions.ts'
 import { set } from '../connection/partition.ts'
 import { bytesOf } from '../documents.ts'
 

@@ -15,11 +15,11 @@ import type { InboxPart } from '../../../../contracts/store/partial-store.ts'
 import type { Purged } from '../../../../contracts/store/purge.ts'
 import type { InboxTransaction, InboxVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { hash, randomUUID } from '../../../../shared/crypto.ts'
+import { inGroups } from '../../documents/bounded-concurrency.ts'
 import { Holding } from '../../documents/holding.ts'
-import { inGroups } from '../../documents/in-groups.ts'
 import { base64 } from '../../documents/rows.ts'
 import type { Account } from '../connection/account.ts'
-import { OwnPartition } from '../connection/own.ts'
+import { OwnPartition } from '../connection/internal-partitions.ts'
 import {
   bytesOf,
   type EntityVersion,

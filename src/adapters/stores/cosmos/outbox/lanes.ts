@@ -15,8 +15,8 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import type { Account } from '../connection/account.ts'
 import { AGAIN } from '../connection/partition.ts'
+import type { Feed } from './change-feed.ts'
 import type { Lease } from './documents.ts'
-import type { Feed } from './feed.ts'
 import type { Aside, Move, Table } from './table.ts'
 
 export interface Plan<Result> {

@@ -9,7 +9,7 @@
  */
 
 import type { PendingRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import type { OwnPartition } from '../connection/own.ts'
+import type { OwnPartition } from '../connection/internal-partitions.ts'
 import { set, type Write } from '../connection/partition.ts'
 import { readable } from '../documents.ts'
 import { WRITES_MAX } from '../limits.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { detached } from '../../../../shared/detached.ts'
+import { detached } from '../../../../shared/detach-async-context.ts'
 import type { Reporter } from '../../../../shared/reporter.ts'
 import { bounded } from '../../../../shared/waiting.ts'
 import type { Document, DriverDb, MongoSession } from '../driver.ts'

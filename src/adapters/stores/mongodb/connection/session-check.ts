@@ -4,7 +4,7 @@
  * @module
  */
 
-import { reportChangedLibrary } from '../../../../shared/changed-libraries.ts'
+import { reportChangedLibrary } from '../../../../shared/changed-library-warning.ts'
 import type { DriverDb, MongoSession } from '../driver.ts'
 
 /** Members of the driver's session that its types hide. */

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { workInTransaction } from '../../../../domain/transaction/running.ts'
+import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
 import type { OnceError } from '../../../../shared/errors.ts'
 import type { Reporter } from '../../../../shared/reporter.ts'
 import { soon } from '../../../../shared/timer.ts'
@@ -16,10 +16,10 @@ import type { Document, MongoSession } from '../driver.ts'
 import type { Contender, Party, Sending, Sent } from '../transaction/contender.ts'
 import { changedNothing } from '../transaction/writes.ts'
 import { documentOverloaded, longWait, storeOverloaded, whyLost } from './advice.ts'
-import { Habits } from './habits.ts'
-import { changes, namesIn, targetsOf } from './names.ts'
+import { changes, namesIn, targetsOf } from './lock-names.ts'
 import { Queue } from './queue.ts'
-import { Turns } from './turns.ts'
+import { Turns } from './read-conflicts.ts'
+import { Habits } from './route-statistics.ts'
 import { WaitList } from './wait-list.ts'
 import { type Arena, Waits, type Wanted } from './waits.ts'
 

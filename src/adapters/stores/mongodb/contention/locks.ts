@@ -14,7 +14,7 @@ import type { MongoDatabase } from '../connection/database.ts'
 import { Session } from '../connection/session.ts'
 import { type Blocked, isPromised, withInheritedAge } from './precedence.ts'
 import { type Entry, Queue, type Wait } from './queue.ts'
-import { insertClaims } from './turns.ts'
+import { insertClaims } from './read-conflicts.ts'
 import type { Poll, WaitList } from './wait-list.ts'
 
 /** Only the first of a queue polls. */

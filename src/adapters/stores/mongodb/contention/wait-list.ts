@@ -9,7 +9,7 @@
  */
 
 import { randomUUID } from '../../../../shared/crypto.ts'
-import { detached } from '../../../../shared/detached.ts'
+import { detached } from '../../../../shared/detach-async-context.ts'
 import type { MongoDatabase } from '../connection/database.ts'
 import { fromNow, literals, NOW } from '../connection/expressions.ts'
 import { isOpen } from '../connection/heartbeat/clients.ts'

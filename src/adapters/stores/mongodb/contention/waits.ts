@@ -6,11 +6,11 @@
 
 import type { Reporter } from '../../../../shared/reporter.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
-import { Wake } from '../../../../shared/wake.ts'
+import { Wake } from '../../../../shared/wakeable-sleep.ts'
 import type { Party } from '../transaction/contender.ts'
-import type { Habits } from './habits.ts'
 import { type LockRoom, Locks, type WaitEnd } from './locks.ts'
 import type { Entry, Queue, Wait } from './queue.ts'
+import type { Habits } from './route-statistics.ts'
 
 /** Longer than the poll for a lock, because each try repeats the transaction. */
 const AGAIN = { minMs: 2, maxMs: 128 }

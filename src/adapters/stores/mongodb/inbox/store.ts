@@ -23,9 +23,9 @@ import type { MongoTx } from '../driver.ts'
 import { openTransaction, type TransactionHost } from '../transaction/transaction.ts'
 import { NamedIndexes } from './constraints.ts'
 import { MARKS, type MarkDocument, WAITING } from './documents.ts'
-import { InboxGuard, type InboxParts } from './guard.ts'
 import { LATEST, MongoHolding } from './holding.ts'
 import { type Known, MongoMarks } from './marks.ts'
+import { InboxGuard, type InboxParts } from './open.ts'
 
 export class MongoInbox extends Holding implements InboxStore<MongoTx> {
   readonly #host: TransactionHost

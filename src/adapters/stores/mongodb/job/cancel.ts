@@ -15,7 +15,6 @@ import { literal } from '../connection/expressions.ts'
 import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
 import { LATEST, STEPS, type StepDocument, UNFINISHED } from './documents.ts'
-import { dueNow, finishedWith, happened, jobFields } from './fields.ts'
 import type { JobRecords } from './records.ts'
 import { unlistRefused } from './refused.ts'
 import {
@@ -28,6 +27,7 @@ import {
   stepKey,
   stepRowOf,
 } from './rows.ts'
+import { dueNow, finishedWith, happened, jobFields } from './update-expressions.ts'
 
 /** Throws the driver's errors. */
 export async function cancelIn(records: JobRecords, session: MongoSession, cancel: Cancel): Promise<CancelAnswer> {

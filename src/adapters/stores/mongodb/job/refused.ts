@@ -21,10 +21,10 @@ import type { Document, MongoSession } from '../driver.ts'
 import { takeKey } from '../operation/take-key.ts'
 import { audit } from '../schema/audit.ts'
 import { type JobFields, LATEST, LATEST_FORMAT, UNACCOUNTED } from './documents.ts'
-import { happened, jobFields, newJobFields } from './fields.ts'
 import type { JobRecords } from './records.ts'
 import { hasChanged, type ReadOperation } from './rows.ts'
 import { inAct } from './transactions.ts'
+import { happened, jobFields, newJobFields } from './update-expressions.ts'
 
 const SPARED_MS = 1_000 * 365 * 86_400_000
 const LISTING = 'listing refused jobs'

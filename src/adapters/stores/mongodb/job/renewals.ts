@@ -8,9 +8,9 @@ import type { Lease, RenewAnswer } from '../../../../contracts/store/job/job-sto
 import type { MongoDatabase } from '../connection/database.ts'
 import { msUntil } from '../connection/expressions.ts'
 import { JOBS } from './documents.ts'
-import { leasedFor, ownedBy } from './fields.ts'
 import { lockedAmong } from './locks.ts'
 import { unlessExpired, WAIT_GROWTH } from './records.ts'
+import { leasedFor, ownedBy } from './update-expressions.ts'
 
 type Renewal = { readonly lease: Lease; readonly leaseMs: number }
 

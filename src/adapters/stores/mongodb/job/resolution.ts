@@ -1,5 +1,5 @@
 /**
- * Proofs about effects, judged by contracts/store/effect-resolution.ts. A proof that is stored also writes the operation's
+ * Proofs about effects, judged by contracts/store/rules/effect-resolution.ts. A proof that is stored also writes the operation's
  * document, so it conflicts with each change by the owner.
  *
  * @module
@@ -36,12 +36,12 @@ import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
 import { UNDO, type UndoDocument } from '../schema/undo.ts'
 import { type FormerJob, type JobFields, STEPS, type StepDocument } from './documents.ts'
-import { dueIn, dueNow, happened, jobFields } from './fields.ts'
-import { remember, withoutRequest } from './former.ts'
 import type { JobRecords } from './records.ts'
 import { hasChanged, isHeld, isUnfinished, type ReadOperation, stepDocumentOf, stepKey, stepRowOf } from './rows.ts'
 import { inAct } from './transactions.ts'
 import type { MongoUnaccounted } from './unaccounted.ts'
+import { remember, withoutRequest } from './undo-state.ts'
+import { dueIn, dueNow, happened, jobFields } from './update-expressions.ts'
 
 type CallResult = Pick<StepRecord, 'result' | 'resultVersion'>
 

@@ -9,9 +9,9 @@ import type { RunWait } from '../../../../contracts/store/job/runs.ts'
 import { isRunOf, runIdsOf, withRunFacts } from '../../../../contracts/store/rules/job-runs.ts'
 import type { Document, MongoSession } from '../driver.ts'
 import { LATEST, UNFINISHED } from './documents.ts'
-import { dueIn, jobFields, ownedBy } from './fields.ts'
 import type { JobRecords } from './records.ts'
 import { isUnfinished, jobRecordOf, type ReadJob, type ReadOperation } from './rows.ts'
+import { dueIn, jobFields, ownedBy } from './update-expressions.ts'
 
 /** Stages of a read for `runRecordOf`. A second read would cost every job a round trip. */
 export const WITH_LATEST: readonly Document[] = [

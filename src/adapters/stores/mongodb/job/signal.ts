@@ -12,9 +12,9 @@ import { signalName } from '../../../../contracts/store/rules/wait-names.ts'
 import type { MongoSession } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
 import { LATEST, STEPS } from './documents.ts'
-import { dueIn, happened, jobFields } from './fields.ts'
 import type { JobRecords } from './records.ts'
 import { awaitedBy, hasChanged, holdsKey, isUnfinished, stepDocumentOf, stepKey, stepRowOf } from './rows.ts'
+import { dueIn, happened, jobFields } from './update-expressions.ts'
 
 /** Throws the driver's errors. */
 export async function signalIn(records: JobRecords, session: MongoSession, signal: Signal): Promise<Signalled> {

@@ -8,8 +8,8 @@ import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.
 import { codeOf } from '../connection/classify.ts'
 import { placeOf, refuseTooLarge, unavailable } from '../connection/errors.ts'
 import type { MongoSession } from '../driver.ts'
-import type { OutboxCalls } from './calls.ts'
 import { MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
+import type { OutboxCalls } from './snapshot-calls.ts'
 
 const DOCUMENT_VALIDATION_FAILURE = 121
 

@@ -16,8 +16,8 @@ import { refuseNewerFormat } from '../connection/errors.ts'
 import { fromNow, literal, msUntil, NOW } from '../connection/expressions.ts'
 import type { CallOptions, Document } from '../driver.ts'
 import { audit } from '../schema/audit.ts'
-import type { OutboxCalls } from './calls.ts'
 import { BY, LANE_FORMAT, LANES, type LaneDocument } from './documents.ts'
+import type { OutboxCalls } from './snapshot-calls.ts'
 
 /** When to ask again for a lane that another transaction is writing. Milliseconds. */
 const CONFLICT_MS = 100

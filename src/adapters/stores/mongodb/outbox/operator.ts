@@ -17,11 +17,11 @@ import { refuseNewerFormat } from '../connection/errors.ts'
 import type { CallOptions, Document } from '../driver.ts'
 import { AUDIT, audit } from '../schema/audit.ts'
 import { UNDO, undoDocument } from '../schema/undo.ts'
-import { ASIDE_FIELDS, WITHOUT_CONTENT } from './aside.ts'
-import type { OutboxCalls } from './calls.ts'
 import { BY, type FormerMessage, IS_ASIDE, MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
 import type { MongoLanes } from './lanes.ts'
+import { ASIDE_FIELDS, WITHOUT_CONTENT } from './parking.ts'
 import { seqOf } from './seq.ts'
+import type { OutboxCalls } from './snapshot-calls.ts'
 
 type Redriving = Parameters<OutboxStore['redrive']>[1]
 

@@ -7,9 +7,9 @@
 
 import type { ParkedRow, PendingRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import type { CallOptions } from '../driver.ts'
-import type { OutboxCalls } from './calls.ts'
 import { BY, MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
 import { seqOf } from './seq.ts'
+import type { OutboxCalls } from './snapshot-calls.ts'
 
 /** Each field costs the driver time. */
 const NOT_SENT = { _id: 0, lane: 0, state: 0, bytes: 0 }

@@ -12,11 +12,11 @@ import type { LaneLease, LaneStep, NextRead, ReadResult } from '../../../../cont
 import { unavailable } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { CallOptions, Document } from '../driver.ts'
-import type { OutboxCalls } from './calls.ts'
 import { BY, type MessageDocument } from './documents.ts'
 import { type MongoLanes, workingOn } from './lanes.ts'
 import { fetchRows, type Page, type Place, pageOf } from './page.ts'
 import { SEQ_NUMBER, seqOf } from './seq.ts'
+import type { OutboxCalls } from './snapshot-calls.ts'
 
 /** A scan finds this many pages, but at most so many places beyond those in flight. */
 const SCAN = { pages: 20, placesMax: 50_000 }

@@ -15,7 +15,7 @@ import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
 import { literals, NOW } from '../connection/expressions.ts'
 import type { MongoTx } from '../driver.ts'
-import { inCallersTransaction } from '../transaction/callers.ts'
+import { inCallersTransaction } from '../transaction/callers-transaction.ts'
 import { PROGRESS, PROGRESS_FORMAT } from './documents.ts'
 
 export class MongoProgress implements ProgressStore<MongoTx> {

@@ -6,7 +6,7 @@
 
 import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
-import { usedLate } from '../../../../shared/used-late.ts'
+import { usedLate } from '../../../../shared/used-after-end.ts'
 import { classify, isDriverError } from '../connection/classify.ts'
 import type { Document, DriverDb, MongoSession, MongoTx } from '../driver.ts'
 import { boundCollection, type Call, withSession } from './bound-collection.ts'

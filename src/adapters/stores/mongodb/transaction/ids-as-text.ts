@@ -7,8 +7,8 @@
  * @module
  */
 
-import { workInTransaction } from '../../../../domain/transaction/running.ts'
-import { detached } from '../../../../shared/detached.ts'
+import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
+import { detached } from '../../../../shared/detach-async-context.ts'
 import type { Reporter } from '../../../../shared/reporter.ts'
 import type { DriverDb } from '../driver.ts'
 import type { Sent } from './contender.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/running.ts'
+import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/current-work.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { nextTurn } from '../../../../shared/timer.ts'
 import { failureOf } from '../connection/classify.ts'

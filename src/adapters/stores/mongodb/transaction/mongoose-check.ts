@@ -4,7 +4,7 @@
  * @module
  */
 
-import { reportChangedLibrary } from '../../../../shared/changed-libraries.ts'
+import { reportChangedLibrary } from '../../../../shared/changed-library-warning.ts'
 import { VERSIONS } from '../driver.ts'
 import { BUILDERS, CALLS } from './bound-collection.ts'
 

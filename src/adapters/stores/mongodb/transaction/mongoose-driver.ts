@@ -6,7 +6,7 @@
  * @module
  */
 
-import { workInTransaction } from '../../../../domain/transaction/running.ts'
+import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
 import type { CallOptions, MongoSession } from '../driver.ts'
 import { PREFIX } from '../schema/declaration.ts'
 import { BUILDERS, CALLS, type Method } from './bound-collection.ts'

@@ -16,7 +16,7 @@ import type {
 } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { withConflictFacts } from '../../../../domain/transaction/contention.ts'
 import { OnceError } from '../../../../shared/errors.ts'
-import { usedLate } from '../../../../shared/used-late.ts'
+import { usedLate } from '../../../../shared/used-after-end.ts'
 import { bounded } from '../../../../shared/waiting.ts'
 import { classify, failureOf, nameOf } from '../connection/classify.ts'
 import type { MongoDatabase } from '../connection/database.ts'
@@ -25,7 +25,7 @@ import { Session } from '../connection/session.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
 import type { Contender, Party } from './contender.ts'
 import { Handle, type Handled } from './handle.ts'
-import { hasMissed } from './misses.ts'
+import { hasMissed } from './stale-snapshot.ts'
 
 /** The question and the record of one kind. Its methods pass `{ session }` to each call, and throw the driver's errors. */
 export interface MongoGuard<Verdict, Record> {

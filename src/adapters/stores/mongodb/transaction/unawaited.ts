@@ -8,8 +8,8 @@
  * @module
  */
 
-import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/running.ts'
-import { causeOf } from '../../../../shared/cause.ts'
+import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/current-work.ts'
+import { causeOf } from '../../../../shared/error-text.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import { classify, hasLabel, nameOf } from '../connection/classify.ts'

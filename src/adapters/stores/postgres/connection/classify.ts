@@ -4,7 +4,7 @@
  * @module
  */
 
-import { memberOf } from './members.ts'
+import { memberOf } from './read-member.ts'
 
 /**
  * - `connection`: no answer, or the server ended the session. Statements in flight are undecided.

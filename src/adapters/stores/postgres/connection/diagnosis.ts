@@ -7,10 +7,10 @@
  * @module
  */
 
-import { wordsOf } from '../../../../shared/cause.ts'
 import { describeError } from '../../../../shared/error-name.ts'
+import { wordsOf } from '../../../../shared/error-text.ts'
 import { nameOf, sqlState } from './classify.ts'
-import { isEmbedded, isUnreadable, type Place, URL_FORM } from './place.ts'
+import { isEmbedded, isUnreadable, type Place, URL_FORM } from './database-address.ts'
 
 export interface Diagnosis {
   /** For example `database "shpo" does not exist (3D000)`. */

@@ -8,8 +8,8 @@
 import { OnceError } from '../../../../shared/errors.ts'
 import { SCHEMA_DEFAULT } from '../../../../shared/identifier.ts'
 import { classify, sqlState, violatedConstraint } from './classify.ts'
+import { databaseOf, type Place, roleOf, serverAt } from './database-address.ts'
 import { diagnose } from './diagnosis.ts'
-import { databaseOf, type Place, roleOf, serverAt } from './place.ts'
 
 /**
  * The error for an act of a person: when its answer is missing, it may have been done.

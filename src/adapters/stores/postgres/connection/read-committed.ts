@@ -9,8 +9,8 @@
  */
 
 import { sqlState } from './classify.ts'
-import type { PgResult, PgStatement } from './handle.ts'
-import { inlined } from './wire/inline.ts'
+import type { PgResult, PgStatement } from './driver-types.ts'
+import { inlined } from './wire/inline-values.ts'
 
 export function isSerializationFailure(error: unknown): boolean {
   return sqlState(error) === '40001'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PgStatement } from './handle.ts'
+import type { PgStatement } from './driver-types.ts'
 
 export interface PostgresSettings {
   /** Quoted identifier. */

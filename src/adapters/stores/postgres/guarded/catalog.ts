@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { PgResult } from '../connection/handle.ts'
+import type { PgResult } from '../connection/driver-types.ts'
 import { type Statements, statements } from './catalog.sql.ts'
 import { type Setters, type SettingChange, writtenChanges } from './setting-changes.ts'
 

@@ -7,14 +7,14 @@
  * @module
  */
 
-import { workInTransaction } from '../../../../domain/transaction/running.ts'
-import { textOf } from '../connection/call.ts'
-import type { PgClient, PgPool } from '../connection/handle.ts'
+import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
+import { textOf } from '../connection/callback-or-promise.ts'
+import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { transactionBehind } from '../transaction/user-handle.ts'
-import { currentTransaction } from './current.ts'
+import { currentTransaction } from './current-transaction.ts'
 import { poolFor } from './guarded-pool.ts'
 import type { PlainPool } from './plain-pool.ts'
-import { withMembers } from './with-members.ts'
+import { withMembers } from './pool-proxy.ts'
 
 /** The statements before which a start has written nothing, so that it can still be postponed. */
 const BEGINS_START =
@@ -36,7 +36,7 @@ export function joinedClient<C extends PgClient>(tx: C): C {
   return withMembers(tx, { query, getTransactionStatus: () => 'T' })
 }
 
-/** Has the state of a failed part, because ../operation/obstacle.ts then postpones the start. */
+/** Has the state of a failed part, because ../operation/unwritable-transaction.ts then postpones the start. */
 function blocked(): Error {
   return Object.assign(new Error('a cursor is open'), { severity: 'ERROR', code: '25P02' })
 }

@@ -5,11 +5,11 @@
  */
 
 import { AsyncResource } from 'node:async_hooks'
-import { currentWork, withoutWork } from '../../../../domain/transaction/running.ts'
+import { currentWork, withoutWork } from '../../../../domain/transaction/current-work.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
-import type { PgClient, PgPool } from '../connection/handle.ts'
+import type { PgClient, PgPool } from '../connection/driver-types.ts'
+import { withMembers } from './pool-proxy.ts'
 import { watchPool } from './unguarded-use.ts'
-import { withMembers } from './with-members.ts'
 
 /** The pool as it was given: for the store, and for queries outside a transaction. */
 export interface PlainPool {

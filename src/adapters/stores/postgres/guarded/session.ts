@@ -8,10 +8,10 @@
  * @module
  */
 
-import type { PgClient } from '../connection/handle.ts'
-import { owned } from '../connection/own-types.ts'
-import { settingsSql } from './adapted.ts'
+import type { PgClient } from '../connection/driver-types.ts'
+import { owned } from '../connection/type-parsers.ts'
 import { ALL, type NamedChange } from './setting-changes.ts'
+import { settingsSql } from './statement-rewrites.ts'
 
 type Queries = Pick<PgClient, 'query'>
 type Values = Map<string, string>

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { mayWrite } from '../transaction/written.ts'
+import { mayWrite } from '../transaction/write-detection.ts'
 
 export interface SettingChange {
   /** In lower case, or `ALL`. Undefined if it is computed. */

@@ -5,28 +5,28 @@
  * @module
  */
 
-import type { WorkInTransaction } from '../../../../domain/transaction/running.ts'
+import type { WorkInTransaction } from '../../../../domain/transaction/current-work.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
-import { textOf, valuesOf } from '../connection/call.ts'
+import { textOf, valuesOf } from '../connection/callback-or-promise.ts'
 import { sqlState } from '../connection/classify.ts'
-import type { PgClient, PgResult } from '../connection/handle.ts'
-import { owned } from '../connection/own-types.ts'
-import { inlined } from '../connection/wire/inline.ts'
+import type { PgClient, PgResult } from '../connection/driver-types.ts'
+import { owned } from '../connection/type-parsers.ts'
+import { inlined } from '../connection/wire/inline-values.ts'
 import { isConnectionLoss } from '../transaction/failure.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'
-import { settingsSql } from './adapted.ts'
 import { type Catalog, catalogOf, catalogSql } from './catalog.ts'
-import { Deferred } from './deferred.ts'
-import { admitLate, noteLate } from './late.ts'
+import { type NestedTransaction, Turns } from './connection-mutex.ts'
+import { Deferred } from './deferred-constraints.ts'
+import { admitLate, noteLate } from './late-queries.ts'
 import type { Session } from './session.ts'
 import { Sessions } from './sessions.ts'
 import { ALL, settingChanges } from './setting-changes.ts'
-import { type NestedTransaction, Turns } from './turns.ts'
+import { settingsSql } from './statement-rewrites.ts'
 
 /** Set before each statement outside the application's transactions. Those transactions use the name with a number. */
 const SAVEPOINT = 'effectively_once'
 
-/** Tries the deferred constraints that ./deferred.ts has not run. The rollback makes them deferred again. */
+/** Tries the deferred constraints that ./deferred-constraints.ts has not run. The rollback makes them deferred again. */
 const CHECK_DEFERRED = `savepoint ${SAVEPOINT}; set constraints all immediate; rollback to savepoint ${SAVEPOINT}`
 
 /** The server's refusal of a write, and that of our own functions. */
@@ -70,7 +70,7 @@ export class SharedTransaction {
     work.isLeftOpen = () => this.turns.isLeftOpen
   }
 
-  /** The work has ended. Further queries of its code are late (./late.ts). */
+  /** The work has ended. Further queries of its code are late (./late-queries.ts). */
   get isOver(): boolean {
     return this.turns.hasEnded || !this.#work.open
   }

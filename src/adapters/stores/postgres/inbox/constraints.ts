@@ -5,7 +5,7 @@
  */
 
 import { namedIn, sqlState } from '../connection/classify.ts'
-import type { PgResult, PgStatement } from '../connection/handle.ts'
+import type { PgResult, PgStatement } from '../connection/driver-types.ts'
 import { causesOf } from '../transaction/library-causes.ts'
 import { type Statements, statements } from './constraints.sql.ts'
 

@@ -204,7 +204,7 @@ where consumer = :consumer::text and owner is null and due_at > (select pg_catal
 
 -- name: inbox.list_waiting
 -- prepared: no
--- `seq > 0` is the condition of the index inbox_waiting_oldest. ../outbox/aside.sql explains why it is repeated.
+-- `seq > 0` is the condition of the index inbox_waiting_oldest. ../outbox/parking.sql explains why it is repeated.
 select id, consumer, source, message_id, type, topic, ordering_key, reason, attempts,
   owner is not null as claimed, last_error, history,
   extract(epoch from case when due_at <= 'epoch' then created_at else due_at end) * 1000 as due_at_ms,

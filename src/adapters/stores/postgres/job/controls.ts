@@ -6,8 +6,8 @@
 
 import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
 import type { KindControls } from '../../../../contracts/store/job/limits.ts'
-import type { PgClient } from '../connection/handle.ts'
-import type { StatementRunner } from '../connection/run.ts'
+import type { PgClient } from '../connection/driver-types.ts'
+import type { StatementRunner } from '../connection/statement-runner.ts'
 import { statements } from './controls.sql.ts'
 
 const FRESH_MS = 1_000

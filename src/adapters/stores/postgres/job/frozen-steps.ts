@@ -9,12 +9,12 @@
  */
 
 import type { Lease } from '../../../../contracts/store/job/job-store.ts'
-import { Watch } from '../../../../domain/transaction/watch.ts'
+import { Watch } from '../../../../domain/transaction/watchdog.ts'
+import { SchemaLocks } from '../connection/advisory-locks.ts'
 import { Connections } from '../connection/connections.ts'
-import type { PgClient, PgPool } from '../connection/handle.ts'
-import { SchemaLocks } from '../connection/locks.ts'
-import { StatementRunner } from '../connection/run.ts'
+import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { StatementRunner } from '../connection/statement-runner.ts'
 import type { Statements } from './steps.sql.ts'
 
 const LOOK_MS = 500

@@ -5,13 +5,13 @@
  */
 
 import { sqlState, violatedConstraint } from '../connection/classify.ts'
-import type { PgClient, PgResult } from '../connection/handle.ts'
-import type { StatementRunner } from '../connection/run.ts'
+import type { PgClient, PgResult } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
-import { Group } from './group.ts'
+import type { StatementRunner } from '../connection/statement-runner.ts'
 import { type Statements, statements } from './inserts.sql.ts'
+import { columnsOf, type JobValues } from './parameters.ts'
 import { flagsOf } from './rows.ts'
-import { columnsOf, type JobValues } from './values.ts'
+import { Group } from './statement-batcher.ts'
 
 export type InsertAnswer = 'stored' | 'exists' | 'busy' | 'unresolved'
 

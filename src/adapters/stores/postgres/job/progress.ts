@@ -11,10 +11,10 @@ import type {
   ProgressStore,
 } from '../../../../contracts/store/progress.ts'
 import type { Connections } from '../connection/connections.ts'
-import type { PgClient } from '../connection/handle.ts'
-import { owned } from '../connection/own-types.ts'
-import { StatementRunner } from '../connection/run.ts'
+import type { PgClient } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { StatementRunner } from '../connection/statement-runner.ts'
+import { owned } from '../connection/type-parsers.ts'
 import { inYourTransaction, requireTransaction } from '../transaction/transaction-check.ts'
 import { type Statements, statements } from './progress.sql.ts'
 import { fromPrimary } from './rows.ts'

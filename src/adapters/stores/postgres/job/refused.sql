@@ -1,4 +1,4 @@
--- Refused work. ../connection/closed-data.ts explains the columns that are marked as data.
+-- Refused work. ../connection/restricted-role.ts explains the columns that are marked as data.
 
 -- name: job.refused_list
 -- prepared: no

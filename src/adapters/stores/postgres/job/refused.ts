@@ -17,12 +17,12 @@ import type { EffectIntent, FencedAnswer, Lease } from '../../../../contracts/st
 import type { NewRecord } from '../../../../contracts/store/operation/operation-store.ts'
 import { referenceHashOf } from '../../../../contracts/store/rules/call-hashes.ts'
 import { runIdsOf } from '../../../../contracts/store/rules/job-runs.ts'
-import { withDataIfAllowed } from '../connection/closed-data.ts'
-import type { PgClient, PgStatement } from '../connection/handle.ts'
-import { SchemaLocks } from '../connection/locks.ts'
-import type { StatementRunner } from '../connection/run.ts'
+import { SchemaLocks } from '../connection/advisory-locks.ts'
+import type { PgClient, PgStatement } from '../connection/driver-types.ts'
+import { withDataIfAllowed } from '../connection/restricted-role.ts'
+import type { StatementRunner } from '../connection/statement-runner.ts'
+import { leaseValues, outcomeValues } from './parameters.ts'
 import { type Statements, statements } from './refused.sql.ts'
-import { leaseValues, outcomeValues } from './values.ts'
 
 const START = '0 00000000-0000-0000-0000-000000000000'
 

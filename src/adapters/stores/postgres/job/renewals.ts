@@ -5,13 +5,13 @@
  */
 
 import type { Lease, RenewAnswer } from '../../../../contracts/store/job/job-store.ts'
-import type { PgPool, PgResult, PgStatement } from '../connection/handle.ts'
-import { isEmbedded } from '../connection/place.ts'
+import { isEmbedded } from '../connection/database-address.ts'
+import type { PgPool, PgResult, PgStatement } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { type LeaseConnection, leaseConnectionOf } from './lease-connection.ts'
 import type { Statements } from './leases.sql.ts'
+import { columnsOf, leaseValues } from './parameters.ts'
 import { positionsOf } from './rows.ts'
-import { columnsOf, leaseValues } from './values.ts'
 
 interface Renewal {
   readonly lease: Lease

@@ -1,4 +1,4 @@
--- Proofs about effects. The store reads the facts, decides by contracts/store/effect-resolution.ts, and writes only if the
+-- Proofs about effects. The store reads the facts, decides by contracts/store/rules/effect-resolution.ts, and writes only if the
 -- facts are unchanged. No lock is held in between, so a paused process cannot block the operation's owner.
 --
 -- Earlier releases decide in the functions effect_resolve and effect_answer. Those take the same locks in the same order.

@@ -17,9 +17,9 @@ import type { EffectFacts } from '../../../../contracts/store/rules/effect-resol
 import { keyInPayload } from '../../../../contracts/store/rules/job-key-in-payload.ts'
 import { withRunFacts } from '../../../../contracts/store/rules/job-runs.ts'
 import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
+import type { Place } from '../connection/database-address.ts'
+import type { PgResult } from '../connection/driver-types.ts'
 import { readOnly } from '../connection/errors.ts'
-import type { PgResult } from '../connection/handle.ts'
-import type { Place } from '../connection/place.ts'
 
 type Row = Record<string, unknown>
 

@@ -10,8 +10,8 @@ import type { StepVerdict } from '../../../../contracts/store/transaction/guarde
 import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import type { PostgresGuard } from '../transaction/transaction.ts'
+import { stepValues } from './parameters.ts'
 import type { Statements as StepStatements } from './steps.sql.ts'
-import { stepValues } from './values.ts'
 
 /** The heartbeat renews the lease while the step works. At a higher level the seal would fail after every renewal. */
 export const STEP_ISOLATION: Isolation = 'read committed'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { PgPool } from '../connection/handle.ts'
+import type { PgPool } from '../connection/driver-types.ts'
 import { poolInside } from '../guarded/guarded-pool.ts'
 import { isKnex, joinKnex } from './knex.ts'
 import { isMikroOrm, joinMikroOrm } from './mikro-orm.ts'

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { hasMethod } from '../connection/members.ts'
+import { hasMethod } from '../connection/read-member.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
+import { refuseOtherDatabase } from './choose-connection.ts'
+import { startTrial } from './join-check.ts'
 import { isKnex, type Knex, lendToKnex } from './knex.ts'
-import { refuseOtherDatabase } from './lender.ts'
-import { startTrial } from './trial.ts'
 
 interface Connection {
   getKnex(): Knex

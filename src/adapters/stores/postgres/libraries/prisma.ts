@@ -9,9 +9,9 @@
  * @module
  */
 
-import { workInTransaction } from '../../../../domain/transaction/running.ts'
-import type { PgPool } from '../connection/handle.ts'
-import { hasMethod, memberOf } from '../connection/members.ts'
+import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
+import type { PgPool } from '../connection/driver-types.ts'
+import { hasMethod, memberOf } from '../connection/read-member.ts'
 import { poolFor, poolInside } from '../guarded/guarded-pool.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { hasMethod, memberOf } from '../connection/members.ts'
-import type { Borrower } from '../guarded/borrower.ts'
+import { hasMethod, memberOf } from '../connection/read-member.ts'
+import type { Borrower } from '../guarded/library-expectations.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
-import { builtOnBluebird, Lender, refuseOtherDatabase } from './lender.ts'
-import { startTrial } from './trial.ts'
+import { builtOnBluebird, Lender, refuseOtherDatabase } from './choose-connection.ts'
+import { startTrial } from './join-check.ts'
 
 interface Sequelize {
   readonly config: { readonly database?: string; readonly keepDefaultTimezone?: boolean }

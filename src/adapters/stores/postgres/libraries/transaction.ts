@@ -3,18 +3,18 @@
  *
  * If a library shows its node-postgres client, statements go straight to that client, past the library's logger and its own
  * placeholders. The library is asked before each statement whether the transaction is still open, because afterwards the
- * client may serve another request. Prisma and Kysely hide their client (./through-library.ts).
+ * client may serve another request. Prisma and Kysely hide their client (./raw-queries.ts).
  *
  * @module
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
 import { sqlState } from '../connection/classify.ts'
-import type { PgClient } from '../connection/handle.ts'
-import { hasMethod, memberOf } from '../connection/members.ts'
-import { notOpen } from './not-open.ts'
+import type { PgClient } from '../connection/driver-types.ts'
+import { hasMethod, memberOf } from '../connection/read-member.ts'
+import { notOpen } from './no-transaction-error.ts'
 import { isPrisma } from './prisma.ts'
-import { type KyselyTransaction, type PrismaTransaction, throughKysely, throughPrisma } from './through-library.ts'
+import { type KyselyTransaction, type PrismaTransaction, throughKysely, throughPrisma } from './raw-queries.ts'
 
 type Queries = Pick<PgClient, 'query'>
 

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { hasMethod, memberOf } from '../connection/members.ts'
+import { hasMethod, memberOf } from '../connection/read-member.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
-import { Lender, refuseOtherDatabase } from './lender.ts'
-import { startTrial } from './trial.ts'
+import { Lender, refuseOtherDatabase } from './choose-connection.ts'
+import { startTrial } from './join-check.ts'
 
 type Obtain = () => Promise<readonly [connection: object, release: (error?: Error) => void]>
 

@@ -10,9 +10,9 @@
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
-import type { PgClient } from '../connection/handle.ts'
-import { owned } from '../connection/own-types.ts'
+import type { PgClient } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { owned } from '../connection/type-parsers.ts'
 import { outboxMark, writeOutbox } from '../outbox/insert.ts'
 import { inYourTransaction, requireClient, requireTransaction } from '../transaction/transaction-check.ts'
 

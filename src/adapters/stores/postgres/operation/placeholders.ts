@@ -7,7 +7,7 @@
  * @module
  */
 
-import { codeOf } from '../transaction/sql-code.ts'
+import { codeOf } from '../transaction/strip-literals.ts'
 
 /** A name may hold a `$` too. */
 const PLACEHOLDER = /(?<![\w$])\$(\d+)/g

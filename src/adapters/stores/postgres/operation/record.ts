@@ -10,10 +10,10 @@ import type {
   OperationRecord,
   UnfinishedRecord,
 } from '../../../../contracts/store/operation/operation-store.ts'
+import type { PgStatement } from '../connection/driver-types.ts'
 import { readOnly } from '../connection/errors.ts'
-import type { PgStatement } from '../connection/handle.ts'
-import { asBytes } from '../connection/own-types.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { asBytes } from '../connection/type-parsers.ts'
 import type { Statements } from './operation.sql.ts'
 
 /** Whether the record has the values that `operation.record_usual` writes as constants. */

@@ -6,9 +6,9 @@
 
 import type { ReferenceStore } from '../../../../contracts/store/operation/reference-store.ts'
 import type { Connections } from '../connection/connections.ts'
-import type { PgClient } from '../connection/handle.ts'
-import { StatementRunner } from '../connection/run.ts'
+import type { PgClient } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { StatementRunner } from '../connection/statement-runner.ts'
 import { type Statements, statements } from './references.sql.ts'
 
 export class PostgresReferences<C extends PgClient> implements ReferenceStore {

@@ -9,13 +9,13 @@
 
 import type { Attempt, CommitVerdict } from '../../../../contracts/store/operation/operation-store.ts'
 import { bounded, pause } from '../../../../shared/waiting.ts'
+import type { Locks } from '../connection/advisory-locks.ts'
 import { classify } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
+import type { Place } from '../connection/database-address.ts'
+import type { PgClient } from '../connection/driver-types.ts'
 import { toOnceError } from '../connection/errors.ts'
-import type { PgClient } from '../connection/handle.ts'
-import type { Locks } from '../connection/locks.ts'
-import { owned } from '../connection/own-types.ts'
-import type { Place } from '../connection/place.ts'
+import { owned } from '../connection/type-parsers.ts'
 import type { Statements } from './operation.sql.ts'
 
 /** Pause between tries while the database cannot be reached, milliseconds. */

@@ -5,10 +5,10 @@
  */
 
 import type { CaptureState, CaptureStore, Slot } from '../../../../contracts/store/outbox/debezium-capture.ts'
+import type { PgClient } from '../connection/driver-types.ts'
 import { toStoreError } from '../connection/errors.ts'
-import type { PgClient } from '../connection/handle.ts'
-import type { StatementRunner } from '../connection/run.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import type { StatementRunner } from '../connection/statement-runner.ts'
 import type { MoveChecks } from '../schema/moved-database.ts'
 import { type Statements, statements } from './capture.sql.ts'
 

@@ -6,10 +6,10 @@
 
 import type { HistoryRow, HistoryStore } from '../../../../contracts/store/admin/outbox-history.ts'
 import type { Connections } from '../connection/connections.ts'
-import type { PgClient } from '../connection/handle.ts'
-import { unlessBusy } from '../connection/lock-limit.ts'
-import { StatementRunner } from '../connection/run.ts'
+import type { PgClient } from '../connection/driver-types.ts'
+import { unlessBusy } from '../connection/lock-timeout.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { StatementRunner } from '../connection/statement-runner.ts'
 import { statements } from './history.sql.ts'
 
 type Row = Record<string, unknown>

@@ -1,7 +1,7 @@
 -- Views and acts of operators. Every act writes its audit rows in the same statement (I16).
 --
 -- The condition with `lock_timeout` is always true, and is evaluated before the first row. Without it, an act that
--- waits for a lock would take effect after its caller has given up. ./aside.sql explains the conditions with `-1`.
+-- waits for a lock would take effect after its caller has given up. ./parking.sql explains the conditions with `-1`.
 
 -- name: outbox.pending
 -- prepared: no

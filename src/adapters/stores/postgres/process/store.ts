@@ -6,9 +6,9 @@
 
 import type { ProcessStore } from '../../../../contracts/store/process-rows.ts'
 import { Connections } from '../connection/connections.ts'
-import type { PgClient, PgPool, PgStatement } from '../connection/handle.ts'
-import { StatementRunner } from '../connection/run.ts'
+import type { PgClient, PgPool, PgStatement } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
+import { StatementRunner } from '../connection/statement-runner.ts'
 import { statements } from './process.sql.ts'
 
 /** A limit of its own, so that a process still writes its row while hanging handlers hold all transaction slots. */

@@ -6,9 +6,9 @@
  */
 
 import { quoted } from '../../../../shared/identifier.ts'
-import type { PgResult, PgStatement } from '../connection/handle.ts'
+import type { PgResult, PgStatement } from '../connection/driver-types.ts'
 import { statements } from './indexes.sql.ts'
-import { INDEXES } from './shipped.ts'
+import { INDEXES } from './migration-files.ts'
 
 export interface IndexFile {
   readonly name: string

@@ -23,10 +23,10 @@ import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifie
 import { booleanOption, integerOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { classify, sqlState } from '../connection/classify.ts'
+import { type Place, serverAt } from '../connection/database-address.ts'
+import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { mayNotMigrate } from '../connection/errors.ts'
-import type { PgClient, PgPool } from '../connection/handle.ts'
-import { owned } from '../connection/own-types.ts'
-import { type Place, serverAt } from '../connection/place.ts'
+import { owned } from '../connection/type-parsers.ts'
 import { statements } from './migrate.sql.ts'
 import { firstLook, lookAtSchema, refuseSchema, type SchemaPlace, shippedMigrations, withClient } from './schema.ts'
 

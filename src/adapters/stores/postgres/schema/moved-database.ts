@@ -6,7 +6,7 @@
  */
 
 import type { MoveStore } from '../../../../contracts/store/admin/database-move.ts'
-import type { PgResult, PgStatement } from '../connection/handle.ts'
+import type { PgResult, PgStatement } from '../connection/driver-types.ts'
 
 export type Send = (statement: PgStatement) => Promise<PgResult>
 /** A pattern for the names of our tables. */

@@ -11,13 +11,13 @@ import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifie
 import { bounded } from '../../../../shared/waiting.ts'
 import { classify } from '../connection/classify.ts'
 import { Connections } from '../connection/connections.ts'
+import { type Place, serverAt } from '../connection/database-address.ts'
+import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { hiddenRows, notMigrated, readOnly, toOnceError } from '../connection/errors.ts'
-import type { PgClient, PgPool } from '../connection/handle.ts'
-import { owned } from '../connection/own-types.ts'
-import { type Place, serverAt } from '../connection/place.ts'
-import { lookAlikeError } from './look-alikes.ts'
+import { owned } from '../connection/type-parsers.ts'
+import { lookAlikeError } from './incompatible-databases.ts'
 import { statements } from './migrate.sql.ts'
-import { sessionError } from './session.ts'
+import { sessionError } from './session-settings.ts'
 
 /** The state of a schema at one moment. */
 export interface SchemaLook {
@@ -87,7 +87,7 @@ let shipped: Promise<readonly MigrationFile[]> | undefined
 
 /** The files of this release in order. Loaded at the first use: only a check of the schema and `migrate` need them. */
 export function shippedMigrations(): Promise<readonly MigrationFile[]> {
-  shipped ??= import('./shipped.ts').then(({ SHIPPED }) => parseMigrations(SHIPPED))
+  shipped ??= import('./migration-files.ts').then(({ SHIPPED }) => parseMigrations(SHIPPED))
   return shipped
 }
 

@@ -7,9 +7,9 @@
 import { withReason } from '../../../../shared/error-reason.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify, sqlState } from '../connection/classify.ts'
+import { type Place, serverAt } from '../connection/database-address.ts'
+import type { PgClient } from '../connection/driver-types.ts'
 import { toOnceError } from '../connection/errors.ts'
-import type { PgClient } from '../connection/handle.ts'
-import { type Place, serverAt } from '../connection/place.ts'
 
 /**
  * Throws NOT_A_TRANSACTION for a pool, for a client without BEGIN and for a failed transaction. The driver's own

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { codeOf } from './sql-code.ts'
+import { codeOf } from './strip-literals.ts'
 
 /**
  * Most statements end here: without a semicolon only the first word counts, and it can only be hidden by a comment.

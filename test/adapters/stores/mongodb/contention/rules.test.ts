@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
-import { Habits, SINGLES_PER_LOSS } from '../../../../../src/adapters/stores/mongodb/contention/habits.ts'
-import { namesIn, targetsOf } from '../../../../../src/adapters/stores/mongodb/contention/names.ts'
+import { namesIn, targetsOf } from '../../../../../src/adapters/stores/mongodb/contention/lock-names.ts'
 import {
   AHEAD_MS,
   isPromised,
   lockInCircle,
   withInheritedAge,
 } from '../../../../../src/adapters/stores/mongodb/contention/precedence.ts'
+import { Habits, SINGLES_PER_LOSS } from '../../../../../src/adapters/stores/mongodb/contention/route-statistics.ts'
 
 const call = (method: string, first: unknown) => ({
   database: 'shop',

@@ -3,7 +3,7 @@ import { ClientSession, type CommandStartedEvent, type Db } from 'mongodb'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { EVENTS_MAX, JOBS, LATEST, STEPS } from '../../../../../src/adapters/stores/mongodb/job/documents.ts'
-import { JOB_BYTES_MAX } from '../../../../../src/adapters/stores/mongodb/job/fields.ts'
+import { JOB_BYTES_MAX } from '../../../../../src/adapters/stores/mongodb/job/update-expressions.ts'
 import { openStep } from '../../../../../src/contracts/store/transaction/open.ts'
 import type { OpenStore } from '../../../../../tools/conformance/store/harness.ts'
 import {

@@ -1,13 +1,17 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { PgClient, PgResult, PgStatement } from '../../../../../src/adapters/stores/postgres/connection/handle.ts'
+import type {
+  PgClient,
+  PgResult,
+  PgStatement,
+} from '../../../../../src/adapters/stores/postgres/connection/driver-types.ts'
 import { PgArray } from '../../../../../src/adapters/stores/postgres/connection/wire/array.ts'
 import {
   type BatchPort,
   batchPort,
   sendBatch,
 } from '../../../../../src/adapters/stores/postgres/connection/wire/batch.ts'
-import { inlined } from '../../../../../src/adapters/stores/postgres/connection/wire/inline.ts'
+import { inlined } from '../../../../../src/adapters/stores/postgres/connection/wire/inline-values.ts'
 import { createDatabase } from '../../../../support/database.ts'
 
 let database: Awaited<ReturnType<typeof createDatabase>>

@@ -1,7 +1,7 @@
 /** All parts of the wait for a client share one limit. */
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { Connections } from '../../../../../src/adapters/stores/postgres/connection/connections.ts'
-import type { PgClient } from '../../../../../src/adapters/stores/postgres/connection/handle.ts'
+import type { PgClient } from '../../../../../src/adapters/stores/postgres/connection/driver-types.ts'
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] })

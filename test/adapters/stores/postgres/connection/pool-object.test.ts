@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { currentTransaction } from '../../../../../src/adapters/stores/postgres/guarded/current.ts'
+import { currentTransaction } from '../../../../../src/adapters/stores/postgres/guarded/current-transaction.ts'
 import { poolInside } from '../../../../../src/adapters/stores/postgres/guarded/guarded-pool.ts'
 import type { PlainPool } from '../../../../../src/adapters/stores/postgres/guarded/plain-pool.ts'
 import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
@@ -87,7 +87,7 @@ test('a callback that waits for a client does not join the work that releases on
 })
 
 test('a second copy of the package shares the savepoints and turns of a work', async () => {
-  const file = '../../../../../src/adapters/stores/postgres/guarded/current.ts?second'
+  const file = '../../../../../src/adapters/stores/postgres/guarded/current-transaction.ts?second'
   const second = ((await import(file)) as { currentTransaction: typeof currentTransaction }).currentTransaction
   const pool = guardedPool(plain)
   const inside = poolInside(pool) as PlainPool

@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import type { PgStatement } from '../../../../../src/adapters/stores/postgres/connection/handle.ts'
+import type { PgStatement } from '../../../../../src/adapters/stores/postgres/connection/driver-types.ts'
 import * as claims from '../../../../../src/adapters/stores/postgres/job/claims.sql.ts'
 import * as controls from '../../../../../src/adapters/stores/postgres/job/controls.sql.ts'
 import { limitValues } from '../../../../../src/adapters/stores/postgres/job/controls.ts'
@@ -11,16 +11,16 @@ import * as effects from '../../../../../src/adapters/stores/postgres/job/effect
 import * as inserts from '../../../../../src/adapters/stores/postgres/job/inserts.sql.ts'
 import * as leases from '../../../../../src/adapters/stores/postgres/job/leases.sql.ts'
 import * as operator from '../../../../../src/adapters/stores/postgres/job/operator.sql.ts'
-import * as queue from '../../../../../src/adapters/stores/postgres/job/queue.sql.ts'
-import * as resolution from '../../../../../src/adapters/stores/postgres/job/resolution.sql.ts'
-import * as steps from '../../../../../src/adapters/stores/postgres/job/steps.sql.ts'
 import {
   cancelValues,
   columnsOf,
   jobValues,
   outcomeValues,
   stepValues,
-} from '../../../../../src/adapters/stores/postgres/job/values.ts'
+} from '../../../../../src/adapters/stores/postgres/job/parameters.ts'
+import * as queue from '../../../../../src/adapters/stores/postgres/job/queue.sql.ts'
+import * as resolution from '../../../../../src/adapters/stores/postgres/job/resolution.sql.ts'
+import * as steps from '../../../../../src/adapters/stores/postgres/job/steps.sql.ts'
 import {
   EFFECT,
   type JobsDatabase,

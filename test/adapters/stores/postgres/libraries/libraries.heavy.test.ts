@@ -6,12 +6,12 @@ import { createOnce } from '../../../../../src/index.ts'
 import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../../../../support/services/pgbouncer.ts'
 import { inTransactionCases } from './in-transaction.cases.ts'
 import { joinCases } from './join.cases.ts'
+import { trialCases } from './join-check.cases.ts'
 import { lateCases } from './late.cases.ts'
 import { libraries, NAMES } from './library.ts'
 import { onPoolCases } from './on-pool.cases.ts'
 import { prismaCases } from './prisma.cases.ts'
 import { failed, newOperation, pool, run, url, written } from './stage.ts'
-import { trialCases } from './trial.cases.ts'
 import { tripCases } from './trips.cases.ts'
 
 // ./mikro-orm.heavy.test.ts runs these cases for MikroORM.

@@ -27,9 +27,9 @@ import {
   WAITING,
 } from '../../inbox/documents.ts'
 import { MongoHolding } from '../../inbox/holding.ts'
-import { OutboxCalls } from '../../outbox/calls.ts'
 import { BY, type FormerMessage, MESSAGE_FORMAT, MESSAGES, type MessageDocument } from '../../outbox/documents.ts'
 import { seqOf } from '../../outbox/seq.ts'
+import { OutboxCalls } from '../../outbox/snapshot-calls.ts'
 import { audit } from '../../schema/audit.ts'
 import { UNDO, UNDO_FORMAT, type UndoDocument } from '../../schema/undo.ts'
 import { eraseCopies } from '../repair/store.ts'

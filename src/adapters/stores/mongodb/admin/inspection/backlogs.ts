@@ -11,9 +11,9 @@ import { mongoControls } from '../../control/store.ts'
 import type { Document } from '../../driver.ts'
 import { QUARANTINE, WAITING } from '../../inbox/documents.ts'
 import { HAS_DUE_TIME, JOBS, UNACCOUNTED } from '../../job/documents.ts'
-import { OutboxCalls } from '../../outbox/calls.ts'
 import { BY, MESSAGES } from '../../outbox/documents.ts'
 import { MongoLanes } from '../../outbox/lanes.ts'
+import { OutboxCalls } from '../../outbox/snapshot-calls.ts'
 import type { CollectionDeclaration } from '../../schema/declaration.ts'
 
 /** A range of the index `hint`, in which `order` is the next field. */

@@ -10,11 +10,11 @@ import { refuseNewerFormat } from '../../connection/errors.ts'
 import { AUDIT, AUDIT_FORMAT } from '../../schema/audit.ts'
 import { auditLog } from './audit-log.ts'
 import { backlogs, laneStates } from './backlogs.ts'
+import { troubledCount } from './candidates.ts'
 import { type Group, type Look, toStandstill } from './groups.ts'
 import { effects, operations } from './jobs.ts'
 import { lineages } from './lineage.ts'
 import { inbox, outbox } from './messages.ts'
-import { troubledCount } from './suspects.ts'
 
 /** The newest acts on one operation that are shown. */
 const AUDIT_MAX = 1_000

@@ -12,8 +12,8 @@ import type { Document } from '../../driver.ts'
 import { JOBS, type JobDocument, STEPS, UNACCOUNTED, UNACCOUNTED_FORMAT, UNFINISHED } from '../../job/documents.ts'
 import { MongoLimits } from '../../job/limits.ts'
 import { OPERATION_FORMAT } from '../../operation/documents.ts'
+import { suspectIds } from './candidates.ts'
 import { aggregated, firstOf, firstRows, type Group, groupsOf, isBy, type Look } from './groups.ts'
-import { suspectIds } from './suspects.ts'
 
 /** The limit applies after backlogs are left out, so this many groups of each state are read. */
 const GROUPS_MAX = 1_000

@@ -9,9 +9,9 @@ import { distinct } from '../../connection/distinct.ts'
 import { literal } from '../../connection/expressions.ts'
 import type { Document } from '../../driver.ts'
 import { QUARANTINE, WAITING } from '../../inbox/documents.ts'
-import { OutboxCalls } from '../../outbox/calls.ts'
 import { BY, MESSAGE_FORMAT, MESSAGES } from '../../outbox/documents.ts'
 import { MongoLanes } from '../../outbox/lanes.ts'
+import { OutboxCalls } from '../../outbox/snapshot-calls.ts'
 import { aggregated, type First, firstOf, firstOfEach, firstRows, type Group, groupsOf, type Look } from './groups.ts'
 
 const SENT = {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { detached } from '../../../../../shared/detached.ts'
+import { detached } from '../../../../../shared/detach-async-context.ts'
 import type { DriverDb } from '../../driver.ts'
 import { isOpen } from './clients.ts'
 import { BEAT_MS, DEAD_AFTER_MS } from './documents.ts'

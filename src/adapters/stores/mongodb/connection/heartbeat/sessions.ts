@@ -7,7 +7,7 @@
  * @module
  */
 
-import { reportChangedLibrary } from '../../../../../shared/changed-libraries.ts'
+import { reportChangedLibrary } from '../../../../../shared/changed-library-warning.ts'
 import type { DriverDb, MongoSession } from '../../driver.ts'
 import type { SessionId } from './documents.ts'
 

@@ -1,4 +1,4 @@
--- Pages and acts of once.admin.bulk. A page continues in an index, and reads no payload. ../../connection/closed-data.ts
+-- Pages and acts of once.admin.bulk. A page continues in an index, and reads no payload. ../../connection/restricted-role.ts
 -- explains the columns that are marked as data, and ../../outbox/operator.sql the conditions with `lock_timeout` and `is true`.
 -- A page that is only shown has an empty reason, and skips the look-ups that an act needs.
 

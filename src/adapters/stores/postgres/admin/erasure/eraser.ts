@@ -13,9 +13,9 @@ import type {
   StoredMessage,
 } from '../../../../../contracts/store/admin/eraser.ts'
 import type { Connections } from '../../connection/connections.ts'
-import type { PgClient, PgStatement } from '../../connection/handle.ts'
-import { StatementRunner } from '../../connection/run.ts'
+import type { PgClient, PgStatement } from '../../connection/driver-types.ts'
 import type { PostgresSettings } from '../../connection/settings.ts'
+import { StatementRunner } from '../../connection/statement-runner.ts'
 import { auditedErrors } from './audit.ts'
 import { statements } from './eraser.sql.ts'
 import { eraseSearch, FIRST_ID, LAST_ID } from './search.ts'

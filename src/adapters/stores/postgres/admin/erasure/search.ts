@@ -11,8 +11,8 @@ import type {
   Searched,
   StoredOperation,
 } from '../../../../../contracts/store/admin/eraser.ts'
-import type { PgClient, PgStatement } from '../../connection/handle.ts'
-import type { StatementRunner } from '../../connection/run.ts'
+import type { PgClient, PgStatement } from '../../connection/driver-types.ts'
+import type { StatementRunner } from '../../connection/statement-runner.ts'
 import { statements } from './search.sql.ts'
 
 type Row = Record<string, unknown>

@@ -7,9 +7,9 @@
 import type { EvidenceStore, FoundResults } from '../../../../../contracts/store/admin/evidence.ts'
 import { runIdsOf } from '../../../../../contracts/store/rules/job-runs.ts'
 import type { Connections } from '../../connection/connections.ts'
-import type { PgClient } from '../../connection/handle.ts'
-import { StatementRunner } from '../../connection/run.ts'
+import type { PgClient } from '../../connection/driver-types.ts'
 import type { PostgresSettings } from '../../connection/settings.ts'
+import { StatementRunner } from '../../connection/statement-runner.ts'
 import { statements } from './evidence.sql.ts'
 
 export function evidenceStore<C extends PgClient>(

@@ -88,7 +88,7 @@ with recursive kinds as (
   select 'inbox.waiting', (select pg_catalog.min(created_at) from served_consumers), pg_catalog.count(*) from (
     select from served_consumers served, lateral (
       select from :schema.inbox_waiting
-      -- ../../outbox/aside.sql explains why the condition of the index is repeated.
+      -- ../../outbox/parking.sql explains why the condition of the index is repeated.
       where consumer = served.consumer and seq > 0 and (seq > 0 or -1 in (select attempts from pg_catalog.generate_series(1, 100000)))
       order by seq limit (select :countMax::int)
     ) walked

@@ -1,6 +1,6 @@
 -- Work that stands still, in groups. Each statement sums up its table, and then looks up the first row of each group that it
 -- returns. A standstill fills a table faster than its statistics follow, so no statement leaves the join of two large sets
--- to the planner. ../../connection/closed-data.ts explains the columns that are marked as data.
+-- to the planner. ../../connection/restricted-role.ts explains the columns that are marked as data.
 --
 -- Each table is read by one of two branches: all rows, or the first `rowsMax` in an index. The planner removes the other.
 

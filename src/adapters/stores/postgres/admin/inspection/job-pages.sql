@@ -1,4 +1,4 @@
--- The pages of once.admin.jobs. ../../connection/closed-data.ts explains the columns that are marked as data.
+-- The pages of once.admin.jobs. ../../connection/restricted-role.ts explains the columns that are marked as data.
 
 -- name: browse.queues
 -- prepared: no

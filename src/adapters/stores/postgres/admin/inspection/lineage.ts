@@ -5,8 +5,8 @@
  */
 
 import type { Lineages } from '../../../../../contracts/store/admin/lineage.ts'
-import type { PgClient } from '../../connection/handle.ts'
-import type { StatementRunner } from '../../connection/run.ts'
+import type { PgClient } from '../../connection/driver-types.ts'
+import type { StatementRunner } from '../../connection/statement-runner.ts'
 import { statements } from './lineage.sql.ts'
 
 const DOING = 'reading the links of an operation'

@@ -2,7 +2,7 @@
  * Array: many values of one type as one parameter, sent in PostgreSQL's binary form.
  *
  * The server reads 250 ids and texts of it in a quarter of the time that the text form takes, where every element is
- * quoted, unquoted and parsed. Where values cannot be bound it is written into the text like any list (./inline.ts).
+ * quoted, unquoted and parsed. Where values cannot be bound it is written into the text like any list (./inline-values.ts).
  *
  * @module
  */

@@ -1,0 +1,182 @@
+/**
+ * Guard: a `sql` as a pool for the PostgreSQL store, and the views of it that the application gets.
+ *
+ * Outside a work a query goes on to the driver unchanged. Inside one it travels through the guarded pool, so turns, savepoints
+ * and late queries are those of ../postgres/guarded.
+ *
+ * @module
+ */
+
+import { withoutWork } from '../../../domain/transaction/current-work.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import type { PgClient, PgPool, PgResult, PgStatement } from '../postgres/connection/driver-types.ts'
+import { memberOf } from '../postgres/connection/read-member.ts'
+import { catalogOf } from '../postgres/guarded/catalog.ts'
+import { currentTransaction } from '../postgres/guarded/current-transaction.ts'
+import { guardedPool } from '../postgres/guarded/guarded-pool.ts'
+import { type PlainPool, plainPool } from '../postgres/guarded/plain-pool.ts'
+import { noteUse } from '../postgres/guarded/unguarded-use.ts'
+import { checkIdle } from './check-idle.ts'
+import { Client, type Source } from './client.ts'
+import type { Query, Sql, Version } from './driver.ts'
+import { clientOf, watchedBegin } from './in-transaction.ts'
+import { modeOf, refusePrepare, Scope, type Viewer } from './nested-transactions.ts'
+import { type RealNames, watchNames } from './pg-format.ts'
+import { type Queries, run, settle } from './run.ts'
+import { type Send, View } from './sql-proxy.ts'
+import { watchUnwrapped } from './unguarded-use.ts'
+
+/** The server's routines that report an outdated prepared statement. Outside a transaction the driver prepares it again. */
+const OUTDATED: readonly unknown[] = ['FetchPreparedStatement', 'RevalidateCachedQuery', 'transformAssignedExpr']
+const DISPOSE = (Reflect.get(Symbol, 'dispose') ?? 'dispose') as symbol
+const ASYNC_DISPOSE = (Reflect.get(Symbol, 'asyncDispose') ?? 'asyncDispose') as symbol
+
+export class Guard implements Source, Viewer {
+  readonly sql: Sql
+  readonly version: Version
+  readonly names: RealNames | undefined
+  /** A guarded pool. */
+  readonly pool: PgPool & Queries
+  /** The application's `sql`. */
+  readonly root: Sql
+  readonly #plain: PlainPool
+  readonly #handler: Send
+
+  constructor(sql: Sql, version: Version) {
+    this.sql = sql
+    this.version = version
+    this.names = version.major === 3 ? watchNames(sql) : undefined
+    this.#handler = sql.unsafe('').handler
+    const pool = poolOn(this)
+    this.#plain = plainPool(pool)
+    this.pool = guardedPool(pool)
+    watchUnwrapped(sql, () => noteUse(this.#plain))
+    this.root = new Proxy(sql, new View(this.#handler, (query) => this.#send(query), this.#rootMembers(), true))
+  }
+
+  view(send: Send, members: object): Sql {
+    return new Proxy(this.sql, new View(this.#handler, send, members))
+  }
+
+  /** `tx` is a `sql` that also has the members of the store's handle. */
+  asTx(handle: PgClient): PgClient {
+    const savepoint = (...args: unknown[]) => new Scope(this, handle, '').savepoint(args)
+    const rollback = async () => void (await handle.query({ text: 'rollback' }))
+    // The handle itself refuses a statement after the end, so `once.in` need not ask the server.
+    const getTransactionStatus = () => 'T'
+    const members = {
+      __proto__: handle,
+      getTransactionStatus,
+      savepoint,
+      begin: savepoint,
+      rollback,
+      prepare: refusePrepare,
+    }
+    return this.view((query) => settle(query, run(this, handle, query)), members) as never
+  }
+
+  get #isInWork(): boolean {
+    return currentTransaction(this.#plain) !== undefined
+  }
+
+  #send(query: Query): void {
+    try {
+      if (this.#isInWork) return settle(query, query.parts === undefined ? this.#alone(query) : this.#batch(query))
+      catalogOf(this.#plain).note(query.strings[0] ?? '')
+      this.#handler(query)
+    } catch (error) {
+      query.reject(error)
+    }
+  }
+
+  #alone(query: Query): Promise<unknown> {
+    return run(this, this.pool, query).catch((error: unknown) => {
+      if (!OUTDATED.includes(memberOf(error, 'routine')) || query.cursorFn !== undefined) throw error
+      return run(this, this.pool, query)
+    })
+  }
+
+  #batch(query: Query): Promise<unknown> {
+    return this.#begin('', (client) => run(this, client, query))
+  }
+
+  async #begin(mode: string, callback: (client: Queries, sql: Sql) => unknown): Promise<unknown> {
+    const client = await this.pool.connect()
+    try {
+      return await new Scope(this, client, mode).run((sql) => callback(client, sql))
+    } finally {
+      client.release()
+    }
+  }
+
+  async #reserve(): Promise<Sql> {
+    const client = await this.pool.connect()
+    const release = () => client.release()
+    const members = { release, [DISPOSE]: release, [ASYNC_DISPOSE]: async () => release() }
+    const send = (query: Query) => {
+      const needsOwn = query.parts !== undefined && hasNoTransaction(client)
+      const sent = () => run(this, client, query)
+      settle(query, needsOwn ? new Scope(this, client, '').run(sent) : sent())
+    }
+    return this.view(send, members)
+  }
+
+  #rootMembers(): object {
+    const { sql, version } = this
+    const plain = (name: string, args: readonly unknown[]): unknown => Reflect.apply(Reflect.get(sql, name), sql, args)
+    return {
+      begin: (...args: unknown[]) => {
+        if (!this.#isInWork) return version.major === 3 ? watchedBegin(sql, args) : sql.begin(...args)
+        return leasing(this.#begin(modeOf(args), (_, scoped) => (args.at(-1) as (sql: Sql) => unknown)(scoped)))
+      },
+      reserve: () => (this.#isInWork ? leasing(this.#reserve()) : sql.reserve()),
+      // Their connections outlive the work, and call back in the context in which they were opened.
+      listen: (...args: unknown[]) => withoutWork(() => plain('listen', args)),
+      subscribe: (...args: unknown[]) => withoutWork(() => plain('subscribe', args)),
+      largeObject: async (...args: unknown[]) => {
+        if (!this.#isInWork) return await plain('largeObject', args)
+        throw new OnceError('NOT_A_TRANSACTION', 'sql.largeObject() would commit apart from the guarded transaction', {
+          hint: 'Use lo_from_bytea, lo_put and lo_get in queries, or run it with outside().',
+        })
+      },
+      end: (...args: unknown[]) => version.end(sql, args),
+    }
+  }
+}
+
+function hasNoTransaction(client: object): boolean {
+  return (client as { getTransactionStatus?(): unknown }).getTransactionStatus?.() === 'I'
+}
+
+/** Version 4 lets a caller withdraw while it waits for a connection. In a work it has one at once. */
+function leasing<T>(promise: Promise<T>): Promise<T> {
+  return Object.assign(promise, { cancel: async () => {}, signal: () => promise })
+}
+
+/** Has the members of a `pg.Pool` that the store reads. */
+function poolOn(source: Source): PgPool & Queries {
+  const { host, port, path, database, user, max } = source.sql.options
+  const pool = {
+    options: { host: path || host.join(), port: port.join(), database, user, max: Number(max) },
+    waitingCount: 0,
+    clientOf,
+    checkIdle: () => checkIdle(source),
+    async connect() {
+      pool.waitingCount += 1
+      try {
+        return new Client(source, await source.version.take(source.sql))
+      } finally {
+        pool.waitingCount -= 1
+      }
+    },
+    async query(...args: [PgStatement]): Promise<PgResult> {
+      const client = await pool.connect()
+      try {
+        return await client.query(...args)
+      } finally {
+        client.release()
+      }
+    },
+  }
+  return pool
+}

@@ -1,0 +1,39 @@
+/**
+ * Next: the claim of a listener. It only reads the rows that are due first, and also answers the question of their gates.
+ *
+ * @module
+ */
+
+import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../../contracts/store/inbox/inbox-store.ts'
+import type { PgResult, PgStatement } from '../connection/driver-types.ts'
+import type { Statements } from './listener-claim.sql.ts'
+import { toClaimed } from './rows.ts'
+
+/** Rows that are read beyond those to claim, because other processes may be claiming the first ones. */
+const AMONG_EXTRA = 32
+
+/** Undefined if nothing was claimed and a look at all rows may find more. */
+export async function claimNext(
+  sql: Statements,
+  options: ClaimDueOptions,
+  ask: (statement: PgStatement) => Promise<PgResult>,
+): Promise<ClaimedDue | undefined> {
+  const { consumer, leaseMs, except, types = null, ahead } = options
+  const { owner, limit, bytesMax, perKey } = ahead ?? { ...options, bytesMax: Number.MAX_SAFE_INTEGER, perKey: 1 }
+  const bounds = { limit, among: 2 * limit + AMONG_EXTRA, bytesMax, perKey, counted: ahead === undefined ? 1 : 0 }
+  const mayPass = options.limit > 0
+  const { rows } = await ask(sql.claimNext({ consumer, owner, leaseMs, except, types, mayPass, ...bounds }))
+  if (rows[0]?.['paused'] === true) return { claimed: [], suspects: false, paused: true }
+  const suspects = rows[0]?.['suspects'] === true
+  if (rows[0]?.['passed'] === true && mayPass && !suspects) return undefined
+  const claimed = rows
+    .filter((row) => row['id'] !== null)
+    .sort((a, b) => Number(a['seq']) - Number(b['seq']))
+    .map((row): ClaimedWaiting => {
+      const one = toClaimed(row, owner, false)
+      const { id, attempts } = one.claim
+      const claim = ahead === undefined ? one.claim : { id, owner, attempts: attempts + 1, uncounted: true }
+      return Object.assign(one, { claim, checked: row['checked'] === true })
+    })
+  return { claimed, suspects }
+}

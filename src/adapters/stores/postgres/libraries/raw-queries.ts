@@ -1,0 +1,99 @@
+/**
+ * Through a library: our statements as raw queries of Prisma or Kysely, with bound values.
+ *
+ * Neither takes type parsers for one query, and Prisma converts values by rules of its own. So every value goes in as text, and
+ * every row comes back as one JSON text.
+ *
+ * @module
+ */
+
+import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'
+import { hasMethod, memberOf } from '../connection/read-member.ts'
+import { bytesText } from '../connection/wire/array.ts'
+import { serverErrorIn } from '../transaction/library-causes.ts'
+import { type HasExecutor, hasSeenEnd, watchEnd } from './kysely-late-queries.ts'
+import { notOpen } from './no-transaction-error.ts'
+
+type Rows = readonly { readonly json: string }[]
+
+export interface PrismaTransaction {
+  $queryRawUnsafe(text: string, ...values: unknown[]): Promise<Rows>
+  $executeRawUnsafe(text: string, ...values: unknown[]): Promise<number>
+}
+
+export interface KyselyTransaction extends HasExecutor {
+  readonly isTransaction: boolean
+  readonly isCommitted?: boolean
+  readonly isRolledBack?: boolean
+  withoutPlugins(): { executeQuery(query: object): Promise<{ readonly rows: Rows; readonly numAffectedRows?: bigint }> }
+}
+
+/** Prisma's code for a transaction that is closed or has expired. */
+const PRISMA_CLOSED = 'P2028'
+
+/** @param schema - Prisma's errors lack the schema, and our statements can violate constraints of this one only. */
+export function throughPrisma(tx: PrismaTransaction, schema: string): Pick<PgClient, 'query'> {
+  return {
+    async query(statement) {
+      if (hasMethod(tx, '$connect')) throw notOpen('Prisma')
+      const { text, values, hasRows } = asText(statement)
+      try {
+        return resultOf(await (hasRows ? tx.$queryRawUnsafe(text, ...values) : tx.$executeRawUnsafe(text, ...values)))
+      } catch (error) {
+        if (memberOf(error, 'code') === PRISMA_CLOSED) throw notOpen('Prisma', error)
+        const found = serverErrorIn(error)
+        throw found instanceof Error ? Object.assign(found, { schema }) : error
+      }
+    },
+  }
+}
+
+/** @param library - MikroORM 7 is built on Kysely. */
+export function throughKysely(
+  tx: KyselyTransaction,
+  library: 'Kysely' | 'MikroORM' = 'Kysely',
+): Pick<PgClient, 'query'> {
+  if (tx.isTransaction && tx.isCommitted === undefined) watchEnd(tx)
+  return {
+    async query(statement) {
+      // The copy that `withoutPlugins` makes of a transaction from `startTransaction` does not know that it has ended.
+      if (!tx.isTransaction || tx.isCommitted === true || tx.isRolledBack === true || hasSeenEnd(tx))
+        throw notOpen(library)
+      const { text, values, hasRows } = asText(statement)
+      const query = { kind: 'RawNode', sqlFragments: [text], parameters: [] }
+      const compiled = { sql: text, parameters: values, query, queryId: { queryId: 'effectively-once' } }
+      try {
+        const { rows, numAffectedRows = 0n } = await tx.withoutPlugins().executeQuery(compiled)
+        return resultOf(hasRows ? rows : Number(numAffectedRows))
+      } catch (error) {
+        // These errors of Kysely have no code.
+        const hasEnded = error instanceof Error && !('code' in error) && /\btransaction\b/i.test(error.message)
+        throw hasEnded ? notOpen(library, error) : error
+      }
+    },
+  }
+}
+
+export function asText(statement: PgStatement): { text: string; values: (string | null)[]; hasRows: boolean } {
+  // A statement whose rows we read has parsers (../connection/type-parsers.ts).
+  const hasRows = 'types' in statement
+  // sql-built: a statement of ours; its values stay parameters.
+  const inJson = `with answers as materialized (${statement.text}) select pg_catalog.row_to_json(answers)::text as json from answers`
+  return { text: hasRows ? inJson : statement.text, values: (statement.values ?? []).map(parameterText), hasRows }
+}
+
+function parameterText(value: unknown): string | null {
+  if (value === null || value === undefined) return null
+  if (value instanceof Uint8Array) return bytesText(value)
+  if (!Array.isArray(value)) return (value as string | number | bigint | boolean).toString()
+  const elements = value
+    .map(parameterText)
+    .map((text) => (text === null ? 'null' : `"${text.replace(/["\\]/g, '\\$&')}"`))
+  return `{${elements.join()}}`
+}
+
+export function resultOf(answer: Rows | number): PgResult {
+  if (typeof answer === 'number') return { command: '', rowCount: answer, rows: [] }
+  const rows = answer.map(({ json }) => JSON.parse(json) as Record<string, unknown>)
+  return { command: 'SELECT', rowCount: rows.length, rows }
+}

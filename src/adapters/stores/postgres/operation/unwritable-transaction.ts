@@ -1,0 +1,68 @@
+/**
+ * Obstacle: a state of the work's transaction in which a joined call cannot write, although a connection of its own could.
+ *
+ * @module
+ */
+
+import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
+import { sqlState } from '../connection/classify.ts'
+import type { PgClient } from '../connection/driver-types.ts'
+import { owned } from '../connection/type-parsers.ts'
+import { joinedClient } from '../guarded/joined-client.ts'
+import { statements } from '../transaction/transaction.sql.ts'
+import { type HandledTransaction, transactionBehind } from '../transaction/user-handle.ts'
+
+const ABORTED_STATE = '25P02'
+/** Read-only, by the server and by our own functions, and a role without rights. */
+const REFUSED_STATES: readonly unknown[] = ['25006', 'EO005', '42501']
+
+/** The table and the count of direct statements at the last check that found no obstacle. */
+const cleared = /* @__PURE__ */ new WeakMap<HandledTransaction, string>()
+
+/**
+ * Whether a cursor is open, or a statement on `tx` has set a role or a mode that forbids writes to `table`. The server is asked
+ * beforehand, because a refused write would fail the whole transaction.
+ *
+ * @param schema - Quoted.
+ */
+export async function hasObstacle(tx: PgClient, schema: string, table: string): Promise<boolean> {
+  const transaction = transactionBehind(tx)
+  if (transaction === undefined || transaction.isCutOff) return false
+  if (transaction.openCursors > 0) return true
+  const state = `${schema}.${table} ${transaction.directStatements}`
+  if (!transaction.isUsedDirectly || cleared.get(transaction) === state) return false
+  const question = statements(schema).mayWrite({ schemaName: schema.replaceAll('"', ''), tableName: table })
+  // The call's own statement meets a failed transaction or a lost connection too, and reports it.
+  const answer = await joinedClient(tx)
+    .query(owned(question))
+    .catch(() => undefined)
+  const row = answer?.rows[0]
+  if (row === undefined) return false
+  // A guarded pool may have tried this very question in read-only mode.
+  if ((row['read_only'] === true && !isShared()) || row['allowed'] === false) return true
+  cleared.set(transaction, state)
+  return false
+}
+
+/** Runs `write` on the work's connection. Resolves with undefined if an obstacle keeps it from storing a job. */
+export async function joined<C extends PgClient, T>(
+  tx: C,
+  schema: string,
+  write: (tx: C) => Promise<T>,
+): Promise<T | undefined> {
+  if (await hasObstacle(tx, schema, 'operation')) return undefined
+  try {
+    return await write(joinedClient(tx))
+  } catch (error) {
+    const state = sqlState(error) ?? sqlState((error as Error | undefined)?.cause)
+    const isObstacle = state === ABORTED_STATE || (isShared() && REFUSED_STATES.includes(state))
+    // After the gate's refusal the transaction has failed too, but a duplicate must stop.
+    if (isObstacle && transactionBehind(tx)?.isCutOff === false) return undefined
+    throw error
+  }
+}
+
+/** The work has used a guarded pool, which undoes a refused statement of a joined call and nothing else. */
+function isShared(): boolean {
+  return workInTransaction()?.untilIdle !== undefined
+}

@@ -1,0 +1,51 @@
+/**
+ * Written: whether a work may have written, judged by the texts of its statements.
+ *
+ * The server cannot say it cheaply, because the gate has given the transaction an id already. The answer only decides about a
+ * warning, so a doubtful statement, such as the call of an unknown function, counts as a write.
+ *
+ * @module
+ */
+
+import { inCode } from './strip-literals.ts'
+
+/** Texts that are kept until the question is asked; a work with more counts as one that has written. */
+const TEXTS_MAX = 200
+
+const PLAIN_WRITE = /^\s*(?:insert|update|delete)\b/i
+const READ =
+  /^[\s(_]*(?:$|(?:select|with|values|table|show|set|reset|discard|close|prepare|deallocate|savepoint|release|rollback|lock)\b)/
+const ROW_LOCK = /\bfor\s+(?:no\s+key\s+)?update\b/g
+const WRITE = /\b(?:into|update|delete)\b/
+const WORD = /([\w$\u0080-\uffff]+)(\s*\()?/g
+
+/** Key words and built-in functions that stand before a parenthesis in ordinary reads. */
+const HARMLESS = new Set(
+  `select from join lateral on using where and or not in any all exists as by over filter having distinct union values when then
+  else limit offset cast array row coalesce nullif greatest least count sum min max avg round lower upper length now extract
+  date_trunc row_number array_agg string_agg json_agg jsonb_agg json_build_array json_build_object jsonb_build_object to_json
+  row_to_json unnest version current_setting set_config clock_timestamp pg_advisory_xact_lock pg_try_advisory_xact_lock
+  pg_advisory_unlock pg_advisory_unlock_all json_each_text strpos replace pg_get_function_sqlbody`.split(/\s+/),
+)
+
+export class Written {
+  /** Undefined after a write. Most works are never asked, so reads are not examined before. */
+  #texts: string[] | undefined = []
+
+  note(text: string): void {
+    if (this.#texts === undefined) return
+    if (text === '' || PLAIN_WRITE.test(text) || this.#texts.length >= TEXTS_MAX) this.#texts = undefined
+    else this.#texts.push(text)
+  }
+
+  get isPossible(): boolean {
+    return this.#texts?.some(mayWrite) ?? true
+  }
+}
+
+export function mayWrite(text: string): boolean {
+  // A quoted name becomes the word `_`, so that a call of it is seen.
+  const code = inCode(text, (part) => part.toLowerCase(), ' _ ').replace(ROW_LOCK, '')
+  if (WRITE.test(code) || !code.split(';').every((statement) => READ.test(statement))) return true
+  return [...code.matchAll(WORD)].some(([, name = '', call]) => call !== undefined && !HARMLESS.has(name))
+}

@@ -1,0 +1,23 @@
+/**
+ * Done calls: "not applied" for a whole operation tells its callers that a new key is safe, and runs no compensation. Pure. (I11)
+ *
+ * @module
+ */
+
+import type { JobRecord, StepRecord } from '../../contracts/store/job/job-store.ts'
+import { isCancelled } from '../../contracts/store/rules/cancel.ts'
+import { mustNotStay } from '../../contracts/store/rules/uncompensated-steps.ts'
+import { isCompensating } from '../../domain/job/step/rejection-row.ts'
+import { shellWord } from '../../shared/shell-word.ts'
+import type { Objection } from './call-evidence.ts'
+
+export function objectionsOfDoneCalls(job: JobRecord, steps: readonly StepRecord[]): Objection[] {
+  const names = steps.filter((step) => step.state === 'done' && mustNotStay(step)).map(({ name }) => shellWord(name))
+  if (names.length === 0) return []
+  const advice =
+    isCancelled(job) || isCompensating(steps)
+      ? 'Its compensation is not finished. Fix the cause, and use `redrive` instead.'
+      : 'Use `cancel` instead, which runs its compensation and lists the calls that stay.'
+  const message = `The operation has calls that took effect: ${names.join(', ')}. "Not applied" undoes none of them. ${advice}`
+  return [{ code: 'contradicted', message }]
+}

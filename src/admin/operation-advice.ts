@@ -1,0 +1,87 @@
+/**
+ * Advice: the next steps for an unfinished operation. `list` prints the same ones with placeholders.
+ *
+ * @module
+ */
+
+import type { JobSummary } from '../contracts/store/job/job-store.ts'
+import { EXPIRED } from '../domain/operation/expired/permit.ts'
+import { ACT_FLAGS } from '../shared/cli-command.ts'
+
+/** A task for the reader, and the words after `effectively-once` that do it. */
+export type Advice = readonly [task: string, ...commands: string[]]
+
+export const act = (words: string): string => `${words} ${ACT_FLAGS}`
+
+/** No process has the operation, and no worker would take it, even after a `resolve` or `redrive`. */
+export function needsCaller(job: Pick<JobSummary, 'kind' | 'leaseLeftMs' | 'dueInMs'> & { state: string }): boolean {
+  return job.leaseLeftMs === null && (job.kind === null || (job.state === 'processing' && job.dueInMs === null))
+}
+
+/** `whenExpired: 'keep'` has parked it. Nothing has failed, and it must not run before a person has checked it. */
+export function isKept({ state, reason }: { readonly state: string; readonly reason: string | null }): boolean {
+  return state === 'parked' && reason === EXPIRED
+}
+
+/** Stored reasons that are names of this package's internal errors. */
+const REASONS: ReadonlyMap<string | null, string> = new Map([
+  ['NotFinal', 'the handler threw or answered 5xx'],
+  ['RequestRefused', 'the handler answered a 4xx that is not stored'],
+  ['NotBegun', 'the request stored no call and no transaction'],
+])
+
+export function reasonText(reason: string | null): string | null {
+  return REASONS.get(reason) ?? reason
+}
+
+export function refusedStep(id = 'ID'): Advice {
+  return [
+    'A provider has refused a call. Fix the cause, check that the customer has not paid in another way, and run the job again. If it is half done or no longer wanted, settle by hand what its compensation has not undone already, and close it',
+    act(`redrive ${id}`),
+    act(`account ${id}`),
+  ]
+}
+
+export function resolveStep(id = 'ID', effect = 'NAME'): Advice {
+  return [
+    'Look up a call without a known result at the provider, then store its result. --not-applied allows a second call, so wait until the first can no longer arrive',
+    act(`resolve ${id} --effect ${effect} --found JSON`),
+    act(`resolve ${id} --effect ${effect} --not-applied`),
+  ]
+}
+
+export const CANCELLED_STEP: Advice = [
+  'A cancelled operation takes no new step. When it continues, it settles its open calls, compensates, and is rejected with CANCELLED',
+]
+
+export function redriveStep(id = 'ID'): Advice {
+  return ['Fix the cause of a parked operation, then let it continue', act(`redrive ${id}`)]
+}
+
+export function hasOtherCode({ reason }: { readonly reason: string | null }): boolean {
+  return reason === 'STEP_CHANGED'
+}
+
+export function changedStep(id = 'ID'): Advice {
+  return [
+    'STEP_CHANGED needs the code that started the operation. If a deploy has changed only a request, but not its amount or reference, accept the change. Otherwise deploy the former code, or cancel',
+    act(`redrive ${id} --accept-changed`),
+    act(`cancel ${id}`),
+  ]
+}
+
+export function expiredStep(id = 'ID'): Advice {
+  return [
+    'An expired key may be a repeat whose record is gone. Look in your own data, then let it run, or close it as done before',
+    act(`redrive ${id}`),
+    act(`resolve ${id} --found JSON`),
+  ]
+}
+
+/** Only an operation that already has a finishing job is sure to have a stored payload. */
+export function callerStep(jobs: readonly { readonly kind: string | null }[], id = 'ID'): Advice {
+  return [
+    'A request or once.run continues when its caller repeats it with the same key. If the caller does not, let a job finish it',
+    act(`finish ${id} --job KIND${jobs.some(({ kind }) => kind === null) ? ' --payload JSON' : ''}`),
+  ]
+}

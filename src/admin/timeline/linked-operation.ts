@@ -1,0 +1,132 @@
+/**
+ * Member: everything that a timeline reads of one operation.
+ *
+ * @module
+ */
+
+import type { AuditEntry } from '../../contracts/store/admin/inspector.ts'
+import type { Lineage } from '../../contracts/store/admin/lineage.ts'
+import type { RefusedEntry } from '../../contracts/store/effect/refused-work.ts'
+import type { UnaccountedEffect } from '../../contracts/store/effect/unaccounted-calls.ts'
+import type { JobEvent, JobRecord, StepRecord } from '../../contracts/store/job/job-store.ts'
+import { isEndOfWait } from '../../contracts/store/rules/wait-names.ts'
+import { withReadableErrors } from '../../domain/encrypted/error-text.ts'
+import { pathOf } from '../../domain/job/step/failure-rows.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { finisherOf } from '../../domain/operation/stored-caller.ts'
+import { PROGRESS_SCOPE } from '../../domain/progress/progress.ts'
+import type { Link, Links } from '../../domain/transaction/links.ts'
+import { peek } from '../peek-operation.ts'
+import type { TimelineEntry } from './entry.ts'
+
+export interface Member extends Pick<TimelineEntry, 'id' | 'part' | 'name'> {
+  /** For the middle of a sentence: `the job pay`. */
+  readonly noun: string
+  readonly state: JobRecord['state'] | 'succeeded' | 'rejected'
+  /** Undefined if it has its outcome. */
+  readonly job: JobRecord | undefined
+  readonly steps: readonly StepRecord[]
+  /** Read only for a rejected operation, and for one with signals. */
+  readonly listed: readonly UnaccountedEffect[]
+  readonly refused?: RefusedEntry | undefined
+  readonly history: readonly JobEvent[]
+  readonly audit: readonly AuditEntry[]
+  readonly lineage: Lineage
+  readonly links: readonly StoredLink[]
+  /** Jobs and events beyond `LINKS_MAX`. */
+  readonly omitted: number
+}
+
+export interface StoredLink {
+  readonly part: 'job' | 'event'
+  readonly id: string
+  readonly name: string
+  /** Of the record or step that holds it. */
+  readonly atMs: number | undefined
+}
+
+export async function readMember({ store, ring }: Engine<unknown>, id: string): Promise<Member | undefined> {
+  const inspector = await store.inspector?.()
+  const [job, stored] = await Promise.all([store.jobs.find(id), inspector?.lineage?.(id)])
+  const live = job ?? (await peek(store, id))
+  const refused = live === undefined || live.state === 'rejected' ? await store.jobs.refused?.find(id) : undefined
+  const record = live ?? (refused && { scope: refused.scope, state: 'rejected' as const })
+  if (record === undefined) return undefined
+  const mayHaveSteps = stored?.isLeased !== false
+  const [rows, history, acts = []] = await Promise.all([
+    mayHaveSteps ? store.jobs.steps(id, { mayBeStale: true }) : [],
+    mayHaveSteps ? store.jobs.history(id) : [],
+    inspector?.audit(id),
+  ])
+  const mayHaveLeft = (mayHaveSteps && record.state === 'rejected') || rows.some(isEndOfWait)
+  const listed = (mayHaveLeft ? await store.jobs.left?.listed({ id }) : undefined) ?? []
+  const lineage = stored ?? guessedLineage(store.nowMs?.() ?? Date.now(), job, rows, history)
+  // The audit outlives an earlier use of the same key.
+  const audit = acts.filter(({ atMs = Infinity }) => atMs >= (lineage.createdAtMs ?? 0))
+  const read = withReadableErrors(
+    { job, history: history.map((one) => ({ ...one, atMs: Math.round(one.atMs) })) },
+    ring,
+  )
+  const { steps } = pathOf(rows)
+  return {
+    id,
+    ...namesOf(record.scope, lineage),
+    state: record.state,
+    ...read,
+    steps,
+    listed,
+    refused,
+    audit,
+    lineage,
+    ...linksOf(lineage),
+  }
+}
+
+/** For a store that keeps none. */
+function guessedLineage(
+  nowMs: number,
+  job: JobRecord | undefined,
+  steps: readonly StepRecord[],
+  history: readonly JobEvent[],
+): Lineage {
+  const calls = steps.flatMap(({ name, effect }) =>
+    effect === undefined
+      ? []
+      : { name, createdAtMs: nowMs - effect.firstAttemptAgeMs, lastAttemptAtMs: nowMs - effect.lastAttemptAgeMs },
+  )
+  const isLeased = job !== undefined || steps.length + history.length > 0
+  return { nowMs, createdAtMs: job && nowMs - job.ageMs, isLeased, kind: job?.kind ?? undefined, steps: calls }
+}
+
+function namesOf(scope: string, { kind }: Lineage): Pick<Member, 'part' | 'name' | 'noun'> {
+  if (kind !== undefined && finisherOf(kind) === undefined) return { part: 'job', name: kind, noun: `the job ${kind}` }
+  const parts = JSON.parse(scope) as string[]
+  if (parts[0] === PROGRESS_SCOPE) return { part: 'run', noun: 'a step of a schedule or stream' }
+  const route = parts.findLast((part) => /^([A-Z]+ \/|webhook:)/.test(part))
+  if (route !== undefined) return { part: 'request', name: route, noun: `the request ${route}` }
+  return { part: 'run', name: parts.at(-1), noun: `the operation ${parts.at(-1)}` }
+}
+
+function linksOf(lineage: Lineage): Pick<Member, 'links' | 'omitted'> {
+  const links = new Map<string, StoredLink>()
+  let omitted = 0
+  for (const { links: text, createdAtMs: atMs } of [lineage, ...lineage.steps]) {
+    if (text === undefined) continue
+    const [jobs, events, more] = JSON.parse(text) as Links
+    const add = (part: StoredLink['part'], [id, name]: Link) => links.set(part + id, { part, id, name, atMs })
+    for (const link of jobs) add('job', link)
+    for (const link of events) add('event', link)
+    omitted += more
+  }
+  return { links: [...links.values()].sort((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0)), omitted }
+}
+
+/** An entry about the member itself, unless `more` says otherwise. */
+export function entryOf(
+  { id, part, name }: Member,
+  event: string,
+  text: string,
+  more: Partial<TimelineEntry> = {},
+): TimelineEntry {
+  return { part, event, id, name, text: `${text.charAt(0).toUpperCase()}${text.slice(1)}.`, ...more }
+}

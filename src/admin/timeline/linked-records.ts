@@ -1,0 +1,127 @@
+/**
+ * Chain: the operations and messages that belong together, by the links of ../../domain/transaction/links.ts.
+ *
+ * @module
+ */
+
+import { isRunOf, runIdsOf } from '../../contracts/store/rules/job-runs.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { identify } from '../../domain/operation/identity.ts'
+import { SHARED_ID_CHARS } from '../../domain/outbox/message.ts'
+import { UUID } from '../reference.ts'
+import type { Entries } from './entry.ts'
+import { type Member, readMember } from './linked-operation.ts'
+import { type MessageEntries, messageEntries } from './message-entries.ts'
+
+export type ChainReference = { readonly id: string } | { readonly messageId: string }
+
+/** How many starters are followed back from the named member. */
+export const STARTERS_MAX = 10
+/** Read from the first starter on. The named member and its starters come on top. */
+export const OPERATIONS_MAX = 25
+export const MESSAGES_MAX = 40
+
+export class Chain {
+  /** Starters come before their jobs. */
+  readonly members: Map<string, Member> = new Map()
+  readonly messageIds: Set<string> = new Set()
+  readonly messages: MessageEntries[] = []
+  /** A limit has left something out. */
+  isCut = false
+  readonly #engine: Engine<unknown>
+  readonly #read = new Map<string, Member | undefined>()
+
+  constructor(engine: Engine<unknown>) {
+    this.#engine = engine
+  }
+
+  /** Returns the first starter. */
+  async gather(named: ChainReference): Promise<ChainReference> {
+    const path = [named]
+    let first = named
+    for (let starter = await this.#starterOf(named); starter !== undefined; starter = await this.#starterOf(first)) {
+      this.isCut = path.length > STARTERS_MAX
+      if (this.isCut) break
+      path.unshift((first = starter))
+    }
+    for (const one of path) {
+      for (let level = await this.#add([one]); level.length > 0; ) level = await this.#add(this.#withinLimits(level))
+    }
+    return first
+  }
+
+  /** Whether the operation was looked for, and does not exist. */
+  lacks(id: string): boolean {
+    return this.#read.has(id) && this.#read.get(id) === undefined
+  }
+
+  async #member(id: string): Promise<Member | undefined> {
+    if (!this.#read.has(id)) this.#read.set(id, await readMember(this.#engine, id))
+    return this.#read.get(id)
+  }
+
+  /** With `whenExists: 'latest'`, a link has the id of the key, and the starter's own run has another. */
+  async #job(id: string, startedBy: string | undefined): Promise<Member | undefined> {
+    const member = await this.#member(id)
+    if (startedBy === undefined || member?.lineage.startedBy === startedBy) return member
+    const run = await (await this.#engine.store.inspector?.())?.linking?.(startedBy, ...runIdsOf(id))
+    return run === undefined ? undefined : await this.#member(run)
+  }
+
+  async #starterOf(reference: ChainReference): Promise<ChainReference | undefined> {
+    if ('messageId' in reference) {
+      const { messageId } = reference
+      if (!UUID.test(messageId)) return undefined
+      const bound = (digit: string) =>
+        messageId.slice(0, SHARED_ID_CHARS) + messageId.slice(SHARED_ID_CHARS).replace(/\w/g, digit)
+      const id = await (await this.#engine.store.inspector?.())?.linking?.(messageId, bound('0'), bound('f'))
+      return id !== undefined && (await this.#member(id)) !== undefined ? { id } : undefined
+    }
+    const { startedBy } = (await this.#member(reference.id))?.lineage ?? {}
+    if (startedBy === undefined) return undefined
+    if (!UUID.test(startedBy)) return { messageId: JSON.parse(startedBy) as string }
+    // The starter may have expired, and its key may now name other work.
+    const starter = await this.#member(startedBy)
+    if (starter === undefined) return undefined
+    const mayBeOwn = starter.omitted > 0 || starter.links.some(({ id }) => isRunOf(reference.id, id))
+    return mayBeOwn ? { id: startedBy } : undefined
+  }
+
+  #withinLimits(level: readonly Linked[]): readonly Linked[] {
+    const jobs = level.filter((one) => 'id' in one).slice(0, Math.max(0, OPERATIONS_MAX - this.members.size))
+    const events = level.filter((one) => 'messageId' in one).slice(0, Math.max(0, MESSAGES_MAX - this.messageIds.size))
+    this.isCut ||= jobs.length + events.length < level.length
+    return [...jobs, ...events]
+  }
+
+  /** Returns the jobs and events of those that are new. */
+  async #add(level: readonly Linked[]): Promise<readonly Linked[]> {
+    const next: Linked[] = []
+    const jobs = level.flatMap((one) =>
+      'id' in one && (one.startedBy !== undefined || !this.members.has(one.id)) ? one : [],
+    )
+    for (const member of await Promise.all(jobs.map(({ id, startedBy }) => this.#job(id, startedBy)))) {
+      if (member === undefined || this.members.has(member.id)) continue
+      this.members.set(member.id, member)
+      for (const { part, id } of member.links)
+        next.push(part === 'job' ? { id, startedBy: member.id } : { messageId: id })
+    }
+    const ids = level.flatMap((one) => ('messageId' in one && !this.messageIds.has(one.messageId) ? one.messageId : []))
+    if (ids.length === 0) return next
+    for (const id of ids) this.messageIds.add(id)
+    const found = await messageEntries(this.#engine, ids)
+    this.messages.push(found)
+    return [...next, ...listenerJobs(found)]
+  }
+}
+
+/** With `startedBy`, a job belongs to the chain only if it names this starter. */
+type Linked = ChainReference & { readonly startedBy?: string }
+
+/** A mark stores no links, but the job of a listener has the message's id as its key. */
+function listenerJobs({ entries }: Entries): readonly Linked[] {
+  const ids = entries.flatMap(({ part, name = '', id }) =>
+    part === 'delivery' && name.startsWith('listener:') && UUID.test(id) ? identify(name, id).id : [],
+  )
+  return [...new Set(ids)].map((id) => ({ id }))
+}

@@ -1,0 +1,77 @@
+/**
+ * Repeat: an effect with delivery `at-least-once`. Called until there is an answer, which is then recorded: it may happen
+ * more than once.
+ *
+ * @module
+ */
+
+import type { NewStep } from '../../contracts/store/job/job-store.ts'
+import { OUTCOME_VERSION } from '../operation/outcome.ts'
+import { attemptCall } from './call.ts'
+import { EffectRefused } from './failure.ts'
+import { pauseOf, shareRetryAfter } from './pause-and-limit.ts'
+import type { AnswerKind } from './provider/index.ts'
+import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
+import { Patience } from './retry-policy.ts'
+import type { EffectSettings } from './settings.ts'
+import { type EffectPort, readAgain, writeStep } from './step-writes.ts'
+
+const SPOILS_KEY: ReadonlySet<AnswerKind> = new Set(['storedFailure', 'mismatch'])
+
+/** @param keyOf - The provider's key of a generation. */
+export async function repeatEffect<Request, Result>(
+  port: EffectPort,
+  { name, position }: { readonly name: string; readonly position: number },
+  settings: EffectSettings<Request, Result>,
+  keyOf: (generation: number) => string,
+): Promise<unknown> {
+  const { request, requestHash, delivery } = settings
+  const { held, resultBytesMax } = port
+  const patience = new Patience(port, settings.patienceMs)
+  let generation = 0
+  /** The provider reported the present key as applied. */
+  let applied = false
+  for (let attempt = 1; ; attempt++) {
+    // No intent is written here, and the first call must not cost a round trip.
+    const paused = held.gate && (await pauseOf(port, attempt === 1 ? held.startedMs : undefined))
+    if (paused !== undefined) throw paused
+    held.check()
+    held.signal.throwIfAborted()
+    const providerKey = keyOf(generation)
+    const effect = { delivery, request, requestHash, providerKey, ...settings.stored }
+    const step = { name, position, type: 'effect', effect } as const
+    /** @returns whether it is this answer that is stored. */
+    const store = async (answer: Pick<NewStep, 'state' | 'result' | 'resultVersion'>): Promise<boolean> =>
+      (await writeStep(port, { ...step, ...answer })) === 'stored'
+    patience.count()
+    const answer = await attemptCall(port, settings, { idempotencyKey: providerKey, attempt, signal: held.signal })
+    held.check()
+    const existingId = answer.kind === 'failed' ? answer.failure.existingId : undefined
+    if (answer.kind === 'result' || existingId !== undefined) {
+      // If the provider names an existing object, the effect was applied.
+      const value = answer.kind === 'result' ? answer.value : { id: existingId }
+      const result = await resultOf(name, settings, value as Result, resultBytesMax)
+      if (await store({ state: 'done', ...result.stored })) return result.give()
+      const first = await readAgain(port, name)
+      return lacksResult(first) ? result.give() : storedAnswer(first)
+    }
+    const { failure } = answer
+    if (failure.kind === 'refused') {
+      const { refusal, result } = refusalOf(failure, resultBytesMax)
+      if (await store({ state: 'refused', result, resultVersion: OUTCOME_VERSION })) {
+        throw new EffectRefused(name, refusal)
+      }
+      return storedAnswer(await readAgain(port, name))
+    }
+    // Repeats are allowed, and a spoiled key can never succeed. An earlier owner may have used it for another request,
+    // since nothing was stored. A key that was applied is kept, because the provider drops its repeats.
+    applied ||= failure.kind === 'applied'
+    if (!applied && SPOILS_KEY.has(failure.kind)) {
+      generation += 1
+      // Every owner begins with the first key, and a pause may end this one. So each passes one more spoiled key without a pause.
+      if (generation < held.lease.fence) continue
+    }
+    await shareRetryAfter(port, failure)
+    await patience.rest(name, answer)
+  }
+}

@@ -1,0 +1,19 @@
+/**
+ * Gate: what an effect asks the control of its kind before a call, and reports to it after one.
+ *
+ * @module
+ */
+
+import type { Classified } from './provider/index.ts'
+import { type EffectPort, untilAnswered } from './step-writes.ts'
+
+/** The error that ends the attempt, if the kind is paused. @param claimedMs - As in `KindControls`. */
+export async function pauseOf(port: EffectPort, claimedMs?: number): Promise<Error | undefined> {
+  const { gate } = port.held
+  return gate !== undefined && (await untilAnswered(port, () => gate.isPaused(claimedMs))) ? gate.paused() : undefined
+}
+
+/** With `inProgress`, the provider's `Retry-After` is about one key only. */
+export async function shareRetryAfter({ held }: EffectPort, { kind, retryAfterMs = 0 }: Classified): Promise<void> {
+  if (retryAfterMs > 0 && kind !== 'inProgress') await held.gate?.holdBack(retryAfterMs)
+}

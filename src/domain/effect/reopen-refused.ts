@@ -1,0 +1,41 @@
+/**
+ * Reopen: a refused call has parked its operation, and a person has redriven that.
+ *
+ * The refusal proves that nothing happened, so the call takes the request of the present code. It needs a new key, because a
+ * provider may repeat its answer for the old one.
+ *
+ * @module
+ */
+
+import type { EffectIntent, NewStep, StepRecord } from '../../contracts/store/job/job-store.ts'
+import { refusedCallIn } from '../../shared/refused-reason.ts'
+import { downstreamKey } from '../transaction/downstream-key.ts'
+import { providerKey } from './provider/index.ts'
+import type { EffectSettings } from './settings.ts'
+import { type EffectPort, readAgain, untilAnswered } from './step-writes.ts'
+
+/** Returns the step as it is stored afterwards. */
+export async function reopen<Request, Result>(
+  port: EffectPort,
+  step: StepRecord,
+  { delivery, request, requestHash, key, profile, stored }: EffectSettings<Request, Result>,
+  encrypt: (step: NewStep, id: string) => NewStep = (plain) => plain,
+): Promise<StepRecord> {
+  const { name, effect } = step
+  const { operationId: id, held } = port
+  const { refused, left } = port.store
+  if (refused === undefined || effect === undefined) return step
+  // The reason outlives a crash. By then the handler may have caught a second refusal, and paid in another way.
+  const parking = (await port.store.history(id)).findLast(({ detail }) => refusedCallIn(detail) === name)
+  if (parking === undefined || step.fence > parking.fence) return step
+  // A webhook has contradicted the refusal, so the call may have taken effect after all.
+  if ((await left?.listed({ id }))?.some((call) => call.effect === name)) return step
+  const keyOf = (generation: number) => providerKey(downstreamKey(id, name, generation), profile)
+  // A key of the application also keeps other systems from repeating the call.
+  const isDerived = effect.providerKey === keyOf(effect.keyGeneration)
+  const next = isDerived ? (key ?? keyOf(effect.keyGeneration + 1)) : effect.providerKey
+  const intent = { delivery, request, requestHash, providerKey: next, ...stored }
+  const written = encrypt({ ...step, state: 'intended', effect: intent }, id).effect as EffectIntent
+  await untilAnswered(port, () => refused.reopen(held.lease, name, written))
+  return await readAgain(port, name)
+}

@@ -1,0 +1,218 @@
+/**
+ * Record: an effect's steps in the store, as the owner of a lease writes them. Every write compares the fence.
+ *
+ * @module
+ */
+
+import type { Verdicts } from '../../contracts/store/effect/uncompensated-steps.ts'
+import type {
+  CallFinding,
+  EffectCall,
+  EffectChange,
+  EffectProof,
+  JobStore,
+  NewStep,
+  ResolveAnswer,
+  StepRecord,
+} from '../../contracts/store/job/job-store.ts'
+import { isOnceError, OnceError } from '../../shared/errors.ts'
+import { pause } from '../../shared/waiting.ts'
+import type { HeldLease } from '../lease/lease.ts'
+import { reportNotStored } from '../lease/warnings.ts'
+import { type Caller, reportAnswerLost, reportUnaccounted } from './warnings.ts'
+
+export interface EffectPort extends Caller {
+  readonly held: HeldLease
+  readonly store: Pick<
+    JobStore<unknown>,
+    | 'writeStep'
+    | 'changeEffect'
+    | 'steps'
+    | 'resolveEffect'
+    | 'resolveCall'
+    | 'reportCall'
+    | 'left'
+    | 'refused'
+    | 'history'
+  >
+  /** Largest result, bytes. */
+  readonly resultBytesMax: number
+  readonly retentionMs: number
+}
+
+export interface OwnCall extends Omit<EffectCall, 'id' | 'ageMs' | 'owner'> {
+  /** Monotonic: when the call was made. */
+  readonly startedMs: number
+}
+
+const FINDINGS: Readonly<Record<CallFinding, string>> = {
+  turnedAway: 'the provider turned the call away',
+  refused: 'the provider refused the call for which a proof of success was given',
+  doubted: 'the proof that was given for this call may be wrong',
+}
+
+/**
+ * How long a failing write is repeated. The answer to a call is repeated for the length of the lease, if that is
+ * longer.
+ */
+const WRITE_MS = 60_000
+const PAUSE_MS = 200
+
+/** Stores a new step. `exists` = an earlier write of it has come through; read it. */
+export async function writeStep(port: EffectPort, step: NewStep): Promise<'stored' | 'exists'> {
+  const answer = await untilAnswered(port, () => port.store.writeStep(port.held.lease, step), step.state !== 'intended')
+  if (step.type === 'effect' && step.state !== 'intended') port.held.hasAdvanced = true
+  return answer
+}
+
+/** Changes a stored effect. `decided` = it has its answer already; `expired` = the key may not be sent again. */
+export async function changeEffect(
+  port: EffectPort,
+  name: string,
+  change: EffectChange,
+): Promise<'stored' | 'decided' | 'expired'> {
+  const isAnswer = change.to === 'done' || change.to === 'refused' || change.to === 'looked'
+  const answer = await untilAnswered(port, () => port.store.changeEffect(port.held.lease, name, change), isAnswer)
+  if (change.to === 'done' || change.to === 'refused') port.held.hasAdvanced = true
+  return answer
+}
+
+/**
+ * Submits the result of a call after another answer has decided the effect. That confirms or clears a possible
+ * second effect. Not fenced, because a fact needs no lease. Never rejects: if it fails, the call stays listed as
+ * possibly applied.
+ */
+export async function submitProof(
+  port: EffectPort,
+  name: string,
+  providerKey: string,
+  proof: EffectProof,
+): Promise<void> {
+  const act = { actor: 'effectively-once', reason: 'the provider answered the call with this key' }
+  try {
+    const reference = { providerKey, of: { id: port.operationId, name } }
+    if ((await port.store.resolveEffect(reference, proof, act)) === 'unaccounted') reportUnaccounted(port)
+  } catch (error) {
+    reportAnswerLost(port, error)
+  }
+}
+
+/**
+ * Submits the answer to a call that its owner could not store, or may not any more. Not fenced, for the same reason.
+ * Never rejects: if it fails, the effect stays unknown.
+ */
+export async function submitAnswer(
+  port: EffectPort,
+  call: OwnCall,
+  result: Pick<StepRecord, 'result' | 'resultVersion'>,
+): Promise<void> {
+  const act = {
+    actor: 'effectively-once',
+    reason: 'the provider answered the call, but the answer could not be stored',
+  }
+  await submit(port, call, (made) => port.store.resolveCall(made, result, act))
+}
+
+/** Like `submitAnswer`, for a call without a result. @returns false if the store could not be reached. */
+export async function submitFinding(
+  port: EffectPort,
+  call: OwnCall,
+  finding: CallFinding,
+  note?: string,
+): Promise<boolean> {
+  const act = { actor: 'effectively-once', reason: FINDINGS[finding], note }
+  return await submit(port, call, (made) => port.store.reportCall?.(made, finding, act))
+}
+
+/** Lists a call before its owner goes on. @throws {OnceError} STORE_UNAVAILABLE. */
+export async function listCall(port: EffectPort, call: OwnCall, finding: 'refused' | 'doubted'): Promise<void> {
+  if (!(await submitFinding(port, call, finding)))
+    throw new OnceError('STORE_UNAVAILABLE', 'A call could not be listed')
+}
+
+async function submit(
+  port: EffectPort,
+  { startedMs, ...call }: OwnCall,
+  send: (call: EffectCall) => Promise<ResolveAnswer> | undefined,
+): Promise<boolean> {
+  const { operationId: id, retentionMs } = port
+  const owner = { token: port.held.lease.token, fence: port.held.lease.fence, retentionMs }
+  const untilMs = performance.now() + WRITE_MS
+  let failure: unknown
+  for (; performance.now() <= untilMs; await pause(PAUSE_MS)) {
+    const ageMs = Math.floor(performance.now() - startedMs)
+    try {
+      const answer = await send({ ...call, id, ageMs, owner })
+      if (answer === 'unaccounted') reportUnaccounted(port)
+      if (answer !== 'busy') return true
+      failure = undefined
+    } catch (error) {
+      failure = error
+      // The lease was often lost because the store is unavailable, so keep trying.
+      if (!isTransient(error)) break
+      reportNotStored(port.reporter, id, 'store the answer of a provider', error)
+    }
+  }
+  reportAnswerLost(port, failure)
+  return false
+}
+
+export async function writeVerdicts(port: EffectPort, verdicts: Verdicts): Promise<void> {
+  const { left } = port.store
+  if (left !== undefined) await untilAnswered(port, () => left.judge(port.held.lease, verdicts))
+}
+
+/** The step as it is stored. */
+export async function readStep(port: EffectPort, name: string): Promise<StepRecord | undefined> {
+  const steps = await untilAnswered(port, () => port.store.steps(port.operationId))
+  return steps.find((step) => step.name === name)
+}
+
+/** A step that the store has just refused to write a second time. */
+export async function readAgain(port: EffectPort, name: string): Promise<StepRecord> {
+  const step = await readStep(port, name)
+  if (step === undefined) throw new OnceError('STORE_UNAVAILABLE', `Step "${name}" is stored but cannot be read`)
+  return step
+}
+
+/**
+ * Repeats a write until the store has answered. Repeating is safe: each write reports the state that it found.
+ *
+ * @param isAnswer - The write holds an answer that only this process knows, so it is tried for at least the length of
+ *   the lease.
+ */
+export async function untilAnswered<Answer>(
+  port: EffectPort,
+  write: () => Promise<Answer>,
+  isAnswer = false,
+): Promise<Exclude<Answer, 'fenced' | 'unresolved'>> {
+  const { held } = port
+  const startedMs = performance.now()
+  for (;;) {
+    held.check()
+    let failure: unknown
+    try {
+      const answer = await write()
+      if (answer === 'fenced') {
+        held.lose('the store refused a write of this process')
+        held.check()
+      } else if (answer !== 'unresolved') return answer as Exclude<Answer, 'fenced' | 'unresolved'>
+    } catch (error) {
+      if (!isTransient(error)) throw error
+      reportNotStored(port.reporter, port.operationId, 'store a step', error)
+      failure = error
+    }
+    // A process that ends may have closed its pool permanently.
+    const boundMs = isAnswer && !held.isEnding ? Math.max(WRITE_MS, held.leaseMs) : WRITE_MS
+    if (performance.now() - startedMs > boundMs) {
+      throw new OnceError('STORE_UNAVAILABLE', 'A step could not be stored', { cause: failure })
+    }
+    await pause(PAUSE_MS)
+  }
+}
+
+/** Whether the same write may succeed later. */
+function isTransient(error: unknown): boolean {
+  if (!isOnceError(error) || error.code === 'LEASE_LOST' || error.code === 'SECRET_MISSING') return false
+  return error.retryable
+}

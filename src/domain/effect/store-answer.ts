@@ -1,0 +1,116 @@
+/**
+ * Answers: how the provider's answer to a call is stored, also if a proof was faster or the lease is over.
+ *
+ * The provider's own answer replaces a proof that came during the call, because only this owner could have built on that proof.
+ * So both orders of arrival end alike.
+ *
+ * @module
+ */
+
+import { providerIdIn } from '../../contracts/store/rules/call-hashes.ts'
+import { OUTCOME_VERSION } from '../operation/outcome.ts'
+import type { Known } from './call-state.ts'
+import { EffectRefused } from './failure.ts'
+import type { Classified } from './provider/index.ts'
+import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
+import type { EffectSettings } from './settings.ts'
+import {
+  changeEffect,
+  type EffectPort,
+  listCall,
+  type OwnCall,
+  readAgain,
+  submitAnswer,
+  submitProof,
+} from './step-writes.ts'
+import { Suspended } from './suspended.ts'
+import { reportContradiction } from './warnings.ts'
+
+const GIVEN_UP = { status: undefined, codes: ['NOT_APPLIED'] }
+
+export class Answers<Request, Result> {
+  readonly #port: EffectPort
+  readonly #name: string
+  readonly #settings: EffectSettings<Request, Result>
+
+  constructor(port: EffectPort, name: string, settings: EffectSettings<Request, Result>) {
+    this.#port = port
+    this.#name = name
+    this.#settings = settings
+  }
+
+  /** Stores the answer to a call. If the fenced write fails, the answer is submitted as a proof, which needs no lease. */
+  async keepOrSubmit(known: Known, value: Result): Promise<unknown> {
+    try {
+      return await this.keep(known, value)
+    } catch (error) {
+      // These two errors come from an answer that is stored.
+      const isStored = error instanceof Suspended || error instanceof EffectRefused
+      if (!isStored) await this.submit(known, value)
+      throw error
+    }
+  }
+
+  /** @param isFound - The result comes from `reconcile`. */
+  async keep(known: Known, value: Result, isFound = false): Promise<unknown> {
+    const { providerKey } = known
+    const attempt = isFound ? undefined : known.attempts
+    const result = await resultOf(this.#name, this.#settings, value, this.#port.resultBytesMax)
+    const change = { to: 'done', ...result.stored, attempt } as const
+    if ((await changeEffect(this.#port, this.#name, change)) === 'stored') return result.give()
+    const first = await readAgain(this.#port, this.#name)
+    const isSameKey = first.effect?.providerKey === providerKey
+    // Listed first, because the proof's id is gone once it is replaced.
+    if (isSameKey && this.#areTwoEffects(known, first.result, change.result))
+      await listCall(this.#port, this.callOf(known), 'doubted')
+    const proof = { state: 'done', ...result.stored } as const
+    if (isSameKey && !lacksResult(proof)) {
+      const own = { ...change, overProofOf: providerKey }
+      if ((await changeEffect(this.#port, this.#name, own)) === 'stored') return result.give()
+    }
+    // The first answer stays, so the store judges whether this one is a second effect.
+    if (isSameKey && !isFound) await submitAnswer(this.#port, this.callOf(known), result.stored)
+    else await submitProof(this.#port, this.#name, providerKey, proof)
+    // One of these writes may have stored the result without saying so.
+    const kept = await readAgain(this.#port, this.#name)
+    return lacksResult(kept) ? result.give() : storedAnswer(kept)
+  }
+
+  #areTwoEffects({ attempts }: Known, ...results: readonly (string | null)[]): boolean {
+    const ids = new Set(results.flatMap((text) => providerIdIn(text ?? 'null') ?? []))
+    return attempts > 1 && ids.size > 1 && this.#settings.delivery !== 'at-least-once'
+  }
+
+  /** Submits an answer that this owner cannot store, so that the effect does not stay unknown. */
+  async submit(known: Known, value: Result): Promise<void> {
+    const { stored } = await resultOf(this.#name, this.#settings, value, this.#port.resultBytesMax)
+    await submitAnswer(this.#port, this.callOf(known), stored)
+  }
+
+  /**
+   * Returns only if another call's result, or a proof that stays, is stored.
+   *
+   * @param failure - Absent if the owner gives the call up. That is no answer of the provider, and replaces no proof.
+   * @throws {EffectRefused}
+   */
+  async refuse(known: Known, failure?: Classified): Promise<unknown> {
+    const { providerKey } = known
+    const { refusal, result } = refusalOf(failure ?? GIVEN_UP, this.#port.resultBytesMax)
+    const change = { to: 'refused', result, resultVersion: OUTCOME_VERSION } as const
+    if ((await changeEffect(this.#port, this.#name, change)) !== 'decided') throw new EffectRefused(this.#name, refusal)
+    await submitProof(this.#port, this.#name, providerKey, { state: 'notApplied' })
+    const first = await readAgain(this.#port, this.#name)
+    if (failure === undefined || first.state !== 'done' || first.effect?.providerKey !== providerKey)
+      return storedAnswer(first)
+    // Listed first, so that a crash between the two writes hides nothing.
+    await listCall(this.#port, this.callOf(known), 'refused')
+    const isReplaced =
+      (await changeEffect(this.#port, this.#name, { ...change, overProofOf: providerKey })) === 'stored'
+    if (isReplaced || known.attempts === 1) reportContradiction(this.#port, this.#name)
+    return storedAnswer(await readAgain(this.#port, this.#name))
+  }
+
+  callOf({ providerKey, attempts: attempt, lastAttemptMs: startedMs }: Known): OwnCall {
+    return { name: this.#name, requestHash: this.#settings.requestHash, providerKey, attempt, startedMs }
+  }
+}

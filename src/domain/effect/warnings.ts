@@ -1,0 +1,151 @@
+/**
+ * Trouble: the warnings about calls to providers. docs/reference/warnings.md lists their codes.
+ *
+ * No caller and no `onEvent` of a worker sees a single attempt, so these are always reported.
+ *
+ * @module
+ */
+
+import { commandOf, LIST } from '../../shared/cli-command.ts'
+import { causeOf } from '../../shared/error-text.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import type { Identity } from '../../shared/events/event.ts'
+import type { WarningFacts } from '../../shared/logger.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import { DENIED } from './outage.ts'
+import { failureWords } from './provider/failure-text.ts'
+import type { Classified, ProviderProfile } from './provider/index.ts'
+
+/** The operation that makes a call. */
+export interface Caller {
+  readonly reporter: Reporter
+  readonly operationId: string
+  /** For events, with `identify`. */
+  readonly identity?: Identity | undefined
+}
+
+interface Effect {
+  readonly name: string
+  readonly profile: ProviderProfile
+  readonly timeoutMs: number
+  readonly warnAfterMs: number
+}
+
+const TOO_MANY_REQUESTS = 429
+/** Effects whose recovery is awaited. Names may contain ids, so there can be any number of them. */
+const FAILING_MAX = 100
+
+/** The first cause of each failing effect. It stands for the outage, so that one line ends it. */
+const failing = new WeakMap<Reporter, Map<string, string>>()
+
+export function reportFailure(
+  caller: Caller,
+  effect: Effect,
+  failure: Classified,
+  error: unknown,
+  isDecline: boolean,
+): void {
+  if (failure.kind !== 'applied' && !isDecline) {
+    const passedAs = failure.kind === 'refused' ? 'effect-refused' : 'provider-failed'
+    caller.reporter.events.errors.failed(passedAs, factsOf(caller, effect, error))
+  }
+  // Both are answers: the handler gets the refusal or the result.
+  if (failure.kind === 'refused' || failure.kind === 'applied') return
+  const { reporter } = caller
+  const code = String(failure.status ?? failure.codes[0])
+  const causes = failing.get(reporter) ?? new Map<string, string>()
+  if (causes.size >= FAILING_MAX) causes.clear()
+  const first = causes.get(effect.name) ?? code
+  failing.set(reporter, causes.set(effect.name, first))
+  const about = code === first ? effect.name : `${effect.name} ${code}`
+  const cause = `The call of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
+  const cure = isOnceError(error) ? '' : `. ${cureOf(failure, error)}`
+  const doubt = failure.kind === 'transient' ? '' : '. It may have taken effect, so do not repeat it by hand'
+  reporter.trouble('provider-failed', cause + cure + doubt, about, factsOf(caller, effect, error))
+}
+
+function cureOf({ kind, status, codes }: Classified, error: unknown): string {
+  if (DENIED.has(status)) return 'Check the API key that call sends, and its permissions'
+  if (status === TOO_MANY_REQUESTS) return 'Lower the concurrency, or ask the provider for a higher limit'
+  if (kind === 'mismatch') return 'The provider knows its key with other data: send only the stored request in call'
+  if (status !== undefined) return 'Check the status of the provider'
+  // By its name, because an error of `fetch` comes from another realm under Jest.
+  if ((error as Partial<Error> | null | undefined)?.name === 'SyntaxError') {
+    return 'The response may not be JSON, like a plain "OK". If you need no result, end call with `return response.ok ? null : response`'
+  }
+  return codes.length > 0 ? 'Check the address of the provider, and that it is up' : 'Check the code of call'
+}
+
+export function reportRefusalInDoubt({ reporter, operationId }: Caller, name: string): void {
+  const cause = `The provider refuses effect "${name}" of operation ${operationId}, but an earlier attempt may have taken effect, so the call is retried`
+  const next = "If this refusal holds for every attempt with the key, give the profile a rule with decides: 'effect'"
+  reporter.trouble('refusal-in-doubt', `${cause}. ${next}`, name, { operationId, effect: name })
+}
+
+export function reportSuccess({ reporter }: Caller, { name }: Effect): void {
+  if (failing.get(reporter)?.delete(name) !== true) return
+  reporter.recovered('provider-failed', `Calls of effect "${name}" succeed again`, name)
+}
+
+export function reportSlow(caller: Caller, effect: Effect, callback: 'call' | 'reconcile'): void {
+  const cause = `The provider has not answered the ${callback} of ${named(caller, effect)} for ${effect.warnAfterMs} ms`
+  const next = 'Check the provider, or raise warnAfterMs of the effect if this is normal'
+  const limit = `it is given up after ${effect.timeoutMs} ms (timeoutMs)`
+  caller.reporter.trouble('provider-slow', `${cause}; ${limit}. ${next}`, effect.name, factsOf(caller, effect))
+}
+
+export function reportReconcile(caller: Caller, effect: Effect, error: unknown): void {
+  const cause = `The reconcile of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
+  const next = 'Check its code and the provider; the effect stays unknown until reconcile works'
+  caller.reporter.trouble('reconcile-failed', `${cause}. ${next}`, effect.name, factsOf(caller, effect, error))
+}
+
+/** @param fault - Completes "The classify of this effect". */
+export function reportClassify({ reporter }: Caller, { name, profile }: Effect, fault: string, error?: unknown): void {
+  const next = `Make it return a kind such as 'transient', or undefined, without a promise; until then profile ${profile.name} decides`
+  reporter.report('classify-failed', `The classify of effect "${name}" ${fault}. ${next}`, fault, {
+    effect: name,
+    error,
+  })
+}
+
+export function reportLeft({ reporter, operationId }: Caller, steps: readonly string[]): void {
+  const more = steps.length > 1 ? ` and ${steps.length - 1} more` : ''
+  const cause = `Operation ${operationId} ends as rejected, and leaves step "${steps[0]}"${more} for a person to check`
+  const next = `${LIST} shows why. Undo or accept it, then run ${commandOf('account ID')}`
+  reporter.trouble('call-unaccounted', `${cause}. ${next}`, 'left', { operationId })
+}
+
+export function reportUnaccounted({ reporter, operationId }: Caller): void {
+  const cause = `A call of operation ${operationId} may have taken effect in addition to its recorded result, such as a second charge`
+  const next = `${LIST} shows its key. Undo or accept it at the provider, then run ${commandOf('account KEY')}`
+  reporter.trouble('call-unaccounted', `${cause}. ${next}`, '', { operationId })
+}
+
+export function reportContradiction({ reporter, operationId }: Caller, name: string): void {
+  const cause = `The provider refused effect "${name}" of operation ${operationId}, but once.admin.resolve got a proof of its success`
+  const next = `Pass only events that prove success to resolve. Look the call up at the provider; ${LIST} shows its key`
+  reporter.trouble('proof-against-evidence', `${cause}. ${next}`, 'refused', { operationId, effect: name })
+}
+
+/** @param error - undefined if the operation's row stayed locked. */
+export function reportAnswerLost({ reporter, operationId }: Caller, error: unknown): void {
+  const why = error === undefined ? 'its row stayed locked' : causeOf(error)
+  const cause = `The provider answered a call of operation ${operationId}, but the answer could not be stored: ${why}`
+  const next = `Look the call up at the provider; ${LIST} shows it if it stays open`
+  reporter.trouble('answer-not-stored', `${cause}. ${next}`, '', { operationId, error })
+}
+
+function factsOf({ operationId, identity }: Caller, { name }: Effect, error?: unknown): WarningFacts {
+  return { operationId, effect: name, error, identity }
+}
+
+function named({ operationId }: Caller, { name }: Effect): string {
+  return `effect "${name}" (operation ${operationId})`
+}
+
+export function reportKeyChanged({ reporter, operationId }: Caller, name: string): void {
+  const cause = `Effect "${name}" of operation ${operationId} was started with another key, and continues with that one`
+  const step = 'Unless you have just changed the option key, make it only of the payload and of results of steps'
+  reporter.report('effect-key-changed', `${cause}. ${step}`, name, { operationId, effect: name })
+}

@@ -1,0 +1,31 @@
+/**
+ * Carriers: the methods of a store that carry users' data. ./store.ts replaces them, and the compiler checks that ./store-parts.ts
+ * has each one. A new method with such data belongs here.
+ *
+ * @module
+ */
+
+import type { Store } from '../../contracts/store/store.ts'
+
+export const CARRIERS = {
+  operations: ['openGuarded', 'lookup', 'lookupIn', 'succeedIn', 'addIn', 'statement'],
+  jobs: ['openGuarded', 'complete', 'release', 'find'],
+  outbox: ['read', 'settleAndRead', 'due', 'park', 'quarantine'],
+  inbox: [
+    'openGuarded',
+    'claimDelivery',
+    'wait',
+    'quarantine',
+    'postpone',
+    'quarantineClaimed',
+    'claimDue',
+    'claimSuspect',
+    'listWaiting',
+    'readResult',
+  ],
+} as const
+
+export type Part = keyof typeof CARRIERS
+export type Carriers<Tx, P extends Part> = Required<
+  Pick<Store<Tx>[P], (typeof CARRIERS)[P][number] & keyof Store<Tx>[P]>
+>

@@ -1,0 +1,37 @@
+/**
+ * `kind.cancel`: joins the transaction around its caller, so that the commit waits for it.
+ *
+ * @module
+ */
+
+import type { Cancel, CancelAnswer } from '../../../contracts/store/job/cancel.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { joinedOf, workInTransaction } from '../../transaction/current-work.ts'
+import { cancelAlone, cancelCommitted, cancelJoined, cancelOfJob, type JobName } from './cancel.ts'
+
+/** A job always has a worker. */
+type JobAnswer = Exclude<CancelAnswer, 'needsRetry'>
+
+export function cancelJob<Tx>(
+  engine: Engine<Tx>,
+  workers: { ring(): void },
+  kind: string,
+  retentionMs: number,
+  job: JobName,
+): Promise<JobAnswer> {
+  const around = workInTransaction()
+  const work = around?.open === true && around.origin?.store === engine.flow.origin?.store ? around : undefined
+  let cancel: Cancel | undefined
+  const afterCommit = () => {
+    if (cancel !== undefined) cancelCommitted(engine, cancel)
+    workers.ring()
+  }
+  const call = async (turn?: Promise<unknown>) => {
+    cancel = cancelOfJob(kind, retentionMs, job)
+    await turn
+    return (await (work ? cancelJoined(engine, cancel, work) : cancelAlone(engine, cancel))) as JobAnswer
+  }
+  if (work === undefined) return call().finally(() => workers.ring())
+  const isMade = (answer: JobAnswer) => answer.startsWith('cancel')
+  return joinedOf(work).run(call, { subject: `The cancel of job "${kind}"`, isMade, afterCommit })
+}

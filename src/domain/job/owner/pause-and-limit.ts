@@ -1,0 +1,54 @@
+/**
+ * Kind gate: the calls of a running job obey the pause of its kind, and pass a provider's `Retry-After` on to its limit.
+ *
+ * @module
+ */
+
+import type { KindControls } from '../../../contracts/store/job/limits.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import type { CallGate } from '../../lease/call-gate.ts'
+import { GivenBack } from './release-without-failure.ts'
+
+/** One response must not stop all other jobs for hours. Its own job waits for the whole time. */
+const HOLD_MAX_MS = 300_000
+export const PAUSED_RETRY_MS = 1_000
+
+export class KindPaused extends GivenBack {
+  constructor() {
+    super('processing', 'paused', 'the kind is paused, so its job starts no call')
+    this.name = 'KindPaused'
+  }
+}
+
+/** The error for the caller of `kind.run`. */
+export function pausedError(kind: string | null): OnceError {
+  return new OnceError('OPERATION_IN_PROGRESS', `The kind "${kind}" is paused, and its job waits`, {
+    hint: 'After once.admin.resume, a worker or a retry with the same key continues the job.',
+    retryAfterMs: PAUSED_RETRY_MS,
+  })
+}
+
+export class KindGate implements CallGate {
+  readonly kind: string
+  readonly #controls: KindControls
+  readonly #isLimited: boolean
+
+  constructor(controls: KindControls, kind: string, isLimited: boolean) {
+    this.kind = kind
+    this.#controls = controls
+    this.#isLimited = isLimited
+  }
+
+  isPaused(claimedMs?: number): Promise<boolean> {
+    return this.#controls.isPaused(this.kind, claimedMs)
+  }
+
+  paused(): Error {
+    return new KindPaused()
+  }
+
+  async holdBack(forMs: number): Promise<void> {
+    // The job's next write reports a store that is away, and the next throttled job sets the hold.
+    if (this.#isLimited) await this.#controls.holdBack(this.kind, Math.min(forMs, HOLD_MAX_MS)).catch(() => {})
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Refusal: whether a provider's refusal that the handler did not catch parks its operation, or lists it. Pure.
+ *
+ * @module
+ */
+
+import type { RefusedListing } from '../../../contracts/store/effect/refused-work.ts'
+import type { JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
+import { isCancelled } from '../../../contracts/store/rules/cancel.ts'
+import { stored } from '../../../shared/error-name.ts'
+import { refusedReason } from '../../../shared/refused-reason.ts'
+import { isDecline } from '../../effect/decline.ts'
+import { EffectRefused } from '../../effect/failure.ts'
+import { statusAndCodes } from '../../effect/provider/failure-text.ts'
+import { isAcceptedJob } from '../accepted-by-route.ts'
+import type { LeaseSettings } from '../settings.ts'
+import type { OpRun } from '../step/op-run.ts'
+import type { Judgement } from './uncompensated-steps.ts'
+
+type Run = Pick<OpRun<unknown>, 'trail' | 'history' | 'uncaught' | 'waits'>
+
+/** A handler that has taken a step in its `catch` has built on the refusal, so that call cannot succeed any more. */
+export function parksHandler(error: EffectRefused, { history }: Run, { whenRefused }: LeaseSettings): boolean {
+  return whenRefused === 'park' && !isDecline(error) && (!history.isOrdered || history.lastStarted === error.effect)
+}
+
+/** Further attempts would only replay the refusal. A finishing job is never parked, because that would lock its caller out. */
+export function releaseAfterRefusal(error: EffectRefused, settings: LeaseSettings): Release {
+  const state = settings.finishes === true ? 'processing' : 'parked'
+  return { state, dueInMs: null, failed: true, reason: reasonOf(error, settings) }
+}
+
+/** The entry for a job that a worker rejects; undefined if it needs no person. */
+export function listingOf(
+  { cause, isUndone }: Judgement,
+  { trail, uncaught, waits }: Run,
+  job: JobRecord,
+  settings: LeaseSettings,
+): RefusedListing | undefined {
+  if (cause !== 'refused' || isCancelled(job)) return undefined
+  const reason = uncaught instanceof EffectRefused ? reasonOf(uncaught, settings) : 'EffectRefused'
+  // For a key of the application, a new run would get the first charge again, although that is refunded.
+  const hasSpentKey = trail.ended.some(({ end, hasOwnKey }) => hasOwnKey && end === 'done')
+  // The signals of its key would still go to the first run.
+  const hasWaited = waits?.hasAwaitedSignal === true
+  if (!isUndone || hasSpentKey || hasWaited || settings.finishes === true) return { state: 'half-done', reason }
+  return { state: isAcceptedJob((JSON.parse(job.scope) as string[]).at(-1)) ? 'read' : 'unread', reason }
+}
+
+/** Processes without the keys have to recognise the reason, so with encryption it leaves out the provider's codes. */
+function reasonOf({ effect, refusal: { status, codes } }: EffectRefused, { encryption }: LeaseSettings): string {
+  return stored(refusedReason(effect, statusAndCodes(status, encryption === undefined ? codes : [])))
+}

@@ -1,0 +1,83 @@
+/**
+ * What becomes of an operation whose attempt ends without an outcome: its state, when it is due, and whether a failure
+ * is counted.
+ *
+ * @module
+ */
+
+import type { JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
+import { nameOfError, stored } from '../../../shared/error-name.ts'
+import { hasReason, isFailover } from '../../../shared/error-reason.ts'
+import { isOnceError } from '../../../shared/errors.ts'
+import type { Reporter } from '../../../shared/reporter.ts'
+import { backoffMs } from '../../../shared/waiting.ts'
+import { Suspended } from '../../effect/suspended.ts'
+import { afterOutage } from '../../lease/late-release.ts'
+import type { HeldLease } from '../../lease/lease.ts'
+import { LeftToCaller } from '../../operation/stored-caller.ts'
+import type { LeaseSettings } from '../settings.ts'
+import { Waiting } from '../step/suspend-for-wait.ts'
+import { countAfterFailure, countAfterProgress, excusedOf, WAIT_MAX_MS } from './failure-count.ts'
+import { isGivenBack } from './release-without-failure.ts'
+import { PutBack, Stopping } from './stopping.ts'
+
+/** An operation that this process cannot decrypt is due again after this time, for a process that can. Milliseconds. */
+const UNREADABLE_MS = 5_000
+
+interface Releasing {
+  readonly job: JobRecord | undefined
+  readonly settings: LeaseSettings
+  readonly reporter: Reporter
+  readonly held: HeldLease
+}
+
+export function releaseFor(cause: unknown, releasing: Releasing): Release {
+  if (cause instanceof Waiting) return cause.release
+  const release = withoutFailure(cause, releasing)
+  if (release === undefined) return afterFailure(cause, releasing)
+  // The time that a person takes is no wait for a provider.
+  const endsWait = release.dueInMs === null && excusedOf(releasing.job).waitedMs !== null
+  return releasing.held.hasAdvanced || endsWait ? { ...release, count: countAfterProgress(releasing.job) } : release
+}
+
+function withoutFailure(cause: unknown, { job, settings, reporter }: Releasing): Release | undefined {
+  if (isFailover(cause)) return afterOutage('REPLICA_REFUSED')
+  if (hasReason(cause, 'killed')) return afterOutage('STORE_UNAVAILABLE')
+  if (isGivenBack(cause)) return cause.release
+  if (cause instanceof Stopping) return { state: 'processing', dueInMs: 0, failed: false, reason: 'stopping' }
+  if (cause instanceof PutBack) return { state: 'processing', dueInMs: 0, failed: false, reason: 'put back' }
+  if (cause instanceof Suspended && cause.state === 'unknown') {
+    return { state: 'unknown', dueInMs: cause.dueInMs, failed: false, reason: stored(cause.reason) }
+  }
+  if (isOnceError(cause, 'SECRET_MISSING')) {
+    // Not a failure of the operation: another process has the key, or will have it when the deploy is over.
+    if (job?.kind) reporter.report('secret-missing', `job ${job.kind}: ${cause.message}`, job.kind)
+    return { state: 'processing', dueInMs: UNREADABLE_MS, failed: false, reason: cause.code }
+  }
+  if (settings.finishes === true && (cause instanceof LeftToCaller || isOnceError(cause, 'STEP_CHANGED'))) {
+    // Another attempt would end the same way, and parking would lock the caller out.
+    return { state: 'processing', dueInMs: null, failed: false, reason: nameOfError(cause) }
+  }
+  return undefined
+}
+
+function afterFailure(cause: unknown, { job, settings, held }: Releasing): Release {
+  const isOutage = cause instanceof Suspended && cause.isOutage && settings.countsWaits !== true
+  const isOverdue = isOutage && !held.hasAdvanced && (excusedOf(job).waitedMs ?? 0) >= WAIT_MAX_MS
+  const count = countAfterFailure(job, held.hasAdvanced, isOutage && !isOverdue, performance.now() - held.startedMs)
+  const { failures, excused } = count
+  // A caller may have been away for those hours, and parking would lock it out.
+  const isWorker = held.pausesMax !== undefined
+  const reason = cause instanceof Suspended ? stored(cause.reason) : nameOfError(cause)
+  if (failures >= settings.failuresMax || (isOverdue && isWorker)) {
+    // The failures of a finishing job must not lock out the caller, whose own handler may work.
+    return { state: settings.finishes === true ? 'processing' : 'parked', dueInMs: null, failed: true, reason, count }
+  }
+  // A refused request starts no finishing job. A refused retry does not cancel one.
+  if (cause instanceof LeftToCaller && (job?.dueInMs ?? null) === null) {
+    return { state: 'processing', dueInMs: null, failed: true, reason, count }
+  }
+  const wait = backoffMs(failures + (excused.waitedMs ? excused.attempts : 0), settings.backoff)
+  const dueInMs = cause instanceof Suspended ? Math.max(cause.dueInMs ?? 0, wait) : wait
+  return { state: 'processing', dueInMs, failed: true, reason, count }
+}

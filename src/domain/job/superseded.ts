@@ -1,0 +1,101 @@
+/**
+ * Outdated: a job that ends because a newer one is to be done instead of it. (SC52)
+ *
+ * A process can crash between a step and its `op.onRejected`, so only a replay of the handler proves that a job with steps has no
+ * compensation. A cancel causes that replay.
+ *
+ * @module
+ */
+
+import type { JobRecord, JobStore, StepRecord } from '../../contracts/store/job/job-store.ts'
+import type { EndAnswer } from '../../contracts/store/job/replace.ts'
+import { isCancelled } from '../../contracts/store/rules/cancel.ts'
+import { isInDoubt } from '../../contracts/store/rules/effect-resolution.ts'
+import { Ending } from '../operation/work-result.ts'
+import { isAccepted } from './cancel/cancel.ts'
+import { cancelledEnding, storedOutcome } from './cancel/outcome.ts'
+import type { LeaseSettings } from './settings.ts'
+import { isCompensating, Rejection } from './step/rejection-row.ts'
+
+export type OfKind = Pick<LeaseSettings, 'whenReplaced' | 'retentionMs'>
+
+export interface Outdated {
+  readonly job: JobRecord
+  readonly steps: readonly StepRecord[]
+}
+
+export interface Replacement<Tx> {
+  /** The name of the newer job. */
+  readonly by: string
+  /** The older job may finish after a call, because the newer one waits for it. A cancel would leave that call to a person. */
+  readonly mayFinish: boolean
+  /** A job that was claimed after it was read is kept. */
+  readonly ifToken?: string | undefined
+  readonly tx?: Tx
+}
+
+/**
+ * - `keep`: it goes on, and succeeds or compensates by itself.
+ * - `cancel`: it compensates, and ends with CANCELLED.
+ * - `replay`: the same if it has a compensation. Otherwise it ends with REPLACED.
+ * - `end`: it ends at once with REPLACED.
+ */
+type Fate = 'keep' | 'cancel' | 'replay' | 'end'
+
+function fateOf(outdated: Outdated, { whenReplaced }: OfKind, mayFinish: boolean): Fate {
+  const { job, steps } = outdated
+  if (isCancelled(job) || isCompensating(steps)) return 'keep'
+  const hasDoubt = steps.some(({ state, effect }) => isInDoubt(state, effect?.looks))
+  if (whenReplaced === 'end') return hasDoubt ? 'keep' : 'end'
+  if (whenReplaced === 'cancel' || job.run?.compensates === true) return 'cancel'
+  if (!hasDoubt && !hasDoneCall(outdated)) return 'replay'
+  if (job.state === 'parked') return 'cancel'
+  return hasDoneCall(outdated) && !mayFinish ? 'cancel' : 'keep'
+}
+
+export async function endOutdated<Tx>(
+  jobs: JobStore<Tx>,
+  ofKind: OfKind,
+  outdated: Outdated,
+  { by, mayFinish, ifToken, tx }: Replacement<Tx>,
+): Promise<EndAnswer> {
+  const { id, scope, fingerprint, state } = outdated.job
+  const fate = fateOf(outdated, ofKind, mayFinish)
+  if (fate === 'keep') return 'kept'
+  if (fate === 'cancel') return await cancelOutdated(jobs, ofKind, id, tx)
+  const record = { id, scope, fingerprint, ...storedOutcome(replacedEnding(by), ofKind.retentionMs) }
+  if (jobs.runs !== undefined) return await jobs.runs.outdate({ record, by, replays: fate === 'replay', ifToken }, tx)
+  const needsCancel = fate === 'replay' && (outdated.steps.length > 0 || state === 'parked')
+  if (needsCancel && jobs.cancel !== undefined) return await cancelOutdated(jobs, ofKind, id, tx)
+  return (await (tx === undefined ? jobs.end?.(record, by) : jobs.endIn(tx, record, by))) ?? 'kept'
+}
+
+/** A job that cannot be cancelled goes on. */
+export async function cancelOutdated<Tx>(
+  jobs: JobStore<Tx>,
+  { retentionMs }: OfKind,
+  id: string,
+  tx?: Tx,
+): Promise<EndAnswer> {
+  if (jobs.cancel === undefined) return 'kept'
+  const outcome = storedOutcome(cancelledEnding(undefined, undefined), retentionMs)
+  const answer = await jobs.cancel({ id, withRuns: false, outcome }, tx)
+  if (isAccepted(answer)) return 'ended'
+  return answer === 'busy' ? 'kept' : 'decided'
+}
+
+/** The outcome of a cancelled job after its replay. Only a compensation turns that ending into a `Rejection`. */
+export function afterReplay(job: JobRecord | undefined, ending: Ending): Ending {
+  const by = job?.run?.replacedBy
+  return by === undefined || ending instanceof Rejection ? ending : replacedEnding(by)
+}
+
+function replacedEnding(by: string): Ending {
+  return new Ending('rejected', { code: 'REPLACED', by })
+}
+
+function hasDoneCall({ steps }: Outdated): boolean {
+  return steps.some(
+    ({ state, effect }) => state === 'done' && effect !== undefined && effect.delivery !== 'at-least-once',
+  )
+}

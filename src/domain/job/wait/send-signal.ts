@@ -1,0 +1,65 @@
+/**
+ * Send: stores a signal, or finds out what came before it.
+ *
+ * @module
+ */
+
+import { isDeepStrictEqual } from 'node:util'
+import { SIGNAL_VERSION, SIGNALS_MAX, type StoredEnd } from '../../../contracts/store/job/signal.ts'
+import { isEncryptedResult } from '../../../contracts/store/rules/result-version.ts'
+import { signalName } from '../../../contracts/store/rules/wait-names.ts'
+import { decryptText } from '../../../encryption/text.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import { storeLack } from '../../../shared/unsupported-by-store.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { joinedOf, type WorkInTransaction } from '../../transaction/current-work.ts'
+import { encryptedResult, stepPlace } from '../encrypted.ts'
+import { checkName } from '../step/history.ts'
+import { decodeSignal, isSignal, isStored, type Sending, type SignalAnswer } from '../step/signal.ts'
+
+export async function send<Tx>(engine: Engine<Tx>, sending: Sending, tx?: Tx): Promise<SignalAnswer> {
+  const { jobs } = engine.store
+  const { text, ring, ...signal } = sending
+  checkName(signal.name, "a signal's name")
+  if (jobs.signal === undefined) throw storeLack(new TypeError('this store does not support signals'))
+  const plain = { result: text, resultVersion: SIGNAL_VERSION }
+  const end = ring === undefined ? plain : encryptedResult(plain, signal.id, signalName(signal.name), ring)
+  const answer = await jobs.signal({ ...signal, ...end }, tx)
+  if (answer === 'busy') throw new OnceError('OPERATION_IN_PROGRESS', 'Another transaction has locked the job')
+  if (answer === 'full') throw inOwnWords(new TypeError(`a job takes at most ${SIGNALS_MAX} signals`))
+  if (typeof answer === 'string') return answer
+  return 'run' in answer ? await send(engine, { ...sending, id: answer.run }, tx) : answerAfter(answer, sending)
+}
+
+/** If the transaction cannot take the write now, as beside an open cursor, it gets the write just before its commit. */
+export async function sendJoined<Tx>(
+  engine: Engine<Tx>,
+  sending: Sending,
+  work: WorkInTransaction,
+): Promise<SignalAnswer> {
+  const tx = work.tx as Tx
+  const write = (on: Tx) => send(engine, sending, on)
+  const { postponed } = joinedOf(work)
+  // It must not overtake a postponed cancel or signal for the same job.
+  const answer = postponed.length > 0 ? undefined : await (engine.store.operations.joined?.(tx, write) ?? write(tx))
+  if (answer !== undefined) return answer
+  const foreseen = await send(engine, { ...sending, dryRun: true })
+  postponed.push(async () => {
+    const actual = await write(tx)
+    if (actual === foreseen || (isStored(foreseen) && (isStored(actual) || actual === 'repeated'))) return
+    throw new OnceError('OPERATION_IN_PROGRESS', 'The answer to a signal has changed, so this work was rolled back')
+  })
+  return foreseen
+}
+
+function answerAfter({ result, resultVersion }: StoredEnd, { id, name, text, ring }: Sending): SignalAnswer {
+  const isEncrypted = isEncryptedResult(resultVersion)
+  if (!isSignal({ result, resultVersion })) return 'timedOut'
+  const first =
+    result !== null && isEncrypted ? decryptText(result, stepPlace('result', id, signalName(name)), ring) : result
+  if (first === null) return 'erased'
+  const { value, isOfOperator } = decodeSignal(first)
+  if (isDeepStrictEqual(value, decodeSignal(text).value)) return 'repeated'
+  return isOfOperator === true ? 'disputed' : 'other'
+}

@@ -1,0 +1,164 @@
+/**
+ * Trouble: the warnings about jobs and operations of `once.run`. docs/reference/warnings.md lists their codes.
+ *
+ * @module
+ */
+
+import type { ClaimableKind, Release } from '../../contracts/store/job/job-store.ts'
+import { controlName } from '../../contracts/store/rules/job-limits.ts'
+import { commandOf, LIST } from '../../shared/cli-command.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import { EffectRefused, type RefusedEffect } from '../effect/failure.ts'
+import { statusAndCodes, thrownWords } from '../effect/provider/failure-text.ts'
+import { Suspended } from '../effect/suspended.ts'
+import { LeftToCaller } from '../operation/stored-caller.ts'
+import { factsOf, named, type Subject } from '../operation/warning-subject.ts'
+import { isGivenBack } from './owner/release-without-failure.ts'
+
+const NOT_APPLIED =
+  '--not-applied instead of --found allows a second call: use it only if the first did not happen and can no longer arrive'
+
+/** Reports an operation that was given back and now waits for a person or a provider. Its caller does not learn what to do. */
+export function reportWaiting(
+  reporter: Reporter,
+  subject: Subject,
+  release: Release,
+  cause: unknown,
+  advice: string,
+): void {
+  const { state, failed, dueInMs } = release
+  if (state === 'unknown' && cause instanceof Suspended) reportUnknown(reporter, subject, cause)
+  const hasGivenUp = failed && dueInMs === null && !(cause instanceof LeftToCaller)
+  if (state !== 'parked' && !hasGivenUp) return
+  if (isGivenBack(cause)) {
+    const message = `${named(subject)} is parked, because ${cause.message}. ${LIST} says what to check before a redrive`
+    reporter.trouble('job-parked', message, `${subject.kind} ${release.reason}`, factsOf(subject, cause))
+    return
+  }
+  const limit = cause instanceof Suspended && cause.isOutage ? ' or waited 12 hours for its provider' : ''
+  const why =
+    cause instanceof EffectRefused
+      ? refusalWords({ effect: cause.effect, ...cause.refusal })
+      : `it failed too often (failuresMax)${limit}, last with: ${cause instanceof Suspended ? cause.message : thrownWords(cause)}`
+  if (state === 'parked') reportParked(reporter, subject, why + advice, cause)
+  else reportGivenUp(reporter, subject, why, cause)
+}
+
+function reportGivenUp(reporter: Reporter, job: Subject, why: string, error: unknown): void {
+  const next = `A retry of the request can still finish it. Fix the cause, then run ${commandOf(`redrive ${job.id}`)}`
+  reporter.trouble(
+    'finish-given-up',
+    `${named(job)} has given up, because ${why}. ${next}`,
+    job.kind ?? '',
+    factsOf(job, error),
+  )
+}
+
+export function reportFailed(
+  reporter: Reporter,
+  subject: Subject,
+  { dueInMs, failed }: Release,
+  cause: unknown,
+  advice: string,
+): void {
+  // The effect has reported its provider.
+  if (dueInMs === null || !failed || cause instanceof Suspended) return
+  const why = thrownWords(cause)
+  const next = 'Fix the cause; the job is tried again'
+  reporter.trouble(
+    'job-failed',
+    `${named(subject)} failed: ${why}${advice}. ${next}`,
+    `${subject.kind} ${why}`,
+    factsOf(subject, cause),
+  )
+}
+
+export function reportCrashes(reporter: Reporter, job: Subject & { readonly claims: number }): void {
+  reportParked(reporter, job, `its process crashed or lost its lease in ${job.claims} attempts (claimsMax)`)
+}
+
+function reportParked(reporter: Reporter, subject: Subject, why: string, error?: unknown): void {
+  const next = `Fix the cause, then run ${commandOf(`redrive ${subject.id}`)}. ${LIST} shows all that are parked`
+  reporter.trouble(
+    'job-parked',
+    `${named(subject)} is parked, because ${why}. ${next}`,
+    subject.kind ?? '',
+    factsOf(subject, error),
+  )
+}
+
+function reportUnknown(reporter: Reporter, subject: Subject, cause: Suspended): void {
+  const { effect, message, dueInMs, isApplied } = cause
+  const facts = { ...factsOf(subject, cause.cause), effect }
+  const resolve = commandOf(`resolve ${subject.id} --effect ${effect} --found JSON`)
+  const next = `look the call up at the provider (${LIST} shows its key) and run ${resolve}`
+  if (dueInMs === null) {
+    const other = isApplied ? '' : `. ${NOT_APPLIED}`
+    reporter.trouble(
+      'effect-unknown',
+      `${named(subject)} needs a person: ${message}. To continue, ${next}${other}`,
+      effect,
+      facts,
+    )
+    return
+  }
+  const when = subject.kind === null ? 'with the next retry' : `in ${Math.ceil(dueInMs / 1_000)} s`
+  const waits = `${named(subject)} waits: ${message}. The provider is asked again ${when}`
+  reporter.trouble('effect-in-doubt', `${waits}. To continue sooner if it has happened, ${next}`, effect, facts)
+}
+
+/** Reports a job that ends as rejected while no caller reads its outcome. */
+export function reportRefused(reporter: Reporter, job: string, refused: RefusedEffect): void {
+  const { effect, status } = refused
+  const cause = refusalWords(refused)
+  const next = `Earlier steps stay unless op.onRejected undoes them. Correct the request, or catch EffectRefused if this is expected. ${LIST} shows how to run the job again`
+  reporter.trouble('effect-refused', `${job} ended as rejected: ${cause}. ${next}`, `${effect} ${status}`, { effect })
+}
+
+function refusalWords({ effect, status, codes }: RefusedEffect): string {
+  return `the provider refused effect "${effect}" (${statusAndCodes(status, codes) || 'by classify'})`
+}
+
+export function reportLost(reporter: Reporter, subject: Subject, leaseMs: number): void {
+  const cause = `lost its lease of ${leaseMs} ms: the event loop was blocked, the pool had no free connection, the database did not answer, or a newer job replaced it`
+  const next =
+    'Unless it was replaced, it continues after its last stored step. If this repeats, raise leaseMs of once.define'
+  reporter.trouble('lease-lost', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
+}
+
+/** @param step - The step that the handler started last. */
+export function reportSlow(
+  reporter: Reporter,
+  subject: Subject,
+  step: string | undefined,
+  { warnAfterMs, timeoutMs }: { readonly warnAfterMs: number; readonly timeoutMs: number },
+): void {
+  const where = step === undefined ? 'before its first step' : `in or after step "${step}"`
+  const cause = `has made no progress for ${warnAfterMs} ms, ${where}, and is aborted after ${timeoutMs} ms (timeoutMs)`
+  const next = 'Check what its handler waits for, or raise its option warnAfterMs if this is normal'
+  reporter.trouble('job-slow', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
+}
+
+export function reportUnclaimed(
+  reporter: Reporter,
+  kind: string,
+  version: number,
+  ours: readonly ClaimableKind[],
+): void {
+  const known = ours.filter((one) => one.kind === kind && one.version > 0).map((one) => one.version)
+  const cure = known.some((one) => one > version)
+    ? `Add earlier: { ${version}: handler } to its once.define`
+    : 'Deploy a worker with that version'
+  const next =
+    known.length === 0
+      ? 'Add the kind to kinds of once.worker, or start the worker that has it'
+      : `This worker knows version ${known.join(' and ')}. ${cure}`
+  const cause = `Jobs "${controlName(kind)}" of version ${version} are due, and no worker takes them`
+  reporter.trouble('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`, { kind: controlName(kind) })
+}
+
+export function reportOutcomeLost(reporter: Reporter, id: string): void {
+  const cause = `The caller of operation ${id} got its response, but the database did not store it`
+  const next = `A retry continues after the last stored step; ${LIST} shows it`
+  reporter.trouble('outcome-not-stored', `${cause}. ${next}`, '', { operationId: id })
+}

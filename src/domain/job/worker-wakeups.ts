@@ -1,0 +1,43 @@
+/**
+ * Wakes: ends the sleep of the workers that can take a new job. It only shortens the wait for their next poll.
+ *
+ * @module
+ */
+
+import type { OutboxBell } from '../../contracts/store/outbox/outbox-store.ts'
+import { detached } from '../../shared/detach-async-context.ts'
+
+/** Wakes a worker if it knows the kind, or if none is given. Returns whether it has a slot for the kind. */
+export type WakeWorker = (kind?: string) => boolean
+
+/** Most transactions commit within a few round trips after they have started a job. */
+const COMMIT_MS = 15
+
+export class Wakes {
+  readonly workers: Set<WakeWorker> = new Set()
+  readonly #bell: OutboxBell
+  readonly #soon = new Set<string>()
+
+  constructor(bell: OutboxBell) {
+    this.#bell = bell
+  }
+
+  /** Other processes hear only of a job that is due, and for which this process has no slot. */
+  ring(kind?: string, delayMs = 0): void {
+    let hasSlot = false
+    for (const wake of this.workers) hasSlot = wake(kind) || hasSlot
+    if (kind !== undefined && delayMs === 0 && !hasSlot) this.#bell.ringJobs?.(kind)
+  }
+
+  /** For a transaction of the application, whose commit we do not see. */
+  ringSoon(kind: string): void {
+    if (this.#soon.size === 0) detached(() => setTimeout(() => this.end(), COMMIT_MS).unref())
+    this.#soon.add(kind)
+  }
+
+  /** Ends the wait of `ringSoon`. */
+  end(): void {
+    for (const kind of this.#soon) this.ring(kind)
+    this.#soon.clear()
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * Pending: reads a lane's rows into the window, and deletes ("settles") those that the broker confirmed.
+ *
+ * @module
+ */
+
+import type { NextRead, ReadResult } from '../../contracts/store/outbox/outbox-store.ts'
+import { refuseLocked } from '../encrypted/message.ts'
+import type { AtMostOnceRows } from './at-most-once.ts'
+import type { OwnLease } from './lane-lease.ts'
+import type { Floor } from './low-water-mark.ts'
+import type { RelaySettings } from './options.ts'
+import { ReadLimit, SLOW_READ_MS } from './read-limit.ts'
+import { Passing } from './topic-exclusion.ts'
+import type { Window } from './window.ts'
+
+/** Rows of one settling statement. */
+const SETTLE_MAX = 5_000
+/** A confirmed row waits this long for others to share its statement. Milliseconds. */
+const SETTLE_DELAY_MS = 50
+
+export class PendingRows {
+  /** Polls since the last row or ring. */
+  idlePolls = 0
+  readonly #settings: RelaySettings
+  readonly #own: OwnLease
+  readonly #window: Window
+  readonly #floor: Floor
+  readonly #atMostOnce: AtMostOnceRows
+  readonly #readLimit: ReadLimit
+  readonly #passing: Passing
+  /** The last read may have been slow, so the next one is timed by itself. */
+  #readsSlowly = false
+
+  constructor(settings: RelaySettings, own: OwnLease, window: Window, floor: Floor, atMostOnce: AtMostOnceRows) {
+    this.#settings = settings
+    this.#own = own
+    this.#window = window
+    this.#floor = floor
+    this.#atMostOnce = atMostOnce
+    this.#readLimit = new ReadLimit(settings.batchMax)
+    this.#passing = new Passing(window)
+  }
+
+  get shouldRead(): boolean {
+    const { mayHaveMore, ahead, flights, bytes } = this.#window
+    if (!mayHaveMore || !this.#passing.mayRead || !this.#atMostOnce.hasRoom) return false
+    if (this.#own.aloneLeft > 0) return ahead === 0 && flights === 0
+    return ahead < this.#settings.batchMax && bytes < this.#settings.bytesMax
+  }
+
+  get shouldSettleAndRead(): boolean {
+    return this.shouldRead && this.#window.confirmed > 0 && !this.#readsSlowly && this.#own.aloneLeft === 0
+  }
+
+  /** When the confirmed rows have waited long enough. */
+  get settleAt(): number {
+    return this.#window.confirmedAt + SETTLE_DELAY_MS
+  }
+
+  shouldSettle(now: number): boolean {
+    const { confirmed, flights } = this.#window
+    if (confirmed === 0) return false
+    return flights === 0 || confirmed >= this.#settings.batchMax || now >= this.settleAt
+  }
+
+  /** `empty`: the lane has no pending row outside the window. */
+  async read(): Promise<'read' | 'empty'> {
+    const { emit } = this.#settings
+    const started = performance.now()
+    const reading = this.#beginRead()
+    const result = await this.#floor.read(reading)
+    const ms = Math.round(performance.now() - started)
+    const isPlain = reading.pastTopics === undefined
+    if (isPlain && this.#readLimit.took(ms, this.#floor.span))
+      emit({ event: 'slowRead', lane: this.#own.lease.lane, ms })
+    this.#readsSlowly = false
+    this.#take(result, reading)
+    return isPlain && result.rows.length === 0 ? 'empty' : 'read'
+  }
+
+  #beginRead(): NextRead {
+    // Cleared before the read, so that a ring during the read is not lost.
+    this.#window.mayHaveMore = false
+    const room = Math.max(1, this.#settings.bytesMax - this.#window.bytes)
+    const inFlight = this.#atMostOnce.heldWith(this.#window.held())
+    const pastTopics = this.#passing.topics
+    // Other topics wait while a page is parked, so it does not grow.
+    const mayBeParked = pastTopics === undefined && this.#window.heldUpTopics.length > 0
+    return { inFlight, limit: mayBeParked ? this.#settings.batchMax : this.#readLimit.rows, bytesMax: room, pastTopics }
+  }
+
+  #take({ rows, durable, more }: ReadResult, { limit, pastTopics }: NextRead): void {
+    const isCut = rows.length >= limit || more === true
+    if (this.#passing.hasRead(pastTopics !== undefined, isCut)) this.#window.mayHaveMore = true
+    if (rows.length === 0) return
+    refuseLocked(rows)
+    this.idlePolls = 0
+    this.#own.hasRead(durable)
+    this.#window.take(this.#atMostOnce.take(rows))
+  }
+
+  async settle(): Promise<void> {
+    const { store, leaseMs, history } = this.#settings
+    const batch = this.#window.toSettle(SETTLE_MAX)
+    const at = performance.now()
+    const progress = this.#own.aloneLeft <= batch.length
+    const kind = await store.settle(this.#own.lease, leaseMs, batch, { history, progress })
+    if (this.#own.answered(kind, at)) this.#settled(batch)
+  }
+
+  /** One round trip and one flush, which also makes the rows that it reads durable. */
+  async settleAndRead(): Promise<void> {
+    const { store, leaseMs, history } = this.#settings
+    const batch = this.#window.toSettle(SETTLE_MAX)
+    const at = performance.now()
+    const reading = this.#beginRead()
+    const result = await this.#floor.readAfter(
+      (next) => store.settleAndRead(this.#own.lease, leaseMs, batch, { history, progress: true }, next),
+      reading,
+    )
+    if (!this.#own.answered(result.kind, at)) return
+    this.#settled(batch)
+    this.#take(result, reading)
+    this.#readsSlowly = performance.now() - at > SLOW_READ_MS || this.#readLimit.isRaised
+  }
+
+  #settled(batch: readonly number[]): void {
+    this.#own.aloneLeft = Math.max(0, this.#own.aloneLeft - batch.length)
+    this.#window.settled(batch)
+    this.#settings.emit({ event: 'published', lane: this.#own.lease.lane, count: batch.length })
+  }
+}

@@ -1,0 +1,274 @@
+/**
+ * Running: the user's function that runs in this async context, and the calls that are refused inside it.
+ *
+ * @module
+ */
+
+import { AsyncLocalStorage } from 'node:async_hooks'
+import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
+import { detached, untraced } from '../../shared/detach-async-context.ts'
+import { OnceError } from '../../shared/errors.ts'
+import { processWide } from '../../shared/process-wide.ts'
+import type { Outbox } from '../outbox/buffer.ts'
+import type { Message } from '../outbox/message.ts'
+import { Joined, type Origin } from './joined-calls.ts'
+import type { Link } from './links.ts'
+
+/** A function of the user. Its timers and promises keep this context after it has ended, so `open` marks the end. */
+interface Running {
+  open: boolean
+  /** The operation whose transaction it works in; undefined for a message, and for a step that is not a transaction. */
+  readonly id: string | undefined
+  /** The attempt whose step it is; undefined for the work of a transaction. */
+  readonly stepOf: object | undefined
+  /** The function that started it, if that was still running. */
+  readonly around: Running | undefined
+  /** The transaction in which it works; undefined when it has none. */
+  readonly tx?: unknown
+  readonly outbox?: Outbox
+  readonly origin?: Origin | undefined
+  /** Made by the first call that joins the transaction. */
+  joined?: Joined | undefined
+  /** Set if the work is rolled back and does not run again, as after a 4xx. */
+  isRefusal?: boolean
+  /** Set when the work has thrown or was rolled back. */
+  isUndone?: boolean
+  /** The error that has left the work. */
+  thrown?: unknown
+  /** Calls of `currentOutbox().add`. */
+  added?: number
+  /** Set by `startIn`. A webhook route then answers 202. */
+  hasStartedJob?: boolean
+  /** The jobs that it has started, and the messages of `once.in(tx)`, for its links. */
+  jobs?: Link[] | undefined
+  rows?: OutboxRow[] | undefined
+  /** Set by a consumer that handles one message. */
+  messageId?: string | undefined
+  /** Set by a consumer without marks, for the messages of `once.in(tx)`. */
+  withIds?: (message: Message) => Message
+  /** Called before a work that has returned counts as ended. A pool sets it, to wait for statements still on their way. */
+  beforeEnd?: (() => Promise<void>) | undefined
+  /** Set by a pool. Resolves when the code of the work has stopped sending statements. */
+  untilIdle?: (() => Promise<void>) | undefined
+  /** Set by a pool. Whether `beforeEnd` waits for a transaction or a cursor that the work has left open. */
+  isLeftOpen?: (() => boolean) | undefined
+  /** Set by a route whose handler has answered. */
+  reportLateWrite?: (() => void) | undefined
+  /** Set by a route whose handler has refused the request, and has neither failed nor timed out. */
+  allowsLateQueries?: boolean
+}
+
+/**
+ * The work of a transaction. A class, because under load V8 would allocate an object literal in the old generation,
+ * where it keeps the whole transaction alive until the next full collection.
+ */
+class Work implements Running {
+  open = true
+  readonly id: string | undefined
+  readonly stepOf: undefined
+  readonly around: Running | undefined
+  readonly tx: unknown
+  readonly outbox: Outbox
+  readonly origin: Origin | undefined
+  joined: Joined | undefined
+  isUndone = false
+  thrown: unknown
+  added = 0
+  jobs: Link[] | undefined
+  messageId: string | undefined
+  beforeEnd: (() => Promise<void>) | undefined
+  untilIdle: (() => Promise<void>) | undefined
+  isLeftOpen: (() => boolean) | undefined
+  reportLateWrite: (() => void) | undefined
+
+  constructor(id: string | undefined, around: Running | undefined, { tx, outbox }: Transaction, origin?: Origin) {
+    this.id = id
+    this.around = around
+    this.tx = tx
+    this.outbox = outbox
+    this.origin = origin
+  }
+}
+
+interface Transaction {
+  readonly tx: unknown
+  readonly outbox: Outbox
+}
+
+/** A work with a transaction. */
+export type WorkInTransaction = Omit<Running, 'stepOf' | 'around'>
+
+const running = /* @__PURE__ */ processWide('running', () => new AsyncLocalStorage<Running | undefined>())
+
+/**
+ * Refuses an operation started inside the work of another one: it would wait for a second connection while the first
+ * is held, and commit on its own. (B107)
+ *
+ * @param call - The public function, for the error.
+ */
+export function refuseNesting(call = 'An operation'): void {
+  if (isInWork())
+    throw new OnceError('NESTED_OPERATION', `${call} was started inside the callback of another operation`)
+}
+
+/** Whether the caller runs in the work of a transaction that has not ended, also in `outside`. */
+export function isInWork(): boolean {
+  const work = running.getStore()
+  return work?.open === true && work.stepOf === undefined
+}
+
+/**
+ * Refuses a claim, inside the work of an operation, of that same operation: its outcome would be stored twice, and the
+ * second time would undo the first and everything with it. (B107)
+ */
+export function refuseOwnClaim(id: string): void {
+  const work = running.getStore()
+  if (work?.open === true && work.id === id) {
+    throw new OnceError('NESTED_OPERATION', 'The callback of an operation claims the same operation again')
+  }
+}
+
+/** Refuses a job with the scope and key of the operation whose work starts it: the two would be one, and wait for each other. */
+export function refuseOwnJob(id: string, kind: string): void {
+  const work = running.getStore()
+  if (work?.open !== true || work.id !== id) return
+  throw new OnceError('NESTED_OPERATION', `The job "${kind}" has the scope and key of the operation that starts it`, {
+    hint: `Give the job a key of its own, such as the operation's key followed by ":${kind}".`,
+  })
+}
+
+/**
+ * Refuses a step started inside another one of its attempt: when the outer one is stored its function is not called again,
+ * and the inner one would never run.
+ */
+export function refuseNestedStep(attempt: object): void {
+  refuseNesting('A step')
+  for (let around = running.getStore(); around !== undefined; around = around.around) {
+    if (around.open && around.stepOf === attempt) {
+      throw new OnceError('NESTED_OPERATION', 'A step was started inside another step')
+    }
+  }
+}
+
+/** The function that runs here, for `isInside`. Undefined outside of all. */
+export function currentWork(): object | undefined {
+  return running.getStore()
+}
+
+/** Whether the caller was started by this function (`currentWork`), directly or in a step. */
+export function isInside(work: object): boolean {
+  let around = running.getStore()
+  while (around !== undefined && around !== work) around = around.around
+  return around !== undefined
+}
+
+/** The work in whose transaction the caller runs, or ran before that work ended; undefined outside of all. */
+export function workInTransaction(): WorkInTransaction | undefined {
+  const work = running.getStore()
+  return work?.tx === undefined ? undefined : work
+}
+
+export function joinedOf(work: WorkInTransaction): Joined {
+  work.joined ??= new Joined(work)
+  return work.joined
+}
+
+/** A call after the end of its work commits by itself. If the work is retried, the call is made again. */
+export function reportLateCall(work: WorkInTransaction, subject: string): void {
+  if (work.isUndone !== true || work.isRefusal === true) return
+  work.origin?.reporter.report(
+    'stored-after-rollback',
+    `${subject} was stored after its work had failed, so a retry can store a second one. Await the call. Use outside() only if it must stay after a failure`,
+  )
+}
+
+/** Runs `call` as a part of the work around it that does not belong to its transaction. */
+export function outsideTransaction<T>(call: () => T): T {
+  const around = running.getStore()
+  if (around?.tx === undefined) return call()
+  const { id, stepOf } = around
+  const own: Running = {
+    get open() {
+      return around.open
+    },
+    id,
+    stepOf,
+    around,
+  }
+  return running.run(own, call)
+}
+
+/** Runs `call` in the context of no work. A socket that it opens keeps that context for all later users. */
+export function withoutWork<T>(call: () => T): T {
+  return running.getStore() === undefined ? call() : running.run(undefined, call)
+}
+
+/**
+ * Starts a loop, which outlives its caller. Inside a work the whole async context is that of one request, so the loop gets none
+ * of it. Elsewhere it keeps the context, which the application may have made for it, except for the trace.
+ */
+export function inBackground<T>(call: () => T): T {
+  return running.getStore() === undefined ? untraced(call) : detached(call)
+}
+
+/** Skips ended functions. Otherwise works that each start the next would form an endless chain. */
+function openAround(): Running | undefined {
+  let around = running.getStore()
+  while (around?.open === false) around = around.around
+  return around
+}
+
+/**
+ * Runs a work so that operations started inside it are refused until it has ended. It takes callbacks to save a
+ * promise (./flow.ts).
+ *
+ * @param id - Of the operation, when it is one.
+ */
+export function startWork<T>(
+  work: () => Promise<T> | T,
+  succeed: (value: T) => void,
+  failed: (error: Error) => void,
+  transaction: Transaction,
+  id?: string,
+  origin?: Origin,
+): WorkInTransaction {
+  const own = new Work(id, openAround(), transaction, origin)
+  const fail = (error: unknown) => {
+    own.open = false
+    own.isUndone = true
+    own.thrown = error
+    failed(error as Error)
+  }
+  try {
+    running.run(own, started<T>, work).then((value) => {
+      // Code that the pool waits for may make another joined call.
+      const end = (hasPoolEnded: boolean): void => {
+        if (own.joined?.isBusy === true) void own.joined.idle().then(() => end(hasPoolEnded))
+        else if (own.beforeEnd !== undefined && !hasPoolEnded) own.beforeEnd().then(() => end(true), fail)
+        else {
+          own.open = false
+          succeed(value)
+        }
+      }
+      end(false)
+    }, fail)
+  } catch (error) {
+    fail(error)
+  }
+  return own
+}
+
+/** A query of Prisma, Knex or Drizzle that the work returns starts when it is resolved, so that happens in its context. */
+function started<T>(work: () => Promise<T> | T): Promise<T> {
+  return Promise.resolve(work())
+}
+
+/** Runs the function of a step that is not a transaction, so that no other step of its attempt starts in it. */
+export async function runStep<T>(attempt: object, step: () => T): Promise<Awaited<T>> {
+  const own: Running = { open: true, id: undefined, stepOf: attempt, around: openAround() }
+  try {
+    return await running.run(own, step)
+  } finally {
+    own.open = false
+  }
+}

@@ -1,0 +1,73 @@
+/**
+ * Overdue: decides whether a request that stands still waits for its handler or for the database.
+ *
+ * @module
+ */
+
+import type { Engine } from '../../domain/operation/engine.ts'
+import { workInTransaction } from '../../domain/transaction/current-work.ts'
+import { WARN_AFTER_MS, Watch } from '../../domain/transaction/watchdog.ts'
+import { watched } from '../../domain/transaction/watchdog-wrappers.ts'
+import type { Exchange } from '../exchange.ts'
+import type { Policy } from '../policy.ts'
+
+/** Further time for a commit or a probe, after the request has become overdue. */
+const GRACE_MS = 1_000
+const NO_OPERATION = '00000000-0000-0000-0000-000000000000'
+
+export class Overdue<Tx, Req> {
+  readonly #engine: Engine<Tx>
+  readonly #policy: Policy<Req>
+  #isProbing = false
+
+  constructor(engine: Engine<Tx>, policy: Policy<Req>) {
+    this.#engine = engine
+    this.#policy = policy
+  }
+
+  /** The request is about to ask for its connection. */
+  awaitsDatabase(exchange: Exchange<Tx, Req>): void {
+    this.#policy.trouble.crowd.arrives(exchange, this.#engine.store)
+    this.#watchDatabase(exchange, WARN_AFTER_MS)
+  }
+
+  #watchDatabase(exchange: Exchange<Tx, Req>, afterMs: number): void {
+    exchange.watch = new Watch(afterMs, () => {
+      if (this.#policy.whenInProgress === 'wait') this.#probe(exchange)
+      else this.#policy.trouble.stalled(exchange)
+    })
+  }
+
+  awaitsHandler(exchange: Exchange<Tx, Req>): void {
+    const { warnAfterMs, trouble } = this.#policy
+    const work = workInTransaction()
+    exchange.watch?.end()
+    exchange.watch = new Watch(warnAfterMs, () => {
+      // An effect reports its own provider.
+      if (exchange.isInEffect?.() === true) exchange.watch?.restart()
+      else if (exchange.produced?.() === undefined) this.#hangs(exchange)
+      else if (work?.isLeftOpen?.() === true) trouble.leftOpen(exchange)
+      else this.#watchDatabase(exchange, GRACE_MS)
+    })
+  }
+
+  #hangs(exchange: Exchange<Tx, Req>): void {
+    const { warnAfterMs, trouble } = this.#policy
+    const { tally } = this.#engine.reporter.events
+    if (exchange.watch) exchange.watch.onEnd = tally.hangs('route', trouble.routeOf(exchange), warnAfterMs)
+    trouble.overdue(exchange, warnAfterMs)
+  }
+
+  /** The request may be waiting for another one with its key, so only a separate question shows a silent database. */
+  #probe(exchange: Exchange<Tx, Req>): void {
+    exchange.watch?.restart()
+    if (this.#isProbing) return
+    this.#isProbing = true
+    // The request meets a failure too, and reports it.
+    const ended = () => {
+      this.#isProbing = false
+    }
+    const asking = this.#engine.store.operations.lookup(NO_OPERATION)
+    watched(asking, () => this.#policy.trouble.stalled(exchange), GRACE_MS).then(ended, ended)
+  }
+}

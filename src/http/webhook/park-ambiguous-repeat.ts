@@ -1,0 +1,83 @@
+/**
+ * Hold: a repeat whose record names only other secrets is parked for a person. It is either the event of a second route, which
+ * must run, or a true repeat after the secret was replaced, which must not.
+ *
+ * @module
+ */
+
+import { PARK_DELAY_MS } from '../../contracts/store/job/park.ts'
+import { isFinished } from '../../contracts/store/rules/finished-record.ts'
+import { encodeJob } from '../../domain/job/encode-job.ts'
+import { encryptedPayload } from '../../domain/job/encrypted.ts'
+import type { DefinedKind, Job } from '../../domain/job/kind.ts'
+import { SHARED_ID } from '../../domain/job/parked-webhook-reasons.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { identify } from '../../domain/operation/identity.ts'
+import { newAttempt } from '../../domain/operation/operation.ts'
+import { newJob } from '../../domain/operation/requested-job.ts'
+import { fingerprint } from '../../fingerprint/fingerprint.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
+import { OnceError } from '../../shared/errors.ts'
+import { backoffMs, pause } from '../../shared/waiting.ts'
+import { keyOf, type Scoped } from './apply.ts'
+import { areOthers, originOf, recordedOrigin, reportOtherSender, senderScope } from './id-collisions.ts'
+import type { Setup } from './setup.ts'
+import { parkedJobOf } from './stored-event.ts'
+
+/** Workers of 0.3.0 do not take this version. They would end the job as a repeat. */
+export const HELD_VERSION = 2
+
+const TRIES_MAX = 5
+const RETRY = { minMs: 20, maxMs: 1_000 }
+
+/** Returns when the event may be acknowledged: it is parked, or a person has decided about it. */
+export async function hold<Tx>(
+  engine: Engine<Tx>,
+  setup: Setup<Tx>,
+  scoped: Scoped,
+  kind: () => DefinedKind<Tx>,
+): Promise<void> {
+  const { jobs, operations } = engine.store
+  if (engine.parts.missing.includes('jobs') || jobs.park === undefined) {
+    reportOtherSender(engine.reporter, setup, 'refused')
+    throw inOwnWords(
+      new Error("a route with other secrets has stored the event's id, and this store cannot park events"),
+    )
+  }
+  const { senders = [] } = originOf(setup, scoped)
+  if (await isApplied(engine, scoped, senders)) return
+  // During a rotation, an earlier delivery may have been parked under any of the secrets.
+  const candidates = senders.map((sender) => parkedJobOf(setup, scoped, sender))
+  const records = await Promise.all(candidates.map(({ scope, key }) => operations.lookup(identify(scope, key).id)))
+  const found = records.find((record) => record !== undefined)
+  const id = found?.id ?? (await store(engine, kind(), candidates[0] as Job<string>))
+  // Also if the job was found, because a crash may have come between storing and parking it.
+  if (await jobs.park(id, SHARED_ID)) reportOtherSender(engine.reporter, setup, 'parked', id)
+}
+
+async function isApplied<Tx>(
+  engine: Engine<Tx>,
+  { scope, event }: Scoped,
+  senders: readonly string[],
+): Promise<boolean> {
+  for (let place = 2; ; place++) {
+    const record = await engine.store.operations.lookup(identify(senderScope(scope, place), keyOf(event.id)).id)
+    if (record === undefined || !isFinished(record)) return false
+    if (!areOthers(recordedOrigin(record).senders, senders)) return true
+  }
+}
+
+/** Unlike `kind.start`, it stores the job with a delay that no worker outlasts. */
+async function store<Tx>(engine: Engine<Tx>, { name, settings }: DefinedKind<Tx>, job: Job<string>): Promise<string> {
+  const { scope, key } = job
+  const attempt = newAttempt({ scope, key, fingerprint: fingerprint(null) })
+  const text = encodeJob(key, job.payload, engine.jobPayloadBytesMax)
+  const payload = settings.encryption ? encryptedPayload(text, name, attempt.scope, settings.encryption) : text
+  const stored = newJob(engine, { attempt, key, kind: name, payload, retentionMs: settings.retentionMs }, HELD_VERSION)
+  for (let tries = 1; tries <= TRIES_MAX; tries++) {
+    const answer = await engine.store.jobs.enqueue(stored, PARK_DELAY_MS)
+    if (answer === 'stored' || answer === 'exists') return attempt.id
+    await pause(backoffMs(tries, RETRY))
+  }
+  throw new OnceError('OPERATION_IN_PROGRESS', 'Another delivery is parking this event')
+}

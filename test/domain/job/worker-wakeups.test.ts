@@ -1,0 +1,158 @@
+/** Who is woken by a new job. A `once` on its own pool stands for a process. */
+import { randomUUID } from 'node:crypto'
+import pg from 'pg'
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
+import { type PostgresOptions, postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { Rings } from '../../../src/domain/job/worker/notification-throttle.ts'
+import { IdlePoll } from '../../../src/domain/job/worker/poll-interval.ts'
+import { createOnce } from '../../../src/index.ts'
+import { migratedDatabase } from '../../support/database.ts'
+import { eventually } from '../../support/eventually.ts'
+
+const database = await migratedDatabase()
+const admin = new pg.Pool({ connectionString: database.url })
+afterAll(() => admin.end().then(() => database.drop()))
+const job = () => ({ scope: 'shop', key: randomUUID(), payload: null })
+
+function open(name = `k${randomUUID()}`, max = 10, options: PostgresOptions = {}) {
+  const id = randomUUID()
+  const pool = new pg.Pool({ connectionString: database.url, max, application_name: id })
+  const store = postgres(pool, options)
+  const once = createOnce({ store, quiet: true })
+  onTestFinished(() => once.close().then(() => (pool.ending ? undefined : pool.end())))
+  const handler = vi.fn(() => {})
+  const kind = once.define(name, { handler })
+  const worker = once.worker({ kinds: [kind] })
+  const ears = async (channel = '') => {
+    const text = `select from pg_stat_activity where application_name = $1 and state = 'idle' and query ~ $2`
+    return (await admin.query(text, [id, `^listen .*${channel}`])).rowCount
+  }
+  const listen = async () => {
+    await worker.start()
+    await eventually('it listens', async () => (await ears('_jobs')) === 1 && worker.health().lastAnswerAgeMs !== null)
+  }
+  const ran = () => eventually('the job runs', () => handler.mock.calls.length > 0)
+  return { pool, store, once, kind, worker, ears, listen, ran }
+}
+
+function withoutPolls(): void {
+  const next = vi.spyOn(IdlePoll.prototype, 'next').mockReturnValue(3_600_000)
+  onTestFinished(() => next.mockRestore())
+}
+
+type Process = ReturnType<typeof open>
+
+/** The payloads of the notifications that `act` has caused when `close` returns. */
+async function announced(web: Process, act: () => Promise<unknown>): Promise<unknown[]> {
+  const client = await admin.connect()
+  onTestFinished(() => client.release(true))
+  const payloads: unknown[] = []
+  client.on('notification', ({ payload }) => payloads.push(payload))
+  await client.query('listen effectively_once_jobs; listen effectively_once_outbox')
+  await act()
+  await web.once.close()
+  await web.pool.end()
+  await client.query(`notify effectively_once_jobs, 'end'`)
+  await eventually('all have arrived', () => payloads.includes('end'))
+  return payloads.slice(0, -1)
+}
+
+const STARTS: Record<string, (web: Process) => Promise<unknown>> = {
+  start: ({ kind }) => kind.start(job()),
+  startMany: ({ kind }) => kind.startMany([job(), job()]),
+  'start in guarded work': ({ once, kind }) => once.transaction(job(), () => kind.start(job())),
+  'startIn in guarded work': ({ once, kind }) => once.transaction(job(), ({ tx }) => kind.startIn(tx, job())),
+  'startIn in a step': ({ once, kind }) =>
+    once.run(job(), (op) => op.transaction('start', ({ tx }) => kind.startIn(tx, job()))),
+  'a schedule': ({ once, kind }) => once.schedule(kind.name, { everyMs: 1_000, kind, payload: null }).start(),
+}
+
+test.for(Object.entries(STARTS))('%s wakes a worker in another process', async ([, start]) => {
+  withoutPolls()
+  const other = open()
+  await other.listen()
+  await start(open(other.kind.name))
+  await other.ran()
+})
+
+test('a job listener wakes its worker', async () => {
+  withoutPolls()
+  const { once } = open()
+  const handler = vi.fn(() => {})
+  await once.listen({ mail: { topics: ['paid'], job: once.define('mail', { handler }) } })
+  await once.transaction(job(), async ({ outbox }) => void (await outbox.add({ topic: 'paid', payload: 1 })))
+  await eventually('the job runs', () => handler.mock.calls.length > 0)
+})
+
+test("the job of the application's own transaction is announced once, at the latest by close", async () => {
+  const web = open()
+  const payloads = await announced(web, async () => {
+    const client = await web.pool.connect()
+    await client.query('begin')
+    await web.kind.startIn(client, job())
+    await client.query('commit')
+    client.release()
+  })
+  expect(payloads).toEqual([web.kind.name])
+})
+
+test('a job is not announced if it is delayed, rolled back, or has a slot in its own process', async () => {
+  const web = open()
+  const payloads = await announced(web, async () => {
+    await web.kind.start(job(), { delayMs: 600_000 })
+    await web.kind.startMany([{ ...job(), delayMs: 600_000 }])
+    const undone = web.once.transaction(job(), async ({ tx }) => {
+      await web.kind.startIn(tx, job())
+      throw new Error('no stock')
+    })
+    await expect(undone).rejects.toThrow('no stock')
+    await web.listen()
+    await web.kind.start(job())
+  })
+  expect(payloads).toEqual([])
+})
+
+test('a start causes no claim of a worker of other kinds', async () => {
+  withoutPolls()
+  const [web, other] = [open(), open()]
+  await Promise.all([web.listen(), other.listen()])
+  const claims = vi.spyOn(web.store.jobs, 'claimDue')
+  await web.once.define(other.kind.name, { handler() {} }).start(job())
+  await other.ran()
+  expect(claims).not.toHaveBeenCalled()
+})
+
+test('of eight workers, the seven that keep losing answer few of 100 rings', () => {
+  const workers = Array.from({ length: 8 }, () => ({ rings: new Rings(), claims: 0 }))
+  for (let nowMs = 0; nowMs < 10_000; nowMs += 100) {
+    for (const worker of workers) if (worker.rings.answers('pay', nowMs)) worker.claims += 1
+    workers[0]?.rings.won('pay')
+  }
+  expect(workers.map(({ claims }) => claims)).toEqual([100, 6, 6, 6, 6, 6, 6, 6])
+  expect(workers[1]?.rings.answers('mail', 10_000)).toBe(true)
+})
+
+test('the workers and relays of all stores on a pool share one connection, which does not hold up its end', async () => {
+  const { pool, listen, ears } = open()
+  await listen()
+  const relay = postgres(pool, { schema: 'tenant' }).outbox.bell.listen(() => {})
+  await eventually('the relay listens', async () => (await ears('tenant_outbox')) === 1)
+  expect(await ears()).toBe(1)
+  await pool.end()
+  await relay.close()
+})
+
+test('a worker gives its listening connection to a query that finds no other', async () => {
+  const { pool, listen } = open(undefined, 5, { transactionsMax: 4 })
+  await listen()
+  const clients = await Promise.all(Array.from({ length: 5 }, () => pool.connect()))
+  for (const client of clients) client.release()
+})
+
+test.for([1, 4])('a worker on a pool of %i keeps no connection, and polls', async (max) => {
+  const other = open(undefined, max)
+  await other.worker.start()
+  await open(other.kind.name, max).kind.start(job())
+  await other.ran()
+  expect(await other.ears()).toBe(0)
+})
