@@ -1,10 +1,10 @@
 import type { KnipConfig } from 'knip'
-import { doors } from './scripts/build/entry-points.ts'
+import { entryPoints } from './scripts/build/entry-points.ts'
 
 /** Dead code. Types are left out: a contract names its parts whether or not somebody imports them by name. */
 const config: KnipConfig = {
   entry: [
-    ...doors().map(({ source }) => source),
+    ...entryPoints().map(({ source }) => source),
     'console/main.tsx',
     // Started as processes of their own.
     'tools/cli/demo/*-child.ts',

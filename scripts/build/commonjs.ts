@@ -7,9 +7,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { rolldown } from 'rolldown'
-import type { Door } from './entry-points.ts'
+import type { EntryPoint } from './entry-points.ts'
 
-export async function writeCommonJs(doors: readonly Door[], folder: string): Promise<void> {
+export async function writeCommonJs(doors: readonly EntryPoint[], folder: string): Promise<void> {
   const build = await rolldown({
     input: Object.fromEntries(doors.map(({ module }) => [module.replace(/^\.\/dist\/|\.js$/g, ''), module])),
     external: (id) => !/^[./]/.test(id) || id.endsWith('.cjs'),

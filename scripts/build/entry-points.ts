@@ -1,7 +1,7 @@
 /** The doors of the package: its entry points as package.json `exports` lists them. */
 import { existsSync, readFileSync } from 'node:fs'
 
-export interface Door {
+export interface EntryPoint {
   /** As in `exports`: `.`, `./postgres`. */
   readonly name: string
   /** As imported: `effectively-once/postgres`. */
@@ -36,7 +36,7 @@ export function sourceOf(built: string): string {
   return source
 }
 
-export function doors(): readonly Door[] {
+export function entryPoints(): readonly EntryPoint[] {
   const { name: packageName, exports } = manifest()
   return Object.entries(exports).flatMap(([name, target]) =>
     typeof target === 'string'

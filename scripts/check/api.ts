@@ -1,5 +1,5 @@
 /**
- * API report: all exports of the doors, as text in api/doors.api.md, reviewed like code.
+ * API report: all exports of the doors, as text in api/entry-points.api.md, reviewed like code.
  *
  * Each door is a namespace that lists its names. A type stands there once, however many doors show it. `npm run api` writes
  * the report; with `--check` a difference is an error. Needs a build.
@@ -7,16 +7,16 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { relative, resolve } from 'node:path'
 import { Extractor, ExtractorConfig, ExtractorLogLevel } from '@microsoft/api-extractor'
-import { doors } from '../build/entry-points.ts'
+import { entryPoints } from '../build/entry-points.ts'
 
-const REPORT = 'doors.api.md'
+const REPORT = 'entry-points.api.md'
 const check = process.argv.includes('--check')
 const reportFolder = resolve('api')
 const work = resolve('.tmp/api')
 mkdirSync(reportFolder, { recursive: true })
 mkdirSync(work, { recursive: true })
 
-const problems = doors()
+const problems = entryPoints()
   .filter(({ types }) => !existsSync(types))
   .map(({ specifier, types }) => `${specifier}: ${types} is not built`)
 
@@ -26,7 +26,7 @@ const nameOf = (label: string): string =>
 const entry = resolve(work, 'doors.d.ts')
 writeFileSync(
   entry,
-  doors()
+  entryPoints()
     .map(({ label, module }) => `export * as ${nameOf(label)} from '${relative(work, resolve(module))}'\n`)
     .join(''),
 )

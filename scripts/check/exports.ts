@@ -7,7 +7,7 @@ import { builtinModules } from 'node:module'
 import { dirname, join, normalize } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import ts from 'typescript'
-import { type Door, doors, manifest } from '../build/entry-points.ts'
+import { type EntryPoint, entryPoints, manifest } from '../build/entry-points.ts'
 
 const builtins = new Set(builtinModules)
 
@@ -27,7 +27,7 @@ function reach(entry: string): { readonly files: ReadonlySet<string>; readonly o
   return { files, outside }
 }
 
-async function problemsOf(door: Door): Promise<readonly string[]> {
+async function problemsOf(door: EntryPoint): Promise<readonly string[]> {
   const missing = [door.types, door.module, door.source].filter((path) => !existsSync(path))
   if (missing.length > 0) return missing.map((path) => `${door.specifier}: ${path} is missing`)
   const problems: string[] = []
@@ -44,11 +44,11 @@ async function problemsOf(door: Door): Promise<readonly string[]> {
   return problems
 }
 
-const problems = (await Promise.all(doors().map(problemsOf))).flat()
+const problems = (await Promise.all(entryPoints().map(problemsOf))).flat()
 for (const [name, path] of Object.entries(manifest().bin)) {
   if (!existsSync(path)) problems.push(`command ${name}: ${path} is missing`)
   else if (!readFileSync(path, 'utf8').startsWith('#!/usr/bin/env node\n')) problems.push(`command ${name}: no #! line`)
 }
 for (const problem of problems) console.error(problem)
 if (problems.length > 0) process.exitCode = 1
-else console.log(`${doors().length} doors are built and reach no other package`)
+else console.log(`${entryPoints().length} doors are built and reach no other package`)

@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { doors, manifest } from '../build/entry-points.ts'
+import { entryPoints, manifest } from '../build/entry-points.ts'
 import { isForContributors, linksOf } from '../docs/markdown.ts'
 
 /** It only catches an accident, such as a packed folder of tests. */
@@ -92,8 +92,8 @@ export const kind = once.define('pay', { handler: (op) => op.id })
 
 /** Types of every door under strict settings without skipLibCheck, in each resolution, from ES modules and CommonJS. */
 function checkTypes(consumer: string): void {
-  const imports = doors().map(({ specifier }, index) => `import * as door${index} from '${specifier}'`)
-  const names = doors().map((_, index) => `door${index}`)
+  const imports = entryPoints().map(({ specifier }, index) => `import * as door${index} from '${specifier}'`)
+  const names = entryPoints().map((_, index) => `door${index}`)
   const source = `${imports.join('\n')}\nexport const all: unknown = [${names.join(', ')}]\n${INFERRED}`
   for (const file of ['consumer.ts', 'consumer.cts']) writeFileSync(join(consumer, file), source)
   const oldest = process.env['CI'] === 'true' ? fetched(OLDEST_COMPILER) : undefined
@@ -175,7 +175,7 @@ try {
   rmSync(modules, { recursive: true })
   mkdirSync(modules)
   renameSync(join(folder, 'alone'), join(modules, 'effectively-once'))
-  const alone = doors().filter(({ name }) => name !== './nestjs')
+  const alone = entryPoints().filter(({ name }) => name !== './nestjs')
   const imports = alone.map(({ specifier }) => `await import('${specifier}')`).join('\n')
   run(process.execPath, ['--input-type=module', '-e', imports], consumer)
   run(process.execPath, ['--input-type=module', '-e', SERVES_PAGE], consumer)

@@ -1,7 +1,7 @@
 import { actMutants } from './acts.ts'
 import { brokerKitMutants } from './broker-kit.ts'
 import { cancelMutants } from './cancel.ts'
-import { tenureMutants } from './client-checkout.ts'
+import { clientCheckoutMutants } from './client-checkout.ts'
 import { comparisonMutants } from './comparison.ts'
 import { compensationMutants } from './compensation.ts'
 import { consumerMutants } from './consumers.ts'
@@ -40,7 +40,7 @@ import { workerMutants } from './worker.ts'
 
 export const mutants: readonly Mutant[] = [
   ...operationMutants,
-  ...tenureMutants,
+  ...clientCheckoutMutants,
   ...leasedMutants,
   ...workerMutants,
   ...joinedMutants,

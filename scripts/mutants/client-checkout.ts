@@ -3,7 +3,7 @@ import { inFile, type Mutant } from './mutant.ts'
 
 const TEST = 'test/adapters/stores/postgres/connection/client-checkout.test.ts'
 
-export const tenureMutants: readonly Mutant[] = [
+export const clientCheckoutMutants: readonly Mutant[] = [
   ...inFile('src/adapters/stores/postgres/connection/client-checkout.ts', {
     'client-never-returns-to-its-pool': [
       ' && performance.now() < this.#endsAtMs',

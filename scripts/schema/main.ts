@@ -1,7 +1,7 @@
 /** `npm run schema`: migrates a private PostgreSQL, and writes its schema into schema/. With `--check` a difference is an error. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import pg from 'pg'
-import { INDEXES, SHIPPED } from '../../src/adapters/stores/postgres/schema/migration-files.ts'
+import { INDEXES, MIGRATIONS } from '../../src/adapters/stores/postgres/schema/migration-files.ts'
 import { startPostgres } from '../../tools/services/postgres.ts'
 import { uncalledFunctions } from './callers.ts'
 import { type Catalog, readCatalog, SCHEMA } from './catalog.ts'
@@ -9,7 +9,7 @@ import { commentsOf } from './comments.ts'
 import { filesOf } from './files.ts'
 
 const indexes = Object.entries(INDEXES).map(([name, text]) => [`indexes/${name}`, text] as const)
-const applied = { ...SHIPPED, ...Object.fromEntries(indexes) }
+const applied = { ...MIGRATIONS, ...Object.fromEntries(indexes) }
 const catalog = await migratedCatalog()
 const files = filesOf(catalog, commentsOf(applied), uncalledFunctions(catalog, sourceText()))
 

@@ -14,7 +14,7 @@ import {
   type TypeDocOptions,
 } from 'typedoc'
 import type { PluginOptions } from 'typedoc-plugin-markdown'
-import { doors } from '../build/entry-points.ts'
+import { entryPoints } from '../build/entry-points.ts'
 import { writeSqlModules } from '../build/sql-modules.ts'
 
 /** Has only the entry points: the project's own tsconfig.json would make TypeDoc read all tests too. */
@@ -66,10 +66,10 @@ const OPTIONS: TypeDocOptions & PluginOptions & { placeInternalsInOwningModule: 
 
 /** @throws {Error} TypeDoc has warned, for example of a link tag that names nothing. */
 export async function writeApiReference(out: string): Promise<void> {
-  const entryPoints = doors().map(({ source }) => resolve(source))
+  const sources = entryPoints().map(({ source }) => resolve(source))
   writeSqlModules()
-  writeFileSync(TSCONFIG, JSON.stringify({ extends: '../tsconfig.json', include: entryPoints }))
-  const app = await Application.bootstrapWithPlugins({ ...OPTIONS, entryPoints, out })
+  writeFileSync(TSCONFIG, JSON.stringify({ extends: '../tsconfig.json', include: sources }))
+  const app = await Application.bootstrapWithPlugins({ ...OPTIONS, entryPoints: sources, out })
   app.converter.on(Converter.EVENT_CREATE_DECLARATION, nameAsImported)
   markUnexported(app.converter)
   app.renderer.on(PageEvent.END, (page) => {
@@ -88,7 +88,7 @@ export async function writeApiReference(out: string): Promise<void> {
 /** TypeDoc names an entry point after its source file. */
 function nameAsImported(_: Context, module: DeclarationReflection): void {
   if (!module.kindOf(ReflectionKind.Module)) return
-  const door = doors().find(({ source }) => source.replace(/(\/index)?\.ts$/, '') === module.name)
+  const door = entryPoints().find(({ source }) => source.replace(/(\/index)?\.ts$/, '') === module.name)
   if (door !== undefined) module.name = door.specifier
 }
 

@@ -38,7 +38,7 @@ import { Slot } from './processes.ts'
 import { STORES } from './stores/all.ts'
 import { Buyers, type Ticket } from './tickets.ts'
 import { verdictOf } from './verdict.ts'
-import { Patience } from './wait-limit.ts'
+import { WaitLimit } from './wait-limit.ts'
 
 const CALLERS = 6
 const LOOK_MS = 1_000
@@ -102,7 +102,7 @@ const [server, broker, provider] = await Promise.all([
   }),
 ])
 const slots: Slot[] = []
-const patience = new Patience(() => performance.now())
+const patience = new WaitLimit(() => performance.now())
 const givesUp = () => patience.state !== 'waiting'
 let findings: readonly string[] | undefined
 let done = 0

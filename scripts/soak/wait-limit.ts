@@ -3,7 +3,7 @@
 /** How long nothing may get done. */
 const STALL_MS = 60_000
 
-export class Patience {
+export class WaitLimit {
   readonly #now: () => number
   readonly #gone = new Set<string>()
   #left: readonly string[] = []

@@ -43,9 +43,12 @@ import { find } from './search/find.ts'
 import { listJobs } from './search/jobs.ts'
 import { timeline } from './timeline/timeline.ts'
 
-export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }): Omit<LiveAdmin, 'routeCounts'> {
+export function createAdminMethods<Tx>(
+  engine: Engine<Tx>,
+  workers: { notify(): void },
+): Omit<LiveAdmin, 'routeCounts'> {
   const { store } = engine
-  const relays = { ring: () => store.outbox.bell.ring() }
+  const relays = { notify: () => store.outbox.bell.ring() }
   // An empty answer must mean that nothing is there.
   const reading = async <Read>(read: () => Promise<Read>) => {
     await store.moves?.requireAllRows()
@@ -108,7 +111,7 @@ export function createUpkeep<Tx>(engine: Engine<Tx>, workers: { ring(): void }):
 }
 
 /** A repair may have made work due, which should not wait for the next poll. */
-function waking<Result>(sleepers: { ring(): void }, result: Result): Result {
-  sleepers.ring()
+function waking<Result>(sleepers: { notify(): void }, result: Result): Result {
+  sleepers.notify()
   return result
 }

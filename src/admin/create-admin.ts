@@ -5,7 +5,7 @@
  */
 
 import type { Engine } from '../domain/operation/engine.ts'
-import { FirstUse } from '../shared/lazy.ts'
+import { Lazy } from '../shared/lazy.ts'
 import type { LiveAdmin } from './admin-type.ts'
 
 const LATER = [
@@ -52,13 +52,13 @@ const LATER = [
   'processes',
 ] as const
 
-export function createAdmin<Tx>(engine: Engine<Tx>, workers: { ring(): void }): LiveAdmin {
-  const upkeep = new FirstUse(async () => (await import('./admin-methods.ts')).createUpkeep(engine, workers))
+export function createAdmin<Tx>(engine: Engine<Tx>, workers: { notify(): void }): LiveAdmin {
+  const methods = new Lazy(async () => (await import('./admin-methods.ts')).createAdminMethods(engine, workers))
   // `never` fits every result. With `LiveAdmin[Name]` the compiler gives up on the union of all signatures (TS2590).
   const later =
     (name: Exclude<keyof LiveAdmin, 'routeCounts'>) =>
     async (...given: unknown[]): Promise<never> => {
-      const method = Reflect.get(await upkeep.get(), name) as (...values: unknown[]) => Promise<never>
+      const method = Reflect.get(await methods.get(), name) as (...values: unknown[]) => Promise<never>
       return await method(...given)
     }
   const loaded = Object.fromEntries(LATER.map((name) => [name, later(name)]))

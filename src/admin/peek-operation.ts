@@ -6,7 +6,7 @@
 
 import type { FoundRecord } from '../contracts/store/operation/operation-store.ts'
 import type { Store } from '../contracts/store/store.ts'
-import { storeLack } from '../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../shared/unsupported-by-store.ts'
 
 export async function peek(
   store: Store<unknown>,
@@ -15,7 +15,7 @@ export async function peek(
 ): Promise<Pick<FoundRecord, 'scope' | 'state'> | undefined> {
   // "Not found" would be wrong for a record that lies in its caller's partition.
   if (store.traits?.partitioned === true && partition === undefined) {
-    throw storeLack(
+    throw unsupportedByStore(
       new TypeError('a partitioned store finds an operation only by once.admin.show({ scope, key, partition })'),
     )
   }

@@ -8,7 +8,7 @@ import type { Kind } from '../domain/job/kind.ts'
 import type { LiveOp, Op } from '../domain/job/step/op.ts'
 import type { Call } from '../domain/operation/call-event.ts'
 import type { LiveWorkContext, WorkContext } from '../domain/transaction/context.ts'
-import type { Watch } from '../domain/transaction/watchdog.ts'
+import type { Watchdog } from '../domain/transaction/watchdog.ts'
 import type { RequestHeaders } from '../fingerprint/request.ts'
 import type { Waiting } from './reports/overload.ts'
 import type { ProblemResponse } from './response/problem.ts'
@@ -98,7 +98,7 @@ export interface Exchange<Tx, Req> extends Waiting {
   /** Set by the guard if events are heard. */
   call?: Call<'route'> | undefined
   /** Set by the guard while the request waits for the database or the handler. */
-  watch?: Watch | undefined
+  watch?: Watchdog | undefined
   /** Set by the flow of `mode: 'run'`. */
   isInEffect?: () => boolean
   /** The handler's uncaught error, if the framework has made the response of it. */

@@ -13,13 +13,13 @@ import { encryptedStore } from '../domain/encrypted/store.ts'
 import { createConsumer } from '../domain/inbox/create-consumer.ts'
 import { createInbox } from '../domain/inbox/hosted/create-inbox.ts'
 import { defineKind } from '../domain/job/define-kind.ts'
-import { rememberRing } from '../domain/job/known-key-rings.ts'
+import { rememberKeyRing } from '../domain/job/known-key-rings.ts'
 import { runLeased } from '../domain/job/run.ts'
 import { stopRuns } from '../domain/job/stop.ts'
 import { createWorker } from '../domain/job/worker/create-worker.ts'
-import { Wakes } from '../domain/job/worker-wakeups.ts'
+import { WorkerWakeups } from '../domain/job/worker-wakeups.ts'
 import { createLifecycle } from '../domain/lifecycle/create-lifecycle.ts'
-import { Runs } from '../domain/operation/active-runs.ts'
+import { ActiveRuns } from '../domain/operation/active-runs.ts'
 import { called } from '../domain/operation/call-event.ts'
 import { type Engine, lendEngine } from '../domain/operation/engine.ts'
 import { inTransaction } from '../domain/operation/in-callers-transaction.ts'
@@ -41,15 +41,15 @@ import { repeatsOf } from '../domain/repeat/report-repeats.ts'
 import { type HorizonOptions, Horizons } from '../domain/retention/horizon.ts'
 import { createScheduler } from '../domain/schedule/index.ts'
 import { CaptureWatch } from '../domain/standstill/capture-watch.ts'
-import { FollowUp } from '../domain/standstill/delayed-check.ts'
-import { Unstarted } from '../domain/standstill/never-started.ts'
+import { DelayedCheck } from '../domain/standstill/delayed-check.ts'
+import { NeverStarted } from '../domain/standstill/never-started.ts'
 import { reportOlderVersions } from '../domain/standstill/older-versions.ts'
 import { inBackground, withoutWork } from '../domain/transaction/current-work.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from '../encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from '../fingerprint/stored.ts'
 import { reportChangedLibrariesTo } from '../shared/changed-library-warning.ts'
 import { copyOf, EventStream } from '../shared/events/stream.ts'
-import { FirstUse } from '../shared/lazy.ts'
+import { Lazy } from '../shared/lazy.ts'
 import { type LogEntry, type Logger, log } from '../shared/logger.ts'
 import { type ErrorAbout, ErrorChannel } from '../shared/on-error.ts'
 import { AS_GIVEN, boolean, CALLBACK, choice, integer, OptionTable } from '../shared/option-table.ts'
@@ -148,8 +148,8 @@ function loggerOption(name: string, logger: Logger | null): unknown {
   )
 }
 
-const chunks = new FirstUse(() => import('../domain/progress/chunk.ts'))
-const listening = new FirstUse(() => import('../domain/listener/listen.ts'))
+const chunks = new Lazy(() => import('../domain/progress/chunk.ts'))
+const listening = new Lazy(() => import('../domain/listener/listen.ts'))
 
 /**
  * Creates the object that an application uses for everything else. Create one for each process.
@@ -162,9 +162,9 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
   const engine = createEngine(options as OnceOptions<Tx>)
   const { store, followUp, ring, registry } = engine
   const { events } = engine.reporter
-  if (ring !== undefined) rememberRing(engine, ring)
-  const unstarted = new Unstarted(engine.reporter)
-  const wakes = new Wakes(store.outbox.bell)
+  if (ring !== undefined) rememberKeyRing(engine, ring)
+  const unstarted = new NeverStarted(engine.reporter)
+  const wakes = new WorkerWakeups(store.outbox.bell)
   purgeWhileRunning(engine, options.purge)
   const admin = createAdmin(engine, wakes)
   const consumerHost = {
@@ -283,7 +283,10 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   const ring: KeyRing | undefined =
     encryption === undefined ? undefined : { ...keyRing(encryption), isEverywhere: true }
   const store = ring === undefined ? whole : encryptedStore(whole, ring, secrets === undefined ? reporter : undefined)
-  const followUp = { jobs: new FollowUp(store, 'jobs', reporter), outbox: new FollowUp(store, 'outbox', reporter) }
+  const followUp = {
+    jobs: new DelayedCheck(store, 'jobs', reporter),
+    outbox: new DelayedCheck(store, 'outbox', reporter),
+  }
   const registry = new Registry()
   const capture =
     chosen.readBy === 'debezium' ? new CaptureWatch(store.outbox, slotOf(chosen), reporter, registry) : undefined
@@ -305,7 +308,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     outboxLimits: limits,
     flow: { store: store.operations, outbox: limits, afterCommit, origin, traits },
     inFlight: new InFlight(),
-    runs: new Runs(),
+    runs: new ActiveRuns(),
     registry,
     horizons: new Horizons(options.horizon, reporter),
     routeCounts: counted.routeCounts,

@@ -15,7 +15,7 @@ const ROWS_MAX = 100
 /** A statement is closed when its rows are about this big, in characters. A bigger row goes alone. */
 const CHARS_MAX = 1_000_000
 
-export interface GroupOptions<T, A> {
+export interface BatcherOptions<T, A> {
   keyOf(item: T): string
   /** About how many characters it sends, beyond a constant. */
   sizeOf(item: T): number
@@ -36,13 +36,13 @@ interface Waiting<T, A> {
   reject(error: unknown): void
 }
 
-export class Group<T, A> {
-  readonly #options: GroupOptions<T, A>
+export class Batcher<T, A> {
+  readonly #options: BatcherOptions<T, A>
   #gathered: Waiting<T, A>[] = []
   #inFlight = 0
   #scheduled = false
 
-  constructor(options: GroupOptions<T, A>) {
+  constructor(options: BatcherOptions<T, A>) {
     this.#options = options
   }
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-export class FirstUse<Value> {
+export class Lazy<Value> {
   #value: Value | undefined
   #making: Promise<Value> | undefined
   readonly #make: () => Promise<Value>

@@ -91,7 +91,7 @@ export class Loop {
   async #end(close?: () => Promise<void>): Promise<void> {
     this.#state = 'stopping'
     this.#abort.abort()
-    this.wake.ring()
+    this.wake.notify()
     if (this.#work !== undefined) await this.#work
     await close?.()
     this.#state = 'stopped'

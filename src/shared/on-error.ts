@@ -10,7 +10,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { chainOf } from './error-details.ts'
 import type { WarningFacts } from './logger.ts'
-import { tell } from './safe-callback.ts'
+import { callSafely } from './safe-callback.ts'
 
 /** Where an error has happened. Members that do not apply are absent. */
 export type ErrorAbout = {
@@ -114,6 +114,6 @@ export class ErrorChannel {
     const { onError, onFailure, identifies } = this.#receiver as Receiver
     const all = { code, ...ids, ...(identifies && { key: identity?.key, correlationId: identity?.correlationId }) }
     const about = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined)) as ErrorAbout
-    inOnError.run(true, () => tell(() => onError(error, about), undefined, onFailure))
+    inOnError.run(true, () => callSafely(() => onError(error, about), undefined, onFailure))
   }
 }

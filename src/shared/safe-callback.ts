@@ -7,7 +7,7 @@
 import { describeError } from './error-name.ts'
 
 /** Calls `listener` with `event`. Its errors go to `onFailure`, also those of an async listener, which would crash the process. */
-export function tell<E>(
+export function callSafely<E>(
   listener: ((event: E) => unknown) | undefined,
   event: E,
   onFailure: (error: unknown) => void = () => {},
@@ -21,7 +21,7 @@ export function tell<E>(
 }
 
 /**
- * An `onFailure` for `tell` that reports the first error.
+ * An `onFailure` for `callSafely` that reports the first error.
  *
  * @param name - Names the callback: `onEvent of once.worker`.
  */

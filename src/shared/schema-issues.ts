@@ -13,7 +13,7 @@ const DEPTH_MAX = 6
 const PARTS_MAX = 10_000
 
 /** For example `does not fit the schema at lines.*.cents`. */
-export function misfit(schema: StandardSchema, issues: readonly SchemaIssue[]): string {
+export function describeIssues(schema: StandardSchema, issues: readonly SchemaIssue[]): string {
   const declared = declaredNames(schema)
   const places = [...new Set(Array.from(issues, (issue) => placeOf(issue, declared)))].filter((place) => place !== '')
   const more = places.length > PLACES_MAX ? ` and ${places.length - PLACES_MAX} more` : ''

@@ -6,10 +6,10 @@
 
 const LACK = Symbol.for('effectively-once.store-lack')
 
-export function storeLack(error: TypeError): TypeError {
+export function unsupportedByStore(error: TypeError): TypeError {
   return Object.defineProperty(error, LACK, { value: true })
 }
 
-export function isStoreLack(error: unknown): error is TypeError {
+export function isUnsupportedByStore(error: unknown): error is TypeError {
   return error instanceof TypeError && LACK in error
 }

@@ -11,7 +11,7 @@ export class Wake {
   #sleeper: (() => void) | undefined
 
   /** Ends the sleep, or the next one at once. */
-  ring(): void {
+  notify(): void {
     this.#rung = true
     this.#sleeper?.()
   }

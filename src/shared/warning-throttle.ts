@@ -18,7 +18,7 @@ const OTHERS = '\0'
 /** `ended`: with the code `recovered`, the code of the failure. */
 export type Say = (code: string, message: string, count?: number, facts?: WarningFacts, ended?: string) => void
 
-export class Troubles {
+export class WarningThrottle {
   readonly #say: Say
   readonly #byCode: Map<string, Map<string, Trouble>> = new Map()
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-export function overlaid<T extends object>(original: T, members: Partial<T>): T {
+export function withOverrides<T extends object>(original: T, members: Partial<T>): T {
   // The original is not the target, because a proxy may not replace the members of a frozen one.
   return new Proxy(members as T, {
     get(own, name) {

@@ -6,23 +6,23 @@ import { statements } from '../../src/adapters/stores/postgres/retention/batch.s
 import { PURGE_BEGIN } from '../../src/adapters/stores/postgres/retention/batch.ts'
 import { createOnce, isOnceError, type Once, type PurgeReport } from '../../src/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
-import { type Guard, insertOrder, openGuard, until } from '../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase, until } from '../support/scenes/orders-database.ts'
 import { empty } from '../support/tables.ts'
 
 const HOUR_MS = 3_600_000
 /** Hundreds of calls queue for ten connections, which takes long on a busy machine. */
 const PATIENT = { acquireTimeoutMs: 60_000 }
-let guard: Guard
+let db: OrdersDatabase
 let once: Once<pg.PoolClient>
 
 beforeAll(async () => {
-  guard = await openGuard()
-  once = guard.once({}, PATIENT)
+  db = await openOrdersDatabase()
+  once = db.once({}, PATIENT)
 })
-afterAll(() => guard.close())
+afterAll(() => db.close())
 beforeEach(async () => {
-  await guard.admin.query('truncate orders')
-  await empty(guard.admin)
+  await db.admin.query('truncate orders')
+  await empty(db.admin)
 })
 
 const operationOn = (key: string) => ({ scope: ['acme', 'orders'], key, payload: 1 })
@@ -34,10 +34,10 @@ const order = (key: string, from = once) => {
 
 /** Ends the retention of all records that are there. */
 const expire = () =>
-  guard.admin.query(`update effectively_once.operation set expires_at = clock_timestamp() - interval '1 hour'`)
+  db.admin.query(`update effectively_once.operation set expires_at = clock_timestamp() - interval '1 hour'`)
 
 async function recordCount(): Promise<number> {
-  return (await guard.admin.query('select from effectively_once.operation')).rowCount ?? 0
+  return (await db.admin.query('select from effectively_once.operation')).rowCount ?? 0
 }
 
 const sum = (reports: readonly PurgeReport[]): number => reports.reduce((all, { records }) => all + records, 0)
@@ -47,37 +47,34 @@ describe('a late retry and a purge at once', () => {
     const keys = Array.from({ length: 400 }, (_, at) => `late-${at}`)
     await Promise.all(keys.map((key) => order(key)))
     await expire()
-    const retries = guard.once({}, PATIENT)
+    const retries = db.once({}, PATIENT)
     const [purged, outcomes] = await Promise.all([
-      Promise.all([
-        once.admin.purge({ batchRows: 3, restMs: 0 }),
-        guard.once().admin.purge({ batchRows: 7, restMs: 0 }),
-      ]),
+      Promise.all([once.admin.purge({ batchRows: 3, restMs: 0 }), db.once().admin.purge({ batchRows: 7, restMs: 0 })]),
       Promise.all(keys.flatMap((key) => [order(key, retries), order(key, retries)])),
     ])
     expect(outcomes.filter(({ replayed }) => !replayed)).toHaveLength(keys.length)
     // Each old record was removed by a purge or by the gate of its retry, and no new record was removed.
     expect(await recordCount()).toBe(keys.length)
     expect(sum(purged)).toBeLessThanOrEqual(keys.length)
-    for (const key of keys) expect(await guard.count(key)).toBe(2)
+    for (const key of keys) expect(await db.count(key)).toBe(2)
     expect((await Promise.all(keys.map((key) => order(key)))).every(({ replayed }) => replayed)).toBe(true)
     expect(await once.admin.purge()).toMatchObject({ records: 0, complete: true, lagMs: { operations: 0 } })
   })
 
   test('SC20: a retry that meets an uncommitted batch runs when it is committed, and when it is rolled back', async () => {
     for (const end of ['commit', 'rollback'] as const) {
-      await guard.admin.query('truncate effectively_once.operation cascade')
+      await db.admin.query('truncate effectively_once.operation cascade')
       const key = `meets-${end}`
       await order(key)
       await expire()
-      const purging = await guard.admin.connect()
+      const purging = await db.admin.connect()
       try {
         await purging.query(PURGE_BEGIN)
         const sql = statements('"effectively_once"').operations({ graceMs: 0, limit: 10, after: null })
         expect((await purging.query(sql)).rows[0]).toMatchObject({ removed: 1 })
         const retry = order(key)
         await until(async () => {
-          const { rows } = await guard.admin.query(
+          const { rows } = await db.admin.query(
             `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`,
           )
           return rows.length === 1
@@ -87,7 +84,7 @@ describe('a late retry and a purge at once', () => {
       } finally {
         purging.release()
       }
-      expect(await guard.count(key)).toBe(2)
+      expect(await db.count(key)).toBe(2)
       expect(await order(key)).toMatchObject({ replayed: true })
     }
   })
@@ -97,7 +94,7 @@ describe('a late retry and a purge at once', () => {
     await expire()
     const outcome = await once.transaction(operationOn('held'), async ({ tx }) => {
       await insertOrder(tx, 'held')
-      expect(await guard.once().admin.purge()).toMatchObject({ records: 0, complete: true })
+      expect(await db.once().admin.purge()).toMatchObject({ records: 0, complete: true })
     })
     expect(outcome).toMatchObject({ replayed: false })
     expect(await order('held')).toMatchObject({ replayed: true })
@@ -105,7 +102,7 @@ describe('a late retry and a purge at once', () => {
 })
 
 test('SC39, B98, I13: three purges under load remove only expired rows, and no call fails', async () => {
-  await guard.admin.query(
+  await db.admin.query(
     `insert into effectively_once.operation
        (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, outcome, expires_at,
         response, response_expires_at)
@@ -123,7 +120,7 @@ test('SC39, B98, I13: three purges under load remove only expired rows, and no c
       written.push(key)
     }
   })
-  const purges = [guard.once(), guard.once(), guard.once({}, {}, {})]
+  const purges = [db.once(), db.once(), db.once({}, {}, {})]
   const reports = await Promise.all(purges.map((one) => one.admin.purge({ batchRows: 500, restMs: 1 })))
   stop = true
   await Promise.all(load)
@@ -131,7 +128,7 @@ test('SC39, B98, I13: three purges under load remove only expired rows, and no c
   // A row that one purge skipped was removed by the purge that had locked it.
   expect(sum(reports)).toBe(20_000)
   expect(reports.reduce((all, { responses }) => all + responses, 0)).toBe(5_000)
-  const { rows } = await guard.admin.query(
+  const { rows } = await db.admin.query(
     `select count(*)::int as n, count(response)::int as responses from effectively_once.operation where scope = '["old"]'`,
   )
   expect(rows[0]).toEqual({ n: 10_000, responses: 0 })
@@ -141,7 +138,7 @@ test('SC39, B98, I13: three purges under load remove only expired rows, and no c
 })
 
 test('I13, B100: unfinished, pending, parked, waiting and quarantined rows stay at any age, and so do their marks', async () => {
-  const { admin } = guard
+  const { admin } = db
   const old = `now() - interval '10 years'`
   const message = `0, n, gen_random_uuid(), 't', '{}', 'text', 'application/json', '{}', ${old}`
   const columns = 'lane, seq, id, topic, payload, encoding, content_type, headers, created_at'
@@ -192,7 +189,7 @@ test('I13, B100: unfinished, pending, parked, waiting and quarantined rows stay 
 test('R40: a purge that is stopped reports its counts and how old the oldest row is that it left', async () => {
   await Promise.all(Array.from({ length: 10 }, (_, at) => order(`stopped-${at}`)))
   await expire()
-  const store = guard.once()
+  const store = db.once()
   const before = new AbortController()
   before.abort()
   const nothing = await store.admin.purge({ signal: before.signal })
@@ -231,13 +228,13 @@ test('R40: the role’s isolation level does not make purges fail each other', a
   await expire()
   const serializable = { options: '-c default_transaction_isolation=serializable' }
   const reports = await Promise.all(
-    Array.from({ length: 4 }, () => guard.once(serializable).admin.purge({ batchRows: 2, restMs: 0 })),
+    Array.from({ length: 4 }, () => db.once(serializable).admin.purge({ batchRows: 2, restMs: 0 })),
   )
   expect(sum(reports)).toBe(60)
 })
 
 test('purge refuses a store without our tables, and options that are wrong', async () => {
-  await expect(guard.once({}, { schema: 'absent' }).admin.purge()).rejects.toSatisfy((error) =>
+  await expect(db.once({}, { schema: 'absent' }).admin.purge()).rejects.toSatisfy((error) =>
     isOnceError(error, 'SCHEMA_MISSING'),
   )
   for (const options of [

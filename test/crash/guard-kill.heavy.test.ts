@@ -7,15 +7,15 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startGuardChild } from '../support/crash/guard-child.ts'
 import type { DeathAt, StepName } from '../support/crash/steps.ts'
 import type { GuardCommand } from '../support/processes/guard.ts'
-import { type Guard, openGuard, until } from '../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase, until } from '../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 interface Left {
   readonly orders: number
@@ -25,7 +25,7 @@ interface Left {
 
 /** The rows of one key. */
 async function left(key: string): Promise<Left> {
-  const { rows } = await guard.admin.query(
+  const { rows } = await db.admin.query(
     `select (select count(*)::int from orders where ref = $1) as orders,
       (select count(*)::int from effectively_once.operation where scope = $2) as records,
       (select count(*)::int from effectively_once.outbox where payload = $3) as messages`,
@@ -35,15 +35,14 @@ async function left(key: string): Promise<Left> {
 }
 
 async function orderId(key: string): Promise<string> {
-  const { rows } = await guard.admin.query('select min(id) as id from orders where ref = $1', [key])
+  const { rows } = await db.admin.query('select min(id) as id from orders where ref = $1', [key])
   return String(rows[0].id)
 }
 
 async function sessionsOf(pid: number | undefined): Promise<number> {
-  const { rows } = await guard.admin.query(
-    'select count(*)::int as n from pg_stat_activity where application_name = $1',
-    [`guard-${pid}`],
-  )
+  const { rows } = await db.admin.query('select count(*)::int as n from pg_stat_activity where application_name = $1', [
+    `guard-${pid}`,
+  ])
   return rows[0].n
 }
 
@@ -66,7 +65,7 @@ const wholeOf = (mode: GuardCommand['mode']): Left => ({
 
 describe.each(FORMS)('%s on a %s pool', (mode: GuardCommand['mode'], pool, pipeline) => {
   test('I1, I2, I6, R48: dying at each boundary leaves all or nothing, and the retry makes it exactly one', async () => {
-    const tracer = await startGuardChild(guard.url, { PIPELINE: pipeline })
+    const tracer = await startGuardChild(db.url, { PIPELINE: pipeline })
     await tracer.ask({ mode, keys: [`trace ${mode} ${pool}`] })
     const [traced] = await tracer.ask({ mode: 'trace', keys: [''] })
     await tracer.stop()
@@ -79,7 +78,7 @@ describe.each(FORMS)('%s on a %s pool', (mode: GuardCommand['mode'], pool, pipel
     const committed: string[] = []
     const dieAt = async ({ at, name }: { at: DeathAt; name: string }): Promise<void> => {
       const key = `${mode} ${pool} ${name}`
-      const child = await startGuardChild(guard.url, { PIPELINE: pipeline, KILL_AT: JSON.stringify(at) })
+      const child = await startGuardChild(db.url, { PIPELINE: pipeline, KILL_AT: JSON.stringify(at) })
       child.send({ mode, keys: [key] }, () => {})
       expect(await child.gone, name).toMatchObject({ signal: 'SIGKILL' })
       await until(async () => (await sessionsOf(child.process.pid)) === 0, 20_000)
@@ -108,7 +107,7 @@ const retriers = new Map<string, ReturnType<typeof startGuardChild>>()
 
 /** Retries in a process that lives on, one for each kind of pool. */
 async function startedOnce(command: Omit<GuardCommand, 'n'>, pipeline: string) {
-  const known = retriers.get(pipeline) ?? startGuardChild(guard.url, { PIPELINE: pipeline })
+  const known = retriers.get(pipeline) ?? startGuardChild(db.url, { PIPELINE: pipeline })
   retriers.set(pipeline, known)
   const [answer] = await (await known).ask(command)
   if (answer === undefined) throw new Error('no answer')

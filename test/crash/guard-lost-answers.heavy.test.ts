@@ -10,26 +10,32 @@ import type { Attempt, NewRecord } from '../../src/contracts/store/operation/ope
 import { fingerprint } from '../../src/fingerprint/fingerprint.ts'
 import { createOnce, isOnceError, type Once } from '../../src/index.ts'
 import { type TcpProxy, tcpProxy } from '../../tools/services/tcp-proxy.ts'
-import { type Guard, insertOrder, openGuard, POOLS, until } from '../support/scenes/guard.ts'
+import {
+  insertOrder,
+  type OrdersDatabase,
+  openOrdersDatabase,
+  POOLS,
+  until,
+} from '../support/scenes/orders-database.ts'
 
 // Most of them wait for answers that never come.
 vi.setConfig({ maxConcurrency: 12 })
 
-let guard: Guard
+let db: OrdersDatabase
 /** Without any fault, for retries and for looking. */
 let sound: Once<pg.PoolClient>
 
 beforeAll(async () => {
-  guard = await openGuard()
-  sound = guard.once()
+  db = await openOrdersDatabase()
+  sound = db.once()
   // COMMIT of these takes its time, so that the fault arrives during it.
-  await guard.admin.query(`
+  await db.admin.query(`
     create function slow() returns trigger language plpgsql as $$ begin perform pg_sleep(0.01); return null; end $$;
     create constraint trigger slow after insert on orders deferrable initially deferred for each row
       when (new.ref like '%_backend %') execute function slow()`)
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const scope = ['acme', 'lost answers']
 type Mode = 'gated' | 'optimistic' | 'statement'
@@ -45,8 +51,8 @@ interface Faulty {
 }
 
 async function through(config: pg.PoolConfig, mode: Mode, ref: string, acquireTimeoutMs = 30_000): Promise<Faulty> {
-  const proxy = await tcpProxy({ target: { port: Number(new URL(guard.url).port) } })
-  const pool = new pg.Pool({ connectionString: proxy.through(guard.url), max: 4, application_name: ref, ...config })
+  const proxy = await tcpProxy({ target: { port: Number(new URL(db.url).port) } })
+  const pool = new pg.Pool({ connectionString: proxy.through(db.url), max: 4, application_name: ref, ...config })
   const once = createOnce({ store: postgres(pool, { answerTimeoutMs: ANSWER_MS, acquireTimeoutMs }) })
   return {
     proxy,
@@ -93,7 +99,7 @@ const told = (call: Promise<{ value: unknown }>): Promise<Told> =>
 /** The result is true, and after one retry there is exactly one order and all callers agree on it. */
 async function settled(ref: string, mode: Mode, first: Told): Promise<void> {
   const orders = async (): Promise<number[]> => {
-    const { rows } = await guard.admin.query('select id from orders where ref = $1', [ref])
+    const { rows } = await db.admin.query('select id from orders where ref = $1', [ref])
     return rows.map((row) => row.id)
   }
   if ('value' in first) expect(await orders()).toEqual([first.value])
@@ -115,7 +121,7 @@ const waitsForLock = (application: string): Promise<void> =>
   until(async () => {
     const waiting = `select from pg_stat_activity
       where datname = current_database() and application_name = $1 and wait_event = 'advisory'`
-    return (await guard.admin.query(waiting, [application])).rowCount !== 0
+    return (await db.admin.query(waiting, [application])).rowCount !== 0
   })
 
 /** Bytes that only the last trip has. */
@@ -214,7 +220,7 @@ describe.concurrent.each(POOLS)('%s pool', (name, config) => {
   test.each(['pg_terminate_backend', 'pg_cancel_backend'])(
     'B47, I1: %s around COMMIT: never a wrong verdict, one order after one retry',
     async (end) => {
-      const pool = new pg.Pool({ connectionString: guard.url, max: 6, ...config })
+      const pool = new pg.Pool({ connectionString: db.url, max: 6, ...config })
       const once = createOnce({ store: postgres(pool) })
       const refs = Array.from({ length: 20 }, (_, n) => `${name} ${end} ${n}`)
       let met = 0
@@ -232,7 +238,7 @@ describe.concurrent.each(POOLS)('%s pool', (name, config) => {
                   const { rows: own } = await tx.query('select pg_backend_pid() as pid')
                   await tx.query('select 1')
                   // Sent now, it arrives somewhere between here and the end of COMMIT.
-                  void guard.admin.query(`select ${end}($1)`, [own[0].pid]).catch(() => {})
+                  void db.admin.query(`select ${end}($1)`, [own[0].pid]).catch(() => {})
                   if (Number(ref.split(' ').at(-1)) % 2 === 0) await new Promise((resolve) => setImmediate(resolve))
                   return rows[0]?.id
                 },
@@ -241,14 +247,14 @@ describe.concurrent.each(POOLS)('%s pool', (name, config) => {
             )
             if ('error' in first || runs > 1) met += 1
             if ('error' in first) {
-              const { rows } = await guard.admin.query('select id from orders where ref = $1', [ref])
+              const { rows } = await db.admin.query('select id from orders where ref = $1', [ref])
               // An error without a code of ours says: rolled back for certain.
               if (first.code === undefined) expect(rows).toEqual([])
             }
             const again = await told(runOn(sound, mode, ref))
             expect(again).toEqual({ value: expect.any(Number) })
             if ('value' in first) expect(again).toEqual({ value: first.value })
-            expect(await guard.count(ref)).toBe(1)
+            expect(await db.count(ref)).toBe(1)
           }
         }),
       )
@@ -268,20 +274,20 @@ test.concurrent('COMMIT_UNRESOLVED: thrown if COMMIT stays under way longer than
     code: 'COMMIT_UNRESOLVED',
     error: { status: 503, retryable: true, safeNewKey: false },
   })
-  expect(await guard.count(ref)).toBe(0)
+  expect(await db.count(ref)).toBe(0)
   hold.release()
-  await until(async () => (await guard.count(ref)) === 1)
+  await until(async () => (await db.count(ref)) === 1)
   expect(await runOn(sound, 'gated', ref)).toMatchObject({ replayed: true })
-  expect(await guard.count(ref)).toBe(1)
+  expect(await db.count(ref)).toBe(1)
   await faulty.close()
 })
 
 test('control: re-reading without the lock is wrong each time when COMMIT is late; with the lock it is right', async () => {
   const repeats = 30
-  const proxy = await tcpProxy({ target: { port: Number(new URL(guard.url).port) } })
-  const pool = new pg.Pool({ connectionString: proxy.through(guard.url), max: repeats, pipeline: true })
+  const proxy = await tcpProxy({ target: { port: Number(new URL(db.url).port) } })
+  const pool = new pg.Pool({ connectionString: proxy.through(db.url), max: repeats, pipeline: true })
   const { operations } = postgres(pool, { answerTimeoutMs: 2_000, acquireTimeoutMs: 60_000, transactionsMax: repeats })
-  const readers = new pg.Pool({ connectionString: guard.url, max: 4, application_name: 'control' })
+  const readers = new pg.Pool({ connectionString: db.url, max: 4, application_name: 'control' })
   const { operations: direct } = postgres(readers, { transactionsMax: repeats, acquireTimeoutMs: 20_000 })
   const hold = proxy.hold('operation.record')
   const attempts = await Promise.all(
@@ -316,7 +322,7 @@ test('control: re-reading without the lock is wrong each time when COMMIT is lat
   const behind = await verdicts
   expect(behind.filter((verdict) => verdict === 'committed')).toHaveLength(repeats)
   expect(wrong).toBe(repeats)
-  const { rows } = await guard.admin.query(`select count(*)::int as n from orders where ref like 'control %'`)
+  const { rows } = await db.admin.query(`select count(*)::int as n from orders where ref like 'control %'`)
   expect(rows[0].n).toBe(repeats)
   await Promise.all([pool.end(), readers.end()])
   await proxy.close()

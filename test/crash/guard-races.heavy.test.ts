@@ -6,21 +6,21 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type GuardChild, startGuardChild } from '../support/crash/guard-child.ts'
 import type { GuardAnswer, GuardCommand } from '../support/processes/guard.ts'
-import { type Guard, openGuard } from '../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase } from '../support/scenes/orders-database.ts'
 
 const ROUNDS = Number(process.env['GUARD_ROUNDS'] ?? 200)
 const KEYS = Number(process.env['GUARD_KEYS'] ?? 100)
 
-let guard: Guard
+let db: OrdersDatabase
 let children: GuardChild[]
 
 beforeAll(async () => {
-  guard = await openGuard()
-  await guard.admin.query('create table naive (key text not null, outcome text not null)')
+  db = await openOrdersDatabase()
+  await db.admin.query('create table naive (key text not null, outcome text not null)')
   children = await Promise.all([
-    startGuardChild(guard.url),
-    startGuardChild(guard.url, { PIPELINE: '0' }),
-    startGuardChild(guard.url),
+    startGuardChild(db.url),
+    startGuardChild(db.url, { PIPELINE: '0' }),
+    startGuardChild(db.url),
   ])
 })
 
@@ -29,14 +29,14 @@ afterAll(async () => {
     await child.stop()
     expect(await child.gone).toMatchObject({ code: 0 })
   }
-  await guard.close()
+  await db.close()
 })
 
 const named = (name: string, count: number): string[] => Array.from({ length: count }, (_, n) => `${name} ${n}`)
 
 /** Keys whose number of orders is not one, or whose answers do not agree with the order that is there. */
 async function wrong(keys: readonly string[], answers: readonly GuardAnswer[]): Promise<readonly string[]> {
-  const { rows } = await guard.admin.query(
+  const { rows } = await db.admin.query(
     'select ref, array_agg(id) as ids from orders where ref = any($1) group by ref',
     [keys],
   )
@@ -98,7 +98,7 @@ describe('two processes with three callers each, all keys at once', () => {
     const own: GuardChild[] = []
     if (mode === 'statement') {
       // A statement takes the isolation level of its session.
-      const url = new URL(guard.url)
+      const url = new URL(db.url)
       url.searchParams.set('options', `-c default_transaction_isolation=${isolation.replaceAll(' ', '\\ ')}`)
       own.push(await startGuardChild(url.href), await startGuardChild(url.href, { PIPELINE: '0' }))
       runners = own

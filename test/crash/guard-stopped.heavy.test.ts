@@ -6,15 +6,15 @@ import { readFile } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startGuardChild } from '../support/crash/guard-child.ts'
 import type { GuardAnswer } from '../support/processes/guard.ts'
-import { type Guard, openGuard, until } from '../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase, until } from '../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 /** State letter of the process, as the kernel reports it: T = stopped. */
 async function stateOf(pid: number | undefined): Promise<string | undefined> {
@@ -24,7 +24,7 @@ async function stateOf(pid: number | undefined): Promise<string | undefined> {
 
 /** Sessions of a process that are inside a transaction. */
 async function open(pid: number | undefined): Promise<number> {
-  const { rows } = await guard.admin.query(
+  const { rows } = await db.admin.query(
     `select count(*)::int as n from pg_stat_activity where application_name = $1 and xact_start is not null`,
     [`guard-${pid}`],
   )
@@ -40,8 +40,8 @@ describe.skipIf(process.platform !== 'linux').concurrent.each([
     async (mode) => {
       const key = `stopped ${mode} ${pool}`
       const [owner, other] = await Promise.all([
-        startGuardChild(guard.url, { PIPELINE: pipeline }),
-        startGuardChild(guard.url, { PIPELINE: pipeline }),
+        startGuardChild(db.url, { PIPELINE: pipeline }),
+        startGuardChild(db.url, { PIPELINE: pipeline }),
       ])
       const told = new Promise<GuardAnswer>((resolve) => {
         owner.send({ mode, keys: [key], stops: true, timeoutMs: 6_000 }, resolve)
@@ -60,9 +60,9 @@ describe.skipIf(process.platform !== 'linux').concurrent.each([
       // It may find the outcome of the other one, never claim one of its own.
       if (answer.error === undefined) expect(answer).toMatchObject({ value: done?.value, replayed: true })
       else expect(answer.error).toMatch(/^(TOO_BUSY|STORE_UNAVAILABLE|OPERATION_IN_PROGRESS|57P05|25P03)/)
-      const { rows } = await guard.admin.query('select id from orders where ref = $1', [key])
+      const { rows } = await db.admin.query('select id from orders where ref = $1', [key])
       expect(rows).toEqual([{ id: done?.value }])
-      const messages = await guard.admin.query('select payload from effectively_once.outbox where payload = $1', [
+      const messages = await db.admin.query('select payload from effectively_once.outbox where payload = $1', [
         `{"id":${String(done?.value)}}`,
       ])
       expect(messages.rowCount).toBe(1)

@@ -7,7 +7,7 @@
  */
 import pg from 'pg'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { jobAheadCases } from '../../tools/conformance/store/job-prefetch.cases.ts'
+import { jobPrefetchCases } from '../../tools/conformance/store/job-prefetch.cases.ts'
 import { type Case, drawCase, drawRush } from '../support/any-order/case.ts'
 import { PATHS } from '../support/any-order/paths.ts'
 import { type Played, play } from '../support/any-order/play.ts'
@@ -112,7 +112,7 @@ describe(`any order of answers (SEED=${SEED})`, () => {
       claimJobsAhead(opened.store)
       return opened
     }
-    for (const one of jobAheadCases) await one.run({ ...memoryHarness, open }, expect.unreachable)
+    for (const one of jobPrefetchCases) await one.run({ ...memoryHarness, open }, expect.unreachable)
   })
 
   test('a case takes the same course again, with its faults drawn or given', async () => {

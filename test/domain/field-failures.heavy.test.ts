@@ -4,33 +4,33 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import type { Once } from '../../src/index.ts'
 import { memoryBroker } from '../../tools/memory/broker/index.ts'
-import { type Guard, openGuard, until } from '../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase, until } from '../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 let once: Once<pg.PoolClient>
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
   // On a busy machine the last of hundreds at once waits long.
-  once = guard.once({}, { acquireTimeoutMs: 60_000 })
+  once = db.once({}, { acquireTimeoutMs: 60_000 })
 })
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const SCHEMA = 'effectively_once'
 afterEach(async () => {
-  await guard.admin.query(`truncate ${SCHEMA}.outbox, ${SCHEMA}.outbox_parked`)
+  await db.admin.query(`truncate ${SCHEMA}.outbox, ${SCHEMA}.outbox_parked`)
 })
 const delivery = (key: string) => ({ scope: ['hooks', 'paid'], key, payload: { event: key } })
 
 async function counted(table: string, where = 'true'): Promise<number> {
-  const { rows } = await guard.admin.query(`select count(*)::int as n from ${SCHEMA}.${table} where ${where}`)
+  const { rows } = await db.admin.query(`select count(*)::int as n from ${SCHEMA}.${table} where ${where}`)
   return rows[0].n
 }
 
 test.each([['purge first'], ['recovery first']])(
   'B102: leases that ended an hour ago are recovered and nothing undelivered is removed, %s',
   async (order) => {
-    const own = guard.once()
+    const own = db.once()
     let runs = 0
     const name = `recovered.${order.split(' ')[0]}`
     const make = (from: Once<pg.PoolClient>) =>
@@ -49,12 +49,12 @@ test.each([['purge first'], ['recovery first']])(
       await outbox.add({ topic: order, payload: 1 })
     })
     // An owner that died an hour ago.
-    const claimed = await postgres(guard.admin).jobs.claimDue(
+    const claimed = await postgres(db.admin).jobs.claimDue(
       [{ kind: name, version: 1, leaseMs: 1_000, claimsMax: 5 }],
       1,
     )
     expect(claimed.claimed).toHaveLength(1)
-    await guard.admin.query(
+    await db.admin.query(
       `update ${SCHEMA}.operation set due_at = due_at - interval '1 hour', lease_until = lease_until - interval '1 hour' where state = 'processing'`,
     )
     const before = [await counted('operation', `state = 'processing'`), await counted('outbox')]
@@ -83,7 +83,7 @@ test.each([['purge first'], ['recovery first']])(
 )
 
 test('B103: a snapshot held open elsewhere stops neither claims nor the relay, and removed rows do not come back', async () => {
-  const reader = await guard.admin.connect()
+  const reader = await db.admin.connect()
   try {
     await reader.query('begin isolation level repeatable read')
     await reader.query(`select count(*) from ${SCHEMA}.outbox`)
@@ -117,8 +117,8 @@ test('B103: a snapshot held open elsewhere stops neither claims nor the relay, a
 test('B104: a thousand quarantined messages are listed in pages, stay outside the hot table through a purge, and go back in bulk with an audit', async () => {
   const broker = memoryBroker()
   broker.queue('hooks', { topics: ['#'] })
-  const { outbox, inbox } = postgres(guard.admin)
-  const publisher = guard.once()
+  const { outbox, inbox } = postgres(db.admin)
+  const publisher = db.once()
   const added = Array.from({ length: 1_000 }, (_, at) => ({ topic: 'dead.v1', payload: { at } }))
   await publisher.transaction(delivery('thousand'), async (context) => {
     await context.outbox.add(added)
@@ -143,7 +143,7 @@ test('B104: a thousand quarantined messages are listed in pages, stay outside th
     await counted('inbox', `consumer = 'thousand'`),
   ]).toEqual([0, 0])
 
-  await guard.admin.query(`update ${SCHEMA}.inbox_quarantine set quarantined_at = quarantined_at - interval '1 year'`)
+  await db.admin.query(`update ${SCHEMA}.inbox_quarantine set quarantined_at = quarantined_at - interval '1 year'`)
   await once.admin.purge({ historyMs: 0 })
   const ids: string[] = []
   for (let after: string | undefined; ; after = ids.at(-1)) {

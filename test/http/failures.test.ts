@@ -10,22 +10,22 @@ import { type TcpProxy, tcpProxy } from '../../tools/services/tcp-proxy.ts'
 import { eventually } from '../support/eventually.ts'
 import { listen } from '../support/http/adapters/node.ts'
 import { type Answered, send } from '../support/http/client.ts'
-import { type Guard, openGuard } from '../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase } from '../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 let proxy: TcpProxy
 let pool: pg.Pool
 let schema: pg.Client
 
 beforeAll(async () => {
-  guard = await openGuard()
-  const { hostname: host, port } = new URL(guard.url)
+  db = await openOrdersDatabase()
+  const { hostname: host, port } = new URL(db.url)
   proxy = await tcpProxy({ target: { host, port: Number(port) } })
-  pool = new pg.Pool({ connectionString: proxy.through(guard.url), pipeline: true, max: 4 })
+  pool = new pg.Pool({ connectionString: proxy.through(db.url), pipeline: true, max: 4 })
   pool.on('error', () => {})
   // One of them for each `once` below.
   pool.setMaxListeners(32)
-  schema = new pg.Client({ connectionString: guard.url })
+  schema = new pg.Client({ connectionString: db.url })
   await schema.connect()
   await schema.query('create table parent (id int primary key)')
   await schema.query('create table child (parent int references parent deferrable initially deferred)')
@@ -39,7 +39,7 @@ afterAll(async () => {
   await pool.end()
   await proxy.close()
   await schema.end()
-  await guard.close()
+  await db.close()
 })
 
 type Handler = (tx: pg.PoolClient, key: string) => Promise<readonly [status: number, content: unknown]>
@@ -84,7 +84,7 @@ test('R09: nothing leaves before the commit: if it is refused, the caller does n
       expect(answer.status).toBe(500)
       expect(answer.text).not.toContain('never')
       expect(answer.text).not.toMatch(/child|constraint|foreign/i)
-      expect(await guard.count('refused')).toBe(0)
+      expect(await db.count('refused')).toBe(0)
     },
   )
   await serving(insert, async (post) => {
@@ -106,7 +106,7 @@ test('R09: the answer stays in the process until the COMMIT was answered', async
     expect(answered).toBe(false)
     held.release()
     expect((await pending).status).toBe(201)
-    expect(await guard.count('held')).toBe(1)
+    expect(await db.count('held')).toBe(1)
   })
   held.disarm()
 })
@@ -118,7 +118,7 @@ test('SC18: the answer to COMMIT is lost: the caller still gets its answer, once
     const answer = await post('lost')
     expect(fault.count).toBe(1)
     expect(answer.status).toBe(201)
-    expect(await guard.count('lost')).toBe(1)
+    expect(await db.count('lost')).toBe(1)
     const again = await post('lost')
     expect([again.text, again.headers['idempotent-replayed']]).toEqual([answer.text, 'true'])
   })
@@ -132,9 +132,9 @@ test('SC18: the connection is cut before COMMIT arrives: 503, and the retry runs
     expect(fault.count).toBe(1)
     expect([answer.status, answer.json()['code']]).toEqual([503, 'STORE_UNAVAILABLE'])
     expect(answer.headers['retry-after']).toBeDefined()
-    expect(await guard.count('cut')).toBe(0)
+    expect(await db.count('cut')).toBe(0)
     expect((await post('cut')).status).toBe(201)
-    expect(await guard.count('cut')).toBe(1)
+    expect(await db.count('cut')).toBe(1)
   })
 })
 
@@ -163,7 +163,7 @@ test('SC18: without a store the handler does not run, and the caller gets Retry-
 })
 
 test('B107: one connection serves ten requests at once', async () => {
-  const one = new pg.Pool({ connectionString: guard.url, pipeline: true, max: 1 })
+  const one = new pg.Pool({ connectionString: db.url, pipeline: true, max: 1 })
   const once = createOnce({ store: postgres(one) })
   const listener = idempotency(
     once,
@@ -185,7 +185,7 @@ test('B107: one connection serves ten requests at once', async () => {
 /** A statement that the database refuses with a serialization failure, after another write of the handler. */
 const losing: Handler = async (tx, key) => {
   await insert(tx, key)
-  await guard.admin.query('update stock set n = n + 1 where id = 1')
+  await db.admin.query('update stock set n = n + 1 where id = 1')
   await tx.query('update stock set n = n + 1 where id = 1')
   return [201, {}]
 }
@@ -197,7 +197,7 @@ const swallowing =
 
 const withCallback: Handler = async (tx, key) => {
   await insert(tx, key)
-  await guard.admin.query('update stock set n = n + 1 where id = 1')
+  await db.admin.query('update stock set n = n + 1 where id = 1')
   return await new Promise((resolve) => {
     tx.query('update stock set n = n + 1 where id = 1', [], (error: Error | null) =>
       resolve([error === null ? 201 : 500, { detail: 'never' }]),
@@ -227,11 +227,11 @@ test.each([
         ])
         expect(answer.headers['retry-after']).toMatch(/^[1-9]\d*$/)
         expect(answer.text).not.toContain('never')
-        expect(await guard.count(name)).toBe(0)
+        expect(await db.count(name)).toBe(0)
         handler = insert
         const again = await post(name)
         expect([again.status, again.headers['idempotent-replayed']]).toEqual([201, undefined])
-        expect(await guard.count(name)).toBe(1)
+        expect(await db.count(name)).toBe(1)
       },
       { isolation: 'repeatable read' },
     )
@@ -244,14 +244,14 @@ test('R13: without a key too, a serialization failure that the handler swallows 
     async (_post, port) => {
       const answer = await send(port, { path: '/orders', body: '{}' })
       expect([answer.status, answer.json()['code']]).toEqual([503, 'STORE_UNAVAILABLE'])
-      expect(await guard.count('')).toBe(0)
+      expect(await db.count('')).toBe(0)
     },
     { isolation: 'repeatable read', required: false },
   )
 })
 
 test('R13: a deadlock that the handler loses is 503 with Retry-After, and the retry runs', async () => {
-  const other = new pg.Client({ connectionString: guard.url })
+  const other = new pg.Client({ connectionString: db.url })
   await other.connect()
   let deadlocks = true
   await serving(
@@ -263,7 +263,7 @@ test('R13: a deadlock that the handler loses is 503 with Retry-After, and the re
       await other.query(`begin; set local deadlock_timeout = '60s'; update stock set n = n + 1 where id = 2`)
       const waiting = other.query('update stock set n = n + 1 where id = 1')
       await eventually('the other waits for us', async () => {
-        const { rows } = await guard.admin.query('select 1 from pg_locks where not granted')
+        const { rows } = await db.admin.query('select 1 from pg_locks where not granted')
         return rows.length > 0
       })
       try {
@@ -279,7 +279,7 @@ test('R13: a deadlock that the handler loses is 503 with Retry-After, and the re
       expect([answer.status, answer.json()['code']]).toEqual([503, 'STORE_UNAVAILABLE'])
       expect(answer.headers['retry-after']).toBeDefined()
       expect((await post('deadlock')).status).toBe(201)
-      expect(await guard.count('deadlock')).toBe(1)
+      expect(await db.count('deadlock')).toBe(1)
     },
   )
   await other.end()

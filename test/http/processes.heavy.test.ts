@@ -7,20 +7,20 @@ import { createOnce, found } from '../../src/index.ts'
 import { eventually } from '../support/eventually.ts'
 import { type Answered, send } from '../support/http/client.ts'
 import { programOf } from '../support/processes/program.ts'
-import { type Guard, openGuard } from '../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase } from '../support/scenes/orders-database.ts'
 
 const SCRIPT = await programOf('http-server.ts')
 const BODY = '{"amount":1}'
 
-let guard: Guard
+let db: OrdersDatabase
 const children: ChildProcess[] = []
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 afterAll(async () => {
   for (const child of children) child.kill('SIGKILL')
-  await guard.close()
+  await db.close()
 })
 
 interface Server {
@@ -30,7 +30,7 @@ interface Server {
 
 function start(env: Readonly<Record<string, string>> = {}): Promise<Server> {
   const child = spawn(process.execPath, [SCRIPT], {
-    env: { ...process.env, DATABASE_URL: guard.url, ...env },
+    env: { ...process.env, DATABASE_URL: db.url, ...env },
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   children.push(child)
@@ -58,7 +58,7 @@ for (const [mode, env] of [
     expect(fresh.length + replays.length + busy.length).toBe(200)
     if (mode === 'waits') expect(busy).toHaveLength(0)
     for (const { text } of replays) expect(text).toBe(fresh[0]?.text)
-    expect(await guard.count(key)).toBe(1)
+    expect(await db.count(key)).toBe(1)
     const again = await post(servers[0].port, key)
     expect(again.text).toBe(fresh[0]?.text)
   })
@@ -68,10 +68,10 @@ test('R09, B01: a server that dies between the commit and the answer has done it
   const [dying, other] = await Promise.all([start({ KILL_AT: 'after-commit' }), start()])
   await expect(post(dying.port, 'after')).rejects.toThrow()
   expect(await dying.died).toBe('SIGKILL')
-  expect(await guard.count('after')).toBe(1)
+  expect(await db.count('after')).toBe(1)
   const again = await post(other.port, 'after')
   expect([again.status, again.headers['idempotent-replayed']]).toEqual([201, 'true'])
-  expect(await guard.count('after')).toBe(1)
+  expect(await db.count('after')).toBe(1)
 })
 
 test('R09, B01: a server that dies before the commit has done nothing: the retry does it', async () => {
@@ -84,7 +84,7 @@ test('R09, B01: a server that dies before the commit has done nothing: the retry
   while (answers.at(-1)?.status === 409 && answers.length < 1_000)
   expect(answers.at(-1)?.status).toBe(201)
   expect(answers.at(-1)?.headers['idempotent-replayed']).toBeUndefined()
-  expect(await guard.count('before')).toBe(1)
+  expect(await db.count('before')).toBe(1)
 })
 
 test('B17: a route that is not safe to run again, killed after its outside call: the outside is asked, never called again, and a person settles it', async () => {
@@ -97,14 +97,14 @@ test('B17: a route that is not safe to run again, killed after its outside call:
     answer = await transfer(other.port)
     return answer.json()['code'] !== 'OPERATION_IN_PROGRESS'
   })
-  expect(await guard.count('withdrawal asked')).toBeGreaterThanOrEqual(1)
+  expect(await db.count('withdrawal asked')).toBeGreaterThanOrEqual(1)
   for (let tries = 0; tries < 2; tries += 1) {
     const later = await transfer(other.port)
     expect([later.status, later.headers['retry-after']]).toEqual([409, undefined])
     expect(later.json()).toMatchObject({ code: 'OUTCOME_UNKNOWN', retryable: false, safe_new_key: false })
   }
 
-  const once = createOnce({ store: postgres(guard.admin) })
+  const once = createOnce({ store: postgres(db.admin) })
   const [waiting] = await once.admin.unfinished({ states: ['unknown'], limit: 10 })
   const reference = { id: waiting?.id ?? '', effect: 'withdraw' }
   expect(await once.admin.resolve(reference, found(null), { actor: 'a person', reason: 'it is booked' })).toBe(
@@ -113,5 +113,5 @@ test('B17: a route that is not safe to run again, killed after its outside call:
   const settled = await transfer(other.port)
   expect([settled.status, settled.text]).toEqual([201, 'withdrawn'])
   expect((await transfer(other.port)).headers['idempotent-replayed']).toBe('true')
-  expect(await guard.count('withdrawal called')).toBe(1)
+  expect(await db.count('withdrawal called')).toBe(1)
 })

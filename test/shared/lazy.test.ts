@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { FirstUse } from '../../src/shared/lazy.ts'
+import { Lazy } from '../../src/shared/lazy.ts'
 
 test('calls that come while code is loaded go on in their order, and it is loaded once', async () => {
   let loaded = (_code: string): void => {}
   let loads = 0
-  const code = new FirstUse(() => {
+  const code = new Lazy(() => {
     loads += 1
     return new Promise<string>((resolve) => {
       loaded = resolve
@@ -26,7 +26,7 @@ test('calls that come while code is loaded go on in their order, and it is loade
 test('code that cannot be loaded is reported with its cause, and the next use tries again', async () => {
   const missing = new Error('ENOENT')
   let tries = 0
-  const code = new FirstUse(async () => {
+  const code = new Lazy(async () => {
     tries += 1
     if (tries === 1) throw missing
     return 'code'

@@ -1,6 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
-import { tell } from '../../src/shared/safe-callback.ts'
+import { callSafely } from '../../src/shared/safe-callback.ts'
 
 test('errors and rejections of a listener do not reach its caller or the process', async () => {
   const unhandled: unknown[] = []
@@ -8,15 +8,15 @@ test('errors and rejections of a listener do not reach its caller or the process
   process.on('unhandledRejection', note)
   try {
     const told: string[] = []
-    tell((event: string) => {
+    callSafely((event: string) => {
       told.push(event)
       throw new Error('at once')
     }, 'a')
-    tell(async (event: string) => {
+    callSafely(async (event: string) => {
       told.push(event)
       throw new Error('later')
     }, 'b')
-    tell(undefined, 'nobody listens')
+    callSafely(undefined, 'nobody listens')
     await turn()
     await turn()
     expect(told).toEqual(['a', 'b'])

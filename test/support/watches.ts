@@ -3,16 +3,16 @@
  * quick run starts watches only in files that ask for them, and none outlives its file. The heavy run starts them all.
  */
 import { beforeAll } from 'vitest'
-import { Watch } from '../../src/domain/transaction/watchdog.ts'
+import { Watchdog } from '../../src/domain/transaction/watchdog.ts'
 
-const restart = Reflect.get(Watch.prototype, 'restart')
-const started = new Set<Watch>()
+const restart = Reflect.get(Watchdog.prototype, 'restart')
+const started = new Set<Watchdog>()
 
 /** Ends all watches, and decides whether new ones start. */
 export function resetWatches({ mayStart }: { readonly mayStart: boolean }): void {
   for (const watch of started) watch.end()
   started.clear()
-  Watch.prototype.restart = function (this: Watch) {
+  Watchdog.prototype.restart = function (this: Watchdog) {
     if (!mayStart) return
     started.add(this)
     restart.call(this)

@@ -12,13 +12,13 @@ import type { ActFlags } from './act.ts'
 import { type CliIo, ToldError, UsageError } from './io.ts'
 import { withOnce } from './load-once.ts'
 import { type PeriodFlags, periodOptions } from './period-flags.ts'
-import { type PaceFlags, paceOptions, withProgress } from './rate-flags.ts'
+import { type RateFlags, rateOptions, withProgress } from './rate-flags.ts'
 import { SCOPE_FILTER } from './scope-flag.ts'
 import { jsonLine, paragraphs, tableText } from './table.ts'
 
 export interface BulkFlags
   extends ActFlags,
-    PaceFlags,
+    RateFlags,
     PeriodFlags,
     Pick<BulkFilter, 'waiting' | 'cause' | 'error' | 'kind' | 'scope' | 'topic' | 'exact' | 'consumer'>,
     Pick<BulkOptions, 'final' | 'override' | 'resend' | 'acceptChanged'> {
@@ -41,7 +41,7 @@ export function bulkOptions(command: Command, act: BulkAct): Command {
     command.option('--consumer <name>', 'with --inbox: the consumer, or listener:NAME')
   }
   command.option('--exact', 'only the name that `list` shows; if none is given, those without a name')
-  return paceOptions(periodOptions(command))
+  return rateOptions(periodOptions(command))
 }
 
 /** Whether the command line has a filter instead of ids. Only waiting messages take both. */

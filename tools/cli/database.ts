@@ -14,7 +14,7 @@ import { SILENT_SERVER } from '../../src/adapters/stores/postgres/connection/dia
 import type { PgPool } from '../../src/adapters/stores/postgres/connection/driver-types.ts'
 import type { PostgresJsSql } from '../../src/adapters/stores/postgres-js/index.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
-import { WARN_AFTER_MS, Watch } from '../../src/domain/transaction/watchdog.ts'
+import { WARN_AFTER_MS, Watchdog } from '../../src/domain/transaction/watchdog.ts'
 import { type CliIo, UsageError } from './io.ts'
 import { isMongoAddress, lackedByMongo, MONGODB_FORM, withMongo } from './mongodb.ts'
 
@@ -92,7 +92,7 @@ async function served(connectionString: string, source: string, io: CliIo, max: 
     application_name: 'effectively-once',
   })
   pool.on('error', () => {})
-  const watch = new Watch(WARN_AFTER_MS, () => {
+  const watch = new Watchdog(WARN_AFTER_MS, () => {
     if (pool.totalCount > 0) io.err(`Still waiting for ${serverAt({ pool })}. ${SILENT_SERVER}`)
   })
   pool.on('connect', () => watch.end())

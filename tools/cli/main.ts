@@ -7,13 +7,13 @@
  */
 
 import { constants } from 'node:os'
-import { markAsCommand } from '../../src/domain/standstill/background-checks.ts'
+import { declareAsCommand } from '../../src/domain/standstill/background-checks.ts'
 import { PACKAGE_VERSION as version } from '../../src/shared/process-wide.ts'
 import { EXIT } from './io.ts'
 import { run } from './run.ts'
 import { statusLine } from './status-line.ts'
 
-markAsCommand()
+declareAsCommand()
 // V8 would keep about 50 MiB more for the garbage of a long statement. Collecting sooner costs a fifth more time.
 if (process.argv[2] === 'compare') (await import('node:v8')).setFlagsFromString('--optimize-for-size')
 const stop = new AbortController()

@@ -9,7 +9,7 @@ import type { BulkProgress, PaceOptions } from '../../src/admin/bulk/batch-loop.
 import type { CliIo } from './io.ts'
 import { wholeNumber } from './whole-number.ts'
 
-export interface PaceFlags {
+export interface RateFlags {
   readonly dryRun?: boolean
   readonly limit?: number
   readonly rate?: number
@@ -17,7 +17,7 @@ export interface PaceFlags {
 
 const BAR_CHARS = 24
 
-export function paceOptions(command: Command): Command {
+export function rateOptions(command: Command): Command {
   return command
     .option('--dry-run', 'show what would happen, change nothing')
     .option('--limit <n>', 'end after this many; 1 tries one', wholeNumber)
@@ -26,7 +26,7 @@ export function paceOptions(command: Command): Command {
 
 /** Runs the act with a progress bar. If it fails, the command says how far it came. */
 export async function withProgress<Report>(
-  { dryRun, limit, rate }: PaceFlags,
+  { dryRun, limit, rate }: RateFlags,
   io: CliIo,
   act: (pace: PaceOptions) => Promise<Report>,
 ): Promise<Report> {

@@ -7,7 +7,7 @@
 import { describeError } from '../../src/shared/error-name.ts'
 import { isOnceError } from '../../src/shared/errors.ts'
 import type { Reporter } from '../../src/shared/reporter.ts'
-import { isStoreLack } from '../../src/shared/unsupported-by-store.ts'
+import { isUnsupportedByStore } from '../../src/shared/unsupported-by-store.ts'
 import { StatementError } from '../statement/options.ts'
 import { Refusal } from './handler-types.ts'
 import type { Failure } from './protocol.ts'
@@ -24,7 +24,7 @@ const DAMAGED = 'The link may have been cut off. Start again from the menu or th
 
 export function failureOf(error: unknown, reporter: Reporter): Failure {
   if (error instanceof Refusal) return { kind: error.kind, message: error.message }
-  if (isStoreLack(error)) return { kind: 'absent', message: forPage(error.message) }
+  if (isUnsupportedByStore(error)) return { kind: 'absent', message: forPage(error.message) }
   if (error instanceof StatementError) return { kind: 'invalid', message: error.message, option: error.place.option }
   // The message ends with the next step, such as `migrate` or a grant, and quotes no secret.
   if (isOnceError(error)) {

@@ -12,7 +12,7 @@ import { uncaughtError } from './file/hook.ts'
 import { checkedDrill, nameOfFile } from './file/validate.ts'
 import { type DrillResult, resultOf, type WindowResult } from './result.ts'
 import { type CampaignOptions, campaign, isolateDeliveries, isPossible, NO_FAULT } from './run/campaign.ts'
-import { Tally } from './run/collect-results.ts'
+import { ResultCollector } from './run/collect-results.ts'
 import { execute, plainRun, type RunResult } from './run/execute.ts'
 import type { FoundWindow } from './run/find-windows.ts'
 import { stepsAtWork } from './run/polls.ts'
@@ -140,7 +140,7 @@ interface Task extends DrillWatcher {
   readonly chosenBy: DrillResult['chosenBy']
 }
 
-type Use = (resources: Resources, plain: RunResult, tally: Tally) => Promise<void>
+type Use = (resources: Resources, plain: RunResult, tally: ResultCollector) => Promise<void>
 
 /** Ends the drill on its signal and at its time limit, and returns or throws what was found. */
 async function conduct(task: Task, options: DrillOptions, use: Use): Promise<DrillResult> {
@@ -148,7 +148,7 @@ async function conduct(task: Task, options: DrillOptions, use: Use): Promise<Dri
   const { signal, onProgress } = options
   const path = resolve(task.file)
   let done = 0
-  const tally: Tally = new Tally({ name: nameOfFile(path), path, chosenBy }, beganAt, (latest) => {
+  const tally: ResultCollector = new ResultCollector({ name: nameOfFile(path), path, chosenBy }, beganAt, (latest) => {
     const result = tally.result()
     onChange?.({ result, latest, running: tally.running })
     if (latest === undefined) return
@@ -176,7 +176,7 @@ async function conduct(task: Task, options: DrillOptions, use: Use): Promise<Dri
 }
 
 /** Opens everything, runs once without faults, and removes everything after the drill has ended. */
-async function withResources(path: string, options: DrillOptions, tally: Tally, use: Use): Promise<void> {
+async function withResources(path: string, options: DrillOptions, tally: ResultCollector, use: Use): Promise<void> {
   const { env = process.env } = options
   const compiled = await compile(path)
   let resources: Resources | undefined

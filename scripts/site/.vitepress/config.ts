@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { defineConfig } from 'vitepress'
-import { doors, manifest } from '../../build/entry-points.ts'
+import { entryPoints, manifest } from '../../build/entry-points.ts'
 import { slugOf } from '../../docs/markdown.ts'
 import { PAGES, SITE } from '../folders.ts'
 import { boost, boostDocument, extractField, fuzzy, prefix, processTerm } from '../search.ts'
 import { sidebarOf } from '../sidebar.ts'
 
 const { name, version, description } = manifest()
-const entryPoints = doors().map(({ specifier }) => ({
+const apiLinks = entryPoints().map(({ specifier }) => ({
   text: specifier.replace(`${name}/`, ''),
   link: `/api/${specifier}/`,
 }))
@@ -51,7 +51,7 @@ export default defineConfig({
     ],
     sidebar: {
       '/': sidebarOf(readFileSync('docs/README.md', 'utf8')),
-      '/api/': [{ text: 'Entry points', link: '/api/', items: entryPoints }],
+      '/api/': [{ text: 'Entry points', link: '/api/', items: apiLinks }],
     },
     outline: [2, 3],
     search: {

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { Gate } from '../../contracts/broker/condition-waiters.ts'
+import { ConditionWaiters } from '../../contracts/broker/condition-waiters.ts'
 import type {
   Broker,
   ConnectionState,
@@ -80,7 +80,7 @@ class RoutingPublisher implements Publisher {
   readonly #opened = new Map<Broker, Opened>()
   readonly #brokerOf: (topic: string) => Broker
   readonly #onState: PublisherOptions['onState']
-  readonly #gate = new Gate()
+  readonly #gate = new ConditionWaiters()
   /** Brokers whose first attempt to connect has not ended. Without waiting for them, every start would park messages. */
   readonly #starting = new Set<Broker>()
   readonly #startTimer: NodeJS.Timeout

@@ -63,7 +63,7 @@ export interface Row {
   durations: Durations | undefined
 }
 
-export class Tally {
+export class BoundedCounts {
   readonly rows: Map<string, Row> = new Map()
   readonly #zeros: readonly string[]
   readonly #namesMax: number

@@ -5,7 +5,7 @@
  */
 
 import type { OnceEvent } from '../../shared/events/event.ts'
-import { Durations, NAMES_MAX, type Sample, Tally } from './bounded-counts.ts'
+import { BoundedCounts, Durations, NAMES_MAX, type Sample } from './bounded-counts.ts'
 
 export const PREFIX = 'effectively_once_'
 
@@ -28,19 +28,19 @@ type Count = (event: OnceEvent) => void
 type Labels = (name: string, result: string) => Sample['labels']
 
 export class Counters {
-  readonly #operations: ReadonlyMap<string, Tally> = new Map(
-    OPERATION_PARTS.map((part) => [part, new Tally(['failed', 'mismatch'])]),
+  readonly #operations: ReadonlyMap<string, BoundedCounts> = new Map(
+    OPERATION_PARTS.map((part) => [part, new BoundedCounts(['failed', 'mismatch'])]),
   )
-  readonly #takeovers: Tally = new Tally()
-  readonly #calls: Tally = new Tally(['failed', 'unknown'])
-  readonly #ticks: Tally = new Tally()
-  readonly #published: Tally = new Tally(['waiting'])
+  readonly #takeovers: BoundedCounts = new BoundedCounts()
+  readonly #calls: BoundedCounts = new BoundedCounts(['failed', 'unknown'])
+  readonly #ticks: BoundedCounts = new BoundedCounts()
+  readonly #published: BoundedCounts = new BoundedCounts(['waiting'])
   readonly #confirms: Durations = new Durations()
-  readonly #consumed: Tally = new Tally(['duplicate', 'mismatch'])
-  readonly #purged: Tally = new Tally()
-  readonly #acts: Tally = new Tally()
+  readonly #consumed: BoundedCounts = new BoundedCounts(['duplicate', 'mismatch'])
+  readonly #purged: BoundedCounts = new BoundedCounts()
+  readonly #acts: BoundedCounts = new BoundedCounts()
   /** The package has a fixed list of codes. */
-  readonly #warnings: Tally = new Tally([], 2 * NAMES_MAX)
+  readonly #warnings: BoundedCounts = new BoundedCounts([], 2 * NAMES_MAX)
   readonly #byEvent: Map<string, Count> = new Map()
 
   constructor() {
@@ -58,9 +58,9 @@ export class Counters {
   }
 
   families(): Family[] {
-    const operations = (samplesOf: (tally: Tally, part: string) => Sample[]) => () =>
+    const operations = (samplesOf: (tally: BoundedCounts, part: string) => Sample[]) => () =>
       [...this.#operations].flatMap(([part, tally]) => samplesOf(tally, part))
-    const counter = (name: string, help: string, tally: Tally, labels: Labels): Family => {
+    const counter = (name: string, help: string, tally: BoundedCounts, labels: Labels): Family => {
       return { name, help, type: 'counter', samples: () => counts(tally, labels) }
     }
     const histogram = (name: string, help: string, samples: (metric: string) => Sample[]): Family => {
@@ -112,7 +112,7 @@ export class Counters {
         : ({ name, durationMs }) => operations.add(name, result, 1, durationMs)
     }
     const into =
-      (tally: Tally): Count =>
+      (tally: BoundedCounts): Count =>
       ({ name, count = 1 }) =>
         tally.add(name, result, count)
     switch (part) {
@@ -141,12 +141,12 @@ export class Counters {
   }
 }
 
-function counts({ rows }: Tally, labels: Labels): Sample[] {
+function counts({ rows }: BoundedCounts, labels: Labels): Sample[] {
   return [...rows].flatMap(([name, row]) =>
     [...row.counts].map(([result, value]) => ({ labels: labels(name, result), value })),
   )
 }
 
-function durations(metric: string, { rows }: Tally, labels: (name: string) => Sample['labels']): Sample[] {
+function durations(metric: string, { rows }: BoundedCounts, labels: (name: string) => Sample['labels']): Sample[] {
   return [...rows].flatMap(([name, row]) => row.durations?.samples(metric, labels(name)) ?? [])
 }

@@ -12,7 +12,7 @@ import { hash, randomUUID } from '../../shared/crypto.ts'
 import { stringifyExactly } from '../../shared/exact-json.ts'
 import { excusedInBuild } from '../../shared/next-build.ts'
 import { booleanOption, functionOption, integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { type Scheme, signerOf } from './match-secret.ts'
+import { matchingSecret, type Scheme } from './match-secret.ts'
 import { instantOf, payloadOf } from './payload.ts'
 import { LookedUpHashes } from './secret-lookup.ts'
 import { type KeyMaker, readLookedUp, readSecrets, type Secret, type WebhookSecrets } from './secrets.ts'
@@ -135,7 +135,7 @@ export function defineProvider<Payload>(description: Description, options: Optio
     sign: (payload, signOptions = {}) => signed(description, (secrets ?? fixed())[0], payload, signOptions),
     async read(post, compressed) {
       const tried = scheme === 'none' ? [] : await secretsFor(post, scheme)
-      const signer = scheme === 'none' ? { endpoint: undefined } : await signerOf(scheme, tried, post, compressed)
+      const signer = scheme === 'none' ? { endpoint: undefined } : await matchingSecret(scheme, tried, post, compressed)
       if ('reason' in signer) return signer
       const { endpoint } = signer
       const secretHashes = endpoint === undefined ? undefined : hashesAt(endpoint, tried)

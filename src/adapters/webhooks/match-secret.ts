@@ -32,7 +32,7 @@ const NO_SECRET: SignatureRefusal = {
   checked: ['0 secrets'],
 }
 
-export async function signerOf(
+export async function matchingSecret(
   scheme: Scheme,
   secrets: readonly Secret[],
   post: WebhookPost,

@@ -7,7 +7,7 @@
 import type { AuditEntry } from '../../contracts/store/admin/inspector.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { periodOf } from '../period.ts'
 import { isName } from '../reference.ts'
 import { actSentence } from './sentence.ts'
@@ -59,7 +59,7 @@ export async function audit(store: Store<unknown>, filter: AuditFilter = {}): Pr
   if (!/^\d{1,15}(-\d{1,15})?$/.test(after ?? '0')) throw new TypeError(`${WHERE} after takes the id of an entry`)
   const inspector = await store.inspector?.()
   if (inspector?.auditLog === undefined)
-    throw storeLack(new TypeError(`${WHERE}: the store "${store.name}" cannot list its audit log`))
+    throw unsupportedByStore(new TypeError(`${WHERE}: the store "${store.name}" cannot list its audit log`))
   const rows = await inspector.auditLog({ ...period, actor, act, subject, after, limit })
   // In rows of earlier releases, the detail may hold an error text.
   return rows.map(({ detail, ...entry }) => ({ ...entry, ...namedIn(detail), text: actSentence({ ...entry, detail }) }))

@@ -13,7 +13,7 @@ import { checkAct } from '../act.ts'
 import { LISTED_MAX, type ListedCall, WHY_LISTED, withOrders } from '../inspection/unaccounted-calls.ts'
 import { accountWithoutVersion } from '../repair/account-for-calls.ts'
 import { withinScope } from '../within-scope.ts'
-import { PACE_OPTIONS, type PacedReport, type PaceOptions, paceOf, runPaced } from './batch-loop.ts'
+import { batchLimitsOf, PACE_OPTIONS, type PacedReport, type PaceOptions, runPaced } from './batch-loop.ts'
 import { closeAll, type RefusedOfKind } from './close-refused.ts'
 
 /** A call must meet every condition. */
@@ -45,8 +45,8 @@ export async function accountForAll<Tx>(
   checkAct(options)
   refuseUnknownOptions(WHERE, options, ['actor', 'reason', ...PACE_OPTIONS])
   if (typeof filter === 'object' && filter !== null && 'refused' in filter)
-    return await closeAll(engine.store, filter, paceOf(WHERE, options), options)
-  const [takes, pace] = [selectionOf(filter), paceOf(WHERE, options)]
+    return await closeAll(engine.store, filter, batchLimitsOf(WHERE, options), options)
+  const [takes, pace] = [selectionOf(filter), batchLimitsOf(WHERE, options)]
   const listed = await engine.store.jobs.unaccounted(LISTED_MAX)
   // The store closes all calls with a key, and an application may give one key to an e-mail and to a charge.
   const otherKeys = new Set(listed.filter((call) => !takes(call)).map(({ providerKey }) => providerKey))

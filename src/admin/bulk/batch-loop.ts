@@ -8,7 +8,7 @@
  */
 
 import { booleanOption, functionOption, integerOption, signalOption } from '../../shared/options.ts'
-import { tell } from '../../shared/safe-callback.ts'
+import { callSafely } from '../../shared/safe-callback.ts'
 import { pause } from '../../shared/waiting.ts'
 
 export interface PaceOptions {
@@ -49,14 +49,14 @@ export interface BulkWork<Item> {
   readonly done: readonly string[]
 }
 
-export type Pace = PaceOptions & { readonly dryRun: boolean; readonly limit: number; readonly perSecond: number }
+export type BatchLimits = PaceOptions & { readonly dryRun: boolean; readonly limit: number; readonly perSecond: number }
 
 export const PACE_OPTIONS: readonly string[] = ['dryRun', 'limit', 'perSecond', 'onProgress', 'signal']
 const SAMPLE_MAX = 10
 const BATCH_MAX = 100
 const BATCHES_PER_SECOND = 10
 
-export function paceOf(where: string, options: PaceOptions): Pace {
+export function batchLimitsOf(where: string, options: PaceOptions): BatchLimits {
   const all = Number.MAX_SAFE_INTEGER
   return {
     dryRun: booleanOption(`${where} dryRun`, options.dryRun, false),
@@ -68,12 +68,12 @@ export function paceOf(where: string, options: PaceOptions): Pace {
 }
 
 /** An error of `work` ends the loop. The batches before it stay done, as the last call of `onProgress` has reported. */
-export async function runPaced<Item>(pace: Pace, work: BulkWork<Item>): Promise<PacedReport<Item>> {
+export async function runPaced<Item>(pace: BatchLimits, work: BulkWork<Item>): Promise<PacedReport<Item>> {
   const { dryRun, limit, perSecond, onProgress, signal } = pace
   const progress = { total: 0, done: 0, refused: {} as Record<string, number> }
   const sample: Item[] = []
   const end = (stopped: boolean) => ({ ...progress, sample, stopped })
-  const report = () => tell(onProgress, { ...progress, refused: { ...progress.refused } })
+  const report = () => callSafely(onProgress, { ...progress, refused: { ...progress.refused } })
   const isStopped = () => signal?.aborted === true
 
   for await (const page of work.pages()) {

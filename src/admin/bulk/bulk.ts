@@ -11,7 +11,7 @@ import type { BulkStore } from '../../contracts/store/admin/bulk.ts'
 import type { Act } from '../../contracts/store/admin-act.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { checkAct, flagOf } from '../act.ts'
 import { asAct } from '../act-event.ts'
 import { countPlaces } from '../failure-locations.ts'
@@ -19,7 +19,7 @@ import { cancel } from '../repair/cancel.ts'
 import { discardMessages, sendBack } from '../repair/quarantine.ts'
 import { redrive } from '../repair/redrive.ts'
 import { rerunOfMany } from '../repair/rerun.ts'
-import { PACE_OPTIONS, type PacedReport, type PaceOptions, paceOf, runPaced } from './batch-loop.ts'
+import { batchLimitsOf, PACE_OPTIONS, type PacedReport, type PaceOptions, runPaced } from './batch-loop.ts'
 import { type BulkAct, type BulkFilter, causeOf, REFUSED_CAUSES, selectionOf, WHERE } from './filter.ts'
 import { bulkNotice } from './progress-text.ts'
 import { type BulkItem, itemOf, parkedPages, type Row, readRows } from './rows.ts'
@@ -55,7 +55,7 @@ const CHANGED = ['notFound', 'decided', 'alreadyDue']
 
 export async function bulk<Tx>(
   engine: Engine<Tx>,
-  sleepers: { ring(): void },
+  sleepers: { notify(): void },
   act: BulkAct,
   filter: BulkFilter,
   options: BulkOptions,
@@ -70,12 +70,12 @@ export async function bulk<Tx>(
   refuseUnknownOptions(`${WHERE} ${act}`, options, ['actor', 'reason', ...PACE_OPTIONS, ...flag])
   for (const name of ['final', 'override', 'resend', 'acceptChanged'] as const)
     flagOf(`${WHERE} ${name}`, options[name])
-  const pace = paceOf(WHERE, options)
+  const pace = batchLimitsOf(WHERE, options)
   const { store } = engine
   const part = await store.bulk?.()
   const isRefused = act === 'redrive' && filter.of === 'operations' && REFUSED_CAUSES.includes(filter.cause ?? '')
   if (part === undefined && !isRefused && shelves.some((shelf) => shelf !== 'inboxQuarantine')) {
-    throw storeLack(
+    throw unsupportedByStore(
       new TypeError(
         `${WHERE}: the store "${store.name}" has no \`bulk\`, so a filter works only on the quarantine of the inbox. Name the others by their ids`,
       ),
@@ -117,7 +117,7 @@ export async function bulk<Tx>(
     async act(batch) {
       const perform = () => actOn(engine, part as BulkStore, act, batch, options)
       const answers = await asAct(engine.reporter.events, name, [], perform)
-      sleepers.ring()
+      sleepers.notify()
       return answers.map((answer) => (CHANGED.includes(answer) ? 'changed' : answer))
     },
   })

@@ -12,7 +12,7 @@ import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { LISTED_MAX } from '../inspection/unaccounted-calls.ts'
 import { CANCEL_IS_FINAL } from '../repair/notices.ts'
 import { withinScope } from '../within-scope.ts'
-import { type Pace, type PacedReport, runPaced } from './batch-loop.ts'
+import { type BatchLimits, type PacedReport, runPaced } from './batch-loop.ts'
 
 /** Takes refused jobs instead of calls. Their listed calls stay. */
 export interface RefusedOfKind {
@@ -27,7 +27,7 @@ export interface RefusedOfKind {
 export async function closeAll(
   { jobs }: Store<unknown>,
   filter: RefusedOfKind,
-  pace: Pace,
+  pace: BatchLimits,
   act: Act,
 ): Promise<PacedReport<never> & { readonly message: string }> {
   const where = 'once.admin.accountForAll'

@@ -8,13 +8,13 @@
  */
 
 import type { AccountedRows, CallStore } from '../../contracts/store/admin/compared-calls.ts'
-import { knownRings } from '../../domain/job/known-key-rings.ts'
+import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { RETENTION_DEFAULT_MS } from '../../domain/retention/bounds.ts'
 import { AS_GIVEN, CALLBACK, choice, integer, OptionTable, SIGNAL } from '../../shared/option-table.ts'
 import { integerOption } from '../../shared/options.ts'
 import { nextTurn } from '../../shared/timer.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { checkAct, type VersionedActOptions } from '../act.ts'
 import { checkVersion, unlessChanged } from '../evidence/version-check.ts'
 import { periodOf } from '../period.ts'
@@ -28,7 +28,7 @@ import { readCalls } from './read-calls.ts'
 import type { CompareOptions, CompareReport } from './report.ts'
 import { NO_SUCH_CALL, ROWS_ACCOUNTED } from './sentences.ts'
 import type { StatementRow } from './statement-row.ts'
-import { Tally } from './verdict-counts.ts'
+import { VerdictCounts } from './verdict-counts.ts'
 
 const WHERE = 'once.admin.compare'
 /** About 1 GiB. */
@@ -59,7 +59,7 @@ export async function compare(
   const settings = settingsOf(options)
   const { effects, signal, onDifference, onProgress } = settings
   const store = await callStoreOf(engine, WHERE)
-  const tally = new Tally()
+  const tally = new VerdictCounts()
   const pause = async () => {
     onProgress?.({ calls: tally.calls, rows: tally.rows, differences: tally.total })
     // Rows from memory never let a timer or a signal of the process run.
@@ -67,7 +67,7 @@ export async function compare(
     signal?.throwIfAborted()
   }
   const calls = new CallTable()
-  const rings = [...(engine.ring === undefined ? [] : [engine.ring]), ...knownRings(engine)]
+  const rings = [...(engine.ring === undefined ? [] : [engine.ring]), ...knownKeyRings(engine)]
   let farCalls = 0
   for await (const { page, isFar } of readCalls(store, {
     ...settings,
@@ -145,7 +145,7 @@ function settingsOf(options: CompareOptions) {
 
 async function callStoreOf({ store }: Engine<unknown>, where: string): Promise<CallStore> {
   if (store.calls !== undefined) return await store.calls()
-  throw storeLack(
+  throw unsupportedByStore(
     new TypeError(`${where}: the store "${store.name}" cannot list the calls of an effect; PostgreSQL and MongoDB can`),
   )
 }

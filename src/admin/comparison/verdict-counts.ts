@@ -11,7 +11,7 @@ import { DOUBTS, type Doubt, INCONCLUSIVE, KEEP_LONGER, NO_CALLS, NO_MATCH, NOTE
 const DIFFERENCES_MAX = 1_000
 const UNDECIDED_MAX = 100
 
-export class Tally {
+export class VerdictCounts {
   calls = 0
   rows = 0
   total = 0

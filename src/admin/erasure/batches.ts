@@ -32,7 +32,7 @@ export interface EraseReport {
 
 const LEFT_MAX = 1_000
 
-export class Erasing {
+export class EraseBatches {
   readonly #eraser: Eraser
   /** Undefined in a dry run. */
   readonly #act: Act | undefined

@@ -13,7 +13,7 @@ import { isRunOf, runIdsOf } from '../../contracts/store/rules/job-runs.ts'
 import { isAcceptedJob, readRequestId } from '../../domain/job/accepted-by-route.ts'
 import { permitIdOf } from '../../domain/operation/expired/permit.ts'
 import { identify } from '../../domain/operation/identity.ts'
-import type { Erasing } from './batches.ts'
+import type { EraseBatches } from './batches.ts'
 import { leftOperation } from './not-erased.ts'
 
 /** The parts after `webhook:NAME` (src/http/webhook/apply.ts). A long one is replaced by its hash. */
@@ -23,7 +23,7 @@ const PARKED = 'parked'
 const ROUTE = /^[A-Z]+ \//
 
 export async function eraseKey(
-  erasing: Erasing,
+  erasing: EraseBatches,
   search: EraseSearch,
   parts: readonly string[],
   key: string,
@@ -65,7 +65,7 @@ export async function eraseKey(
 
 /** The scope of a request is its tenant and its route, or only the tenant with `uniqueWithin: 'tenant'`. */
 async function eraseAccepted(
-  erasing: Erasing,
+  erasing: EraseBatches,
   parts: readonly string[],
   id: string,
   longerIds: ReadonlySet<string>,
@@ -88,7 +88,7 @@ async function eraseAccepted(
 }
 
 /** The jobs that the requests to one route have accepted. Their scope lacks the route, so only the request's record names it. */
-export async function eraseAcceptedBy(erasing: Erasing, parts: readonly string[]): Promise<void> {
+export async function eraseAcceptedBy(erasing: EraseBatches, parts: readonly string[]): Promise<void> {
   if (parts.length < 2) return
   const scope = JSON.stringify(parts)
   const scopeStart = `${JSON.stringify(parts.slice(0, -1)).slice(0, -1)},`
@@ -103,7 +103,7 @@ export async function eraseAcceptedBy(erasing: Erasing, parts: readonly string[]
   }
 }
 
-async function recordOf(erasing: Erasing, id = ''): Promise<StoredOperation | undefined> {
+async function recordOf(erasing: EraseBatches, id = ''): Promise<StoredOperation | undefined> {
   if (id !== '') for await (const found of erasing.found({ scopeStart: '', first: id, last: id })) return found
   return undefined
 }

@@ -17,7 +17,7 @@ import { retoStored, storable } from '../../domain/inbox/message/stored-delivery
 import { jsonOfResult, namesOfResult, UNREADABLE_RESULT } from '../../domain/inbox/message/stored-result.ts'
 import { utf8Body } from '../../domain/inbox/message/text.ts'
 import { outcomePlace, payloadPlace } from '../../domain/job/encrypted.ts'
-import { knownRings } from '../../domain/job/known-key-rings.ts'
+import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import { readNames } from '../../domain/listener/job-name-digests.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
@@ -156,7 +156,7 @@ export class Matcher<Tx> {
     const place = isFinished ? outcomePlace(id) : payloadPlace(kind ?? '', scope)
     let text = content ?? null
     if (isEncrypted(content)) {
-      const ring = [this.#ring, ...knownRings(this.#engine)].find((one) => one && opens(content, place, one))
+      const ring = [this.#ring, ...knownKeyRings(this.#engine)].find((one) => one && opens(content, place, one))
       text = ring === undefined ? null : decryptText(content, place, ring)
     }
     const json = jsonOf(() => Buffer.from(text ?? ''))

@@ -14,7 +14,7 @@ import { refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct } from '../act.ts'
 import { audit } from '../audit/audit.ts'
 import { checkId } from '../reference.ts'
-import { type EraseReport, Erasing } from './batches.ts'
+import { EraseBatches, type EraseReport } from './batches.ts'
 import { eraseAcceptedBy, eraseKey, isSender } from './by-key.ts'
 import { checkMatches, Matcher, type MessageMatch, refuseFileMarks } from './customer-match.ts'
 import { AUDIT_ID, leftAudit, leftMessage, leftOperation, leftResent, leftStream } from './not-erased.ts'
@@ -56,7 +56,7 @@ export async function erase<Tx>(
     throw new TypeError('a partitioned store cannot erase by key')
   const { search } = eraser
   if (id !== undefined && search === undefined) throw new TypeError('this store cannot erase by id')
-  const erasing = new Erasing(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)
+  const erasing = new EraseBatches(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)
   if (id === AUDIT_ID) await eraseAudit(erasing)
   else if (id !== undefined) await eraseId(erasing, id)
   else if (parts !== undefined && key === undefined) await eraseScope(erasing, parts)
@@ -95,7 +95,7 @@ function checked(reference: EraseReference): {
 }
 
 /** A stream without its position would start again from the beginning, so the operator ends each one by its id. */
-async function eraseScope(erasing: Erasing, parts: readonly string[]): Promise<void> {
+async function eraseScope(erasing: EraseBatches, parts: readonly string[]): Promise<void> {
   const scope = JSON.stringify(parts)
   await erasing.operations(scope)
   await eraseAcceptedBy(erasing, parts)
@@ -104,7 +104,7 @@ async function eraseScope(erasing: Erasing, parts: readonly string[]): Promise<v
   }
 }
 
-async function eraseId(erasing: Erasing, id: string): Promise<void> {
+async function eraseId(erasing: EraseBatches, id: string): Promise<void> {
   for await (const found of erasing.found({ scopeStart: '', first: id, last: id })) await erasing.operation(found)
   for await (const stream of erasing.streams({ scopeStart: STREAMS, first: id, last: id })) {
     if (stream.scope !== OWN_STREAM) await erasing.stream(id)
@@ -112,7 +112,7 @@ async function eraseId(erasing: Erasing, id: string): Promise<void> {
 }
 
 /** Looks first, so that a role which does not own the table is refused only if there are texts. */
-async function eraseAudit(erasing: Erasing): Promise<void> {
+async function eraseAudit(erasing: EraseBatches): Promise<void> {
   for await (const _ of erasing.auditedErrors()) return await erasing.eraseAuditedErrors()
 }
 
@@ -133,7 +133,7 @@ function mayBeSelected(
   )
 }
 
-async function eraseMessages<Tx>(erasing: Erasing, { store }: Engine<Tx>, matcher: Matcher<Tx>): Promise<void> {
+async function eraseMessages<Tx>(erasing: EraseBatches, { store }: Engine<Tx>, matcher: Matcher<Tx>): Promise<void> {
   // `resend` moves events against the order of the places, so they can pass the search.
   const lastResend = async () => store.history && (await audit(store, { act: 'history.resend', limit: 1 }))[0]
   const before = await lastResend()

@@ -9,7 +9,7 @@
 import type { FoundResults } from '../../contracts/store/admin/evidence.ts'
 import { evidenceOf, idInResult } from '../../domain/effect/evidence.ts'
 import { stepPlace } from '../../domain/job/encrypted.ts'
-import { knownRings } from '../../domain/job/known-key-rings.ts'
+import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { decryptText, isEncrypted, opens } from '../../encryption/text.ts'
 import { shellWord } from '../../shared/shell-word.ts'
@@ -71,6 +71,6 @@ export function plainText<Tx>(
 ): string | null | undefined {
   if (!isEncrypted(result)) return result ?? undefined
   const place = stepPlace('result', id, name)
-  const ring = [engine.ring, ...knownRings(engine)].find((one) => one !== undefined && opens(result, place, one))
+  const ring = [engine.ring, ...knownKeyRings(engine)].find((one) => one !== undefined && opens(result, place, one))
   return ring && decryptText(result, place, ring)
 }

@@ -11,7 +11,7 @@ import { isReconciled, type Reconciled } from '../../domain/effect/options.ts'
 import { lacksResult } from '../../domain/effect/result.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../domain/operation/outcome.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { peek } from '../peek-operation.ts'
 import { checkReference, effectOf, idOf, type ResolveReference } from '../reference.ts'
 import { objectionsOfDoneCalls } from './applied-calls-check.ts'
@@ -90,7 +90,9 @@ export async function locate<Tx>(
   if (effect === undefined) return 'notFound'
   if (jobs.effect === undefined) {
     if ('id' in effect) return effect
-    throw storeLack(new TypeError('this store cannot find evidence by providerKey; name the operation and the effect'))
+    throw unsupportedByStore(
+      new TypeError('this store cannot find evidence by providerKey; name the operation and the effect'),
+    )
   }
   const found = await jobs.effect(effect)
   if (found === undefined) return 'notFound'

@@ -7,7 +7,7 @@
 import type { PartAct, VersionedAct } from '../../contracts/store/admin-act.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { describe } from '../../shared/options.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 
 /** Null if the store has no versions, or no such operation. Read it before the data that it stands for. */
 export async function versionOf(store: Store<unknown>, id: string): Promise<string | null> {
@@ -23,7 +23,9 @@ export function checkVersion(store: Store<unknown>, { ifVersion }: VersionedAct)
     )
   }
   if (store.evidence === undefined)
-    throw storeLack(new TypeError(`ifVersion needs a store with versions, and the store "${store.name}" has none`))
+    throw unsupportedByStore(
+      new TypeError(`ifVersion needs a store with versions, and the store "${store.name}" has none`),
+    )
 }
 
 /** @throws {TypeError} The caller would rely on a check that does not happen. */

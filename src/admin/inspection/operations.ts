@@ -5,7 +5,7 @@
  */
 
 import type { JobEvent, JobRecord, JobSummary } from '../../contracts/store/job/job-store.ts'
-import { withMark } from '../../contracts/store/rules/cancel.ts'
+import { withCancelFlag } from '../../contracts/store/rules/cancel.ts'
 import { compensatingReason, isCompensating } from '../../domain/job/step/rejection-row.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError } from '../../shared/errors.ts'
@@ -51,7 +51,7 @@ export async function unfinished<Tx>(
   const listed: JobSummary[] = []
   const jobs = await engine.store.jobs.list({ states, limit, after: filter.after })
   for (const job of await withPlaces(engine, jobs, ({ reason }) => reason)) {
-    listed.push(loggable(withMark({ ...job, reason: await reasonOf(engine, job) })))
+    listed.push(loggable(withCancelFlag({ ...job, reason: await reasonOf(engine, job) })))
   }
   return listed
 }

@@ -7,7 +7,7 @@
 import type { AuditEntry } from '../../contracts/store/admin/inspector.ts'
 import type { JobSummary } from '../../contracts/store/job/job-store.ts'
 import { type JobEvent, type JobRecord, LOOKS_PROVEN, type StepRecord } from '../../contracts/store/job/job-store.ts'
-import { withMark } from '../../contracts/store/rules/cancel.ts'
+import { withCancelFlag } from '../../contracts/store/rules/cancel.ts'
 import { ATTEMPT_ENDS } from '../../contracts/store/rules/failure-text.ts'
 import { keyInPayload } from '../../contracts/store/rules/job-key-in-payload.ts'
 import { isEndOfWait } from '../../contracts/store/rules/wait-names.ts'
@@ -24,7 +24,7 @@ import { refuseWrongPartition } from '../../domain/operation/store-parts.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, isEncrypted, isEncryptedEverywhere } from '../../encryption/text.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { type CallEvidence, callEvidence } from '../evidence/call-evidence.ts'
 import { versionOf } from '../evidence/version-check.ts'
 import { placedEvent } from '../failure-locations.ts'
@@ -153,7 +153,7 @@ async function find(store: Store<unknown>, reference: ShowReference): Promise<st
   }
   if (!('providerKey' in reference)) return await findId(store, reference)
   if (jobs.effect === undefined)
-    throw storeLack(new TypeError('once.admin.show: this store cannot search by providerKey'))
+    throw unsupportedByStore(new TypeError('once.admin.show: this store cannot search by providerKey'))
   const { providerKey } = reference
   return isName('once.admin.show providerKey', providerKey) ? (await jobs.effect({ providerKey }))?.id : undefined
 }
@@ -191,7 +191,7 @@ function dataOf(
 function progressOf(job: JobRecord, steps: readonly StepRecord[]): ShownOperation['unfinished'] {
   const { kind, version, ageMs, leaseLeftMs, dueInMs, failures } = job
   const reason = isCompensating(steps) ? compensatingReason(job.reason) : job.reason
-  return withMark({ kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason })
+  return withCancelFlag({ kind, version, ageMs, leaseLeftMs, dueInMs, failures, reason })
 }
 
 /** @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */

@@ -8,7 +8,7 @@ import type { ControlStore } from '../../contracts/store/pauses-and-limits.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { controlOf, type Pausable, pausableOf, pausesIn } from '../../domain/standstill/pauses.ts'
 import { integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { type ActOptions, checkAct } from '../act.ts'
 import { explain } from '../repair/state-after-repair.ts'
 import { knownNames } from './known-names.ts'
@@ -77,6 +77,7 @@ function targetOf(where: string, reference: PauseReference): Pausable {
 }
 
 function controlsOf(where: string, { store }: Engine<unknown>): Promise<ControlStore> {
-  if (store.controls === undefined) throw storeLack(new TypeError(`${where}: the store "${store.name}" has no pauses`))
+  if (store.controls === undefined)
+    throw unsupportedByStore(new TypeError(`${where}: the store "${store.name}" has no pauses`))
   return store.controls()
 }

@@ -7,7 +7,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { tell } from '../../shared/safe-callback.ts'
+import { callSafely } from '../../shared/safe-callback.ts'
 import { type ActOptions, checkAct } from '../act.ts'
 
 export interface ReadOptions {
@@ -42,5 +42,5 @@ export async function auditRead(
   }
   const message = `Stored data was read without an entry in the audit log, because ${cause}`
   if (onNotice === undefined) reporter.report('read-not-audited', message)
-  else tell(onNotice, { answer: 'notAudited', message })
+  else callSafely(onNotice, { answer: 'notAudited', message })
 }

@@ -18,7 +18,7 @@ import { toOutgoing } from '../../domain/relay/sender.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { keyMissing } from '../../encryption/text.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { UUID } from '../reference.ts'
 
 export type Content = Pick<Delivery, 'body' | 'headers' | 'type' | 'contentEncoding'>
@@ -45,7 +45,7 @@ const ENTRY_ID = /^[1-9]\d{0,17}$/
 export async function copiesOf({ store, ring }: Pick<Engine<unknown>, 'store' | 'ring'>, id: string): Promise<Copy[]> {
   const contents = await store.contents?.()
   if (contents === undefined && !ENTRY_ID.test(id)) {
-    throw storeLack(
+    throw unsupportedByStore(
       new TypeError(
         `The store "${store.name}" cannot read a message by its message id. Use the id of its entry in the quarantine of the inbox`,
       ),

@@ -9,7 +9,7 @@ import type { JobRecord } from '../../contracts/store/job/job-store.ts'
 import { cancelAlone } from '../../domain/job/cancel/cancel.ts'
 import { cancelledEnding, hasCaller, storedOutcome } from '../../domain/job/cancel/outcome.ts'
 import { callerOf, encryptedPart } from '../../domain/job/finish/caller-data.ts'
-import { knownRings } from '../../domain/job/known-key-rings.ts'
+import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { opens } from '../../encryption/text.ts'
@@ -65,5 +65,5 @@ export async function cancel<Tx>(
 /** The keys of the route, if this process has them. Its response has no data of users, so it may also be stored without. */
 function ringOf<Tx>(engine: Engine<Tx>, job: JobRecord): KeyRing | undefined {
   const part = hasCaller(job) ? encryptedPart(job.id, callerOf(job), []) : undefined
-  return (part && knownRings(engine).find((ring) => opens(part.text, part.place, ring))) ?? engine.ring
+  return (part && knownKeyRings(engine).find((ring) => opens(part.text, part.place, ring))) ?? engine.ring
 }

@@ -11,7 +11,7 @@
 import type { EffectProof, EffectReference, JobRecord } from '../../contracts/store/job/job-store.ts'
 import { encryptedAnswer, encryptedOutcome, payloadPlace, stepPlace } from '../../domain/job/encrypted.ts'
 import { callerOf, encryptedPart } from '../../domain/job/finish/caller-data.ts'
-import { knownRings } from '../../domain/job/known-key-rings.ts'
+import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { EncodedOutcome } from '../../domain/operation/outcome.ts'
 import { finisherOf } from '../../domain/operation/stored-caller.ts'
@@ -59,7 +59,7 @@ export function ringOf<Tx>(
   needsKeys = false,
 ): KeyRing | undefined {
   if (!isEncrypted(text)) return engine.ring
-  const ring = knownRings(engine).find((one) => opens(text, place, one))
+  const ring = knownKeyRings(engine).find((one) => opens(text, place, one))
   if (ring === undefined && !needsKeys && engine.ring === undefined && !isEncryptedEverywhere(text)) {
     engine.reporter.report(
       'result-not-encrypted',

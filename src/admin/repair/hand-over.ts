@@ -8,7 +8,7 @@ import type { StepRecord } from '../../contracts/store/job/job-store.ts'
 import { isCancelled } from '../../contracts/store/rules/cancel.ts'
 import { callerOf, dataOf, encryptedPart, hasBegun } from '../../domain/job/finish/caller-data.ts'
 import { KIND_NAME } from '../../domain/job/kind.ts'
-import { knownRings } from '../../domain/job/known-key-rings.ts'
+import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import { pathOf } from '../../domain/job/step/failure-rows.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
@@ -22,7 +22,7 @@ import {
 } from '../../domain/operation/stored-caller.ts'
 import { isEncryptedEverywhere, keyMissing, opens } from '../../encryption/text.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { checkAct, type DryRunOptions, flagOf, type VersionedActOptions } from '../act.ts'
 import { checkVersion, unlessChanged } from '../evidence/version-check.ts'
 import { peek } from '../peek-operation.ts'
@@ -109,7 +109,7 @@ async function handOverTo<Tx>(
   checkJob(given, engine.jobPayloadBytesMax)
   const { jobs } = engine.store
   const handOver = jobs.handOver?.bind(jobs)
-  if (handOver === undefined) throw storeLack(new TypeError('this store does not support once.admin.finish'))
+  if (handOver === undefined) throw unsupportedByStore(new TypeError('this store does not support once.admin.finish'))
   const id = idOf(reference)
   const job = await jobs.find(id)
   if (job === undefined) return { answer: (await peek(engine.store, id)) === undefined ? 'notFound' : 'decided' }
@@ -121,7 +121,7 @@ async function handOverTo<Tx>(
 
   const caller = callerOf(job)
   const part = encryptedPart(id, caller, steps)
-  const ring = part === undefined ? engine.ring : knownRings(engine).find((one) => opens(part.text, part.place, one))
+  const ring = part === undefined ? engine.ring : knownKeyRings(engine).find((one) => opens(part.text, part.place, one))
   if (part !== undefined && ring === undefined) {
     if (isEncryptedEverywhere(part.text)) throw keyMissing(part.text, 'The operation')
     return { answer: 'keysMissing' }

@@ -9,7 +9,7 @@ import { futileRedrive } from '../../contracts/store/rules/repair.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { checkAct, type DryRunOptions, flagOf, type VersionedActOptions } from '../act.ts'
 import { checkVersion, unlessChanged } from '../evidence/version-check.ts'
 import { heldLines } from '../parked-webhook-advice.ts'
@@ -71,7 +71,8 @@ async function acceptChanged(
   act: RedriveOptions,
 ): Promise<'accepted' | 'busy' | 'changed' | 'notFound'> {
   const { left } = store.jobs
-  if (left === undefined) throw storeLack(new TypeError('this store does not support redrive with acceptChanged'))
+  if (left === undefined)
+    throw unsupportedByStore(new TypeError('this store does not support redrive with acceptChanged'))
   if ((await store.jobs.find(id)) === undefined) return 'notFound'
   return await unlessChanged(store, id, act, async (by) =>
     act.dryRun === true ? 'accepted' : await left.acceptChanged(id, by),

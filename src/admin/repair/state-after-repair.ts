@@ -9,7 +9,7 @@ import type { EffectReference } from '../../contracts/store/job/job-store.ts'
 import { isOpenCall } from '../../contracts/store/rules/repair.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { tell } from '../../shared/safe-callback.ts'
+import { callSafely } from '../../shared/safe-callback.ts'
 import type { DryRunOptions } from '../act.ts'
 import { awaitsCheck } from '../evidence/call-evidence.ts'
 import { CALLED_AGAIN, howToUndo, nextOf, UNLISTED } from './notices.ts'
@@ -40,7 +40,7 @@ export async function explain(
 ): Promise<void> {
   if (onNotice === undefined && (dryRun === true || !MISTAKES.has(answer))) return
   const message = (await lines().catch(() => [`The answer is ${answer}; the details could not be read.`])).join('\n')
-  if (onNotice !== undefined) return tell(onNotice, { id, answer, message })
+  if (onNotice !== undefined) return callSafely(onNotice, { id, answer, message })
   const subject = id === undefined ? '' : `Message ${id} was not redriven. `
   reporter.trouble('act-refused', subject + message.replaceAll('\n', ' '), answer)
 }

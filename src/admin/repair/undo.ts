@@ -9,7 +9,7 @@
 import type { UndoAnswer, UndoableAct } from '../../contracts/store/admin/repair.ts'
 import type { PartAct, VersionedAct } from '../../contracts/store/admin-act.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { checkAct, type DryRunOptions, flagOf } from '../act.ts'
 import { checkVersion, refuseVersion, unlessChanged } from '../evidence/version-check.ts'
 import { effectOf, idOf, isName, type OperationReference, type ResolveReference } from '../reference.ts'
@@ -44,7 +44,8 @@ export async function undo(
   checkVersion(acting.store, by)
   const dryRun = flagOf('once.admin.undo dryRun', by.dryRun)
   const { repairs, name } = acting.store
-  if (repairs === undefined) throw storeLack(new TypeError(`once.admin.undo: the store "${name}" has no \`repairs\``))
+  if (repairs === undefined)
+    throw unsupportedByStore(new TypeError(`once.admin.undo: the store "${name}" has no \`repairs\``))
   const target = await targetOf(acting, reference)
   const send = ({ act, subject, id }: Target) => {
     const undoBy = (checked: PartAct) => repairs.undo(act, subject, dryRun ? undefined : checked)

@@ -10,7 +10,13 @@ import { processes } from '../../domain/process/read.ts'
 import { duration } from '../../shared/duration.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct, flagOf } from '../act.ts'
-import { type BulkProgress, PACE_OPTIONS, type Pace, type PaceOptions, paceOf } from '../bulk/batch-loop.ts'
+import {
+  type BatchLimits,
+  type BulkProgress,
+  batchLimitsOf,
+  PACE_OPTIONS,
+  type PaceOptions,
+} from '../bulk/batch-loop.ts'
 
 export interface ResendOptions extends Act, PaceOptions {
   /** Also sends events whose marks a consumer may have forgotten, and which it would then apply twice. Default false. */
@@ -25,7 +31,7 @@ export interface ResendReport extends BulkProgress {
 }
 
 export interface Resending {
-  readonly pace: Pace
+  readonly pace: BatchLimits
   /** Undefined if it is not known. */
   readonly retentionMs: number | undefined
   /** @param createdAtMs - Undefined if it is not known. */
@@ -44,7 +50,7 @@ const REFUSED: Readonly<Record<string, string>> = {
 export async function resendingOf(where: string, engine: Engine<unknown>, options: ResendOptions): Promise<Resending> {
   checkAct(options)
   refuseUnknownOptions(where, options, ['actor', 'reason', 'override', ...PACE_OPTIONS])
-  const pace = paceOf(where, options)
+  const pace = batchLimitsOf(where, options)
   const override = flagOf(`${where} override`, options.override)
   const retentionMs = override ? Number.POSITIVE_INFINITY : await shortestRetentionMs(engine)
   const isYoung = (atMs: number) => (engine.store.nowMs?.() ?? Date.now()) - atMs < (retentionMs ?? -Infinity)

@@ -14,7 +14,7 @@ import {
   referenceIn,
 } from '../../contracts/store/rules/call-hashes.ts'
 import { stepPlace } from '../../domain/job/encrypted.ts'
-import { knownRings } from '../../domain/job/known-key-rings.ts'
+import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, isEncrypted } from '../../encryption/text.ts'
@@ -27,7 +27,7 @@ const KEY_MISSING =
 /** Undefined if the store cannot find calls. */
 export async function callSearch(engine: Engine<unknown>, unsearched: Set<string>): Promise<CallSearch | undefined> {
   const finder = await engine.store.callFinder?.()
-  return finder && new CallSearch(finder, knownRings(engine), unsearched)
+  return finder && new CallSearch(finder, knownKeyRings(engine), unsearched)
 }
 
 /** Returns calls with their `text` decrypted, and adds a sentence to `unsearched` for each gap. */

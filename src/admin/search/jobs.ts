@@ -14,7 +14,7 @@ import { withWait } from '../../contracts/store/rules/wait-names.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { choiceOption, describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { UUID } from '../reference.ts'
 import { withinScope } from '../within-scope.ts'
 import { callSearch } from './calls.ts'
@@ -95,7 +95,8 @@ export async function listJobs(engine: Engine<unknown>, filter: JobsFilter = {})
   const { state, kind, isInScope, limit, after } = checked(filter)
   const { store } = engine
   const pages = await store.jobPages?.()
-  if (pages === undefined) throw storeLack(new TypeError(`${WHERE}: the store "${store.name}" cannot browse jobs`))
+  if (pages === undefined)
+    throw unsupportedByStore(new TypeError(`${WHERE}: the store "${store.name}" cannot browse jobs`))
   const { queues, nowMs } = await pages.queues()
   const isOfKind = (one: Pick<PagedJob, 'kind'>) => one.kind !== null && (kind === undefined || one.kind === kind)
   const isInState = (job: PagedJob) => !job.isExpired && (job.state === state || stateOf(job, nowMs) === state)

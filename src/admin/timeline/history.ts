@@ -16,7 +16,7 @@ import { actSentence } from '../audit/sentence.ts'
 import { placedEvent } from '../failure-locations.ts'
 import { reasonText } from '../operation-advice.ts'
 import type { TimelineEntry } from './entry.ts'
-import { entryOf, type Member } from './linked-operation.ts'
+import { entryOf, type LinkedOperation } from './linked-operation.ts'
 
 /** A timeline has at most this many entries of each history and each audit, the newest. */
 export const HISTORY_MAX = 100
@@ -43,7 +43,7 @@ const PROOFS: Readonly<Record<string, string>> = {
   rejected: 'is rejected',
 }
 
-export function historyEntries(member: Member): TimelineEntry[] {
+export function historyEntries(member: LinkedOperation): TimelineEntry[] {
   const { history, job, noun } = member
   const acts = new Set(member.audit.slice(-HISTORY_MAX))
   const entries = history.slice(-HISTORY_MAX).map((happened) => {
@@ -74,7 +74,7 @@ function failureOf({ event, detail, fence }: JobEvent): Pick<TimelineEntry, 'isF
   return { ...(isFailure && { isFailure }), ...(place !== undefined && { place }) }
 }
 
-function told({ noun, history }: Member, happened: JobEvent, act?: AuditEntry): [event: string, text: string] {
+function told({ noun, history }: LinkedOperation, happened: JobEvent, act?: AuditEntry): [event: string, text: string] {
   const { event, detail, fence, place } = placedEvent(happened, undefined)
   const why = detail === null ? '' : ` (${withPlace(reasonText(detail), place)})`
   const wait = event === 'released' ? waitIn(detail) : undefined

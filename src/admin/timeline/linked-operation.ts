@@ -19,7 +19,7 @@ import type { Link, Links } from '../../domain/transaction/links.ts'
 import { peek } from '../peek-operation.ts'
 import type { TimelineEntry } from './entry.ts'
 
-export interface Member extends Pick<TimelineEntry, 'id' | 'part' | 'name'> {
+export interface LinkedOperation extends Pick<TimelineEntry, 'id' | 'part' | 'name'> {
   /** For the middle of a sentence: `the job pay`. */
   readonly noun: string
   readonly state: JobRecord['state'] | 'succeeded' | 'rejected'
@@ -45,7 +45,10 @@ export interface StoredLink {
   readonly atMs: number | undefined
 }
 
-export async function readMember({ store, ring }: Engine<unknown>, id: string): Promise<Member | undefined> {
+export async function readLinkedOperation(
+  { store, ring }: Engine<unknown>,
+  id: string,
+): Promise<LinkedOperation | undefined> {
   const inspector = await store.inspector?.()
   const [job, stored] = await Promise.all([store.jobs.find(id), inspector?.lineage?.(id)])
   const live = job ?? (await peek(store, id))
@@ -98,7 +101,7 @@ function guessedLineage(
   return { nowMs, createdAtMs: job && nowMs - job.ageMs, isLeased, kind: job?.kind ?? undefined, steps: calls }
 }
 
-function namesOf(scope: string, { kind }: Lineage): Pick<Member, 'part' | 'name' | 'noun'> {
+function namesOf(scope: string, { kind }: Lineage): Pick<LinkedOperation, 'part' | 'name' | 'noun'> {
   if (kind !== undefined && finisherOf(kind) === undefined) return { part: 'job', name: kind, noun: `the job ${kind}` }
   const parts = JSON.parse(scope) as string[]
   if (parts[0] === PROGRESS_SCOPE) return { part: 'run', noun: 'a step of a schedule or stream' }
@@ -107,7 +110,7 @@ function namesOf(scope: string, { kind }: Lineage): Pick<Member, 'part' | 'name'
   return { part: 'run', name: parts.at(-1), noun: `the operation ${parts.at(-1)}` }
 }
 
-function linksOf(lineage: Lineage): Pick<Member, 'links' | 'omitted'> {
+function linksOf(lineage: Lineage): Pick<LinkedOperation, 'links' | 'omitted'> {
   const links = new Map<string, StoredLink>()
   let omitted = 0
   for (const { links: text, createdAtMs: atMs } of [lineage, ...lineage.steps]) {
@@ -123,7 +126,7 @@ function linksOf(lineage: Lineage): Pick<Member, 'links' | 'omitted'> {
 
 /** An entry about the member itself, unless `more` says otherwise. */
 export function entryOf(
-  { id, part, name }: Member,
+  { id, part, name }: LinkedOperation,
   event: string,
   text: string,
   more: Partial<TimelineEntry> = {},

@@ -10,7 +10,7 @@ import { identify } from '../../domain/operation/identity.ts'
 import { SHARED_ID_CHARS } from '../../domain/outbox/message.ts'
 import { UUID } from '../reference.ts'
 import type { Entries } from './entry.ts'
-import { type Member, readMember } from './linked-operation.ts'
+import { type LinkedOperation, readLinkedOperation } from './linked-operation.ts'
 import { type MessageEntries, messageEntries } from './message-entries.ts'
 
 export type ChainReference = { readonly id: string } | { readonly messageId: string }
@@ -21,15 +21,15 @@ export const STARTERS_MAX = 10
 export const OPERATIONS_MAX = 25
 export const MESSAGES_MAX = 40
 
-export class Chain {
+export class LinkedRecords {
   /** Starters come before their jobs. */
-  readonly members: Map<string, Member> = new Map()
+  readonly members: Map<string, LinkedOperation> = new Map()
   readonly messageIds: Set<string> = new Set()
   readonly messages: MessageEntries[] = []
   /** A limit has left something out. */
   isCut = false
   readonly #engine: Engine<unknown>
-  readonly #read = new Map<string, Member | undefined>()
+  readonly #read = new Map<string, LinkedOperation | undefined>()
 
   constructor(engine: Engine<unknown>) {
     this.#engine = engine
@@ -55,13 +55,13 @@ export class Chain {
     return this.#read.has(id) && this.#read.get(id) === undefined
   }
 
-  async #member(id: string): Promise<Member | undefined> {
-    if (!this.#read.has(id)) this.#read.set(id, await readMember(this.#engine, id))
+  async #member(id: string): Promise<LinkedOperation | undefined> {
+    if (!this.#read.has(id)) this.#read.set(id, await readLinkedOperation(this.#engine, id))
     return this.#read.get(id)
   }
 
   /** With `whenExists: 'latest'`, a link has the id of the key, and the starter's own run has another. */
-  async #job(id: string, startedBy: string | undefined): Promise<Member | undefined> {
+  async #job(id: string, startedBy: string | undefined): Promise<LinkedOperation | undefined> {
     const member = await this.#member(id)
     if (startedBy === undefined || member?.lineage.startedBy === startedBy) return member
     const run = await (await this.#engine.store.inspector?.())?.linking?.(startedBy, ...runIdsOf(id))

@@ -27,14 +27,14 @@ import {
 import { heldSteps, isHeldEvent } from '../parked-webhook-advice.ts'
 import { openWait, waitText } from '../wait-advice.ts'
 import type { TimelineEntry } from './entry.ts'
-import { entryOf, type Member } from './linked-operation.ts'
+import { entryOf, type LinkedOperation } from './linked-operation.ts'
 
 type Next = readonly [event: string, advice: Advice, more?: Partial<TimelineEntry>]
 
 /** A placeholder, unless the name means the same in every shell. */
 const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
 
-export function nextOf(member: Member, pauses: readonly Pause[]): TimelineEntry[] {
+export function nextOf(member: LinkedOperation, pauses: readonly Pause[]): TimelineEntry[] {
   const { job } = member
   const cancelled: Next[] = isCancelled(job) ? [['compensates', CANCELLED_STEP]] : []
   return [
@@ -46,7 +46,11 @@ export function nextOf(member: Member, pauses: readonly Pause[]): TimelineEntry[
   )
 }
 
-function steps({ id, steps, noun, lineage: { nowMs } }: Member, job: JobRecord, pauses: readonly Pause[]): Next[] {
+function steps(
+  { id, steps, noun, lineage: { nowMs } }: LinkedOperation,
+  job: JobRecord,
+  pauses: readonly Pause[],
+): Next[] {
   const { leaseLeftMs, dueInMs } = job
   if (leaseLeftMs !== null) {
     const text = `a process is working on ${noun}. If that process has died, its lease ends in ${age(leaseLeftMs)}`
@@ -91,13 +95,13 @@ function steps({ id, steps, noun, lineage: { nowMs } }: Member, job: JobRecord, 
   return next
 }
 
-function accountStep({ id, listed, refused }: Member): Next[] {
+function accountStep({ id, listed, refused }: LinkedOperation): Next[] {
   if (listed.length === 0) return refused === undefined ? [] : [['wasRefused', refusedStep(id)]]
   const text = `${listed.map(listedText).join('. ')}. Undo or accept what stays, then close the operation's entries`
   return [['needsAccount', [text, act(`account ${id}`)]]]
 }
 
-function undoStep({ id, audit, job, history }: Member): Next[] {
+function undoStep({ id, audit, job, history }: LinkedOperation): Next[] {
   const last = audit.findLast(({ act }) => /\.(resolve|redrive|finish|cancel|signal|undo|unaccounted)$/.test(act))
   if (last === undefined || (job === undefined && last.act !== 'operation.resolve')) return []
   // `undo` is refused after a later attempt.

@@ -16,13 +16,13 @@ import { isEndOfWait, withWait } from '../../contracts/store/rules/wait-names.ts
 import { isSignal } from '../../domain/job/step/signal.ts'
 import type { TimelineEntry } from './entry.ts'
 import { historyEntries } from './history.ts'
-import { entryOf, type Member, type StoredLink } from './linked-operation.ts'
-import type { Chain } from './linked-records.ts'
+import { entryOf, type LinkedOperation, type StoredLink } from './linked-operation.ts'
+import type { LinkedRecords } from './linked-records.ts'
 
 /** `placeMs` sorts it, also if its time is not stored. */
 export type Placed = readonly [placeMs: number, entry: TimelineEntry]
 
-export function storyOf(member: Member, chain: Chain): Placed[] {
+export function storyOf(member: LinkedOperation, chain: LinkedRecords): Placed[] {
   const start = startOf(member, chain)
   const startMs = start.atMs ?? 0
   const placed = (entry: TimelineEntry, otherwiseMs = startMs): Placed => [entry.atMs ?? otherwiseMs, entry]
@@ -53,9 +53,9 @@ export function storyOf(member: Member, chain: Chain): Placed[] {
   return story
 }
 
-const ENDS: Partial<Record<Member['state'], string>> = { succeeded: 'succeeded', rejected: 'was rejected' }
+const ENDS: Partial<Record<LinkedOperation['state'], string>> = { succeeded: 'succeeded', rejected: 'was rejected' }
 
-function startOf(member: Member, { members }: Chain): TimelineEntry {
+function startOf(member: LinkedOperation, { members }: LinkedRecords): TimelineEntry {
   const { id, noun, state, part, lineage } = member
   const { createdAtMs: atMs, startedBy = '' } = lineage
   if (!lineage.isLeased) return entryOf(member, state, `${noun} ${ENDS[state]}, with the id ${id}`, { atMs })
@@ -68,7 +68,11 @@ function startOf(member: Member, { members }: Chain): TimelineEntry {
   return entryOf(member, 'started', text, { atMs: atMs && Math.max(atMs, linkMs ?? 0) })
 }
 
-function linkEntries(member: Member, { part, id, name, atMs }: StoredLink, chain: Chain): TimelineEntry[] {
+function linkEntries(
+  member: LinkedOperation,
+  { part, id, name, atMs }: StoredLink,
+  chain: LinkedRecords,
+): TimelineEntry[] {
   const about = { atMs, part, id, name }
   if (part === 'event')
     return [entryOf(member, 'added', `${member.noun} added the event ${name}, with the id ${id}`, about)]
@@ -80,7 +84,7 @@ function linkEntries(member: Member, { part, id, name, atMs }: StoredLink, chain
   return [entryOf(member, 'started', `${member.noun} started the job ${name}, with the id ${id}. ${rest}`, about)]
 }
 
-function stepEntries(member: Member, step: StepRecord, times: StepLineage | undefined): TimelineEntry[] {
+function stepEntries(member: LinkedOperation, step: StepRecord, times: StepLineage | undefined): TimelineEntry[] {
   const { name, type, state, effect } = step
   const atMs = times?.createdAtMs
   if (effect !== undefined) return callEntries(member, step, effect, times)
@@ -93,7 +97,12 @@ function stepEntries(member: Member, step: StepRecord, times: StepLineage | unde
   return type === 'memo' ? [] : [entryOf(member, 'committed', `${member.noun} committed its step ${name}`, { atMs })]
 }
 
-function callEntries(member: Member, step: StepRecord, effect: StoredEffect, times?: StepLineage): TimelineEntry[] {
+function callEntries(
+  member: LinkedOperation,
+  step: StepRecord,
+  effect: StoredEffect,
+  times?: StepLineage,
+): TimelineEntry[] {
   const { name, state } = step
   const { providerKey, attempts, looks } = effect
   const { createdAtMs, lastAttemptAtMs, formerKeys = [] } = times ?? {}

@@ -14,7 +14,7 @@ import { findId, isName } from '../reference.ts'
 import type { Hit } from '../search/query.ts'
 import type { Entries } from './entry.ts'
 import { HISTORY_MAX } from './history.ts'
-import { Chain, type ChainReference, MESSAGES_MAX, OPERATIONS_MAX, STARTERS_MAX } from './linked-records.ts'
+import { type ChainReference, LinkedRecords, MESSAGES_MAX, OPERATIONS_MAX, STARTERS_MAX } from './linked-records.ts'
 import { nextOf } from './next-step.ts'
 import { type Placed, storyOf } from './operation-entries.ts'
 
@@ -40,7 +40,7 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
       unrecorded: [`The store "${name}" finds no operation by its id, and keeps no links.`],
     }
   }
-  const chain = new Chain(engine)
+  const chain = new LinkedRecords(engine)
   const first = await chain.gather(named)
   const members = [...chain.members.values()]
   const repeats = await repeatEntries(engine, [...chain.members.keys(), ...chain.messageIds])
@@ -89,7 +89,7 @@ function sorted(story: Placed[], others: readonly Entries[]): Entries['entries']
   return story.sort(([one], [other]) => one - other).map(([, entry]) => entry)
 }
 
-function gapsOf({ members, messageIds, isCut }: Chain, first: ChainReference): string[] {
+function gapsOf({ members, messageIds, isCut }: LinkedRecords, first: ChainReference): string[] {
   const all = [...members.values()]
   const root = 'id' in first ? members.get(first.id) : undefined
   const omitted = all.reduce((sum, member) => sum + member.omitted, 0)

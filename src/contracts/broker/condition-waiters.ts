@@ -4,7 +4,7 @@
  * @module
  */
 
-export class Gate {
+export class ConditionWaiters {
   readonly #waiting = new Set<() => void>()
 
   /** Lets every waiter look again, soon. */

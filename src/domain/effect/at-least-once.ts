@@ -12,7 +12,7 @@ import { EffectRefused } from './failure.ts'
 import { pauseOf, shareRetryAfter } from './pause-and-limit.ts'
 import type { AnswerKind } from './provider/index.ts'
 import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
-import { Patience } from './retry-policy.ts'
+import { RetryPolicy } from './retry-policy.ts'
 import type { EffectSettings } from './settings.ts'
 import { type EffectPort, readAgain, writeStep } from './step-writes.ts'
 
@@ -27,7 +27,7 @@ export async function repeatEffect<Request, Result>(
 ): Promise<unknown> {
   const { request, requestHash, delivery } = settings
   const { held, resultBytesMax } = port
-  const patience = new Patience(port, settings.patienceMs)
+  const patience = new RetryPolicy(port, settings.patienceMs)
   let generation = 0
   /** The provider reported the present key as applied. */
   let applied = false

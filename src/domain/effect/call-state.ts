@@ -10,7 +10,7 @@ import { LOOKS_PROVEN, LOOKS_REFUTED, type StepState, type StoredEffect } from '
 import { aftermath, type SpoiledKey } from './next-action.ts'
 import type { Classified } from './provider/index.ts'
 
-export interface Known {
+export interface CallState {
   readonly attempts: number
   readonly keyGeneration: number
   readonly looks: number
@@ -38,7 +38,7 @@ export type EffectEvent =
   /** `reconcile` returned "not applied": once more, or often enough to be believed. */
   | { readonly kind: 'looked' | 'proven' }
 
-export function after(known: Known, event: EffectEvent): Known {
+export function after(known: CallState, event: EffectEvent): CallState {
   switch (event.kind) {
     case 'counted':
       return { ...known, attempts: known.attempts + 1, looks: 0, lastAttemptMs: event.atMs }
@@ -65,7 +65,7 @@ export function after(known: Known, event: EffectEvent): Known {
 }
 
 /** After the intent was written by this owner: its first attempt is counted and has not started. */
-export function beginning(providerKey: string, nowMs: number): Known {
+export function beginning(providerKey: string, nowMs: number): CallState {
   return {
     attempts: 1,
     keyGeneration: 0,
@@ -86,7 +86,7 @@ export function beginning(providerKey: string, nowMs: number): Known {
  *
  * @param looks - How often "not applied" has to be said.
  */
-export function resumed(effect: StoredEffect, state: StepState, looks: number, nowMs: number): Known {
+export function resumed(effect: StoredEffect, state: StepState, looks: number, nowMs: number): CallState {
   return {
     attempts: effect.attempts,
     keyGeneration: effect.keyGeneration,

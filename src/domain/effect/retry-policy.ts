@@ -18,7 +18,7 @@ const SLOT_PAUSE_MAX_MS = 250
 /** An unknown effect is reconciled again after half its age, within these bounds. Milliseconds. */
 const ASK_AGAIN = { minMs: 1_000, maxMs: 300_000 }
 
-export class Patience {
+export class RetryPolicy {
   readonly #port: EffectPort
   #leftMs: number
   #attempts = 0

@@ -9,7 +9,7 @@
 
 import { providerIdIn } from '../../contracts/store/rules/call-hashes.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
-import type { Known } from './call-state.ts'
+import type { CallState } from './call-state.ts'
 import { EffectRefused } from './failure.ts'
 import type { Classified } from './provider/index.ts'
 import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
@@ -40,7 +40,7 @@ export class Answers<Request, Result> {
   }
 
   /** Stores the answer to a call. If the fenced write fails, the answer is submitted as a proof, which needs no lease. */
-  async keepOrSubmit(known: Known, value: Result): Promise<unknown> {
+  async keepOrSubmit(known: CallState, value: Result): Promise<unknown> {
     try {
       return await this.keep(known, value)
     } catch (error) {
@@ -52,7 +52,7 @@ export class Answers<Request, Result> {
   }
 
   /** @param isFound - The result comes from `reconcile`. */
-  async keep(known: Known, value: Result, isFound = false): Promise<unknown> {
+  async keep(known: CallState, value: Result, isFound = false): Promise<unknown> {
     const { providerKey } = known
     const attempt = isFound ? undefined : known.attempts
     const result = await resultOf(this.#name, this.#settings, value, this.#port.resultBytesMax)
@@ -76,13 +76,13 @@ export class Answers<Request, Result> {
     return lacksResult(kept) ? result.give() : storedAnswer(kept)
   }
 
-  #areTwoEffects({ attempts }: Known, ...results: readonly (string | null)[]): boolean {
+  #areTwoEffects({ attempts }: CallState, ...results: readonly (string | null)[]): boolean {
     const ids = new Set(results.flatMap((text) => providerIdIn(text ?? 'null') ?? []))
     return attempts > 1 && ids.size > 1 && this.#settings.delivery !== 'at-least-once'
   }
 
   /** Submits an answer that this owner cannot store, so that the effect does not stay unknown. */
-  async submit(known: Known, value: Result): Promise<void> {
+  async submit(known: CallState, value: Result): Promise<void> {
     const { stored } = await resultOf(this.#name, this.#settings, value, this.#port.resultBytesMax)
     await submitAnswer(this.#port, this.callOf(known), stored)
   }
@@ -93,7 +93,7 @@ export class Answers<Request, Result> {
    * @param failure - Absent if the owner gives the call up. That is no answer of the provider, and replaces no proof.
    * @throws {EffectRefused}
    */
-  async refuse(known: Known, failure?: Classified): Promise<unknown> {
+  async refuse(known: CallState, failure?: Classified): Promise<unknown> {
     const { providerKey } = known
     const { refusal, result } = refusalOf(failure ?? GIVEN_UP, this.#port.resultBytesMax)
     const change = { to: 'refused', result, resultVersion: OUTCOME_VERSION } as const
@@ -110,7 +110,7 @@ export class Answers<Request, Result> {
     return storedAnswer(await readAgain(this.#port, this.#name))
   }
 
-  callOf({ providerKey, attempts: attempt, lastAttemptMs: startedMs }: Known): OwnCall {
+  callOf({ providerKey, attempts: attempt, lastAttemptMs: startedMs }: CallState): OwnCall {
     return { name: this.#name, requestHash: this.#settings.requestHash, providerKey, attempt, startedMs }
   }
 }

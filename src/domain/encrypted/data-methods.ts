@@ -7,7 +7,7 @@
 
 import type { Store } from '../../contracts/store/store.ts'
 
-export const CARRIERS = {
+export const DATA_METHODS = {
   operations: ['openGuarded', 'lookup', 'lookupIn', 'succeedIn', 'addIn', 'statement'],
   jobs: ['openGuarded', 'complete', 'release', 'find'],
   outbox: ['read', 'settleAndRead', 'due', 'park', 'quarantine'],
@@ -25,7 +25,7 @@ export const CARRIERS = {
   ],
 } as const
 
-export type Part = keyof typeof CARRIERS
-export type Carriers<Tx, P extends Part> = Required<
-  Pick<Store<Tx>[P], (typeof CARRIERS)[P][number] & keyof Store<Tx>[P]>
+export type Part = keyof typeof DATA_METHODS
+export type DataMethods<Tx, P extends Part> = Required<
+  Pick<Store<Tx>[P], (typeof DATA_METHODS)[P][number] & keyof Store<Tx>[P]>
 >

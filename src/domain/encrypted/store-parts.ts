@@ -14,8 +14,8 @@ import type { GuardedTransaction } from '../../contracts/store/transaction/guard
 import { openInbox, openOperation, openStep } from '../../contracts/store/transaction/open.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { overlaid } from '../../shared/with-overrides.ts'
-import type { Carriers, Part } from './data-methods.ts'
+import { withOverrides } from '../../shared/with-overrides.ts'
+import type { DataMethods, Part } from './data-methods.ts'
 import { decryptedWaiting, encryptedDelivery } from './delivery.ts'
 import { encryptedError, encryptedReason, withReadableErrors } from './error-text.ts'
 import { decryptedMessage, encryptedMessage } from './message.ts'
@@ -26,7 +26,7 @@ export function encryptedParts<Tx>(
   store: Store<Tx>,
   ring: KeyRing,
   unkeyed: Reporter | undefined,
-): { readonly [P in Part]: Carriers<Tx, P> } {
+): { readonly [P in Part]: DataMethods<Tx, P> } {
   unkeyed?.report(
     'encryption-without-secrets',
     'createOnce has `encryption` and no `secrets`, so a short payload can be guessed from its stored hash. Set `secrets` too',
@@ -39,7 +39,7 @@ export function encryptedParts<Tx>(
   }
 }
 
-function operationsOf<Tx>(store: OperationStore<Tx>, ring: KeyRing): Carriers<Tx, 'operations'> {
+function operationsOf<Tx>(store: OperationStore<Tx>, ring: KeyRing): DataMethods<Tx, 'operations'> {
   return {
     openGuarded: async (attempt, options) =>
       encrypting(
@@ -60,7 +60,7 @@ function operationsOf<Tx>(store: OperationStore<Tx>, ring: KeyRing): Carriers<Tx
   }
 }
 
-function jobsOf<Tx>(store: JobStore<Tx>, ring: KeyRing): Carriers<Tx, 'jobs'> {
+function jobsOf<Tx>(store: JobStore<Tx>, ring: KeyRing): DataMethods<Tx, 'jobs'> {
   return {
     openGuarded: async (lease, options) => encrypting(await openStep(store, lease, options), ring),
     complete: (lease, record) => store.complete(lease, encryptedRecord(record, ring)),
@@ -75,7 +75,7 @@ function jobsOf<Tx>(store: JobStore<Tx>, ring: KeyRing): Carriers<Tx, 'jobs'> {
   }
 }
 
-function outboxOf(store: OutboxStore, ring: KeyRing): Carriers<unknown, 'outbox'> {
+function outboxOf(store: OutboxStore, ring: KeyRing): DataMethods<unknown, 'outbox'> {
   const decrypted = <Read extends { readonly rows: readonly PendingRow[] }>(read: Read): Read => ({
     ...read,
     rows: read.rows.map((row) => decryptedMessage(row, ring)),
@@ -90,14 +90,14 @@ function outboxOf(store: OutboxStore, ring: KeyRing): Carriers<unknown, 'outbox'
   }
 }
 
-function inboxOf<Tx>(store: InboxStore<Tx>, ring: KeyRing): Carriers<Tx, 'inbox'> {
+function inboxOf<Tx>(store: InboxStore<Tx>, ring: KeyRing): DataMethods<Tx, 'inbox'> {
   const kept = <Row extends Parameters<InboxStore<Tx>['wait' | 'quarantine']>[0][number]>(rows: readonly Row[]) =>
     rows.map((row) => ({ ...withError(row, ring), delivery: encryptedDelivery(row.delivery, row.mark.id, ring) }))
   return {
     async openGuarded(runs, options) {
       const transaction = encrypting(await openInbox(store, runs, options), ring)
       const keep = transaction.keepResults
-      return overlaid(transaction, { keepResults: keep && ((results) => keep(encryptedResults(results, ring))) })
+      return withOverrides(transaction, { keepResults: keep && ((results) => keep(encryptedResults(results, ring))) })
     },
     async readResult(id, partition) {
       if (store.readResult === undefined) throw new TypeError('replies needs a store with readResult')
@@ -133,7 +133,7 @@ function encrypting<T extends GuardedTransaction<unknown, unknown, never>>(
       encrypted(record),
       rows.map((row) => encryptedMessage(row, ring)),
     )
-  return overlaid(transaction, { commit } as Partial<T>)
+  return withOverrides(transaction, { commit } as Partial<T>)
 }
 
 interface Failure {

@@ -26,7 +26,7 @@ export async function readersElsewhere(store: Store<unknown>): Promise<Candidate
 }
 
 /** Call it after the start, so that the broker counts this consumer. Asks nothing unless the names agree. Never rejects. */
-export async function rivalsOf(
+export async function competitorsOf(
   own: Reader,
   candidates: readonly Candidate[],
   depth: () => Promise<Depth>,

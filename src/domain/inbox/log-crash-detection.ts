@@ -34,7 +34,7 @@ export function nextTakeover(last: Takeover, position: string, isOwn: boolean, p
   return { format: 1, position, isSuspected: !isOwn && position === last.position }
 }
 
-export class Takeovers<Tx> {
+export class LogCrashDetection<Tx> {
   readonly #engine: Engine<Tx>
   readonly #settings: ConsumerSettings<Tx>
   readonly #failed: (error: unknown) => void

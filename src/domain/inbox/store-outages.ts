@@ -9,7 +9,7 @@ import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { checkAtStart, type Loop, startsDespite } from '../../shared/loop.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
-import type { ConnectionTrouble } from '../standstill/connection-warnings.ts'
+import type { ConnectionWarnings } from '../standstill/connection-warnings.ts'
 import { watched } from '../transaction/watchdog-wrappers.ts'
 import type { Dispatcher } from './dispatch/dispatcher.ts'
 import { kindOfError } from './fallback/message-events.ts'
@@ -30,11 +30,11 @@ interface OutageHost {
 
 export class StoreOutages {
   readonly #work: Work
-  readonly #connections: ConnectionTrouble
+  readonly #connections: ConnectionWarnings
   readonly #loop: Loop
   readonly #host: OutageHost
 
-  constructor(work: Work, connections: ConnectionTrouble, loop: Loop, host: OutageHost) {
+  constructor(work: Work, connections: ConnectionWarnings, loop: Loop, host: OutageHost) {
     this.#work = work
     this.#connections = connections
     this.#loop = loop

@@ -11,17 +11,17 @@ import type { Engine } from '../operation/engine.ts'
 
 const known = /* @__PURE__ */ processWide('rings', () => new WeakMap<object, KeyRing[]>())
 
-export function rememberRing<Tx>(engine: Engine<Tx>, ring: KeyRing): void {
+export function rememberKeyRing<Tx>(engine: Engine<Tx>, ring: KeyRing): void {
   const rings = known.get(engine) ?? []
   // A route may be made anew for each request.
-  if (!rings.some((other) => isSameRing(ring, other))) known.set(engine, [...rings, ring])
+  if (!rings.some((other) => isSameKeyRing(ring, other))) known.set(engine, [...rings, ring])
 }
 
-export function isSameRing(ring: KeyRing, other: KeyRing): boolean {
+export function isSameKeyRing(ring: KeyRing, other: KeyRing): boolean {
   if (ring.current !== other.current || ring.keys.size !== other.keys.size) return false
   return [...ring.keys].every(([id, key]) => Buffer.compare(key, other.keys.get(id) ?? Buffer.alloc(0)) === 0)
 }
 
-export function knownRings<Tx>(engine: Engine<Tx>): readonly KeyRing[] {
+export function knownKeyRings<Tx>(engine: Engine<Tx>): readonly KeyRing[] {
   return known.get(engine) ?? []
 }

@@ -13,7 +13,7 @@ export type WakeWorker = (kind?: string) => boolean
 /** Most transactions commit within a few round trips after they have started a job. */
 const COMMIT_MS = 15
 
-export class Wakes {
+export class WorkerWakeups {
   readonly workers: Set<WakeWorker> = new Set()
   readonly #bell: OutboxBell
   readonly #soon = new Set<string>()
@@ -23,21 +23,21 @@ export class Wakes {
   }
 
   /** Other processes hear only of a job that is due, and for which this process has no slot. */
-  ring(kind?: string, delayMs = 0): void {
+  notify(kind?: string, delayMs = 0): void {
     let hasSlot = false
     for (const wake of this.workers) hasSlot = wake(kind) || hasSlot
     if (kind !== undefined && delayMs === 0 && !hasSlot) this.#bell.ringJobs?.(kind)
   }
 
   /** For a transaction of the application, whose commit we do not see. */
-  ringSoon(kind: string): void {
+  notifySoon(kind: string): void {
     if (this.#soon.size === 0) detached(() => setTimeout(() => this.end(), COMMIT_MS).unref())
     this.#soon.add(kind)
   }
 
-  /** Ends the wait of `ringSoon`. */
+  /** Ends the wait of `notifySoon`. */
   end(): void {
-    for (const kind of this.#soon) this.ring(kind)
+    for (const kind of this.#soon) this.notify(kind)
     this.#soon.clear()
   }
 }

@@ -12,7 +12,7 @@ import type { NewWaiting } from '../../contracts/store/inbox/inbox-store.ts'
 /** Further messages are left to their marks. */
 const SERVED_MAX = 100_000
 
-export class Served {
+export class AlreadyDelivered {
   /** Fingerprints by message id, because an id may be used again with other content. */
   readonly #fingerprints: Map<string, Uint8Array> = new Map()
 

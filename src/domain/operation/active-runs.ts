@@ -9,7 +9,7 @@
 
 import { OnceError } from '../../shared/errors.ts'
 
-export class Runs {
+export class ActiveRuns {
   #size = 0
   #stopping = false
 

@@ -11,7 +11,7 @@ import type { GuardedTransaction, OperationVerdict } from '../../contracts/store
 import { openOperation } from '../../contracts/store/transaction/open.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import type { End } from '../transaction/ends.ts'
-import { DISCARD, type FlowOptions, type Guard, runGuarded, serverLimitMs } from '../transaction/flow.ts'
+import { DISCARD, type FlowOptions, runGuarded, serverLimitMs, type TransactionHooks } from '../transaction/flow.ts'
 import type { Engine } from './engine.ts'
 import { newRecord } from './operation.ts'
 import { endingOf } from './work-result.ts'
@@ -34,11 +34,11 @@ export function runAttempt<Tx>(
   work: OperationWork<Tx>,
   options: AttemptOptions,
 ): Promise<AttemptEnd> {
-  return runGuarded(engine.flow, new OperationGuard(engine, attempt, work, options), options)
+  return runGuarded(engine.flow, new OperationHooks(engine, attempt, work, options), options)
 }
 
 /** A rejection takes two transactions: the first rolls the work back, and the second stores the record alone. */
-class OperationGuard<Tx> implements Guard<Tx, OperationVerdict, NewRecord> {
+class OperationHooks<Tx> implements TransactionHooks<Tx, OperationVerdict, NewRecord> {
   readonly id: string
   readonly #engine: Engine<Tx>
   readonly #attempt: Attempt

@@ -15,9 +15,9 @@ import type { OutboxLimits } from '../outbox/options.ts'
 import type { RowTimer } from '../process/timer.ts'
 import type { Repeats } from '../repeat/report-repeats.ts'
 import type { Horizons } from '../retention/horizon.ts'
-import type { FollowUp } from '../standstill/delayed-check.ts'
+import type { DelayedCheck } from '../standstill/delayed-check.ts'
 import type { FlowHost } from '../transaction/flow.ts'
-import type { Runs } from './active-runs.ts'
+import type { ActiveRuns } from './active-runs.ts'
 import type { InFlight } from './in-flight.ts'
 import type { NamedCounts } from './route-counts.ts'
 import type { Parts } from './store-parts.ts'
@@ -37,10 +37,10 @@ export interface Engine<Tx> {
   readonly outboxLimits: OutboxLimits
   readonly flow: FlowHost
   readonly inFlight: InFlight
-  readonly runs: Runs
+  readonly runs: ActiveRuns
   readonly registry: Registry
   readonly reporter: Reporter
-  readonly followUp: { readonly jobs: FollowUp; readonly outbox: FollowUp }
+  readonly followUp: { readonly jobs: DelayedCheck; readonly outbox: DelayedCheck }
   readonly horizons: Horizons
   /** `name` is the route without the values of a mount path, which may name a tenant. */
   readonly routeCounts: Map<string, NamedCounts>

@@ -190,13 +190,13 @@ function checkClaim(where: string, claim: Claim): void {
 async function addNow<Tx>(engine: Engine<Tx>, tx: Tx, messages: Message): Promise<string> {
   const work = workInTransaction()
   const buffer = new OutboxBuffer(engine.outboxLimits, work?.id)
-  // Nothing is awaited before `markedIn`, or the caller's next statement would come first.
+  // Nothing is awaited before `withSavepointToken`, or the caller's next statement would come first.
   const ids = buffer.outbox.add(work?.withIds?.(messages) ?? messages)
   const rows = buffer.end()
   if (rows.length > 0) {
     const { operations } = engine.store
-    const add = (mark?: unknown) => operations.addIn(tx, rows, mark)
-    await (operations.markedIn?.(tx, add) ?? operations.assertTransaction(tx).then(() => add()))
+    const add = (savepointToken?: unknown) => operations.addIn(tx, rows, savepointToken)
+    await (operations.withSavepointToken?.(tx, add) ?? operations.assertTransaction(tx).then(() => add()))
     engine.followUp.outbox.added()
     if (work?.open === true && work.id !== undefined) for (const row of rows) (work.rows ??= []).push(row)
   }

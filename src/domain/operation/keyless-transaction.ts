@@ -12,7 +12,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { AFTER_CONFLICT } from '../transaction/contention.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import { refuseNesting } from '../transaction/current-work.ts'
-import { DISCARD, type Guard, runGuarded, serverLimitMs } from '../transaction/flow.ts'
+import { DISCARD, runGuarded, serverLimitMs, type TransactionHooks } from '../transaction/flow.ts'
 import type { AttemptOptions } from './attempt.ts'
 import { fromWork } from './call-event.ts'
 import type { Engine } from './engine.ts'
@@ -23,7 +23,7 @@ import { newAttempt } from './operation.ts'
  *
  * @throws {OnceError} COMMIT_UNRESOLVED, STORE_UNAVAILABLE, NOT_A_TRANSACTION, SCHEMA_MISSING; errors of the work pass through.
  */
-export async function runUnrecorded<Tx>(
+export async function runKeyless<Tx>(
   engine: Engine<Tx>,
   work: (context: LiveWorkContext<Tx>) => Promise<boolean>,
   {
@@ -38,7 +38,7 @@ export async function runUnrecorded<Tx>(
   // Without the gate nothing is locked or looked up; the identity only satisfies the contract.
   const attempt = newAttempt({ scope: 'unrecorded', key: randomUUID(), payload: null, partition })
   const options = { gated: false, isolation, idleTimeoutMs: serverLimitMs(timeoutMs), route, watchCaller }
-  const guard: Guard<Tx, OperationVerdict, undefined> = {
+  const guard: TransactionHooks<Tx, OperationVerdict, undefined> = {
     open: () => openOperation(engine.store.operations, attempt, options),
     work,
     record: (commits) => (commits === true ? undefined : DISCARD),

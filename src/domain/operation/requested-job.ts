@@ -10,7 +10,7 @@ import { storedFingerprint } from '../../fingerprint/stored.ts'
 import { storedTrace } from '../../shared/events/stored-trace.ts'
 import type { Engine } from './engine.ts'
 
-export interface Wanted {
+export interface RequestedJob {
   readonly attempt: Attempt
   readonly key: string
   /** null = a closure. */
@@ -26,7 +26,7 @@ export interface Wanted {
 }
 
 /** The stored form of an operation that is claimed or enqueued for the first time. */
-export function newJob<Tx>(engine: Engine<Tx>, wanted: Wanted, version: number): NewJob {
+export function newJob<Tx>(engine: Engine<Tx>, wanted: RequestedJob, version: number): NewJob {
   const { attempt, kind, payload, digests, retentionMs, trace = storedTrace(engine.reporter.events) } = wanted
   const { id, scope, token } = attempt
   const asked = digests ? { ...attempt.fingerprint, members: undefined } : attempt.fingerprint

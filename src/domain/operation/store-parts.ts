@@ -9,8 +9,8 @@ import type { PartialStore } from '../../contracts/store/partial-store.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { StoreTraits } from '../../contracts/store/traits.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
-import { storeLack } from '../../shared/unsupported-by-store.ts'
-import { overlaid } from '../../shared/with-overrides.ts'
+import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
+import { withOverrides } from '../../shared/with-overrides.ts'
 
 /** `claimIn` stands for all methods that work in a transaction of the application. */
 export type Part = 'outbox' | 'inbox' | 'jobs' | 'progress' | 'statement' | 'claimIn'
@@ -54,13 +54,15 @@ export function completed<Tx>(given: PartialStore<Tx>): { readonly store: Store<
     return [part, new Proxy(STAND_INS[part], { get: (own, name) => Reflect.get(own, name) ?? refuse })]
   })
   const store = given as Store<Tx>
-  return { store: absent.length === 0 ? store : overlaid(store, Object.fromEntries(standIns)), parts }
+  return { store: absent.length === 0 ? store : withOverrides(store, Object.fromEntries(standIns)), parts }
 }
 
 /** @throws {TypeError} The store lacks the part. */
 export function requirePart({ name, missing }: Parts, feature: string, part: Part): void {
   if (!missing.includes(part)) return
-  throw storeLack(inOwnWords(new TypeError(`${feature} needs a store with ${part}, and the store "${name}" has none`)))
+  throw unsupportedByStore(
+    inOwnWords(new TypeError(`${feature} needs a store with ${part}, and the store "${name}" has none`)),
+  )
 }
 
 /**

@@ -18,7 +18,7 @@ import type {
 } from '../../contracts/store/outbox/outbox-store.ts'
 import type { Wake } from '../../shared/wakeable-sleep.ts'
 import { AT_MOST_ONCE } from '../outbox/message.ts'
-import type { OwnLease } from './lane-lease.ts'
+import type { LeaseTracker } from './lease-tracker.ts'
 import type { RelaySettings } from './options.ts'
 import { NOT_AT_MOST_ONCE, toOutgoing } from './sender.ts'
 
@@ -51,7 +51,7 @@ export async function deleteRows(
 
 export class AtMostOnceRows {
   readonly #settings: RelaySettings
-  readonly #own: OwnLease
+  readonly #own: LeaseTracker
   readonly #publisher: Publisher
   readonly #wake: Wake
   /** Read and not deleted yet, by seq. */
@@ -61,7 +61,7 @@ export class AtMostOnceRows {
   #confirmed = 0
   #answeredAt = 0
 
-  constructor(settings: RelaySettings, own: OwnLease, publisher: Publisher, wake: Wake) {
+  constructor(settings: RelaySettings, own: LeaseTracker, publisher: Publisher, wake: Wake) {
     this.#settings = settings
     this.#own = own
     this.#publisher = publisher
@@ -150,7 +150,7 @@ export class AtMostOnceRows {
       emit({ event: 'published', lane: this.#own.lease.lane, count: this.#confirmed })
       this.#confirmed = 0
     }
-    if (this.#flights === 0 || this.#flights === windowMax - 1) this.#wake.ring()
+    if (this.#flights === 0 || this.#flights === windowMax - 1) this.#wake.notify()
   }
 
   #dropped(row: Pick<PendingRow, 'id' | 'topic' | 'orderingKey'>, reason: ParkReason, cause: string): void {

@@ -11,7 +11,7 @@
  * @module
  */
 
-import type { Flight } from './in-flight-message.ts'
+import type { InFlightMessage } from './in-flight-message.ts'
 
 /** A slow answer is not always caused by the line, so its limit does not fall below this. A key starts with it. */
 const LINE_MIN = 128
@@ -45,9 +45,9 @@ interface Topic extends Line {
   patienceMs: number
 }
 
-type Landed = Pick<Flight, 'topic' | 'orderingKey' | 'placeInKey' | 'placeInTopic' | 'sentAt' | 'bytes'>
+type Landed = Pick<InFlightMessage, 'topic' | 'orderingKey' | 'placeInKey' | 'placeInTopic' | 'sentAt' | 'bytes'>
 
-export class Pace {
+export class FlowControl {
   readonly #topics: Map<string, Topic> = new Map()
   readonly #keys: Map<string, Key> = new Map()
   readonly #burstMax: number

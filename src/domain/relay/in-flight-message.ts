@@ -7,7 +7,7 @@
 import type { ParkReason, QuarantineReason } from '../../contracts/store/outbox/outbox-store.ts'
 
 /** One message in flight. Its payload is not kept: a resend reads the row again. */
-export interface Flight {
+export interface InFlightMessage {
   readonly seq: number
   readonly id: string
   readonly topic: string

@@ -34,7 +34,7 @@ const LOOK = { minMs: 200, maxMs: 600_000 }
 /** The pause is also this many times as long as the answer took. */
 const LOOK_REST = 20
 
-export class Floor {
+export class LowWaterMark {
   readonly #store: OutboxStore
   readonly #lease: LaneLease
   /** 0: no floor. */

@@ -7,11 +7,11 @@
 import type { NextRead, ReadResult } from '../../contracts/store/outbox/outbox-store.ts'
 import { refuseLocked } from '../encrypted/message.ts'
 import type { AtMostOnceRows } from './at-most-once.ts'
-import type { OwnLease } from './lane-lease.ts'
-import type { Floor } from './low-water-mark.ts'
+import type { LeaseTracker } from './lease-tracker.ts'
+import type { LowWaterMark } from './low-water-mark.ts'
 import type { RelaySettings } from './options.ts'
 import { ReadLimit, SLOW_READ_MS } from './read-limit.ts'
-import { Passing } from './topic-exclusion.ts'
+import { TopicExclusion } from './topic-exclusion.ts'
 import type { Window } from './window.ts'
 
 /** Rows of one settling statement. */
@@ -23,23 +23,29 @@ export class PendingRows {
   /** Polls since the last row or ring. */
   idlePolls = 0
   readonly #settings: RelaySettings
-  readonly #own: OwnLease
+  readonly #own: LeaseTracker
   readonly #window: Window
-  readonly #floor: Floor
+  readonly #floor: LowWaterMark
   readonly #atMostOnce: AtMostOnceRows
   readonly #readLimit: ReadLimit
-  readonly #passing: Passing
+  readonly #passing: TopicExclusion
   /** The last read may have been slow, so the next one is timed by itself. */
   #readsSlowly = false
 
-  constructor(settings: RelaySettings, own: OwnLease, window: Window, floor: Floor, atMostOnce: AtMostOnceRows) {
+  constructor(
+    settings: RelaySettings,
+    own: LeaseTracker,
+    window: Window,
+    floor: LowWaterMark,
+    atMostOnce: AtMostOnceRows,
+  ) {
     this.#settings = settings
     this.#own = own
     this.#window = window
     this.#floor = floor
     this.#atMostOnce = atMostOnce
     this.#readLimit = new ReadLimit(settings.batchMax)
-    this.#passing = new Passing(window)
+    this.#passing = new TopicExclusion(window)
   }
 
   get shouldRead(): boolean {

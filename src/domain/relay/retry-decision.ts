@@ -14,10 +14,10 @@ import type {
   Quarantining,
 } from '../../contracts/store/outbox/outbox-store.ts'
 import { backoffMs } from '../../shared/waiting.ts'
-import type { Flight, Landing } from './in-flight-message.ts'
+import type { InFlightMessage, Landing } from './in-flight-message.ts'
 import type { RelaySettings } from './options.ts'
 import type { StoppedKeys } from './stopped-keys.ts'
-import type { SilentTopics } from './unresponsive-topics.ts'
+import type { UnresponsiveTopics } from './unresponsive-topics.ts'
 
 /** Rows that must be moved, by kind of move. */
 export interface Aside {
@@ -25,7 +25,7 @@ export interface Aside {
   readonly quarantine: Quarantining[]
   readonly behind: number[]
   /** Confirmed messages that came from the parked rows. */
-  readonly sentParked: Flight[]
+  readonly sentParked: InFlightMessage[]
 }
 
 type Failure = Exclude<PublishResult, { kind: 'confirmed' }>
@@ -36,7 +36,7 @@ const ERROR_CHARS_MAX = 500
 export class Verdicts {
   readonly #settings: RelaySettings
   readonly #stopped: StoppedKeys
-  readonly #silent: SilentTopics
+  readonly #silent: UnresponsiveTopics
   #aside: Aside = { park: [], quarantine: [], behind: [], sentParked: [] }
   /** Messages that were alone on a connection when it ended, until they are confirmed. */
   readonly #suspects: Set<number> = new Set()
@@ -44,7 +44,7 @@ export class Verdicts {
   /** Highest position that was confirmed since the connection was made. */
   #confirmedPosition = -1
 
-  constructor(settings: RelaySettings, stopped: StoppedKeys, silent: SilentTopics) {
+  constructor(settings: RelaySettings, stopped: StoppedKeys, silent: UnresponsiveTopics) {
     this.#settings = settings
     this.#stopped = stopped
     this.#silent = silent
@@ -64,7 +64,7 @@ export class Verdicts {
     return this.#suspects.has(seq)
   }
 
-  confirmed(flight: Flight): void {
+  confirmed(flight: InFlightMessage): void {
     this.#silent.confirmed(flight.topic)
     if (flight.suspect) this.#suspects.delete(flight.seq)
     if (flight.position > this.#confirmedPosition) this.#confirmedPosition = flight.position
@@ -72,7 +72,7 @@ export class Verdicts {
   }
 
   /** `unsent`: the row is read again. */
-  failed(flight: Flight, { kind, reason }: Failure, now: number, hasTimedOut: boolean): Landing {
+  failed(flight: InFlightMessage, { kind, reason }: Failure, now: number, hasTimedOut: boolean): Landing {
     // If later messages were confirmed, the connection works. One dead queue must not hold up the whole lane (B45).
     const isOvertaken = hasTimedOut && flight.position < this.#confirmedPosition
     const isSilent = hasTimedOut && this.#silent.waited(flight.topic, isOvertaken, now)
@@ -91,7 +91,7 @@ export class Verdicts {
   }
 
   /** A row that can never be sent. */
-  quarantine(flight: Flight, reason: QuarantineReason, error: string): Landing {
+  quarantine(flight: InFlightMessage, reason: QuarantineReason, error: string): Landing {
     const stopsKey = this.#settings.stopsKey(flight.topic)
     this.#aside.quarantine.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), stopsKey })
     if (stopsKey) this.#stopped.stop(flight)
@@ -131,7 +131,7 @@ export class Verdicts {
     this.#confirmedPosition = -1
   }
 
-  #park(flight: Flight, reason: ParkReason, error: string): Landing {
+  #park(flight: InFlightMessage, reason: ParkReason, error: string): Landing {
     const counts = reason !== 'unconfirmed' || flight.suspect
     const attempt = (flight.attempts ?? 0) + (counts ? 1 : 0)
     const delayMs = backoffMs(Math.max(1, attempt), this.#settings.backoff)

@@ -7,8 +7,8 @@
 import type { OutgoingMessage, Publisher, PublishResult } from '../../contracts/broker/contract.ts'
 import type { PendingRow } from '../../contracts/store/outbox/outbox-store.ts'
 import type { Wake } from '../../shared/wakeable-sleep.ts'
-import type { Flight, Landing } from './in-flight-message.ts'
-import type { OwnLease } from './lane-lease.ts'
+import type { InFlightMessage, Landing } from './in-flight-message.ts'
+import type { LeaseTracker } from './lease-tracker.ts'
 import type { RelaySettings } from './options.ts'
 import type { Outage } from './outage.ts'
 import type { Follow } from './stopped-keys.ts'
@@ -25,7 +25,7 @@ export type ReturnedByBroker = PublishResult & { readonly toListeners: (later: O
 
 interface SenderParts {
   readonly publisher: Publisher
-  readonly own: OwnLease
+  readonly own: LeaseTracker
   readonly window: Window
   readonly outage: Outage
   /** Rung if an answer may have made a step of the lane due. */
@@ -68,7 +68,7 @@ export class Sender {
     }
   }
 
-  #publish(row: PendingRow, flight: Flight): void {
+  #publish(row: PendingRow, flight: InFlightMessage): void {
     const { publisher, own, window } = this.#parts
     const message = toOutgoing(row)
     if (typeof message === 'string') {
@@ -81,7 +81,7 @@ export class Sender {
     })
   }
 
-  #report({ id: messageId, topic, orderingKey }: Flight, landing: Landing): void {
+  #report({ id: messageId, topic, orderingKey }: InFlightMessage, landing: Landing): void {
     if (landing === 'confirmed') return this.#confirmed()
     if (landing === 'repeated') return
     if (landing !== 'unsent') {
@@ -89,7 +89,7 @@ export class Sender {
       this.#settings.stream?.unpublished(report, orderingKey)
       this.#settings.emit(report)
     }
-    this.#parts.wake.ring()
+    this.#parts.wake.notify()
   }
 
   /** Runs for every message, so it wakes the lane only if there is a batch to settle or room for one to send. */
@@ -99,7 +99,7 @@ export class Sender {
     const { batchMax, windowMax, strictOrder } = this.#settings
     outage.confirmed()
     const hasRoom = flights === windowMax - batchMax || awaitsAnswer || strictOrder
-    if (flights === 0 || confirmed === batchMax || verdicts.hasAside || hasRoom) wake.ring()
+    if (flights === 0 || confirmed === batchMax || verdicts.hasAside || hasRoom) wake.notify()
   }
 
   /** The store counts the row before it is sent, so a row that crashes its relay is found and no other is blamed (I15, SC38). */

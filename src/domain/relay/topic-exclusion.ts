@@ -14,7 +14,7 @@ const WAITING_MAX = 100_000
 
 type Backlog = Pick<Window, 'waiting' | 'heldUpTopics'>
 
-export class Passing {
+export class TopicExclusion {
   readonly #window: Backlog
   /** The last read was a plain one, and left rows unread. */
   #isDue = false

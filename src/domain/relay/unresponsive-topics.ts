@@ -21,7 +21,7 @@ interface Topic {
   probing: boolean
 }
 
-export class SilentTopics {
+export class UnresponsiveTopics {
   readonly #backoff: Backoff
   readonly #topics: Map<string, Topic> = new Map()
   #connection = 0

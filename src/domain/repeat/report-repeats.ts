@@ -5,7 +5,7 @@
  */
 
 import type { ErrorCode } from '../../shared/errors.ts'
-import { FirstUse } from '../../shared/lazy.ts'
+import { Lazy } from '../../shared/lazy.ts'
 import { isUnderTest } from '../standstill/background-checks.ts'
 import type { Repeat, RepeatEvent, RepeatHost, RepeatPart } from './repeat.ts'
 
@@ -20,7 +20,7 @@ const EARLY_MAX = 10_000
 
 export function repeatsOf(host: RepeatHost): Repeats {
   const early: Repeat[] = []
-  const counter = new FirstUse(async () => new (await import('./counter.ts')).RepeatCounter(host, early))
+  const counter = new Lazy(async () => new (await import('./counter.ts')).RepeatCounter(host, early))
   const flush = async () => early[0] && (await counter.get()).flush(true)
   host.registry.onClose(flush)
   return {

@@ -11,7 +11,7 @@ import type { ProgressRecord } from '../../contracts/store/progress.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Wake } from '../../shared/wakeable-sleep.ts'
-import { GiveWay } from './yield-when-busy.ts'
+import { YieldWhenBusy } from './yield-when-busy.ts'
 
 /** Schedules that use the store at once. With one, a tick that waits for a lock would hold up all others. */
 export const TURNS_MAX = 2
@@ -27,21 +27,21 @@ interface Waiter {
   reject(error: unknown): void
 }
 
-const paces = new WeakMap<object, Pace>()
+const paces = new WeakMap<object, ConcurrencyLimit>()
 
-export function paceOf(engine: { readonly store: PacedStore }): Pace {
-  const pace = paces.get(engine) ?? new Pace(engine.store)
+export function concurrencyLimitOf(engine: { readonly store: PacedStore }): ConcurrencyLimit {
+  const pace = paces.get(engine) ?? new ConcurrencyLimit(engine.store)
   paces.set(engine, pace)
   return pace
 }
 
 /** A schedule is known by the `Wake` of its loop. */
-export class Pace {
+export class ConcurrencyLimit {
   readonly #store: PacedStore
   readonly #running = new Set<Wake>()
   readonly #failing = new Set<Wake>()
   readonly #waiters = new Map<Wake, Waiter>()
-  readonly #giveWay = new GiveWay(this.#waiters)
+  readonly #giveWay = new YieldWhenBusy(this.#waiters)
   #turns = 0
   /** Turns in a row that have found the store unavailable. */
   #unavailable = 0
@@ -103,7 +103,7 @@ export class Pace {
     const [before, offset] = [this.#offset, { minMs: record.nowMs - performance.now(), maxMs: record.nowMs - askedMs }]
     this.#offset = offset
     if (before !== undefined && (offset.minMs > before.maxMs + JUMP_MS || offset.maxMs < before.minMs - JUMP_MS)) {
-      for (const schedule of this.#running) schedule.ring()
+      for (const schedule of this.#running) schedule.notify()
     }
     return record
   }
@@ -121,7 +121,7 @@ export class Pace {
 
   succeeded(schedule: Wake): void {
     if (!this.#failing.delete(schedule)) return
-    for (const other of this.#failing) other.ring()
+    for (const other of this.#failing) other.notify()
     this.#failing.clear()
   }
 

@@ -19,7 +19,7 @@ const BUSY_SHARE = 0.1
 /** Rests end after this time at the latest, milliseconds. */
 const PATIENCE_MAX_MS = 60_000
 
-export class GiveWay {
+export class YieldWhenBusy {
   readonly #line: { readonly size: number }
   #restAtMs = 0
   #hurryAtMs = 0

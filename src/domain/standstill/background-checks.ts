@@ -10,12 +10,12 @@ import { processWide } from '../../shared/process-wide.ts'
 const program = /* @__PURE__ */ processWide('program', () => ({ isCommand: false }))
 
 /** A command imports the application for its `once`, and starts none of its parts. `relay` takes the mark back. */
-export function markAsCommand(isCommand = true): void {
+export function declareAsCommand(isCommand = true): void {
   program.isCommand = isCommand
 }
 
 /** A unit test, a build or a command only imports the application and must not open a connection, and a drill counts every statement. */
-export function mayCheckUnasked(): boolean {
+export function mayCheckInBackground(): boolean {
   return !program.isCommand && !isUnderTest() && !isBuild()
 }
 

@@ -13,8 +13,8 @@ import { detached } from '../../shared/detach-async-context.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { Registry } from '../../shared/running-parts.ts'
-import { Watch } from '../transaction/watchdog.ts'
-import { mayCheckUnasked } from './background-checks.ts'
+import { Watchdog } from '../transaction/watchdog.ts'
+import { mayCheckInBackground } from './background-checks.ts'
 
 /** Pause between two checks. */
 const REST_MS = 30_000
@@ -63,8 +63,8 @@ export class CaptureWatch {
   /** False if this process makes no checks by itself. */
   #rest(): boolean {
     this.#isResting = true
-    if (!mayCheckUnasked() || this.#registry.isClosing) return false
-    new Watch(REST_MS, () => {
+    if (!mayCheckInBackground() || this.#registry.isClosing) return false
+    new Watchdog(REST_MS, () => {
       this.#isResting = false
       if (this.#hasAdded || this.#isUnsettled) this.#round()
     })

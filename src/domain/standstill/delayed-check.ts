@@ -9,8 +9,8 @@
 import type { Store } from '../../contracts/store/store.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS, Watch } from '../transaction/watchdog.ts'
-import { mayCheckUnasked } from './background-checks.ts'
+import { WARN_AFTER_MS, Watchdog } from '../transaction/watchdog.ts'
+import { mayCheckInBackground } from './background-checks.ts'
 
 /** Pause between two checks. */
 const REST_MS = 30_000
@@ -18,11 +18,11 @@ const REST_MS = 30_000
 const served = /* @__PURE__ */ processWide('served', () => new WeakSet<object>())
 
 /** @param queue - `store.jobs` of a worker that starts, or `store.outbox` of a relay. */
-export function markServed(queue: object): void {
+export function noteServed(queue: object): void {
   served.add(queue)
 }
 
-export class FollowUp {
+export class DelayedCheck {
   readonly #store: Store<unknown>
   readonly #queue: 'jobs' | 'outbox'
   readonly #reporter: Reporter
@@ -40,7 +40,7 @@ export class FollowUp {
     this.#hasAdded = this.#isPlanned
     if (this.#isPlanned) return
     this.#isPlanned = true
-    if (this.#isNeeded()) new Watch(WARN_AFTER_MS, () => void this.#check())
+    if (this.#isNeeded()) new Watchdog(WARN_AFTER_MS, () => void this.#check())
   }
 
   checkNow(): void {
@@ -53,7 +53,7 @@ export class FollowUp {
 
   #isNeeded(): boolean {
     if (this.#isEnded) return false
-    return this.#reporter.isHeard && mayCheckUnasked() && !served.has(this.#store[this.#queue])
+    return this.#reporter.isHeard && mayCheckInBackground() && !served.has(this.#store[this.#queue])
   }
 
   async #check(): Promise<void> {
@@ -64,7 +64,7 @@ export class FollowUp {
     } catch {
       // The pool may have ended, or this role may only add. Callers get the errors of an outage themselves.
     }
-    new Watch(REST_MS, () => {
+    new Watchdog(REST_MS, () => {
       this.#isPlanned = false
       if (this.#hasAdded) this.added()
     })

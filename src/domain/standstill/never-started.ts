@@ -7,18 +7,18 @@
  */
 
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS, Watch } from '../transaction/watchdog.ts'
-import { mayCheckUnasked } from './background-checks.ts'
-import type { FollowUp } from './delayed-check.ts'
+import { WARN_AFTER_MS, Watchdog } from '../transaction/watchdog.ts'
+import { mayCheckInBackground } from './background-checks.ts'
+import type { DelayedCheck } from './delayed-check.ts'
 
 const USES = ['start', 'drain', 'stop']
 /** Set by hosts of functions, where a part waits for the invocation that drains it. */
 const FUNCTION_HOSTS = ['AWS_LAMBDA_FUNCTION_NAME', 'VERCEL', 'K_SERVICE', 'FUNCTIONS_WORKER_RUNTIME']
 
-export class Unstarted {
+export class NeverStarted {
   readonly #reporter: Reporter
-  readonly #parts: Map<object, string | FollowUp> = new Map()
-  #watch: Watch | undefined
+  readonly #parts: Map<object, string | DelayedCheck> = new Map()
+  #watch: Watchdog | undefined
   #openSteps = 0
 
   constructor(reporter: Reporter) {
@@ -26,8 +26,8 @@ export class Unstarted {
   }
 
   /** @param ifUnused - The part's name for the warning, or the check of its queue. */
-  follow<Part extends object>(part: Part, ifUnused: string | FollowUp): Part {
-    if (!mayCheckUnasked() || FUNCTION_HOSTS.some((name) => name in process.env)) return part
+  follow<Part extends object>(part: Part, ifUnused: string | DelayedCheck): Part {
+    if (!mayCheckInBackground() || FUNCTION_HOSTS.some((name) => name in process.env)) return part
     const methods = part as Record<string, ((...given: unknown[]) => Promise<unknown>) | undefined>
     for (const name of USES) {
       const use = methods[name]
@@ -38,7 +38,7 @@ export class Unstarted {
       }
     }
     this.#parts.set(part, ifUnused)
-    this.#watch ??= new Watch(WARN_AFTER_MS, () => this.#report())
+    this.#watch ??= new Watchdog(WARN_AFTER_MS, () => this.#report())
     return part
   }
 

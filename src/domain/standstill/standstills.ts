@@ -14,7 +14,7 @@ import type {
   StandstillPlace,
   StandstillState,
 } from '../../contracts/store/admin/inspector.ts'
-import { withMark } from '../../contracts/store/rules/cancel.ts'
+import { withCancelFlag } from '../../contracts/store/rules/cancel.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
@@ -122,7 +122,7 @@ export async function standstills(store: Store<unknown>, filter: StandstillFilte
   const cut = longer.filter((name) => places.some((of) => name.startsWith(of)))
   const marked = (group: Standstill): Standstill => (cut.some(isSourceOf(group)) ? { ...group, isCut: true } : group)
   return {
-    standstills: [...found.values()].flat().map(withMark).map(marked),
+    standstills: [...found.values()].flat().map(withCancelFlag).map(marked),
     ...(cut.length > 0 && { cut }),
     unread: [...errors].map(([of, error]) => ({ of, cause: causeOf(error) })),
   }

@@ -1,7 +1,7 @@
 /**
  * The guarded transaction: open, ask, run the work within its time, write the record, commit, report the end.
  *
- * Operations, routes without a key, messages and job steps all run through this file. Each brings a `Guard`, and decides
+ * Operations, routes without a key, messages and job steps all run through this file. Each brings a `TransactionHooks`, and decides
  * from the `End` whether to try again. The flow itself tries once.
  *
  * The five numbered steps call each other instead of awaiting each other, because on Node.js 20 AsyncLocalStorage runs a
@@ -29,7 +29,7 @@ import type { Origin } from './joined-calls.ts'
 import { storedLinks } from './links.ts'
 
 /** The part that differs by kind. `T` is the store's transaction. */
-export interface Guard<
+export interface TransactionHooks<
   Tx,
   Verdict,
   Record,
@@ -81,14 +81,14 @@ export interface StopSource {
 /** Runs one transaction. The connection has been released when `guard.report` is called. */
 export function runGuarded<Tx, V extends AnyVerdict, R, Result, T extends GuardedTransaction<Tx, V, R>>(
   host: FlowHost,
-  guard: Guard<Tx, V, R, Result, T>,
+  hooks: TransactionHooks<Tx, V, R, Result, T>,
   options: FlowOptions,
 ): Promise<Result> {
   return new Promise((resolve) => {
-    const report = (end: End<V, R>) => resolve(guard.report(end))
+    const report = (end: End<V, R>) => resolve(hooks.report(end))
     // 1. Open.
-    guard.open().then(
-      (transaction) => new Flow(host, guard, options, transaction, report).ask(),
+    hooks.open().then(
+      (transaction) => new Flow(host, hooks, options, transaction, report).ask(),
       (error: unknown) => report({ kind: 'storeFailed', error, during: 'open' }),
     )
   })
@@ -96,7 +96,7 @@ export function runGuarded<Tx, V extends AnyVerdict, R, Result, T extends Guarde
 
 class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> {
   readonly #host: FlowHost
-  readonly #guard: Guard<Tx, V, R, unknown, T>
+  readonly #hooks: TransactionHooks<Tx, V, R, unknown, T>
   readonly #options: FlowOptions
   readonly #transaction: T
   readonly #report: (end: End<V, R>) => void
@@ -108,18 +108,18 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
 
   constructor(
     host: FlowHost,
-    guard: Guard<Tx, V, R, unknown, T>,
+    hooks: TransactionHooks<Tx, V, R, unknown, T>,
     options: FlowOptions,
     transaction: T,
     report: (end: End<V, R>) => void,
   ) {
     this.#host = host
-    this.#guard = guard
+    this.#hooks = hooks
     this.#options = options
     this.#transaction = transaction
     this.#report = report
-    this.#outbox = new OutboxBuffer(host.outbox, guard.id)
-    this.#context = new TransactionContext(transaction, this.#outbox.outbox, guard.id)
+    this.#outbox = new OutboxBuffer(host.outbox, hooks.id)
+    this.#context = new TransactionContext(transaction, this.#outbox.outbox, hooks.id)
   }
 
   /** Made at each use, so that a transaction that commits allocates none. */
@@ -129,7 +129,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
 
   /** 2. Ask now, or let the question travel with the work's first statement. */
   ask(): void {
-    this.#guard.stop?.listen(this.#stop)
+    this.#hooks.stop?.listen(this.#stop)
     if (this.#phase !== 'open') return
     if (!this.#options.eager && this.#host.traits?.asksFirst !== true) return this.#work(undefined)
     this.#transaction.ask().then(
@@ -147,12 +147,12 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     const deadlineMs = performance.now() + this.#options.timeoutMs
     this.#timer = setTimeout(() => this.#timeOut(undefined), this.#options.timeoutMs)
     this.#running = startWork(
-      () => this.#guard.work(this.#context, verdict, this.#transaction),
+      () => this.#hooks.work(this.#context, verdict, this.#transaction),
       (value) => this.#commit(value),
       // On a busy machine the server's limit can come before our timer.
       (error) => (performance.now() >= deadlineMs ? this.#timeOut(error) : this.#fail(error)),
       this.#context,
-      this.#guard.id,
+      this.#hooks.id,
       this.#host.origin,
     )
   }
@@ -163,7 +163,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     // The work caught a conflict. Its result may be a reaction to that, and must not become final.
     if (this.#transaction.conflict !== undefined) return this.#fail(this.#transaction.conflict)
     try {
-      const record = this.#guard.record(value)
+      const record = this.#hooks.record(value)
       if (record === DISCARD) return this.#rollBack(this.#reasons.whyDiscarded())
       const joined = this.#running?.joined
       if (joined === undefined || joined.postponed.length === 0) return this.#write(record)
@@ -227,7 +227,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     if (this.#phase === 'ended') return
     this.#phase = 'ended'
     clearTimeout(this.#timer)
-    this.#guard.stop?.ignore(this.#stop)
+    this.#hooks.stop?.ignore(this.#stop)
     this.#outbox.end()
     if (this.#running !== undefined) this.#endJoined(this.#running, end)
     this.#report(end)
@@ -236,7 +236,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   #endJoined(work: WorkInTransaction, end: End<V, R>): void {
     if (end.kind === 'committed' || end.kind === 'unresolved') return work.joined?.committed()
     work.isUndone = true
-    work.isRefusal ||= this.#guard.isRefusal?.(end) ?? end.kind === 'discarded'
+    work.isRefusal ||= this.#hooks.isRefusal?.(end) ?? end.kind === 'discarded'
     if (work.isRefusal && work.origin !== undefined) work.joined?.dropped(work.origin.reporter)
   }
 

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { TICK_MS, WARN_AFTER_MS, Watch } from './watchdog.ts'
+import { TICK_MS, WARN_AFTER_MS, Watchdog } from './watchdog.ts'
 
 /** Waits for `step`, and calls `onSlow` once if it takes longer than `afterMs`. */
 export async function watched<T>(step: Promise<T>, onSlow: () => void, afterMs: number = WARN_AFTER_MS): Promise<T> {
-  const watch = new Watch(afterMs, onSlow)
+  const watch = new Watchdog(afterMs, onSlow)
   try {
     return await step
   } finally {
@@ -18,7 +18,7 @@ export async function watched<T>(step: Promise<T>, onSlow: () => void, afterMs: 
 
 /** Calls `look` twice a second until `signal` aborts. */
 export function keepLooking(signal: AbortSignal, look: () => void): void {
-  const watch: Watch = new Watch(TICK_MS, () => {
+  const watch: Watchdog = new Watchdog(TICK_MS, () => {
     if (signal.aborted) return
     watch.restart()
     look()
@@ -29,11 +29,11 @@ export function keepLooking(signal: AbortSignal, look: () => void): void {
 export function watchOldest<Work>(
   signal: AbortSignal,
   oldest: () => Work | undefined,
-  onSlow: (work: Work, watch: Watch) => void,
+  onSlow: (work: Work, watch: Watchdog) => void,
   afterMs: number = WARN_AFTER_MS,
 ): void {
   let seen: Work | undefined
-  const watch: Watch = new Watch(afterMs, () => {
+  const watch: Watchdog = new Watchdog(afterMs, () => {
     if (seen !== undefined && seen === oldest()) onSlow(seen, watch)
   })
   signal.addEventListener('abort', () => watch.end(), { once: true })

@@ -13,11 +13,11 @@ import { detached, untraced } from '../../shared/detach-async-context.ts'
 export const WARN_AFTER_MS = 3_000
 export const TICK_MS = 250
 
-const watches = new Set<Watch>()
+const watches = new Set<Watchdog>()
 /** Tests of an application swap the timer functions, and a timer of a discarded fake clock never fires. */
 let timer: { readonly madeBy: typeof setInterval; clear(): void } | undefined
 
-export class Watch {
+export class Watchdog {
   readonly #afterMs: number
   readonly #onSlow: () => void
   #waitedMs = 0
@@ -34,7 +34,7 @@ export class Watch {
   restart(): void {
     this.end()
     watches.add(this)
-    if (timer?.madeBy !== setInterval) Watch.#startTimer()
+    if (timer?.madeBy !== setInterval) Watchdog.#startTimer()
   }
 
   end(): void {
@@ -48,7 +48,7 @@ export class Watch {
   static #startTimer(): void {
     timer?.clear()
     // The timer may be older than the tracer.
-    const tick = () => untraced(() => Watch.#tick())
+    const tick = () => untraced(() => Watchdog.#tick())
     const interval = detached(() => setInterval(tick, TICK_MS).unref())
     timer = { madeBy: setInterval, clear: clearInterval.bind(undefined, interval) }
   }
@@ -58,7 +58,7 @@ export class Watch {
       timer?.clear()
       timer = undefined
     }
-    const due: Watch[] = []
+    const due: Watchdog[] = []
     for (const watch of watches) {
       watch.#waitedMs += TICK_MS
       if (watch.#waitedMs >= watch.#afterMs) due.push(watch)

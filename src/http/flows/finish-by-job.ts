@@ -7,11 +7,11 @@
 
 import type { Attempt } from '../../contracts/store/operation/operation-store.ts'
 import { definedKind } from '../../domain/job/kind.ts'
-import { isSameRing } from '../../domain/job/known-key-rings.ts'
+import { isSameKeyRing } from '../../domain/job/known-key-rings.ts'
 import type { RunSettings } from '../../domain/job/settings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../../domain/operation/outcome.ts'
-import type { Wanted } from '../../domain/operation/requested-job.ts'
+import type { RequestedJob } from '../../domain/operation/requested-job.ts'
 import { type CallerRules, encodeCaller, finishingKind } from '../../domain/operation/stored-caller.ts'
 import { unheldKinds } from '../../domain/standstill/pauses.ts'
 import { detached } from '../../shared/detach-async-context.ts'
@@ -47,9 +47,14 @@ export class RouteFinish<Tx, Req> {
   }
 
   /** Returns a promise only if the route names a job. */
-  wanted(exchange: Exchange<Tx, Req>, attempt: Attempt, key: string, body: RequestBody): Wanted | Promise<Wanted> {
+  wanted(
+    exchange: Exchange<Tx, Req>,
+    attempt: Attempt,
+    key: string,
+    body: RequestBody,
+  ): RequestedJob | Promise<RequestedJob> {
     const { finish, ring } = this.#policy
-    const wanted = (kind: string | null, payload?: unknown): Wanted => ({
+    const wanted = (kind: string | null, payload?: unknown): RequestedJob => ({
       attempt,
       key,
       kind,
@@ -121,7 +126,7 @@ function checkFinish<Req>({ where, ring }: Policy<Req>, finish: FinishOptions<Re
     )
   }
   const ofJob = settings.encryption?.ring
-  if (ring === undefined || ofJob === undefined ? ring !== ofJob : !isSameRing(ring, ofJob)) {
+  if (ring === undefined || ofJob === undefined ? ring !== ofJob : !isSameKeyRing(ring, ofJob)) {
     throw new TypeError(`${where}: the route and job ${name} read each other's steps, so give them the same encryption`)
   }
 }

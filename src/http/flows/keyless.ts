@@ -9,7 +9,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { runUnrecorded } from '../../domain/operation/keyless-transaction.ts'
+import { runKeyless } from '../../domain/operation/keyless-transaction.ts'
 import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { type Exchange, type GuardAnswer, instead, UNRECORDED } from '../exchange.ts'
@@ -18,11 +18,11 @@ import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected
 import type { Policy } from '../policy.ts'
 import { callerLeft } from '../reports/overload.ts'
 import { routeOf } from '../reports/route-name.ts'
-import type { Overdue } from '../reports/slow-requests.ts'
+import type { SlowRequests } from '../reports/slow-requests.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
 import { type Intent, tenantIfAny } from '../request/operation-identity.ts'
 import { partitionOf } from '../request/partition.ts'
-import { type Shares, sharesOf } from '../request/tenant-limit.ts'
+import { type TenantLimit, tenantLimitOf } from '../request/tenant-limit.ts'
 import { fateOf } from '../response/outcome.ts'
 import { unresolvedWithoutKey } from '../response/problem.ts'
 import { headOf } from '../response/response.ts'
@@ -32,16 +32,16 @@ import { newRouteAttempt, refuseGuardInWork } from './attempt.ts'
 export class KeylessFlow<Tx, Req> {
   readonly #engine: Engine<Tx>
   readonly #policy: Policy<Req>
-  readonly #overdue: Overdue<Tx, Req>
-  readonly #shares: Shares
+  readonly #overdue: SlowRequests<Tx, Req>
+  readonly #shares: TenantLimit
   readonly #doubleSubmits: AtomicFlow<Tx, Req> | undefined
 
-  constructor(engine: Engine<Tx>, policy: Policy<Req>, overdue: Overdue<Tx, Req>) {
+  constructor(engine: Engine<Tx>, policy: Policy<Req>, overdue: SlowRequests<Tx, Req>) {
     const { doubleSubmitMs } = policy
     this.#engine = engine
     this.#policy = policy
     this.#overdue = overdue
-    this.#shares = sharesOf(engine)
+    this.#shares = tenantLimitOf(engine)
     this.#doubleSubmits =
       doubleSubmitMs === undefined ? undefined : new AtomicFlow(engine, doubleSubmitPolicy(policy, doubleSubmitMs))
   }
@@ -100,7 +100,7 @@ export class KeylessFlow<Tx, Req> {
       reportUnprotectedWrites(this.#engine, this.#policy, routeOf(this.#policy, exchange), handed, status)
       return true
     }
-    await runUnrecorded(this.#engine, work, settingsOf(this.#engine, this.#policy, exchange), partition)
+    await runKeyless(this.#engine, work, settingsOf(this.#engine, this.#policy, exchange), partition)
     return UNRECORDED
   }
 }

@@ -8,7 +8,7 @@
 import type { ServerResponse } from 'node:http'
 import { ownsSocket, setClosed, setSocket } from './internals.ts'
 
-export class HangUp {
+export class ClientDisconnect {
   readonly #response: ServerResponse
   /** Node.js has emitted `close`. */
   #isClosed = false

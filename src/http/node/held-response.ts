@@ -25,7 +25,7 @@ import {
   type UnstorableReason,
   type WholeResponse,
 } from '../response/response.ts'
-import { HangUp } from './client-disconnect.ts'
+import { ClientDisconnect } from './client-disconnect.ts'
 import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './deferred-close.ts'
 import {
   type Holder,
@@ -99,7 +99,7 @@ export class HeldResponse implements Holder {
   #frozen = false
   /** The body that `replace` sends. The `end` of an injected response passes it to `write`. */
   #replacement: Buffer | undefined
-  #hangUp: HangUp | undefined
+  #hangUp: ClientDisconnect | undefined
   /** The value of `produced`, as soon as it has one. */
   result: Produced | undefined
   hasHead = false
@@ -369,8 +369,8 @@ export class HeldResponse implements Holder {
     if (this.#hangUp?.show() === true) Reflect.apply(this.#native.emit, this.#response, ['close'])
   }
 
-  #hangingUp(): HangUp {
-    this.#hangUp ??= new HangUp(this.#response)
+  #hangingUp(): ClientDisconnect {
+    this.#hangUp ??= new ClientDisconnect(this.#response)
     return this.#hangUp
   }
 }

@@ -7,7 +7,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { mayCheckUnasked } from '../../domain/standstill/background-checks.ts'
+import { mayCheckInBackground } from '../../domain/standstill/background-checks.ts'
 import { LIST } from '../../shared/cli-command.ts'
 import { detached } from '../../shared/detach-async-context.ts'
 
@@ -27,7 +27,7 @@ export class Abandoned {
 
   constructor(engine: Engine<unknown>, leaseMs: number) {
     this.#engine = engine
-    if (!engine.reporter.isHeard || !mayCheckUnasked()) return
+    if (!engine.reporter.isHeard || !mayCheckInBackground()) return
     this.#planned = planned.get(engine) ?? new Set()
     planned.set(engine, this.#planned)
     this.#plan(AFTER_START_MS)

@@ -23,7 +23,7 @@ export interface Capacity {
   readonly perSecond: number
 }
 
-export class Crowd {
+export class Overload {
   /** 0: there is no crowd. */
   #transactions = 0
   #served = 0

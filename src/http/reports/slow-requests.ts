@@ -6,7 +6,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { workInTransaction } from '../../domain/transaction/current-work.ts'
-import { WARN_AFTER_MS, Watch } from '../../domain/transaction/watchdog.ts'
+import { WARN_AFTER_MS, Watchdog } from '../../domain/transaction/watchdog.ts'
 import { watched } from '../../domain/transaction/watchdog-wrappers.ts'
 import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
@@ -15,7 +15,7 @@ import type { Policy } from '../policy.ts'
 const GRACE_MS = 1_000
 const NO_OPERATION = '00000000-0000-0000-0000-000000000000'
 
-export class Overdue<Tx, Req> {
+export class SlowRequests<Tx, Req> {
   readonly #engine: Engine<Tx>
   readonly #policy: Policy<Req>
   #isProbing = false
@@ -32,7 +32,7 @@ export class Overdue<Tx, Req> {
   }
 
   #watchDatabase(exchange: Exchange<Tx, Req>, afterMs: number): void {
-    exchange.watch = new Watch(afterMs, () => {
+    exchange.watch = new Watchdog(afterMs, () => {
       if (this.#policy.whenInProgress === 'wait') this.#probe(exchange)
       else this.#policy.trouble.stalled(exchange)
     })
@@ -42,7 +42,7 @@ export class Overdue<Tx, Req> {
     const { warnAfterMs, trouble } = this.#policy
     const work = workInTransaction()
     exchange.watch?.end()
-    exchange.watch = new Watch(warnAfterMs, () => {
+    exchange.watch = new Watchdog(warnAfterMs, () => {
       // An effect reports its own provider.
       if (exchange.isInEffect?.() === true) exchange.watch?.restart()
       else if (exchange.produced?.() === undefined) this.#hangs(exchange)

@@ -16,7 +16,7 @@ import type { Reporter } from '../../shared/reporter.ts'
 import type { RouteOptions } from '../options.ts'
 import { placeOfCaller } from './call-site.ts'
 import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
-import { Crowd } from './overload.ts'
+import { Overload } from './overload.ts'
 import { type Matched, routeOf } from './route-name.ts'
 import { SetupError } from './setup-error.ts'
 
@@ -45,9 +45,9 @@ const END_IT =
   'The guard holds the response until it ends, so end it before the handler answers, not when the response has finished. ' +
   'Middleware that begins a transaction for each request can skip guarded routes.'
 
-export class RouteTrouble<Req> {
+export class RouteWarnings<Req> {
   readonly outage: Outage
-  readonly crowd: Crowd = new Crowd()
+  readonly crowd: Overload = new Overload()
   readonly #reporter: Reporter
   #bodies = 0
   /** For failures that `onError` gets too. */

@@ -12,7 +12,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 
-export class Shares {
+export class TenantLimit {
   /** Only tenants with requests in progress. */
   readonly #inProgress: Map<string, number> = new Map()
   readonly #inFlight: Engine<unknown>['inFlight']
@@ -46,13 +46,13 @@ export class Shares {
   }
 }
 
-const shares = /* @__PURE__ */ processWide('shares', () => new WeakMap<object, Shares>())
+const shares = /* @__PURE__ */ processWide('shares', () => new WeakMap<object, TenantLimit>())
 
 /** The shares of one `once` in this process. */
-export function sharesOf<Tx>(engine: Engine<Tx>): Shares {
+export function tenantLimitOf<Tx>(engine: Engine<Tx>): TenantLimit {
   let known = shares.get(engine)
   if (known === undefined) {
-    known = new Shares(engine.inFlight)
+    known = new TenantLimit(engine.inFlight)
     shares.set(engine, known)
   }
   return known

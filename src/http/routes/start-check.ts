@@ -5,7 +5,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { mayCheckUnasked } from '../../domain/standstill/background-checks.ts'
+import { mayCheckInBackground } from '../../domain/standstill/background-checks.ts'
 import { detached } from '../../shared/detach-async-context.ts'
 import { outageOf } from '../reports/outage.ts'
 
@@ -14,7 +14,7 @@ const CHECK_AFTER_MS = 500
 
 /** Checks the tables soon, unless the application does so itself. The timer keeps no process alive. */
 export function checkTablesSoon(engine: Engine<unknown>): void {
-  if (!mayCheckUnasked()) return
+  if (!mayCheckInBackground()) return
   detached(() => setTimeout(() => checkTables(engine), CHECK_AFTER_MS).unref())
 }
 

@@ -15,7 +15,7 @@ import { areOthers, senderScope, sendersOf } from './id-collisions.ts'
 import { HELD_VERSION } from './park-ambiguous-repeat.ts'
 import type { WebhookEvent } from './provider.ts'
 import type { Setup } from './setup.ts'
-import { Offers } from './shared-job-kind.ts'
+import { SharedJobKind } from './shared-job-kind.ts'
 import type { StoredEvent } from './stored-event.ts'
 
 const FORMER_ID =
@@ -24,7 +24,7 @@ const OTHER_SCOPE = "the event has another route's scope; redrive it while only 
 const NOT_OURS = 'its event may belong to another route'
 
 export class Redrive<Tx> {
-  readonly offers: Offers = new Offers()
+  readonly offers: SharedJobKind = new SharedJobKind()
   readonly #engine: Engine<Tx>
   readonly #setup: Setup<Tx>
   readonly #applier: Applier<Tx>

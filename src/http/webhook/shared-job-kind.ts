@@ -11,7 +11,7 @@ const REST_MS = 1_500
 const OFFERS_MAX = 2
 const JOBS_MAX = 100_000
 
-export class Offers {
+export class SharedJobKind {
   /** By the id of the job. */
   readonly #counts: Map<string, number> = new Map()
   #rest: NodeJS.Timeout | undefined

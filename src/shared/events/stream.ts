@@ -5,7 +5,7 @@
  */
 
 import { ErrorChannel } from '../on-error.ts'
-import { tell } from '../safe-callback.ts'
+import { callSafely } from '../safe-callback.ts'
 import { Activity } from './activity.ts'
 import { Tally } from './counters.ts'
 import type { EventFacts, EventName, OnceEvent, Part } from './event.ts'
@@ -57,7 +57,7 @@ export class EventStream {
 
   /** @param span - Ends with this event, after the subscribers have got it. */
   send(whole: OnceEvent, span?: Span): void {
-    for (const { listener, onFailure } of this.#subscribers) tell(listener, whole, onFailure)
+    for (const { listener, onFailure } of this.#subscribers) callSafely(listener, whole, onFailure)
     if (this.#channel.hasSubscribers) this.#channel.publish(copyOf(whole))
     span?.end(whole)
   }

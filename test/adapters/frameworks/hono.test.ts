@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/hono/index.ts'
-import { templateOf } from '../../../src/adapters/frameworks/hono/route-pattern.ts'
+import { routePatternOf } from '../../../src/adapters/frameworks/hono/route-pattern.ts'
 import { createOnce } from '../../../src/index.ts'
 import type { OpenStore } from '../../../tools/conformance/store/harness.ts'
 import { memoryHarness } from '../../support/harnesses/memory.ts'
@@ -125,7 +125,7 @@ test('a handler that forgets to return its answer is an error and rolled back, n
 
 test('a route has the same name in every release of Hono, so a retry after an upgrade is replayed', async () => {
   const app = new Hono()
-  const named = (context: HonoCtx) => context.json(templateOf(context.req) ?? null)
+  const named = (context: HonoCtx) => context.json(routePatternOf(context.req) ?? null)
   app.use('*', (_context, next) => next().then(() => undefined))
   app.post('/orders/:id{[0-9]+}', named)
   app.post('/carts/:id?', named)

@@ -7,7 +7,7 @@ import { openTelemetry } from '../../../src/adapters/otel/index.ts'
 import { SERIES_MAX } from '../../../src/adapters/otel/metrics.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { TRACED_HEADERS_BYTES_MAX, TRACED_PAYLOAD_BYTES_MAX } from '../../../src/domain/outbox/trace-headers.ts'
-import { Watch } from '../../../src/domain/transaction/watchdog.ts'
+import { Watchdog } from '../../../src/domain/transaction/watchdog.ts'
 import { createOnce, type Message, type OnceOptions, unprocessable, type Warning } from '../../../src/index.ts'
 import { loopWrappers } from '../../../src/shared/detach-async-context.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
@@ -230,12 +230,12 @@ describe('the timer of the watches', () => {
   withWatches()
 
   test('makes no spans, also if it ran before openTelemetry was called', async () => {
-    const earlier = new Watch(3_600_000, () => {})
+    const earlier = new Watchdog(3_600_000, () => {})
     onTestFinished(() => earlier.end())
     startSdk()
     tracedOnce(memory())
     const poll = await new Promise<api.Span>(
-      (resolve) => new Watch(0, () => resolve(api.trace.getTracer('pg').startSpan('poll'))),
+      (resolve) => new Watchdog(0, () => resolve(api.trace.getTracer('pg').startSpan('poll'))),
     )
     expect(poll.isRecording()).toBe(false)
   })

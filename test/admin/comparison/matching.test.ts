@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type Call, CallTable } from '../../../src/admin/comparison/call-table.ts'
 import { Matching } from '../../../src/admin/comparison/matching.ts'
-import { Tally } from '../../../src/admin/comparison/verdict-counts.ts'
+import { VerdictCounts } from '../../../src/admin/comparison/verdict-counts.ts'
 import type { StatementRow } from '../../../src/index.ts'
 
 const at = (hour: number) => Date.UTC(2026, 2, 10) + hour * 3_600_000
@@ -40,7 +40,7 @@ const around = (more: StatementRow = {}) => [row(6, more), row(18, more)]
 
 /** The store also has the calls of the hours 6 and 18. */
 function compare(calls: readonly Call[], rows: readonly StatementRow[] = around()) {
-  const [table, tally] = [new CallTable(), new Tally()]
+  const [table, tally] = [new CallTable(), new VerdictCounts()]
   for (const call of [paid(6), paid(18), ...calls].sort((one, other) => one.atMs - other.atMs)) table.add(call)
   const matching = new Matching(table, {
     fromMs: at(0),

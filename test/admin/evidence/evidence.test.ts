@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { createOnce, found, notApplied, stillUnknown } from '../../../src/index.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { keyOf } from '../../support/scenes/card.ts'
 import { actCases } from './acts.cases.ts'
@@ -17,7 +17,7 @@ describe('acts in memory', () => actCases(inMemory))
 test('a store without evidence still refuses a hasty proof, names what it cannot compare, and takes no version', async () => {
   const place = inMemory()
   const order = await unknownOrder(
-    { ...place, store: overlaid(place.store, { evidence: undefined as never }) },
+    { ...place, store: withOverrides(place.store, { evidence: undefined as never }) },
     stillUnknown,
   )
   expect(await order.resolve(notApplied())).toBe('againstEvidence')

@@ -1,7 +1,7 @@
 import { Registry } from 'prom-client'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { prometheus } from '../../../src/adapters/prometheus/index.ts'
-import { Unclaimed } from '../../../src/domain/job/worker/unhandled-jobs.ts'
+import { UnhandledJobs } from '../../../src/domain/job/worker/unhandled-jobs.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { createOnce } from '../../../src/index.ts'
 import { Reporter } from '../../../src/shared/reporter.ts'
@@ -50,7 +50,7 @@ test('a paused kind has a gauge, and the workers of other kinds do not call it u
   await once.admin.pause({ kind: 'pay' }, ANN)
   await opened.advance(120_000)
   const emit = vi.fn()
-  await new Unclaimed(store, [], new Reporter({ quiet: true }), emit).look()
+  await new UnhandledJobs(store, [], new Reporter({ quiet: true }), emit).look()
   expect(emit.mock.calls).toMatchObject([[{ event: 'unclaimed', kind: 'mail' }]])
   const registry = new Registry()
   prometheus(once, registry)

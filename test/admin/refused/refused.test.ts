@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { ACT } from '../../domain/job/cancel/cancel.cases.ts'
 import { Desk } from './desk.ts'
@@ -53,7 +53,7 @@ test('refused work is not redriven in bulk without its kind', async () => {
 
 test('a store that cannot send a refused call again retries its job, and refuses to park it', async () => {
   const store = memory() as Store<unknown>
-  const desk = new Desk(overlaid(store, { jobs: overlaid(store.jobs, { refused: undefined }) }))
+  const desk = new Desk(withOverrides(store, { jobs: withOverrides(store.jobs, { refused: undefined }) }))
   expect(() => desk.define(() => {}, { whenRefused: 'park' })).toThrow('does not support')
   await desk.refused(soldOut(desk), { backoff: { minMs: 3_600_000, maxMs: 3_600_000 } })
   expect((await desk.once.admin.show(desk.name))?.state).toBe('processing')

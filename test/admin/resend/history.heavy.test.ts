@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Eraser } from '../../../src/contracts/store/admin/eraser.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { command } from '../../support/built.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -106,7 +106,7 @@ describe.each(Object.entries(PLACES))('%s', (_, open) => {
       if (where === 'history') await admin.resend({ topic: 'paid' }, FAST)
       return await eraser.messages(where, page)
     }
-    vi.spyOn(place.store, 'eraser').mockResolvedValueOnce(overlaid(eraser, { messages }))
+    vi.spyOn(place.store, 'eraser').mockResolvedValueOnce(withOverrides(eraser, { messages }))
     const erasing = () => admin.erase({ messages: { header: 'tenant', value: 'acme' } }, ACT)
     expect(await erasing()).toMatchObject({ complete: false, left: [{ reason: 'busy' }] })
     await relayed()

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { LOOKS_PROVEN, LOOKS_REFUTED } from '../../../src/contracts/store/job/job-store.ts'
-import { after, beginning, type EffectEvent, type Known } from '../../../src/domain/effect/call-state.ts'
+import { after, beginning, type CallState, type EffectEvent } from '../../../src/domain/effect/call-state.ts'
 import type { AnswerKind } from '../../../src/domain/effect/provider/index.ts'
 
 const failed = (kind: AnswerKind, decides: 'attempt' | 'effect' = 'attempt'): EffectEvent => ({
@@ -8,7 +8,7 @@ const failed = (kind: AnswerKind, decides: 'attempt' | 'effect' = 'attempt'): Ef
   failure: { kind, decides },
 })
 
-test.each<[claim: string, before: Partial<Known>, event: EffectEvent, changes: Partial<Known>]>([
+test.each<[claim: string, before: Partial<CallState>, event: EffectEvent, changes: Partial<CallState>]>([
   [
     'an attempt resets the looks',
     { looks: 2 },

@@ -4,7 +4,7 @@ import { isProviderOutage } from '../../../src/domain/effect/outage.ts'
 import { classifyFailure, providers } from '../../../src/domain/effect/provider/index.ts'
 import { createOnce, found } from '../../../src/index.ts'
 import { OnceError } from '../../../src/shared/errors.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { keyOf as secretOf } from '../../support/scenes/card.ts'
 import { ACT, Gate, Shop } from '../job/cancel/cancel.cases.ts'
@@ -92,6 +92,6 @@ test('I11: a stop during a call that answers 429 leaves no doubt', async () => {
 
 test('a store that would repeat the call refuses a cancel without resend', async () => {
   const store = inMemory()
-  const shop = new Shop(overlaid(store, { jobs: overlaid(store.jobs, { canWithhold: false }) }))
+  const shop = new Shop(withOverrides(store, { jobs: withOverrides(store.jobs, { canWithhold: false }) }))
   await expect(shop.once.admin.cancel(shop.name, { ...ACT, resend: false })).rejects.toThrow('resend: false')
 })

@@ -5,26 +5,32 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { type ConsumerEvent, createOnce } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../../support/eventually.ts'
-import { type Guard, insertOrder, openGuard, POOLS, spoil } from '../../support/scenes/guard.ts'
 import { QUICK } from '../../support/scenes/inbox.ts'
+import {
+  insertOrder,
+  type OrdersDatabase,
+  openOrdersDatabase,
+  POOLS,
+  spoil,
+} from '../../support/scenes/orders-database.ts'
 
 const FAILURES = 4
 /** The ways in which a transaction of the inbox opens. */
 const KINDS = ['each', 'eager', 'ordered', 'batch'] as const
 
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 describe.each(POOLS)('%s pool', (pool, config) => {
   test.each(KINDS)(
     'B105, I9: %s: a BEGIN that fails lets no mark and no work commit by itself, and nothing counts',
     async (kind) => {
-      const users = new pg.Pool({ connectionString: guard.url, max: 3, ...config })
+      const users = new pg.Pool({ connectionString: db.url, max: 3, ...config })
       users.on('error', () => {})
       const begins = spoil(users, 'begin deferrable', FAILURES)
       const broker = memoryBroker()
@@ -47,7 +53,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
       const events: ConsumerEvent[] = []
       /** The rows that other sessions could see after a BEGIN had failed. */
       const seen: number[] = []
-      const counts = async (): Promise<number[]> => await Promise.all(refs.map((ref) => guard.count(ref)))
+      const counts = async (): Promise<number[]> => await Promise.all(refs.map((ref) => db.count(ref)))
       const consumer = createOnce({ store: postgres(users) }).consumer({
         name,
         source: broker.source('orders'),

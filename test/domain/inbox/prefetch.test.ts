@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import type { WaitingClaim } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import { LocalQueue } from '../../../src/domain/inbox/dispatch/local-queue.ts'
-import { Ahead, type AheadSettings } from '../../../src/domain/inbox/dispatch/prefetch.ts'
+import { Prefetch, type PrefetchSettings } from '../../../src/domain/inbox/dispatch/prefetch.ts'
 import type { Envelope } from '../../../src/domain/inbox/message/envelope.ts'
 
-function listener(settings: Partial<AheadSettings> = {}, release = async (_claims: readonly WaitingClaim[]) => {}) {
+function listener(settings: Partial<PrefetchSettings> = {}, release = async (_claims: readonly WaitingClaim[]) => {}) {
   const queue = new LocalQueue()
   const timers: (() => void)[] = []
   const host = {
@@ -13,7 +13,7 @@ function listener(settings: Partial<AheadSettings> = {}, release = async (_claim
     after: (_: number, act: () => void) => timers.push(act),
     isSuspended: () => false,
   }
-  const ahead = new Ahead({ concurrency: 2, attemptsMax: 10, batch: undefined, ...settings }, queue, host)
+  const ahead = new Prefetch({ concurrency: 2, attemptsMax: 10, batch: undefined, ...settings }, queue, host)
   const add = (id: string, bytes = 1, key = id) => {
     const claim = { id, owner: 'me', attempts: 1, uncounted: true }
     queue.add({ mark: { id }, key, claim, message: { bytes: { length: bytes } } } as Envelope)

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { type PostgresOptions, postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { Rings } from '../../../src/domain/job/worker/notification-throttle.ts'
+import { NotificationThrottle } from '../../../src/domain/job/worker/notification-throttle.ts'
 import { IdlePoll } from '../../../src/domain/job/worker/poll-interval.ts'
 import { createOnce } from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
@@ -123,7 +123,7 @@ test('a start causes no claim of a worker of other kinds', async () => {
 })
 
 test('of eight workers, the seven that keep losing answer few of 100 rings', () => {
-  const workers = Array.from({ length: 8 }, () => ({ rings: new Rings(), claims: 0 }))
+  const workers = Array.from({ length: 8 }, () => ({ rings: new NotificationThrottle(), claims: 0 }))
   for (let nowMs = 0; nowMs < 10_000; nowMs += 100) {
     for (const worker of workers) if (worker.rings.answers('pay', nowMs)) worker.claims += 1
     workers[0]?.rings.won('pay')

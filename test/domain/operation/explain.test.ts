@@ -6,9 +6,9 @@ import { statements } from '../../../src/adapters/stores/postgres/operation/oper
 import { recordInsert } from '../../../src/adapters/stores/postgres/operation/record.ts'
 import { SingleStatements } from '../../../src/adapters/stores/postgres/operation/single-statement.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
-import { type Guard, openGuard } from '../../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 const ROWS = 100_000
 const id = '00000000-0000-4000-8000-000000000007'
 const attempt = { id, scope: '["x"]', token: randomUUID(), fingerprint: fingerprint(null) }
@@ -24,21 +24,21 @@ const sql = statements('"effectively_once"')
 const gate = { id, payloadLock: 1, keyLock: 2, limitMs: '30000' }
 
 beforeAll(async () => {
-  guard = await openGuard()
-  await guard.admin.query(
+  db = await openOrdersDatabase()
+  await db.admin.query(
     `insert into effectively_once.operation
        (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, outcome, expires_at)
      select gen_random_uuid(), gen_random_uuid(), 'succeeded', 'canonical', '\\x00', '["x"]', 1, '1', now() + interval '1 day'
      from generate_series(1, $1)`,
     [ROWS],
   )
-  await guard.admin.query('analyze effectively_once.operation')
+  await db.admin.query('analyze effectively_once.operation')
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 async function planOf(statement: PgStatement, generic: boolean): Promise<string> {
-  const client = await guard.admin.connect()
+  const client = await db.admin.connect()
   try {
     await client.query(`set plan_cache_mode = ${generic ? 'force_generic_plan' : 'force_custom_plan'}`)
     const { rows } = await client.query({ text: `explain ${statement.text}`, values: statement.values ?? [] })
@@ -87,7 +87,7 @@ test.each(WRITING)('%s reads no table of ours', async (_name, statement) => {
 })
 
 test('the look-up inside the gate and the claim uses the primary key', async () => {
-  const client = await guard.admin.connect()
+  const client = await db.admin.connect()
   try {
     const inGate = { text: `select effectively_once.gate($1, 1, 2, '30000')`, values: [id] }
     for (const statement of [inGate, sql.claim(gate)]) {

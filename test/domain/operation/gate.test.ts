@@ -5,17 +5,24 @@ import { wireOf } from '../../../src/adapters/stores/postgres/connection/wire/st
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { newAttempt } from '../../../src/domain/operation/operation.ts'
 import { createOnce, type Once, rejected } from '../../../src/index.ts'
-import { type Guard, insertOrder, openGuard, POOLS, spoil, until } from '../../support/scenes/guard.ts'
+import {
+  insertOrder,
+  type OrdersDatabase,
+  openOrdersDatabase,
+  POOLS,
+  spoil,
+  until,
+} from '../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 let once: Once<pg.PoolClient>
 
 beforeAll(async () => {
-  guard = await openGuard()
-  once = guard.once()
+  db = await openOrdersDatabase()
+  once = db.once()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 /** Any lock of ours that keeps a statement waiting. */
 const LOCK = 4711
@@ -26,7 +33,7 @@ const LOCK = 4711
 async function askedAcrossACommit(call: string, key: string): Promise<unknown> {
   const operation = { scope: 'gate', key, payload: 1 }
   const { id } = newAttempt(operation)
-  const [holder, asker] = [await guard.admin.connect(), await guard.admin.connect()]
+  const [holder, asker] = [await db.admin.connect(), await db.admin.connect()]
   try {
     await holder.query('select pg_advisory_lock($1)', [LOCK])
     await asker.query('begin isolation level read committed, deferrable')
@@ -57,7 +64,7 @@ test('I4: the claim sees a record committed after the statement that asks it beg
 })
 
 test('B105, I1: the gate ends the session when BEGIN failed in front of a statement that is on its way alone', async () => {
-  const pool = new pg.Pool({ connectionString: guard.url, pipeline: true, max: 1 })
+  const pool = new pg.Pool({ connectionString: db.url, pipeline: true, max: 1 })
   pool.on('error', () => {})
   const begins = spoil(pool, 'begin deferrable', 1)
   const ref = 'alone after begin'
@@ -70,12 +77,12 @@ test('B105, I1: the gate ends the session when BEGIN failed in front of a statem
     () => 0,
   )
   expect(begins.left).toBe(0)
-  expect(await guard.count(ref)).toBe(told)
+  expect(await db.count(ref)).toBe(told)
   await pool.end()
 })
 
 test('I12: a verdict that is not awaited does not crash the process', async () => {
-  const pool = new pg.Pool({ connectionString: guard.url, pipeline: true, max: 1 })
+  const pool = new pg.Pool({ connectionString: db.url, pipeline: true, max: 1 })
   spoil(pool, 'begin deferrable', 1)
   let unhandled = 0
   const count = () => {
@@ -99,7 +106,7 @@ test('I12: a verdict that is not awaited does not crash the process', async () =
 
 describe.each(POOLS)('%s pool', (name, config) => {
   test('I1: a COMMIT that is answered with ROLLBACK is not a commit', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, ...config })
     try {
       const { operations } = postgres(pool)
       const opened = await operations.open(newAttempt({ scope: 'gate', key: `tag ${name}`, payload: 1 }), {
@@ -114,14 +121,14 @@ describe.each(POOLS)('%s pool', (name, config) => {
       // Once the driver knows the status, COMMIT is sent alone and only its tag shows the failure.
       await until(() => wire.status === 'E')
       await expect(opened.finish(undefined, [])).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
-      expect(await guard.count(`tag ${name}`)).toBe(0)
+      expect(await db.count(`tag ${name}`)).toBe(0)
     } finally {
       await pool.end()
     }
   })
 
   test('B105: a transaction that was cut off sends no COMMIT on a client that is no longer its own', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, max: 1, ...config })
     const { operations } = postgres(pool)
     const ref = `cut ${name}`
     const attempt = newAttempt({ scope: 'gate', key: ref, payload: 1 })
@@ -129,20 +136,20 @@ describe.each(POOLS)('%s pool', (name, config) => {
     await insertOrder(opened.tx, ref)
     opened.abort(new Error('cut off'))
     await expect(opened.finish(undefined, [])).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE', retryable: true })
-    expect(await guard.count(ref)).toBe(0)
+    expect(await db.count(ref)).toBe(0)
     await pool.end()
   })
 
   test('R13: a refusal by a work that swallowed a serialization failure is not final', async () => {
     const ref = `swallowed ${name}`
-    await insertOrder(guard.admin as unknown as pg.PoolClient, `row of ${ref}`)
+    await insertOrder(db.admin as unknown as pg.PoolClient, `row of ${ref}`)
     let tries = 0
-    const outcome = await guard.once(config).transaction(
+    const outcome = await db.once(config).transaction(
       { scope: 'gate', key: ref, payload: 1 },
       async ({ tx }) => {
         tries += 1
         await tx.query('select from orders where ref = $1', [`row of ${ref}`])
-        if (tries === 1) await guard.admin.query('update orders set ref = ref where ref = $1', [`row of ${ref}`])
+        if (tries === 1) await db.admin.query('update orders set ref = ref where ref = $1', [`row of ${ref}`])
         await tx.query('update orders set ref = ref where ref = $1', [`row of ${ref}`]).catch(() => {})
         return tries === 1 ? rejected({ code: 'SOLD_OUT' }) : tries
       },
@@ -153,7 +160,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
 })
 
 test('B105, I1: an optimistic transaction whose BEGIN failed commits nothing by itself either', async () => {
-  const pool = new pg.Pool({ connectionString: guard.url, pipeline: true, max: 1 })
+  const pool = new pg.Pool({ connectionString: db.url, pipeline: true, max: 1 })
   spoil(pool, 'begin deferrable', 1)
   const run = createOnce({ store: postgres(pool) }).transaction(
     { scope: 'gate', key: 'optimistic', payload: 1 },
@@ -161,12 +168,12 @@ test('B105, I1: an optimistic transaction whose BEGIN failed commits nothing by 
     { optimistic: true, attemptsMax: 1 },
   )
   await expect(run).rejects.toThrow()
-  expect(await guard.count('optimistic')).toBe(0)
+  expect(await db.count('optimistic')).toBe(0)
   await pool.end()
 })
 
 test.each([true, false])('a change of the session counts from the next transaction on (gated: %s)', async (gated) => {
-  const pool = new pg.Pool({ connectionString: guard.url, max: 1 })
+  const pool = new pg.Pool({ connectionString: db.url, max: 1 })
   const { operations } = postgres(pool)
   const { rows } = await pool.query(`select current_setting('transaction_timeout', true) is not null as known`)
   const limit = rows[0].known === true ? 'transaction_timeout' : 'statement_timeout'
@@ -199,9 +206,9 @@ test('I1: a record that is not of the usual kind is also written only in its own
     outcomeVersion: 1,
     retentionMs: 60_000,
   } as const
-  const client = await guard.admin.connect()
-  await postgres(guard.admin)
+  const client = await db.admin.connect()
+  await postgres(db.admin)
     .operations.succeedIn(client, record, '1')
     .finally(() => client.release())
-  expect(await guard.records('unusual')).toBe(0)
+  expect(await db.records('unusual')).toBe(0)
 })

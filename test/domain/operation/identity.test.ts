@@ -7,18 +7,18 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { identify, type Scope } from '../../../src/domain/operation/identity.ts'
 import { createOnce, type Once, type OnceError } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
-import { type Guard, insertOrder, openGuard } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 import { fc } from '../../support/seeded-fast-check.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 let once: Once<pg.PoolClient>
 
 beforeAll(async () => {
-  guard = await openGuard()
-  once = guard.once()
+  db = await openOrdersDatabase()
+  once = db.once()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const codeOf = (key: unknown): string | undefined => {
   try {
@@ -101,7 +101,7 @@ describe('scopes', () => {
     const operation = { scope: scope as Scope, key: 'k', payload: null }
     await expect(once.transaction(operation, () => 1)).rejects.toThrow(TypeError)
     await expect(once.statement(operation, { text: 'select 1' })).rejects.toThrow(TypeError)
-    const client = await guard.admin.connect()
+    const client = await db.admin.connect()
     await client.query('begin')
     await expect(once.in(client).claim(operation)).rejects.toThrow(TypeError)
     await client.query('rollback')
@@ -164,7 +164,7 @@ describe('T1, R02: two tenants with the same key and payload', () => {
   test('once.transaction: the other tenant is not held up while one works', async () => {
     await once.transaction(operation('tenant-a', 'busy'), async ({ tx }) => {
       await insertOrder(tx, 'busy')
-      const other = guard.once()
+      const other = db.once()
       const outcome = await outsideOfWork(() => other.transaction(operation('tenant-b', 'busy'), () => 'b'))
       expect(outcome).toMatchObject({ value: 'b', replayed: false })
       return 'a'
@@ -172,7 +172,7 @@ describe('T1, R02: two tenants with the same key and payload', () => {
   })
 
   test('with a schema for each of them, one key is free for both, while one works on another payload too', async () => {
-    const [acme, globex] = [guard.once({}, { schema: 'acme' }), guard.once({}, { schema: 'globex' })]
+    const [acme, globex] = [db.once({}, { schema: 'acme' }), db.once({}, { schema: 'globex' })]
     await acme.migrate()
     await globex.migrate()
     const invoice = (payload: number) => ({ scope: 'invoices', key: 'invoice:8812', payload })
@@ -194,7 +194,7 @@ describe('T1, R02: two tenants with the same key and payload', () => {
   })
 
   test('once.in(tx): a claim of one tenant is not a claim of the other', async () => {
-    const client = await guard.admin.connect()
+    const client = await db.admin.connect()
     try {
       for (const tenant of tenants) {
         await client.query('begin')
@@ -238,25 +238,25 @@ describe('options', () => {
     fc.assert(
       fc.property(hostile, (schema) => {
         const plain = /^[a-z_][a-z0-9_]{0,62}$/.test(schema)
-        const make = () => postgres(guard.admin, { schema })
+        const make = () => postgres(db.admin, { schema })
         if (plain) expect(make).not.toThrow()
         else expect(make).toThrow(TypeError)
       }),
     )
-    guard.admin.setMaxListeners(0)
+    db.admin.setMaxListeners(0)
     for (const schema of ['information_schema', 'pg_catalog', 'pg_x']) {
-      expect(() => postgres(guard.admin, { schema })).toThrow(/^schema must not be information_schema/)
-      expect(() => createLedger(guard.admin, { schema })).toThrow(/^schema must not be information_schema/)
+      expect(() => postgres(db.admin, { schema })).toThrow(/^schema must not be information_schema/)
+      expect(() => createLedger(db.admin, { schema })).toThrow(/^schema must not be information_schema/)
     }
     for (const schema of [7, null, {}, ['a']]) {
-      expect(() => postgres(guard.admin, { schema: schema as unknown as string })).toThrow(TypeError)
+      expect(() => postgres(db.admin, { schema: schema as unknown as string })).toThrow(TypeError)
     }
   })
 
   test('T9: two schemas in one database are two worlds, on one pool', async () => {
     const longest = `s${'x'.repeat(62)}`
     const worlds = ['other_world', longest, `${longest.slice(0, 62)}y`].map((schema) =>
-      createOnce({ store: postgres(guard.admin, { schema }) }),
+      createOnce({ store: postgres(db.admin, { schema }) }),
     )
     for (const world of worlds) await world.migrate()
     for (const world of worlds) {
@@ -296,9 +296,9 @@ describe('options', () => {
   })
 
   test.each([
-    [() => postgres(guard.admin, { shema: 'x' } as never), 'shema'],
-    [() => postgres(guard.admin, { preparedStatements: 'no' } as never), 'preparedStatements'],
-    [() => postgres(guard.admin, { transactionsMax: 0 }), 'transactionsMax'],
+    [() => postgres(db.admin, { shema: 'x' } as never), 'shema'],
+    [() => postgres(db.admin, { preparedStatements: 'no' } as never), 'preparedStatements'],
+    [() => postgres(db.admin, { transactionsMax: 0 }), 'transactionsMax'],
     [() => postgres(undefined as never), 'pg.Pool'],
     [() => postgres(new pg.Client() as never), 'pg.Pool'],
     [() => createOnce({ store: memory(), secret: 1 } as never), 'secret'],

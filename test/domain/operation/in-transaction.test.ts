@@ -9,23 +9,23 @@ import { startGuardChild } from '../../support/crash/guard-child.ts'
 import { createDatabase } from '../../support/database.ts'
 import { rawClients } from '../../support/raw-client.ts'
 import { keyOf } from '../../support/scenes/card.ts'
-import { type Guard, insertOrder, openGuard } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 let once: Once<pg.PoolClient>
 
 beforeAll(async () => {
-  guard = await openGuard()
-  once = guard.once()
+  db = await openOrdersDatabase()
+  once = db.once()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const scope = ['acme', 'in']
 const operation = (key: string, payload: unknown = null) => ({ scope, key, payload })
 
 async function withClient<T>(use: (client: pg.PoolClient) => Promise<T>, config: pg.PoolConfig = {}): Promise<T> {
-  const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
+  const pool = new pg.Pool({ connectionString: db.url, max: 1, ...config })
   pool.on('error', () => {})
   const client = await pool.connect()
   client.on('error', () => {})
@@ -44,8 +44,7 @@ async function claimed(client: pg.PoolClient, key: string): Promise<Claim> {
 }
 
 const messages = async (topic: string): Promise<number> =>
-  (await guard.admin.query('select count(*)::int as n from effectively_once.outbox where topic = $1', [topic])).rows[0]
-    .n
+  (await db.admin.query('select count(*)::int as n from effectively_once.outbox where topic = $1', [topic])).rows[0].n
 
 describe('once.in(tx)', () => {
   test.each(['read committed', 'repeatable read', 'serializable'])(
@@ -81,7 +80,7 @@ describe('once.in(tx)', () => {
           })
           expect((await once.in(second).claim(operation(key, 'other'))).kind).toBe('mismatch')
           await second.query('rollback')
-          expect(await guard.count(key)).toBe(1)
+          expect(await db.count(key)).toBe(1)
           expect(await messages(key)).toBe(1)
         }),
       ),
@@ -106,7 +105,7 @@ describe('once.in(tx)', () => {
       await once.in(client).succeed(claim, 1)
       expect(await once.in(client).verifyCommit(claim, { boundMs: 200 })).toBe('unresolved')
       const { rows } = await client.query('select pg_backend_pid() as pid')
-      await guard.admin.query('select pg_terminate_backend($1)', [rows[0].pid])
+      await db.admin.query('select pg_terminate_backend($1)', [rows[0].pid])
       expect(await once.in(client).verifyCommit(claim)).toBe('notCommitted')
     }))
 
@@ -138,7 +137,7 @@ describe('once.in(tx)', () => {
   ])('B43: an unawaited message does not survive the rollback of its savepoint: %s', (topic, pipeline, encryption) =>
     withClient(
       async (client) => {
-        const { outbox } = createOnce({ store: postgres(guard.admin), encryption, quiet: true }).in(client)
+        const { outbox } = createOnce({ store: postgres(db.admin), encryption, quiet: true }).in(client)
         await client.query('begin; savepoint part')
         const adding = outbox.add({ topic, payload: 1 }).catch((error: unknown) => error)
         await client.query('rollback to part')
@@ -155,7 +154,7 @@ describe('once.in(tx)', () => {
     'B43: an unawaited job does not survive the rollback of its savepoint, with whenExists %s',
     async (whenExists) => {
       const encryption = { current: 'a', keys: { a: keyOf(1) } }
-      const once = createOnce({ store: postgres(guard.admin), encryption, quiet: true })
+      const once = createOnce({ store: postgres(db.admin), encryption, quiet: true })
       const kind = once.define('ship', { handler: async () => {} })
       const job = { scope: 'savepoint', key: `order-${whenExists}`, payload: null }
       const overtake = async (tx: pg.PoolClient) => {
@@ -177,7 +176,7 @@ describe('once.in(tx)', () => {
   test('SC25: pools, idle clients and failed transactions are NOT_A_TRANSACTION', () =>
     withClient(async (client) => {
       const refused = { code: 'NOT_A_TRANSACTION' }
-      await expect(once.in(guard.admin as never).claim(operation('h'))).rejects.toMatchObject(refused)
+      await expect(once.in(db.admin as never).claim(operation('h'))).rejects.toMatchObject(refused)
       await expect(once.in(undefined as never).claim(operation('h'))).rejects.toMatchObject(refused)
       await expect(once.in(client).claim(operation('h'))).rejects.toMatchObject(refused)
       await expect(once.in(client).outbox.add({ topic: 'h', payload: 1 })).rejects.toMatchObject(refused)
@@ -221,7 +220,7 @@ describe('calls that are refused inside a work', () => {
     async (sql) => {
       const { rejected } = await import('../../../src/index.ts')
       const key = `reject after ${sql}`
-      const pool = new pg.Pool({ connectionString: guard.url })
+      const pool = new pg.Pool({ connectionString: db.url })
       const raw = rawClients(pool)
       const refused = createOnce({ store: postgres(pool) }).transaction(operation(key), async ({ tx }) => {
         await insertOrder(tx, key)
@@ -249,7 +248,7 @@ describe('calls that are refused inside a work', () => {
         { optimistic },
       )
       await expect(refused).rejects.toMatchObject({ code: 'NESTED_OPERATION' })
-      expect([runs, await guard.count(key)]).toEqual([1, 0])
+      expect([runs, await db.count(key)]).toEqual([1, 0])
       expect((await once.transaction(operation(key), () => 1)).replayed).toBe(false)
     },
   )
@@ -280,13 +279,13 @@ describe('calls that are refused inside a work', () => {
 
   test('a role without rights on our schema is SCHEMA_MISSING and the GRANTs of its hint are enough; one without rights on a table of the application is its own error', async () => {
     const role = `eo_stranger_${process.pid}`
-    await guard.admin.query(`create role ${role} login password 'x'`)
+    await db.admin.query(`create role ${role} login password 'x'`)
     try {
-      await guard.admin.query('create table forbidden (id int)')
-      const url = new URL(guard.url)
+      await db.admin.query('create table forbidden (id int)')
+      const url = new URL(db.url)
       url.username = role
       url.password = 'x'
-      const stranger = guard.once({ connectionString: url.href })
+      const stranger = db.once({ connectionString: url.href })
       const refused = { code: 'SCHEMA_MISSING', message: expect.stringContaining('42501'), retryable: false }
       for (const optimistic of [false, true]) {
         const run = stranger.transaction(operation('stranger'), ({ tx }) => tx.query('select 1').then(() => 1), {
@@ -309,7 +308,7 @@ describe('calls that are refused inside a work', () => {
         () => ({ hint: '' }),
         (error: unknown) => error as OnceError,
       )
-      await guard.admin.query(hint.slice(hint.indexOf('GRANT')))
+      await db.admin.query(hint.slice(hint.indexOf('GRANT')))
       const own = { code: '42501', message: expect.stringContaining('forbidden') }
       await expect(
         stranger.transaction(operation('own 42501'), ({ tx }) => tx.query('select * from forbidden')),
@@ -319,12 +318,12 @@ describe('calls that are refused inside a work', () => {
       ).rejects.toMatchObject(own)
       expect((await stranger.transaction(operation('granted'), () => 1)).replayed).toBe(false)
     } finally {
-      await guard.admin.query(`drop owned by ${role} cascade; drop role ${role}`)
+      await db.admin.query(`drop owned by ${role} cascade; drop role ${role}`)
     }
   })
 
   test("R06: a violation of the application's own constraint named like ours is the application's error", async () => {
-    await guard.admin.query('create table operation (id int primary key)')
+    await db.admin.query('create table operation (id int primary key)')
     const run = (key: string) =>
       once.statement(operation(key), { text: 'insert into operation values (1) returning id' })
     await run('own constraint 1')
@@ -353,15 +352,15 @@ describe('calls that are refused inside a work', () => {
   })
 
   test('roles: read-only is REPLICA_REFUSED before the work runs, serializable by default works', async () => {
-    const url = new URL(guard.url)
+    const url = new URL(db.url)
     url.searchParams.set('options', '-c default_transaction_read_only=on')
-    const readOnly = guard.once({ connectionString: url.href })
+    const readOnly = db.once({ connectionString: url.href })
     await expect(
       readOnly.transaction(operation('ro'), ({ tx }) => tx.query('select 1').then(() => 1)),
     ).rejects.toMatchObject({ code: 'REPLICA_REFUSED' })
     url.searchParams.set('options', '-c default_transaction_isolation=serializable')
     const run = () =>
-      guard
+      db
         .once({ connectionString: url.href })
         .transaction(operation('ser'), ({ tx }) => insertOrder(tx, 'ser').then(() => 1))
     expect((await run()).replayed).toBe(false)
@@ -372,7 +371,7 @@ describe('calls that are refused inside a work', () => {
 test('secrets: records made with an old key are replayed, without their key they are neither replayed nor run again', async () => {
   const key = (byte: number): Uint8Array => new Uint8Array(32).fill(byte)
   const withSecrets = (current: string, keys: Record<string, Uint8Array>) =>
-    guard.once({}, {}, { secrets: { current, keys } })
+    db.once({}, {}, { secrets: { current, keys } })
   const run = (from: Once<pg.PoolClient>, payload: unknown = { card: 1 }) =>
     from.transaction(operation('secret', payload), ({ tx }) => insertOrder(tx, 'secret').then(() => 'paid'))
   expect((await run(withSecrets('a', { a: key(1) }))).replayed).toBe(false)
@@ -382,16 +381,16 @@ test('secrets: records made with an old key are replayed, without their key they
   for (const removed of [withSecrets('b', { b: key(2) }), once]) {
     await expect(run(removed)).rejects.toMatchObject({ code: 'SECRET_MISSING', retryable: true, safeNewKey: false })
   }
-  expect(await guard.count('secret')).toBe(1)
+  expect(await db.count('secret')).toBe(1)
 })
 
 test('SC57, R14, B113: clocks ten minutes apart and odd time zones give the same outcomes', async () => {
-  const url = new URL(guard.url)
+  const url = new URL(db.url)
   const name = url.pathname.slice(1)
-  await guard.admin.query(`alter database ${name} set timezone = 'America/New_York'`)
+  await db.admin.query(`alter database ${name} set timezone = 'America/New_York'`)
   const children = await Promise.all([
-    startGuardChild(guard.url, { SHIFT_MS: '-300000', TZ: 'Asia/Kolkata' }),
-    startGuardChild(guard.url, { SHIFT_MS: '300000', TZ: 'Pacific/Chatham' }),
+    startGuardChild(db.url, { SHIFT_MS: '-300000', TZ: 'Asia/Kolkata' }),
+    startGuardChild(db.url, { SHIFT_MS: '300000', TZ: 'Pacific/Chatham' }),
   ])
   const keys = Array.from({ length: 20 }, (_, n) => `clock ${n}`)
   const answers = (
@@ -401,9 +400,9 @@ test('SC57, R14, B113: clocks ten minutes apart and odd time zones give the same
     const own = answers.filter((answer) => answer.key === key)
     expect(new Set(own.map((answer) => answer.value)).size).toBe(1)
     expect(own.filter((answer) => answer.replayed === false)).toHaveLength(1)
-    expect(await guard.count(key)).toBe(1)
+    expect(await db.count(key)).toBe(1)
   }
-  const { rows } = await guard.admin.query(
+  const { rows } = await db.admin.query(
     `select max(abs(extract(epoch from expires_at - clock_timestamp()) - 30 * 86400))::float8 as off
      from effectively_once.operation where scope like '["crash"%'`,
   )

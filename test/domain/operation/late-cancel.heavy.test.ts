@@ -6,13 +6,13 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { Once } from '../../../src/index.ts'
-import { type Guard, insertOrder, openGuard, POOLS } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase, POOLS } from '../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
   // The server checks for interrupts before each statement of a function, and not after the last one.
-  await guard.admin.query(`
+  await db.admin.query(`
     create function cancel_itself() returns trigger language plpgsql as $$ begin
       if new.ref like 'early%' then perform pg_cancel_backend(pg_backend_pid()), pg_sleep(60); end if;
       perform set_config('log_min_duration_statement', '0', false);
@@ -21,7 +21,7 @@ beforeAll(async () => {
     create constraint trigger cancel_itself after insert on orders deferrable initially deferred
       for each row execute function cancel_itself()`)
 })
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 /** Without the driver's class of queries, our statements travel as one text. */
 class Unknown extends pg.Client {
@@ -36,12 +36,12 @@ async function step(once: Once<pg.PoolClient>, name: string): Promise<unknown> {
       .transaction('order', ({ tx }) => insertOrder(tx, ref).then(() => 'ordered'))
       .catch((error: { code: string }) => error.code),
   )
-  return [value, await guard.count(ref)]
+  return [value, await db.count(ref)]
 }
 
 describe.each([...POOLS, ['unknown', { pipeline: false, Client: Unknown }] as const])('%s pool', (_name, config) => {
   test('SC48: a step that has committed returns its result, also if a cancel request came too late', async () => {
-    const once = guard.once({ ...config, max: 3 }, { transactionsMax: 1 })
+    const once = db.once({ ...config, max: 3 }, { transactionsMax: 1 })
     const steps = await Promise.all(Array.from({ length: 4 }, () => step(once, 'late')))
     await once.stop()
     expect(steps).toEqual(steps.map(() => ['ordered', 1]))
@@ -49,7 +49,7 @@ describe.each([...POOLS, ['unknown', { pipeline: false, Client: Unknown }] as co
 })
 
 test.each(POOLS)('%s pool: a step fails if a cancel request has stopped its COMMIT', async (_name, config) => {
-  const once = guard.once(config)
+  const once = db.once(config)
   expect(await step(once, 'early')).toEqual(['57014', 0])
   await once.stop()
 })

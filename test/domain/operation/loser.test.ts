@@ -4,21 +4,21 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { tcpProxy } from '../../../tools/services/tcp-proxy.ts'
-import { type Guard, insertOrder, openGuard, POOLS } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase, POOLS } from '../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 test.each(POOLS)(
   'SC2: %s pool: a loser whose winner finishes between refusal and look-up gets the outcome, not "in progress"',
   async (name, config) => {
-    const proxy = await tcpProxy({ target: { port: Number(new URL(guard.url).port) } })
-    const pool = new pg.Pool({ connectionString: proxy.through(guard.url), max: 4, ...config })
+    const proxy = await tcpProxy({ target: { port: Number(new URL(db.url).port) } })
+    const pool = new pg.Pool({ connectionString: proxy.through(db.url), max: 4, ...config })
     const operation = { scope: 'loser', key: name, payload: null }
     let finish = (): void => {}
     let started = (): void => {}
@@ -28,7 +28,7 @@ test.each(POOLS)(
     const mayFinish = new Promise<void>((resolve) => {
       finish = resolve
     })
-    const winner = guard.once().transaction(operation, async ({ tx }) => {
+    const winner = db.once().transaction(operation, async ({ tx }) => {
       const { rows } = await insertOrder(tx, name)
       started()
       await mayFinish
@@ -42,7 +42,7 @@ test.each(POOLS)(
     const { value } = await winner
     lookUp.release()
     expect(await loser).toMatchObject({ value, replayed: true })
-    expect(await guard.count(name)).toBe(1)
+    expect(await db.count(name)).toBe(1)
     await pool.end()
     await proxy.close()
   },

@@ -5,18 +5,18 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { decodeOutcome, encodeOutcome } from '../../../src/domain/operation/outcome.ts'
 import { type Once, rejected } from '../../../src/index.ts'
 import { JSON_DEPTH_MAX } from '../../../src/shared/json-walk.ts'
-import { type Guard, insertOrder, openGuard } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 import { fc } from '../../support/seeded-fast-check.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 let once: Once<pg.PoolClient>
 
 beforeAll(async () => {
-  guard = await openGuard()
-  once = guard.once()
+  db = await openOrdersDatabase()
+  once = db.once()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const scope = ['acme', 'outcomes']
 const roundTrip = (value: unknown): unknown =>
@@ -151,7 +151,7 @@ describe('in the database', () => {
         return value as never
       }),
     ).rejects.toMatchObject({ code: 'OUTCOME_NOT_REPRESENTABLE' })
-    expect(await guard.count(ref)).toBe(0)
+    expect(await db.count(ref)).toBe(0)
     expect((await once.transaction({ scope, key: ref, payload: null }, () => 'free')).replayed).toBe(false)
   })
 
@@ -163,14 +163,14 @@ describe('in the database', () => {
         return rejected({ at })
       }),
     ).rejects.toMatchObject({ code: 'OUTCOME_NOT_REPRESENTABLE' })
-    expect(await guard.count('rejection')).toBe(0)
+    expect(await db.count('rejection')).toBe(0)
   })
 
   test.each([
     ['pipelined', true],
     ['stock', false],
   ])('I3, B19: the first caller and the replay see the same value on a %s pool', async (name, pipeline) => {
-    const local = guard.once({ pipeline })
+    const local = db.once({ pipeline })
     const value = {
       nul: 'a\u0000b',
       lone: '\ud800',
@@ -196,7 +196,7 @@ describe('in the database', () => {
   })
 
   test('OUTCOME_TOO_LARGE: above outcomeBytesMax nothing commits, for a work and for a statement', async () => {
-    const small = guard.once({}, {}, { outcomeBytesMax: 1_024 })
+    const small = db.once({}, {}, { outcomeBytesMax: 1_024 })
     await expect(
       small.transaction({ scope, key: 'large', payload: null }, async ({ tx }) => {
         await insertOrder(tx, 'large')
@@ -209,13 +209,13 @@ describe('in the database', () => {
         { text: `insert into orders (ref) values ('large') returning repeat('x', 2000) as x` },
       ),
     ).rejects.toMatchObject({ code: 'OUTCOME_TOO_LARGE' })
-    expect(await guard.count('large')).toBe(0)
+    expect(await db.count('large')).toBe(0)
   })
 
   test('R41: a record of an outcome format of the future is RESULT_UNAVAILABLE and never runs again', async () => {
     const operation = { scope, key: 'future', payload: null }
     await once.transaction(operation, ({ tx }) => insertOrder(tx, 'future').then(() => 1))
-    await guard.admin.query(
+    await db.admin.query(
       `update effectively_once.operation set outcome_version = 2 where id =
        (select id from effectively_once.operation where scope = $1 order by created_at desc limit 1)`,
       [JSON.stringify(scope)],
@@ -226,13 +226,13 @@ describe('in the database', () => {
     await expect(
       once.statement(operation, { text: `insert into orders (ref) values ('future') returning 1` }),
     ).rejects.toMatchObject({ code: 'RESULT_UNAVAILABLE' })
-    expect(await guard.count('future')).toBe(1)
+    expect(await db.count('future')).toBe(1)
   })
 
   test('a damaged stored outcome is RESULT_UNAVAILABLE', async () => {
     const operation = { scope: ['acme', 'damaged'], key: 'k', payload: null }
     await once.transaction(operation, () => ({ a: 1 }))
-    await guard.admin.query(`update effectively_once.operation set outcome = '{"a":' where scope = $1`, [
+    await db.admin.query(`update effectively_once.operation set outcome = '{"a":' where scope = $1`, [
       JSON.stringify(operation.scope),
     ])
     await expect(once.transaction(operation, () => 1)).rejects.toMatchObject({ code: 'RESULT_UNAVAILABLE' })

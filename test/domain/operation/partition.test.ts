@@ -9,7 +9,7 @@ import { custom } from '../../../src/adapters/webhooks/index.ts'
 import type { InboxPart } from '../../../src/contracts/store/partial-store.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { createOnce, type ReceivedMessage } from '../../../src/index.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { bareStore } from '../../support/scenes/partial-store.ts'
 
@@ -44,7 +44,7 @@ function partitioned(options: object = {}) {
     },
   )
   const own = whole.inbox as InboxPart<MemoryTx>
-  const inbox = overlaid(own, {
+  const inbox = withOverrides(own, {
     open: undefined,
     ownOpen: undefined,
     openGuarded: (runs, open) => noting(runs[0]?.mark.partition, own.openGuarded(runs, open)),

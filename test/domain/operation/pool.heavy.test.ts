@@ -3,15 +3,22 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
-import { type Guard, insertOrder, openGuard, POOLS, spoil, until } from '../../support/scenes/guard.ts'
+import {
+  insertOrder,
+  type OrdersDatabase,
+  openOrdersDatabase,
+  POOLS,
+  spoil,
+  until,
+} from '../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const scope = ['acme', 'orders.create']
 
@@ -19,7 +26,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
   const key = (text: string): string => `${name}-${text}`
 
   test('B105, I1: a BEGIN that fails lets nothing of the work commit by itself, and the pool stays usable', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 2, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, max: 2, ...config })
     const begins = spoil(pool, 'begin deferrable', 10)
     const once = createOnce({ store: postgres(pool) })
     const ref = key('begin')
@@ -34,15 +41,15 @@ describe.each(POOLS)('%s pool', (name, config) => {
       if (begins.left === 0) break
     }
     begins.left = 0
-    expect(await guard.count(ref)).toBe(0)
+    expect(await db.count(ref)).toBe(0)
     expect((await run()).replayed).toBe(false)
-    expect(await guard.count(ref)).toBe(1)
+    expect(await db.count(ref)).toBe(1)
     expect(pool.totalCount).toBeLessThanOrEqual(2)
     await pool.end()
   })
 
   test('B105: a failing ROLLBACK destroys its client, the first error surfaces, no caller inherits a transaction', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 2, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, max: 2, ...config })
     const rollbacks = spoil(pool, 'rollback', 10)
     const once = createOnce({ store: postgres(pool) })
     for (let n = 0; n < 10; n++) {
@@ -54,7 +61,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
       await expect(run).rejects.toBe(boom)
     }
     expect(rollbacks.left).toBe(0)
-    expect(await guard.count(key('rollback'))).toBe(0)
+    expect(await db.count(key('rollback'))).toBe(0)
     const clients = await Promise.all([pool.connect(), pool.connect()])
     for (const client of clients) {
       const { rows } = await client.query('select pg_current_xact_id_if_assigned() as xid')
@@ -65,7 +72,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
   })
 
   test('B105, I1: statements sent with the first one commit nothing by themselves when BEGIN fails', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, max: 1, ...config })
     pool.on('error', () => {})
     const begins = spoil(pool, 'begin deferrable', 1)
     const once = createOnce({ store: postgres(pool) })
@@ -80,12 +87,12 @@ describe.each(POOLS)('%s pool', (name, config) => {
     })
     await expect(run).rejects.toThrow()
     expect(begins.left).toBe(0)
-    expect(await guard.count(ref)).toBe(0)
+    expect(await db.count(ref)).toBe(0)
     await pool.end()
   })
 
   test('a first statement may take longer than our own answers may, and so may a statement sent with it', async () => {
-    const once = guard.once({ max: 1, ...config }, { answerTimeoutMs: 500 })
+    const once = db.once({ max: 1, ...config }, { answerTimeoutMs: 500 })
     const outcome = await once.transaction({ scope, key: key('slow'), payload: null }, async (work) => {
       const { tx } = work
       const slow = tx.query('select pg_sleep($1)::text as slept', [0.7])
@@ -97,7 +104,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
   })
 
   test('B107: with a pool of one, ten operations at once all finish', async () => {
-    const once = guard.once({ max: 1, ...config })
+    const once = db.once({ max: 1, ...config })
     const refs = Array.from({ length: 10 }, (_, n) => key(`one-${n}`))
     const outcomes = await Promise.all(
       refs.map((ref) =>
@@ -105,11 +112,11 @@ describe.each(POOLS)('%s pool', (name, config) => {
       ),
     )
     expect(outcomes.map((outcome) => outcome.value)).toEqual(refs)
-    for (const ref of refs) expect(await guard.count(ref)).toBe(1)
+    for (const ref of refs) expect(await db.count(ref)).toBe(1)
   })
 
   test('B107: a work that asks its pool of one for a second connection ends within timeoutMs and says so', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, max: 1, ...config })
     const once = createOnce({ store: postgres(pool, { acquireTimeoutMs: 300 }) })
     const second = { error: undefined as unknown }
     await expect(
@@ -125,7 +132,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
         { timeoutMs: 400 },
       ),
     ).rejects.toMatchObject({ code: 'TOO_BUSY', retryable: true })
-    expect(await guard.count(key('second'))).toBe(0)
+    expect(await db.count(key('second'))).toBe(0)
     // Meanwhile other callers learn within acquireTimeoutMs that the pool is taken.
     const holding = once.transaction({ scope, key: key('holding'), payload: null }, async ({ tx }) => {
       await insertOrder(tx, key('holding'))
@@ -139,7 +146,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
   })
 
   test.concurrent('timeoutMs: a work that never ends is rolled back, its connection is cut and its key is free', async () => {
-    const once = guard.once(config)
+    const once = db.once(config)
     const ref = key('never')
     const aborted: unknown[] = []
     await expect(
@@ -156,7 +163,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     expect(aborted).toHaveLength(1)
     const again = await once.transaction({ scope, key: ref, payload: null }, () => 'free', { whenInProgress: 'wait' })
     expect(again).toMatchObject({ value: 'free', replayed: false })
-    expect(await guard.count(ref)).toBe(0)
+    expect(await db.count(ref)).toBe(0)
   })
 
   test.concurrent.each([
@@ -166,7 +173,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     'timeoutMs: a statement that never ends (%s) is ended once, by the server too, and frees the key',
     async (how, text, values) => {
       const ref = key(`sleep-${how}`)
-      const once = guard.once({ ...config, application_name: ref })
+      const once = db.once({ ...config, application_name: ref })
       let runs = 0
       const work = ({ tx }: { tx: pg.PoolClient }) => {
         runs += 1
@@ -183,12 +190,12 @@ describe.each(POOLS)('%s pool', (name, config) => {
       expect(again.value).toBe('free')
       // A backend gives up its locks a moment before it leaves this view.
       const sleeping = `select from pg_stat_activity where query like '%pg_sleep(600%' and application_name = $1`
-      await until(async () => (await guard.admin.query(sleeping, [ref])).rowCount === 0)
+      await until(async () => (await db.admin.query(sleeping, [ref])).rowCount === 0)
     },
   )
 
   test.concurrent('a shorter limit of the application on its transaction fails once, with the error of the server', async () => {
-    const { rows } = await guard.admin.query("select current_setting('transaction_timeout', true) is not null as known")
+    const { rows } = await db.admin.query("select current_setting('transaction_timeout', true) is not null as known")
     const limit = rows[0].known === true ? 'transaction_timeout' : 'statement_timeout'
     let runs = 0
     const work = async ({ tx }: { tx: pg.PoolClient }) => {
@@ -196,7 +203,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
       await tx.query('select pg_sleep(600)')
       return 1
     }
-    const once = guard.once({ ...config, options: `-c ${limit}=200` })
+    const once = db.once({ ...config, options: `-c ${limit}=200` })
     await expect(once.transaction({ scope, key: key('own-limit'), payload: null }, work)).rejects.toMatchObject({
       code: limit === 'transaction_timeout' ? '25P04' : '57014',
     })
@@ -211,22 +218,22 @@ describe.each(POOLS)('%s pool', (name, config) => {
       throw failure
     }
     await expect(
-      guard.once(config).transaction({ scope, key: key('late'), payload: null }, work, { timeoutMs: 100 }),
+      db.once(config).transaction({ scope, key: key('late'), payload: null }, work, { timeoutMs: 100 }),
     ).rejects.toMatchObject({ code: 'TOO_BUSY', cause: failure })
   })
 
   test('a shorter statement_timeout of the application stays', async () => {
-    const once = guard.once({ ...config, statement_timeout: 7_000 })
+    const once = db.once({ ...config, statement_timeout: 7_000 })
     const outcome = await once.transaction({ scope, key: key('shorter'), payload: null }, ({ tx }) =>
       tx.query('show statement_timeout').then(({ rows }) => rows[0].statement_timeout as string),
     )
     expect(outcome.value).toBe('7s')
-    const { rows } = await guard.admin.query('show statement_timeout')
+    const { rows } = await db.admin.query('show statement_timeout')
     expect(rows[0].statement_timeout).toBe('0')
   })
 
   test('R13: a lost connection of something else is an error of the work, thrown once and unchanged', async () => {
-    const once = guard.once(config)
+    const once = db.once(config)
     let runs = 0
     const refused = Object.assign(new Error('connect ECONNREFUSED 127.0.0.1:6379'), { code: 'ECONNREFUSED' })
     await expect(
@@ -237,11 +244,11 @@ describe.each(POOLS)('%s pool', (name, config) => {
       }),
     ).rejects.toBe(refused)
     expect(runs).toBe(1)
-    expect(await guard.count(key('redis'))).toBe(0)
+    expect(await db.count(key('redis'))).toBe(0)
   })
 
   test('SC1: a hot key with 1,000 waiters runs once, and waiters hold no connection', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 3, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, max: 3, ...config })
     const once = createOnce({ store: postgres(pool) })
     const ref = key('hot')
     let runs = 0
@@ -263,12 +270,12 @@ describe.each(POOLS)('%s pool', (name, config) => {
     expect(runs).toBe(1)
     expect(mostHeld).toBe(1)
     expect(outcomes.filter((outcome) => !outcome.replayed)).toHaveLength(1)
-    expect(await guard.count(ref)).toBe(1)
+    expect(await db.count(ref)).toBe(1)
     await pool.end()
   })
 
   test('a pool that hands out a client inside a forgotten transaction does not get our work mixed into it', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, max: 1, ...config })
     const leaked = await pool.connect()
     await leaked.query('begin')
     await insertOrder(leaked, key('leaked'))
@@ -280,14 +287,14 @@ describe.each(POOLS)('%s pool', (name, config) => {
       )
     await expect(run()).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' })
     expect((await run()).replayed).toBe(false)
-    expect(await guard.count(key('leaked'))).toBe(0)
-    expect(await guard.count(key('after-leak'))).toBe(1)
+    expect(await db.count(key('leaked'))).toBe(0)
+    expect(await db.count(key('after-leak'))).toBe(1)
     await pool.end()
   })
 })
 
 test('TOO_BUSY: callers above transactionsMax wait in order and fail after acquireTimeoutMs', async () => {
-  const once = guard.once({ max: 5 }, { transactionsMax: 1, acquireTimeoutMs: 200 })
+  const once = db.once({ max: 5 }, { transactionsMax: 1, acquireTimeoutMs: 200 })
   let free: () => void = () => {}
   const held = new Promise<void>((resolve) => {
     free = resolve
@@ -308,7 +315,7 @@ test('TOO_BUSY: callers above transactionsMax wait in order and fail after acqui
 })
 
 test('TOO_BUSY: a pool that gives up earlier than we do bounds the wait in front of it too', async () => {
-  const pool = new pg.Pool({ connectionString: guard.url, max: 2, connectionTimeoutMillis: 300 })
+  const pool = new pg.Pool({ connectionString: db.url, max: 2, connectionTimeoutMillis: 300 })
   const once = createOnce({ store: postgres(pool) })
   const holding = once.transaction({ scope, key: 'patience-1', payload: null }, async () => {
     await expect(queued).rejects.toThrow('All 1 transactions (transactionsMax) were busy for 300 ms (acquireTimeoutMs)')
@@ -320,7 +327,7 @@ test('TOO_BUSY: a pool that gives up earlier than we do bounds the wait in front
 })
 
 test('signal: aborting ends the waiting of a loser and never the work of the owner', async () => {
-  const once = guard.once()
+  const once = db.once()
   const controller = new AbortController()
   let free: () => void = () => {}
   const held = new Promise<void>((resolve) => {
@@ -341,7 +348,7 @@ test('signal: aborting ends the waiting of a loser and never the work of the own
   const owner = run(controller.signal)
   const loser = run(controller.signal)
   await until(async () => holdsKey)
-  const elsewhere = guard.once().transaction({ scope, key: 'signal', payload: null }, () => 'never', {
+  const elsewhere = db.once().transaction({ scope, key: 'signal', payload: null }, () => 'never', {
     whenInProgress: 'wait',
     waitMs: 60_000,
     signal: controller.signal,
@@ -351,11 +358,11 @@ test('signal: aborting ends the waiting of a loser and never the work of the own
   await expect(elsewhere).rejects.toMatchObject({ code: 'OPERATION_IN_PROGRESS' })
   free()
   expect((await owner).value).toBe('done')
-  expect(await guard.count('signal')).toBe(1)
+  expect(await db.count('signal')).toBe(1)
 })
 
 test('SC10: a waiting caller with another payload gets the mismatch while the first still runs', async () => {
-  const once = guard.once()
+  const once = db.once()
   let free: () => void = () => {}
   const held = new Promise<void>((resolve) => {
     free = resolve
@@ -378,11 +385,11 @@ test('SC10: a waiting caller with another payload gets the mismatch while the fi
   ).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
   free()
   await owner
-  expect(await guard.count('mismatch')).toBe(1)
+  expect(await db.count('mismatch')).toBe(1)
 })
 
 test('a pool that was ended is reported as STORE_UNAVAILABLE', async () => {
-  const pool = new pg.Pool({ connectionString: guard.url })
+  const pool = new pg.Pool({ connectionString: db.url })
   const once = createOnce({ store: postgres(pool) })
   await pool.end()
   await expect(once.transaction({ scope, key: 'ended', payload: null }, () => 1)).rejects.toMatchObject({

@@ -2,13 +2,13 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type Guard, openGuard, POOLS } from '../../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase, POOLS } from '../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 /** Each statement appends its letter to a setting of the transaction. */
 const append = (letter: string) => ({
@@ -24,12 +24,10 @@ Reflect.set(Tracing.prototype, 'query', function (this: pg.Client, statement: { 
 })
 
 async function orderOf(config: pg.PoolConfig, work: (tx: pg.PoolClient) => Promise<unknown>): Promise<unknown> {
-  const { value } = await guard
-    .once(config)
-    .transaction({ scope: 'a', key: randomUUID(), payload: 1 }, async ({ tx }) => {
-      await work(tx)
-      return (await tx.query(`select current_setting('test.order') as letters`)).rows[0].letters
-    })
+  const { value } = await db.once(config).transaction({ scope: 'a', key: randomUUID(), payload: 1 }, async ({ tx }) => {
+    await work(tx)
+    return (await tx.query(`select current_setting('test.order') as letters`)).rows[0].letters
+  })
   return value
 }
 

@@ -4,15 +4,15 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { highestPlaceholder } from '../../../src/adapters/stores/postgres/operation/placeholders.ts'
 import { createOnce } from '../../../src/index.ts'
-import { type Guard, openGuard, POOLS } from '../../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase, POOLS } from '../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const scope = ['acme', 'orders.create']
 const INSERT = 'insert into orders (ref) values ($1) returning ref'
@@ -23,7 +23,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
   test.each(['open', 'failed'])(
     'I2: inside a forgotten transaction that is %s nothing is reported as done',
     async (state) => {
-      const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
+      const pool = new pg.Pool({ connectionString: db.url, max: 1, ...config })
       const forgotten = await pool.connect()
       await forgotten.query('begin')
       if (state === 'failed') await expect(forgotten.query('select 1 / 0')).rejects.toMatchObject({ code: '22012' })
@@ -33,29 +33,27 @@ describe.each(POOLS)('%s pool', (name, config) => {
       const run = () => once.statement({ scope, key: ref, payload: null }, { text: INSERT, values: [ref] })
       await expect(run()).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE', retryable: true })
       expect(await run()).toEqual({ state: 'succeeded', value: [{ ref }], replayed: false })
-      expect(await guard.count(ref)).toBe(1)
+      expect(await db.count(ref)).toBe(1)
       await pool.end()
     },
   )
 
   test('a value too few is refused, and not taken from the values of the record', async () => {
-    const once = guard.once(config)
+    const once = db.once(config)
     const run = once.statement({ scope, key: key('few'), payload: null }, { text: INSERT, values: [] })
     await expect(run).rejects.toThrow(new TypeError('once.statement got 0 values for a text that asks for $1'))
   })
 
   test('a semicolon that ends the statement is taken', async () => {
     const ref = key('ended')
-    const run = guard
-      .once(config)
-      .statement({ scope, key: ref, payload: null }, { text: `${INSERT} ;\n`, values: [ref] })
+    const run = db.once(config).statement({ scope, key: ref, payload: null }, { text: `${INSERT} ;\n`, values: [ref] })
     expect(await run).toMatchObject({ value: [{ ref }] })
   })
 
   test('a value that cannot be sent is reported as it is, and not as an answer that was lost', async () => {
     const circle: { self?: unknown } = {}
     circle.self = circle
-    const run = guard
+    const run = db
       .once(config)
       .statement({ scope, key: key('circle'), payload: null }, { text: 'select $1::json as value', values: [circle] })
     await expect(run).rejects.toThrow(TypeError)

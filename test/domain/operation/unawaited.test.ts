@@ -5,16 +5,16 @@ import type { ConsumerEvent, WorkContext } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { afterOldestPg } from '../../support/pg-release.ts'
-import { type Guard, insertOrder, openGuard, POOLS } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase, POOLS } from '../../support/scenes/orders-database.ts'
 import { settled } from '../../support/settled.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const scope = ['acme', 'orders.create']
 type Work = (context: WorkContext<pg.PoolClient>, ref: string) => unknown
@@ -68,7 +68,7 @@ const WORKS: readonly (readonly [name: string, work: Work])[] = [
 describe.each(POOLS)('%s pool', (pool, config) => {
   test.each(WORKS)('I4: %s, left unawaited, does not crash the process in a repeat', async (name, work) => {
     const seen = watch()
-    const once = guard.once(config)
+    const once = db.once(config)
     const ref = `${pool} ${name}`
     const run = () =>
       once.transaction({ scope, key: ref, payload: null }, (context) =>
@@ -87,7 +87,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     const broker = memoryBroker()
     broker.queue('orders', { topics: ['#'] })
     const reported: ConsumerEvent['event'][] = []
-    const consumer = guard.once(config).consumer({
+    const consumer = db.once(config).consumer({
       name: `forgets-${pool}`,
       source: broker.source('orders'),
       concurrency: 1,
@@ -107,7 +107,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
       await eventually(`it is reported as ${kind}`, () => reported.includes(kind))
     }
     await consumer.stop()
-    expect(await guard.count(id)).toBe(1)
+    expect(await db.count(id)).toBe(1)
     const { unhandled, refused } = await seen()
     expect(unhandled).toEqual([])
     expect(refused).toBe(forgotten.length / 2)
@@ -124,7 +124,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     async function placeOrder(tx: pg.PoolClient): Promise<void> {
       await tx.query(text, values)
     }
-    const failed = guard.once(config).transaction({ scope, key: 'stack', payload: null }, async ({ tx }) => {
+    const failed = db.once(config).transaction({ scope, key: 'stack', payload: null }, async ({ tx }) => {
       for (const statement of before) await tx.query(statement)
       await placeOrder(tx)
     })

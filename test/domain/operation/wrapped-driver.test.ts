@@ -4,15 +4,15 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { afterOldestPg } from '../../support/pg-release.ts'
-import { type Guard, openGuard, POOLS } from '../../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase, POOLS } from '../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const scope = ['acme', 'orders.create']
 const INSERT = 'insert into orders (ref) values ($1) returning ref'
@@ -37,7 +37,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
   const key = (text: string): string => `${name}-${text}`
 
   test('I1, I4: a tool that hands copies of queries to the driver does not get the work around the gate', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 2, ...config, Client: Copying })
+    const pool = new pg.Pool({ connectionString: db.url, max: 2, ...config, Client: Copying })
     const once = createOnce({ store: postgres(pool) })
     const ref = key('copied')
     const run = (payload: number) =>
@@ -45,12 +45,12 @@ describe.each(POOLS)('%s pool', (name, config) => {
     expect(await run(1)).toEqual({ state: 'succeeded', value: ref, replayed: false })
     expect(await run(1)).toEqual({ state: 'succeeded', value: ref, replayed: true })
     await expect(run(2)).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
-    expect(await guard.count(ref)).toBe(1)
+    expect(await db.count(ref)).toBe(1)
     await pool.end()
   })
 
   test('I1: the same with a callback, and with further statements while the first one runs', async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 2, ...config, Client: Copying })
+    const pool = new pg.Pool({ connectionString: db.url, max: 2, ...config, Client: Copying })
     const once = createOnce({ store: postgres(pool) })
     const ref = key('copied-callback')
     const run = () =>
@@ -63,12 +63,12 @@ describe.each(POOLS)('%s pool', (name, config) => {
       })
     expect(await run()).toMatchObject({ value: 2, replayed: false })
     expect(await run()).toMatchObject({ value: 2, replayed: true })
-    expect(await guard.count(ref)).toBe(2)
+    expect(await db.count(ref)).toBe(2)
     await pool.end()
   })
 
   test('a first statement that the driver refuses fails with the error of the driver, and the work may go on', async () => {
-    const once = guard.once(config)
+    const once = db.once(config)
     const ref = key('refused')
     const refused: readonly (readonly [unknown, unknown?])[] = [
       ['insert into orders (ref) values ($1)', 'no list'],
@@ -83,24 +83,24 @@ describe.each(POOLS)('%s pool', (name, config) => {
         return typeof error === 'string' ? error : 'not refused'
       })
       expect(outcome.value).toMatch(/must be an array|not a function/)
-      expect(await guard.count(`${ref}-${index}`)).toBe(1)
+      expect(await db.count(`${ref}-${index}`)).toBe(1)
     }
   })
 
   test('a name that could not be parsed does not break the next work on the connection', async () => {
-    const once = guard.once({ ...config, max: 1 })
+    const once = db.once({ ...config, max: 1 })
     const statement = { name: 'later', text: `select ref from ${name}_later where ref = $1`, values: ['x'] }
     const run = (n: number) =>
       once.transaction({ scope, key: key(`later-${n}`), payload: null }, async ({ tx }) => {
         return (await tx.query(statement)).rowCount
       })
     await expect(run(1)).rejects.toMatchObject({ code: '42P01' })
-    await guard.admin.query(`create table ${name}_later (ref text)`)
+    await db.admin.query(`create table ${name}_later (ref text)`)
     expect(await run(1)).toMatchObject({ value: 0, replayed: false })
   })
 
   test("the work's first statement is answered as the driver alone would have it answered, for all kinds of values", async () => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 1, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, max: 1, ...config })
     const once = createOnce({ store: postgres(pool) })
     const text = (type: string) => `select $1::${type} as v, pg_typeof($1::${type})::text as t`
     const bytes = new Uint8Array([0, 92, 255])
@@ -144,7 +144,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
   test('I3: parsers that the application has given to its pool do not affect the rows that the guard reads', async () => {
     const types = { getTypeParser: () => (text: string) => text } as unknown as pg.CustomTypesConfig
     for (const options of ['-c bytea_output=hex', '-c bytea_output=escape']) {
-      const once = guard.once({ ...config, types, options })
+      const once = db.once({ ...config, types, options })
       await once.migrate()
       await once.check()
       const ref = key(`types ${options}`)
@@ -156,12 +156,12 @@ describe.each(POOLS)('%s pool', (name, config) => {
       expect(await run(1)).toEqual({ state: 'succeeded', value: true, replayed: false })
       expect(await run(1)).toEqual({ state: 'succeeded', value: true, replayed: true })
       await expect(run(2)).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
-      expect(await guard.count(ref)).toBe(1)
+      expect(await db.count(ref)).toBe(1)
     }
   })
 })
 
 test('a pool that asks for binary answers is refused', () => {
-  const pool = new pg.Pool({ connectionString: guard.url, binary: true } as pg.PoolConfig)
+  const pool = new pg.Pool({ connectionString: db.url, binary: true } as pg.PoolConfig)
   expect(() => postgres(pool)).toThrow(/binary/)
 })

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Broker } from '../../../src/contracts/broker/contract.ts'
 import { type Message, toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
-import type { Flight } from '../../../src/domain/relay/in-flight-message.ts'
+import type { InFlightMessage } from '../../../src/domain/relay/in-flight-message.ts'
 import { relaySettings } from '../../../src/domain/relay/options.ts'
 import { Window } from '../../../src/domain/relay/window.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
@@ -15,7 +15,7 @@ const REQUEST_MS = 100
 /** @param answered - Chooses the flights that one request confirms. */
 async function relayAll(
   keyOf: (index: number) => Message['orderingKey'],
-  answered: (flights: Flight[]) => Flight[],
+  answered: (flights: InFlightMessage[]) => InFlightMessage[],
   { count = COUNT, text = '' } = {},
 ) {
   const { outbox } = memory()
@@ -31,7 +31,7 @@ async function relayAll(
   window.take((await outbox.read(0, [], COUNT, 1e9)).rows)
   const clock = vi.spyOn(performance, 'now')
   onTestFinished(() => clock.mockRestore())
-  const flights = new Set<Flight>()
+  const flights = new Set<InFlightMessage>()
   const seen = { slowestMs: 0, requests: 0 }
   for (let now = 0; window.confirmed < count && seen.requests < COUNT; seen.requests += 1) {
     for (const row of window.sendable(settings.windowMax - flights.size, now)) flights.add(window.fly(row, now, false))
@@ -46,7 +46,7 @@ async function relayAll(
   return { ...seen, confirmed: window.confirmed, limitMs: settings.publishTimeoutMs }
 }
 
-const isBusy = ({ orderingKey }: Flight) => orderingKey === 'busy'
+const isBusy = ({ orderingKey }: InFlightMessage) => orderingKey === 'busy'
 
 test.each([2, 10])(
   'a key that gets ten messages in a request stays within the time limit (one in %i is another)',

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test 
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { RISE_MIN } from '../../../src/domain/relay/low-water-mark.ts'
 import { createOnce, type Once } from '../../../src/index.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { startPostgres } from '../../../tools/services/postgres.ts'
 import { codeOf, type Release } from '../../support/released-code.ts'
 import { floorOf } from '../../support/scenes/low-water-mark.ts'
@@ -57,7 +57,7 @@ describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit)
       create trigger stall before insert on ${SCHEMA}.outbox for each row execute function stall()`)
     const { outbox } = bench.store
     const floors = new Set<number | undefined>()
-    const watched = overlaid(outbox, {
+    const watched = withOverrides(outbox, {
       read(...given) {
         floors.add(given[5])
         return outbox.read(...given)

@@ -8,8 +8,8 @@ import type { OutboxStore } from '../../../src/contracts/store/outbox/outbox-sto
 import { toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import { FULL_READ_MS, RISE_MIN } from '../../../src/domain/relay/low-water-mark.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
-import { type FloorScene, floorOf } from '../../support/scenes/low-water-mark.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
+import { floorOf, type LowWaterMarkScene } from '../../support/scenes/low-water-mark.ts'
 import { ACT, type Bench, openBench, SCHEMA, sink, until } from '../../support/scenes/relay.ts'
 
 let bench: Bench
@@ -34,7 +34,7 @@ async function begin(statement = 'begin'): Promise<pg.PoolClient> {
   return client
 }
 
-async function expectAtTop(lane: FloorScene): Promise<void> {
+async function expectAtTop(lane: LowWaterMarkScene): Promise<void> {
   const { floor, last } = await lane.climb()
   expect(floor).toBe(last + 1)
 }
@@ -181,7 +181,9 @@ test('a role without a right on the audit reads without a floor', async () => {
 test('a wrapper that passes on neither floor nor era loses no row', async () => {
   const { outbox } = bench.store
   const lane = await openLane(
-    overlaid(outbox, { read: (number, inFlight, limit, bytesMax) => outbox.read(number, inFlight, limit, bytesMax) }),
+    withOverrides(outbox, {
+      read: (number, inFlight, limit, bytesMax) => outbox.read(number, inFlight, limit, bytesMax),
+    }),
   )
   await lane.climb()
   await bench.commit(LATE)
@@ -193,7 +195,7 @@ test('SC28, I8: followers that return from below the floor are published before 
   const { outbox } = bench.store
   const floors: number[] = []
   let readsBeforeReturn = -1
-  const watched = overlaid(outbox, {
+  const watched = withOverrides(outbox, {
     read(...given) {
       floors.push(given[5] ?? 0)
       return outbox.read(...given)

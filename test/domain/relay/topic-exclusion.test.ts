@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { OutboxStore } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { type Message, toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
-import { Passing } from '../../../src/domain/relay/topic-exclusion.ts'
+import { TopicExclusion } from '../../../src/domain/relay/topic-exclusion.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { type Bench, openBench } from '../../support/scenes/relay.ts'
 
@@ -52,7 +52,7 @@ test.each(Object.entries(FILLED))(
 
 test('B45: with 100,000 waiting rows or keys only passing reads go on, and they end when they find no more', () => {
   const window = { waiting: 100_000, heldUpTopics: ['silent'] }
-  const passing = new Passing(window)
+  const passing = new TopicExclusion(window)
   expect([passing.mayRead, passing.topics, passing.hasRead(true, false)]).toEqual([true, ['silent'], false])
   window.heldUpTopics = []
   expect(passing.mayRead).toBe(false)

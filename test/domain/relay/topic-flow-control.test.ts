@@ -4,7 +4,7 @@ import type { Broker, PublishResult } from '../../../src/contracts/broker/contra
 import { type Message, toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import { createRelay } from '../../../src/domain/relay/create-relay.ts'
-import { Pace } from '../../../src/domain/relay/flow-control.ts'
+import { FlowControl } from '../../../src/domain/relay/flow-control.ts'
 import type { RelayOptions } from '../../../src/domain/relay/options.ts'
 import { type MemoryStore, memory } from '../../../tools/memory/store/index.ts'
 import { until } from '../../support/scenes/relay.ts'
@@ -156,7 +156,7 @@ test('B45: a new owner sends only a few of the parked rows of a silent queue', a
 })
 
 test('each answer gives a topic more room, which it loses after a pause', () => {
-  const pace = new Pace(8, 10_000)
+  const pace = new FlowControl(8, 10_000)
   const flight = { topic: 't', orderingKey: null, bytes: 100, placeInKey: 0, placeInTopic: 8, sentAt: 1_000 }
   for (let count = 0; count < 8; count += 1) pace.sentOfTopic('t', 1_000)
   expect(pace.roomOfTopic('t', 1_000)).toBe(0)

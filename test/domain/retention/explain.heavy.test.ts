@@ -3,16 +3,16 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { PgStatement } from '../../../src/adapters/stores/postgres/connection/driver-types.ts'
 import { statements } from '../../../src/adapters/stores/postgres/retention/batch.sql.ts'
 import { PURGE_BEGIN } from '../../../src/adapters/stores/postgres/retention/batch.ts'
-import { type Guard, openGuard } from '../../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
 const ROWS = 100_000
 const sql = statements('"effectively_once"')
 const batch = { graceMs: 60_000, limit: 1_000, after: null }
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
-  await guard.admin.query(
+  db = await openOrdersDatabase()
+  await db.admin.query(
     `insert into effectively_once.operation
        (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, outcome, expires_at,
         response, response_expires_at)
@@ -21,38 +21,38 @@ beforeAll(async () => {
      from generate_series(1, $1::int) n`,
     [ROWS],
   )
-  await guard.admin.query(
+  await db.admin.query(
     `insert into effectively_once.inbox (id, consumer, source, message_id, fingerprint, expires_at)
      select gen_random_uuid(), 'c', '', n::text, '\\x00', now() + n * interval '1 second' from generate_series(1, $1::int) n`,
     [ROWS],
   )
-  await guard.admin.query(
+  await db.admin.query(
     `insert into effectively_once.outbox_history
        (lane, seq, id, topic, payload, encoding, content_type, headers, created_at, published_at)
      select 0, n, gen_random_uuid(), 't', repeat('x', 200), 'text', 'text/plain', '{}', now(), now() + n * interval '1 second'
      from generate_series(1, $1::int) n`,
     [ROWS],
   )
-  await guard.admin.query(
+  await db.admin.query(
     `insert into effectively_once.undo (act, subject, former, at)
      select 'inbox.discard', n::text, '{}', now() + n * interval '1 second' from generate_series(1, $1::int) n`,
     [ROWS],
   )
-  await guard.admin.query(
+  await db.admin.query(
     `insert into effectively_once.repeat (id, part, event, name, count, first_at, last_at)
      select gen_random_uuid(), 'run', 'repeated', '', 1, now(), now() + n * interval '1 second' from generate_series(1, $1::int) n`,
     [ROWS],
   )
-  await guard.admin.query(
+  await db.admin.query(
     'vacuum analyze effectively_once.repeat, effectively_once.undo, effectively_once.operation, effectively_once.inbox, effectively_once.outbox_history',
   )
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 /** Runs a statement, rolls it back, and returns its plan and the number of pages read. */
 async function ran({ text, values = [] }: PgStatement, passedMs: number): Promise<{ plan: string; pages: number }> {
-  const client = await guard.admin.connect()
+  const client = await db.admin.connect()
   try {
     // The clock of the statements moves, and not the rows: those would be rewritten in another order.
     const moved = text.replaceAll(

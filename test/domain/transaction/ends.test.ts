@@ -5,20 +5,20 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once } from '../../../src/index.ts'
 import { memory } from '../../../tools/testing/index.ts'
-import { type Guard, insertOrder, openGuard } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 import { KINDS, type Work } from './kinds.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 let pool: pg.Pool
 let once: Once<pg.PoolClient>
 const clients = new Set<pg.PoolClient>()
 
 beforeAll(async () => {
-  guard = await openGuard()
-  pool = new pg.Pool({ connectionString: guard.url, pipeline: true })
+  db = await openOrdersDatabase()
+  pool = new pg.Pool({ connectionString: db.url, pipeline: true })
   pool.on('error', () => {}).on('connect', (client) => clients.add(client))
   once = createOnce({ store: postgres(pool), quiet: true })
-  await guard.admin.query(`
+  await db.admin.query(`
     create table fatal (n int);
     create function die() returns trigger language plpgsql as $$ begin
       perform pg_terminate_backend(pg_backend_pid()), pg_sleep(10);
@@ -28,7 +28,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await pool.end()
-  await guard.close()
+  await db.close()
 })
 
 const CONFLICT = "do $$ begin raise exception 'conflict' using errcode = '40001'; end $$"
@@ -64,7 +64,7 @@ describe.each(KINDS)('$name', ({ run, retries, hasRecord }) => {
       runs += 1
       if (runs <= times) await fault(context)
     })
-    return { end, orders: await guard.count(ref) }
+    return { end, orders: await db.count(ref) }
   }
   const failsWith = (code: string) => ({ end: expect.stringContaining(code), orders: 0 })
   const triedAgain = retries ? { end: 'done', orders: 1 } : failsWith('STORE_UNAVAILABLE')

@@ -3,7 +3,7 @@ import pg from 'pg'
 import { afterAll, describe, expect, test } from 'vitest'
 import { guardedPool, outside as outsideOfPostgres, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, outside } from '../../../src/index.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -49,7 +49,7 @@ test('a start tries again while another transaction holds its key', async () => 
     if (answer === 'busy') busy += 1
     return answer
   }
-  const { once, pay, job } = shopOn({ ...store, jobs: overlaid(store.jobs, { enqueueIn }) })
+  const { once, pay, job } = shopOn({ ...store, jobs: withOverrides(store.jobs, { enqueueIn }) })
   const client = await pool.connect()
   await client.query('begin')
   await pay.startIn(client, job('a'))

@@ -195,7 +195,7 @@ export function joinedClaims<Tx>(store: Store<Tx>): void {
   test('workers are woken after the commit, when they can see the job', async () => {
     const { once, job } = shopOn(store)
     let rings = 0
-    const kind = defineKind(engineOf<Tx>('test', once), { ring: () => rings++, ringSoon() {} }, 'wake', {
+    const kind = defineKind(engineOf<Tx>('test', once), { notify: () => rings++, notifySoon() {} }, 'wake', {
       handler() {},
     })
     const { value } = await once.transaction(fresh(), () => kind.start(job('a')).then(() => rings))

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import type { StoreTraits } from '../../../src/contracts/store/traits.ts'
 import { createOnce } from '../../../src/index.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { bareStore } from '../../support/scenes/partial-store.ts'
 
@@ -50,7 +50,7 @@ test('a store that cannot prove "not committed" tries a lost commit again, and c
       async openGuarded(attempt, options) {
         const transaction = await operations.openGuarded(attempt, options)
         const commit = () => transaction.rollback().then(() => 'unresolved' as const)
-        return losses-- > 0 ? overlaid(transaction, { commit }) : transaction
+        return losses-- > 0 ? withOverrides(transaction, { commit }) : transaction
       },
     })
     const call = createOnce({ store }).transaction(ORDER, () => 'done')
@@ -63,10 +63,10 @@ test('a store that cannot prove "not committed" tries a lost commit again, and c
 function contended(traits: StoreTraits, conflicts: number) {
   const whole = memory()
   const failureOf = (error: unknown) => (error === CONFLICT ? 'retry' : 'other')
-  const store = { ...whole, traits, operations: overlaid(whole.operations, { failureOf }) }
+  const store = { ...whole, traits, operations: withOverrides(whole.operations, { failureOf }) }
   const scene = {
     runs: 0,
-    once: createOnce({ store: { ...store, inbox: overlaid(whole.inbox, { failureOf }) }, quiet: true }),
+    once: createOnce({ store: { ...store, inbox: withOverrides(whole.inbox, { failureOf }) }, quiet: true }),
     work: () => {
       if (++scene.runs <= conflicts) throw CONFLICT
       return 'done'

@@ -1,8 +1,8 @@
 /** The hang detector and the summaries that depend on it, on a fake clock. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { RELAY } from '../../../src/domain/relay/warnings.ts'
-import { ConnectionTrouble, reportersOf } from '../../../src/domain/standstill/connection-warnings.ts'
-import { Watch } from '../../../src/domain/transaction/watchdog.ts'
+import { ConnectionWarnings, reportersOf } from '../../../src/domain/standstill/connection-warnings.ts'
+import { Watchdog } from '../../../src/domain/transaction/watchdog.ts'
 import { Reporter } from '../../../src/shared/reporter.ts'
 
 beforeAll(() => void vi.useFakeTimers())
@@ -10,7 +10,7 @@ afterAll(() => void vi.useRealTimers())
 
 test('only watches that have not ended fire, once and never early', () => {
   const fired: number[] = []
-  const watches = [0, 1, 2, 3, 4].map((index) => new Watch(1_000, () => fired.push(index)))
+  const watches = [0, 1, 2, 3, 4].map((index) => new Watchdog(1_000, () => fired.push(index)))
   for (const index of [0, 2, 4, 2]) watches[index]?.end()
   vi.advanceTimersByTime(999)
   watches[1]?.restart()
@@ -21,10 +21,10 @@ test('only watches that have not ended fire, once and never early', () => {
 
 test('watches keep working after a fake clock is discarded', () => {
   const fired: string[] = []
-  new Watch(1_000, () => fired.push('before'))
+  new Watchdog(1_000, () => fired.push('before'))
   vi.useRealTimers()
   vi.useFakeTimers()
-  new Watch(1_000, () => fired.push('after'))
+  new Watchdog(1_000, () => fired.push('after'))
   vi.advanceTimersByTime(2_000)
   expect(fired).toEqual(['before', 'after'])
 })
@@ -32,7 +32,7 @@ test('watches keep working after a fake clock is discarded', () => {
 test('an unchanged outage of the broker is summed up, and one line ends its two causes', () => {
   const lines: string[] = []
   const reporters = reportersOf(new Reporter({ onEvent: ({ message }) => lines.push(message) }), undefined)
-  const trouble = new ConnectionTrouble(reporters, RELAY, { advise: (reason) => `Mend the ${reason}` })
+  const trouble = new ConnectionWarnings(reporters, RELAY, { advise: (reason) => `Mend the ${reason}` })
   trouble.brokerFailed('fails', 'login')
   trouble.brokerFailed('fails', 'alarm')
   vi.advanceTimersByTime(70_000)

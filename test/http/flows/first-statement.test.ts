@@ -8,14 +8,14 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest
 import { type HandlerContext, idempotency } from '../../../src/adapters/frameworks/node/index.ts'
 import { listen } from '../../support/http/adapters/node.ts'
 import { type Answered, send } from '../../support/http/client.ts'
-import { type Guard, insertOrder, openGuard } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
 type Handler = (
   context: HandlerContext<pg.PoolClient>,
   served: string,
 ) => Promise<readonly [status: number, content: unknown]>
 
-let guard: Guard
+let db: OrdersDatabase
 let posts: readonly ((key: string, body?: string) => Promise<Answered>)[]
 let closing: (() => Promise<void>)[] = []
 let handler: Handler
@@ -23,9 +23,9 @@ let handler: Handler
 let steps: string[] = []
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 // New ones for each test: a server that has met a replay looks for the record first for a while.
 beforeEach(async () => {
@@ -33,7 +33,7 @@ beforeEach(async () => {
   const servers = await Promise.all(
     ['one', 'two'].map(async (name) => {
       const listener = idempotency(
-        guard.once({ max: 4 }),
+        db.once({ max: 4 }),
         { scope: () => 'acme', operation: 'POST /orders', gate: 'first-statement', onError: () => {} },
         async (_request, response, context) => {
           const [status, content] = await handler(context, name)
@@ -79,7 +79,7 @@ test('I4, I3: the handler of a repeat fails at its first statement, and the firs
   expect(again.headers['idempotent-replayed']).toBe('true')
   expect(again.text).toBe(first.text)
   expect(steps).toEqual(['one starts', 'one inserts', 'two starts', 'two fails'])
-  expect(await guard.count('replayed')).toBe(1)
+  expect(await db.count('replayed')).toBe(1)
 })
 
 test('I4: a handler that swallows the failure and still answers does not get its answer sent', async () => {
@@ -94,8 +94,8 @@ test('I4: a handler that swallows the failure and still answers does not get its
   expect(again.json()).toEqual({ served: 'one' })
   expect(again.headers['idempotent-replayed']).toBe('true')
   expect(steps).toEqual(['two is dead'])
-  expect(await guard.count('swallowed')).toBe(1)
-  expect(await guard.count('swallowed again')).toBe(1)
+  expect(await db.count('swallowed')).toBe(1)
+  expect(await db.count('swallowed again')).toBe(1)
 })
 
 test.each([201, 401, 409, 500])(
@@ -128,7 +128,7 @@ test.each([201, 401, 409, 500])(
     const again = await on(1)(key)
     expect(again.text).toBe(answer.text)
     expect(again.headers['idempotent-replayed']).toBe('true')
-    expect(await guard.count(key)).toBe(1)
+    expect(await db.count(key)).toBe(1)
   },
 )
 
@@ -141,7 +141,7 @@ test('R13: an answer without any statement is sent if the key is free, and its s
 
 test('T6: a handler that never answers and has sent nothing is ended by timeoutMs', async () => {
   const listener = idempotency(
-    guard.once({ max: 2 }),
+    db.once({ max: 2 }),
     { scope: () => 'acme', operation: 'POST /orders', gate: 'first-statement', timeoutMs: 200, onError: () => {} },
     () => new Promise(() => {}),
   )

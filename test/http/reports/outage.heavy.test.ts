@@ -11,14 +11,14 @@ import { nodeAdapter } from '../../support/http/adapters/node.ts'
 import { type Answered, send } from '../../support/http/client.ts'
 import { ADAPTERS } from '../../support/http/everywhere.ts'
 import { Latch } from '../../support/http/latch.ts'
-import { insertOrder, openGuard } from '../../support/scenes/guard.ts'
+import { insertOrder, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
 /** A database behind a proxy. Each test has its own, so that the tests can wait at the same time. */
 async function openOutage({ onTestFinished }: TestContext) {
-  const guard = await openGuard()
-  const { hostname: host, port } = new URL(guard.url)
+  const db = await openOrdersDatabase()
+  const { hostname: host, port } = new URL(db.url)
   const proxy = await tcpProxy({ target: { host, port: Number(port) } })
-  const pool = new pg.Pool({ connectionString: proxy.through(guard.url), pipeline: true, max: 6 })
+  const pool = new pg.Pool({ connectionString: proxy.through(db.url), pipeline: true, max: 6 })
   pool.on('error', () => {})
   const open = () => createOnce({ store: postgres(pool) })
   const once = open()
@@ -26,7 +26,7 @@ async function openOutage({ onTestFinished }: TestContext) {
     await once.stop({ stopTimeoutMs: 0 })
     await pool.end()
     await proxy.close()
-    await guard.close()
+    await db.close()
   })
 
   const away = () => {
@@ -35,7 +35,7 @@ async function openOutage({ onTestFinished }: TestContext) {
   }
 
   const endLeases = () =>
-    guard.admin.query(
+    db.admin.query(
       `update effectively_once.operation set lease_until = lease_until - interval '1 hour' where state = 'processing'`,
     )
 
@@ -56,7 +56,7 @@ async function openOutage({ onTestFinished }: TestContext) {
     }
   }
 
-  return { guard, proxy, pool, once, open, away, endLeases, serving }
+  return { db, proxy, pool, once, open, away, endLeases, serving }
 }
 
 /** An answer that a second run could not produce. */
@@ -120,7 +120,7 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
   })
 
   test('SC18 (atomic): the store goes before the commit: 503, nothing is written, and the retry runs', async (context) => {
-    const { guard, proxy, away, serving } = await openOutage(context)
+    const { db, proxy, away, serving } = await openOutage(context)
     let started = 0
     const handler = async ({ once: { tx, key = '' } }: Call<pg.PoolClient>) => {
       await insertOrder(tx, key)
@@ -138,12 +138,12 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
       expect(refused.headers['retry-after']).toBeDefined()
       const answer = await untilReplayed(post)
       expect(answer.headers['idempotent-replayed']).toBeUndefined()
-      expect([started, await guard.count(key)]).toEqual([2, 1])
+      expect([started, await db.count(key)]).toEqual([2, 1])
     })
   })
 
   test('SC18 (atomic): the store fails during a query of the handler: 503 replaces its answer, and the retry runs', async (context) => {
-    const { guard, proxy, away, serving } = await openOutage(context)
+    const { db, proxy, away, serving } = await openOutage(context)
     let started = 0
     const handler = async ({ once: { tx, key = '' } }: Call<pg.PoolClient>) => {
       started += 1
@@ -158,7 +158,7 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
       expect(refused.headers['retry-after']).toBeDefined()
       await proxy.pass()
       expect((await untilReplayed(post)).headers['idempotent-replayed']).toBeUndefined()
-      expect([started, await guard.count(key)]).toEqual([2, 1])
+      expect([started, await db.count(key)]).toEqual([2, 1])
     })
   })
 
@@ -168,7 +168,7 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
   ])(
     'I1: the store is gone when the work is done: the caller gets its answer, which is stored later, %s',
     async ([, isOver], context) => {
-      const { guard, proxy, away, endLeases, serving } = await openOutage(context)
+      const { db, proxy, away, endLeases, serving } = await openOutage(context)
       let started = 0
       const handler = async ({ once: { op, key = '' } }: Call<pg.PoolClient>) => {
         started += 1
@@ -186,7 +186,7 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
         const again = await untilReplayed(post)
         expect(again.headers['idempotent-replayed']).toBe('true')
         expect(again.text).toBe(first.text)
-        expect([started, await guard.count(key)]).toEqual([1, 1])
+        expect([started, await db.count(key)]).toEqual([1, 1])
       })
     },
   )
@@ -216,7 +216,7 @@ test('T6: answers that wait to be stored are bounded; above that the caller gets
 })
 
 test('a process that stops does not wait for a store that is gone, and a repeat continues after the steps', async (context) => {
-  const { guard, proxy, once, open, away, endLeases, serving } = await openOutage(context)
+  const { db, proxy, once, open, away, endLeases, serving } = await openOutage(context)
   let started = 0
   const handler = async ({ once: { op, key = '' } }: Call<pg.PoolClient>) => {
     await op.transaction('book', ({ tx }) => insertOrder(tx, key).then(() => null))
@@ -236,19 +236,19 @@ test('a process that stops does not wait for a store that is gone, and a repeat 
     const repeat = () => send(other.port, { path: '/orders', key, body: '{}' })
     expect((await untilReplayed(repeat)).status).toBe(201)
     await other.close()
-    expect(await guard.count(key)).toBe(1)
+    expect(await db.count(key)).toBe(1)
   }
   await serving(nodeAdapter, { mode: 'run' }, handler, stopped, stopping)
 })
 
 test('I1, I5: if an operation is taken over while its owner has no store, the result of the new owner counts', async (context) => {
-  const { guard, proxy, away, endLeases, serving } = await openOutage(context)
+  const { db, proxy, away, endLeases, serving } = await openOutage(context)
   const handler = async () => unique()
   const losing = async () => {
     away()
     return unique()
   }
-  const other = await nodeAdapter.serve(guard.once(), [{ path: '/orders', options: { mode: 'run' }, handler }])
+  const other = await nodeAdapter.serve(db.once(), [{ path: '/orders', options: { mode: 'run' }, handler }])
   await serving(nodeAdapter, { mode: 'run' }, losing, async (post, key) => {
     const sent = await post()
     await endLeases()

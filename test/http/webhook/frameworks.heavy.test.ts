@@ -26,7 +26,7 @@ import { listen } from '../../support/http/adapters/node.ts'
 import { send } from '../../support/http/client.ts'
 import { SECRET, stripePost } from '../../support/http/signers.ts'
 import { express4, getRequestListener, Hono, Koa } from '../../support/http/vendors.ts'
-import { type Guard, insertOrder, openGuard } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
 type Payload = { readonly text?: string; readonly reply?: boolean }
 type Given = readonly [Once<pg.PoolClient>, WebhookOptions<Payload>, WebhookHandler<pg.PoolClient, Payload>]
@@ -34,13 +34,13 @@ type Given = readonly [Once<pg.PoolClient>, WebhookOptions<Payload>, WebhookHand
 const path = '/hooks/stripe'
 const warnings: Warning[] = []
 const texts = new Map<string, string | undefined>()
-let guard: Guard
+let db: OrdersDatabase
 let given: Given
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
   given = [
-    guard.once({}, {}, { onEvent: (warning) => warnings.push(warning) }),
+    db.once({}, {}, { onEvent: (warning) => warnings.push(warning) }),
     { from: stripe<Payload>({ secrets: SECRET }), scope: 'shop', bodyBytesMax: 6_000_000 },
     async ({ id, payload }, { tx }) => {
       await insertOrder(tx, id)
@@ -49,7 +49,7 @@ beforeAll(async () => {
     },
   ]
 })
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 const served = (listener: http.RequestListener) => listen(http.createServer(listener))
 
@@ -143,7 +143,7 @@ describe.each(Object.entries(FRAMEWORKS))('%s', (_name, serve) => {
         replayed,
       ])
     }
-    expect(await guard.count(id)).toBe(1)
+    expect(await db.count(id)).toBe(1)
   })
 
   test('events of 101 kB, 1 MB and 5 MB run, and one above the limit gets 413', async () => {

@@ -7,19 +7,19 @@ import { eventually } from '../../support/eventually.ts'
 import { type Answered, send } from '../../support/http/client.ts'
 import { programOf } from '../../support/processes/program.ts'
 import type { HookEvent } from '../../support/processes/webhook.ts'
-import { type Guard, insertOrder, openGuard } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
 const SCRIPT = await programOf('webhook.ts')
 
-let guard: Guard
+let db: OrdersDatabase
 const children: ChildProcess[] = []
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 afterAll(async () => {
   for (const child of children) child.kill('SIGKILL')
-  await guard.close()
+  await db.close()
 })
 
 interface Receiver {
@@ -30,7 +30,7 @@ interface Receiver {
 
 function receiver(env: Readonly<Record<string, string>> = {}): Promise<Receiver> {
   const child = spawn(process.execPath, [SCRIPT], {
-    env: { ...process.env, DATABASE_URL: guard.url, ...env },
+    env: { ...process.env, DATABASE_URL: db.url, ...env },
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   children.push(child)
@@ -72,14 +72,14 @@ test('B91, I1: an event that reaches three processes five times at once is appli
   await receivers[0].kill()
   const again = await deliverAll([await receiver(), receivers[1], receivers[2]])
   expect(again.map((answer) => answer.status)).toEqual([200, 200, 200, 200, 200])
-  expect(await guard.count(id)).toBe(1)
+  expect(await db.count(id)).toBe(1)
 })
 
 test('B94, I2: an event whose first delivery failed or died after the claim is applied when it comes again', async () => {
   const failing = await receiver({ FAIL: '1' })
   const failed = randomUUID()
   expect((await failing.deliver('/now', failed)).status).toBe(500)
-  expect(await guard.count(failed)).toBe(0)
+  expect(await db.count(failed)).toBe(0)
   expect((await failing.deliver('/now', failed)).status).toBe(200)
 
   const dying = await receiver({ KILL: '1' })
@@ -92,7 +92,7 @@ test('B94, I2: an event whose first delivery failed or died after the claim is a
 
   for (const id of [failed, lost]) {
     expect((await failing.deliver('/now', id)).status).toBe(200)
-    expect(await guard.count(id)).toBe(1)
+    expect(await db.count(id)).toBe(1)
   }
 })
 
@@ -102,7 +102,7 @@ test('B96: a slow event is answered when it is stored; its receiver may die then
   expect((await first.deliver('/later', id)).status).toBe(202)
   await first.kill()
 
-  const once = guard.once()
+  const once = db.once()
   let [runs, goOn] = [0, (): void => {}]
   const slow = new Promise<void>((resolve) => {
     goOn = resolve
@@ -123,7 +123,7 @@ test('B96: a slow event is answered when it is stored; its receiver may die then
     const during = await Promise.all(Array.from({ length: 3 }, () => other.deliver('/later', id)))
     expect(during.map(({ status }) => status)).toEqual([202, 202, 202])
     goOn()
-    await eventually('it is booked', async () => (await guard.count(id)) === 1)
+    await eventually('it is booked', async () => (await db.count(id)) === 1)
     await worker.drain()
     expect((await other.deliver('/later', id)).status).toBe(202)
     await worker.drain()
@@ -131,5 +131,5 @@ test('B96: a slow event is answered when it is stored; its receiver may die then
     goOn()
     await worker.stop()
   }
-  expect([runs, await guard.count(id)]).toEqual([1, 1])
+  expect([runs, await db.count(id)]).toEqual([1, 1])
 })

@@ -8,17 +8,17 @@ import { eventually } from '../../support/eventually.ts'
 import { send } from '../../support/http/client.ts'
 import { seconds, stripePost } from '../../support/http/signers.ts'
 import { programOf } from '../../support/processes/program.ts'
-import { type Guard, openGuard } from '../../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
 const SCRIPT = await programOf('webhook-route.ts')
 
-let guard: Guard
+let db: OrdersDatabase
 let survivors: number[]
 const children: ChildProcess[] = []
 
 async function receiver(): Promise<number> {
   const child = spawn(process.execPath, [SCRIPT], {
-    env: { ...process.env, DATABASE_URL: guard.url },
+    env: { ...process.env, DATABASE_URL: db.url },
     stdio: ['pipe', 'pipe', 'inherit'],
   })
   children.push(child)
@@ -26,12 +26,12 @@ async function receiver(): Promise<number> {
 }
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
   survivors = await Promise.all([receiver(), receiver()])
 })
 afterAll(async () => {
   for (const child of children) child.kill('SIGKILL')
-  await guard.close()
+  await db.close()
 })
 
 let deliveries = 0
@@ -51,17 +51,16 @@ test.each(['before', 'after', 'committed'])(
     expect(await Promise.all(everywhere.map((port) => deliver(port, raced)))).toEqual(everywhere.map(() => 200))
 
     // The handler's insert waits for this lock, so the duplicates arrive while the victim holds the event.
-    const blocker = await guard.admin.connect()
+    const blocker = await db.admin.connect()
     await blocker.query('begin; lock table orders')
     const dying = deliver(victim, id, moment).catch(() => 'died')
     const isHeld = async () =>
-      (await guard.admin.query("select from pg_locks where relation = 'orders'::regclass and not granted")).rowCount ===
-      1
+      (await db.admin.query("select from pg_locks where relation = 'orders'::regclass and not granted")).rowCount === 1
     await (moment === 'before' ? dying : eventually('the victim writes', isHeld))
     const others = Promise.all(survivors.map((port) => deliver(port, id)))
     await blocker.query('rollback').finally(() => blocker.release())
 
     expect([await dying, await others]).toEqual(['died', [200, 200]])
-    expect([await guard.count(raced), await guard.count(id)]).toEqual([1, 1])
+    expect([await db.count(raced), await db.count(id)]).toEqual([1, 1])
   },
 )

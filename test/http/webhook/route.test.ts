@@ -33,30 +33,30 @@ import {
   slackPost,
   stripePost,
 } from '../../support/http/signers.ts'
-import { type Guard, insertOrder, openGuard } from '../../support/scenes/guard.ts'
+import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 import { advance } from '../../support/tables.ts'
 
 const DAY_MS = 86_400_000
 const from = stripe({ secrets: SECRET })
 const book: WebhookHandler<pg.PoolClient, unknown> = ({ id }, { tx }) => insertOrder(tx, id)
 
-let guard: Guard
+let db: OrdersDatabase
 let once: Once<pg.PoolClient>
 let warnings: Warning[]
 let id: string
 
-const anotherOnce = () => guard.once({ idleTimeoutMillis: 200 }, {}, { onEvent: (warning) => warnings.push(warning) })
+const anotherOnce = () => db.once({ idleTimeoutMillis: 200 }, {}, { onEvent: (warning) => warnings.push(warning) })
 const logged = (code: string) => warnings.find((warning) => warning.code === code)?.message
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 beforeEach(() => {
   warnings = []
   once = anotherOnce()
   id = randomUUID()
 })
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 type Route = (request: Request) => Promise<Response>
 type Sent = { readonly headers: Record<string, string>; readonly body: string | Buffer }
@@ -71,7 +71,7 @@ async function deliver(route: Route, sent: Sent): Promise<string> {
 }
 
 async function records(): Promise<number> {
-  return (await guard.admin.query('select count(*)::int as n from effectively_once.operation')).rows[0].n
+  return (await db.admin.query('select count(*)::int as n from effectively_once.operation')).rows[0].n
 }
 
 test('R37, R64, I3: a repeat with another time and other members gets the first 2xx, on the last day of the provider too', async () => {
@@ -80,10 +80,10 @@ test('R37, R64, I3: a repeat with another time and other members gets the first 
     return { status: 201, body: { booked: event.id } }
   })
   expect(await deliver(route, stripePost({ id, pending_webhooks: 2 }))).toBe('201')
-  await advance(guard.admin, 31 * DAY_MS)
+  await advance(db.admin, 31 * DAY_MS)
   await once.admin.purge()
   const again = await post(route, stripePost({ id, pending_webhooks: 1 }, { time: seconds() - 9 }))
-  expect([again.status, await again.json(), await guard.count(id)]).toEqual([201, { booked: id }, 1])
+  expect([again.status, await again.json(), await db.count(id)]).toEqual([201, { booked: id }, 1])
   expect(warnings).toEqual([])
 })
 
@@ -143,7 +143,7 @@ test('B91: a duplicate in this and in another process waits for the first delive
   expect(await deliver(impatient, stripePost({ id }))).toBe('503')
   latch.open()
   expect(await Promise.all([first, ...others])).toEqual(['200', '200 replayed', '200 replayed'])
-  expect(await guard.count(id)).toBe(1)
+  expect(await db.count(id)).toBe(1)
 })
 
 test.each([
@@ -157,8 +157,8 @@ test.each([
     await book(event, context)
     return runs++ === 0 ? await fail(context.tx) : undefined
   })
-  expect([await deliver(route, stripePost({ id })), await guard.count(id)]).toEqual([status, 0])
-  expect([await deliver(route, stripePost({ id })), await guard.count(id)]).toEqual(['200', 1])
+  expect([await deliver(route, stripePost({ id })), await db.count(id)]).toEqual([status, 0])
+  expect([await deliver(route, stripePost({ id })), await db.count(id)]).toEqual(['200', 1])
 })
 
 test('a handler that met a deadlock runs again in the same delivery', async () => {
@@ -167,7 +167,7 @@ test('a handler that met a deadlock runs again in the same delivery', async () =
     await book(event, context)
     if (runs++ === 0) await context.tx.query("do $$ begin raise using errcode = '40P01'; end $$")
   })
-  expect([await deliver(route, stripePost({ id })), await guard.count(id)]).toEqual(['200', 1])
+  expect([await deliver(route, stripePost({ id })), await db.count(id)]).toEqual(['200', 1])
 })
 
 test('a rejected event is rolled back, acknowledged, and does not run again', async () => {
@@ -179,7 +179,7 @@ test('a rejected event is rolled back, acknowledged, and does not run again', as
     '200',
     '200 replayed',
   ])
-  expect(await guard.count(id)).toBe(0)
+  expect(await db.count(id)).toBe(0)
 })
 
 test('B96: a job that starts in the transaction is answered 202, and so is the repeat', async () => {
@@ -213,7 +213,7 @@ test('R05: refused, unhandled and skipped posts and handshakes store nothing, an
   expect(logged('webhook-id-missing')).toContain('no id in the member id of the body')
   expect(logged('webhook-skipped')).toContain('a test event')
   expect(await deliver(route, stripePost({ id, livemode: true }))).toBe('200')
-  expect(await guard.count(id)).toBe(1)
+  expect(await db.count(id)).toBe(1)
 })
 
 test('the same id of other providers, scopes, endpoints and accounts is another event', async () => {
@@ -230,7 +230,7 @@ test('the same id of other providers, scopes, endpoints and accounts is another 
   for (const expected of ['200', '200 replayed']) {
     for (const [route, sent] of deliveries) expect(await deliver(route, sent)).toBe(expected)
   }
-  expect(await guard.count(id)).toBe(deliveries.length)
+  expect(await db.count(id)).toBe(deliveries.length)
 })
 
 test('a second route of a provider with another secret needs a scope', () => {
@@ -251,20 +251,20 @@ test('in a rolling deploy an event takes effect once, whether the servers or the
 
 test('a repeat gets a 2xx from a process that lacks the keys of the first', async () => {
   const keys = { current: 'a', keys: { a: randomBytes(32) } }
-  const first = webhook(guard.once({}, {}, { secrets: keys }), { from, encryption: keys, writes: 'none' }, () => ({
+  const first = webhook(db.once({}, {}, { secrets: keys }), { from, encryption: keys, writes: 'none' }, () => ({
     status: 200,
     body: 'secret',
   }))
   expect(await deliver(first, stripePost({ id }))).toBe('200')
   const again = await post(webhook(once, { from }, book), stripePost({ id }))
-  expect([again.status, await again.text(), await guard.count(id)]).toEqual([200, '', 0])
+  expect([again.status, await again.text(), await db.count(id)]).toEqual([200, '', 0])
 })
 
 test('an id that is too long for a key, or has control characters, still names one event', async () => {
   const route = webhook(once, { from }, (_event, { tx }) => insertOrder(tx, id))
   const ids = [`${'x'.repeat(300)}1`, `${'x'.repeat(300)}2`, 'a\0b']
   for (const long of [...ids, ...ids]) await deliver(route, stripePost({ id: long }))
-  expect(await guard.count(id)).toBe(3)
+  expect(await db.count(id)).toBe(3)
 })
 
 test('events of two types under one id are reported', async () => {
@@ -316,7 +316,7 @@ test('I15: a failing event of a batch holds back no other, is parked after failu
   })
   const references = ['a', 'b', 'c'].map((letter) => `${id}-${letter}`)
   const batch = adyenPost(...references.map((reference) => adyenItem(reference)))
-  const counts = () => Promise.all(references.map((reference) => guard.count(reference)))
+  const counts = () => Promise.all(references.map((reference) => db.count(reference)))
   expect([await deliver(route, batch), await counts()]).toEqual(['500', [1, 0, 1]])
   expect([await deliver(route, batch), await deliver(route, batch)]).toEqual(['500', '202'])
   expect(await (await post(route, batch)).text()).toBe('[accepted]')
@@ -345,7 +345,7 @@ test('an id function that throws fails only its own event, and no event without 
   const kind = { name: 'paid' }
   expect(await deliver(route, own.sign([{ kind: { name: 'ping' } }]))).toBe('200')
   expect(await deliver(route, own.sign([{ kind }, { kind, order: { id } }]))).toBe('500')
-  expect([await deliver(route, own.sign([{ order: { id } }])), await guard.count(id)]).toEqual(['500', 1])
+  expect([await deliver(route, own.sign([{ order: { id } }])), await db.count(id)]).toEqual(['500', 1])
   expect(logged('route-error')).toContain('TypeError')
 })
 
@@ -418,7 +418,7 @@ test("the types tell Stripe's thin events from the others", async () => {
     },
   )
   const thin = stripePost({ id, object: 'v2.core.event', type: 'v1.meter.failed', related_object: { id } })
-  expect([await deliver(route, thin), await deliver(route, thin), await guard.count(id)]).toEqual([
+  expect([await deliver(route, thin), await deliver(route, thin), await db.count(id)]).toEqual([
     '200',
     '200 replayed',
     1,
@@ -427,13 +427,13 @@ test("the types tell Stripe's thin events from the others", async () => {
 
 test('a parked event is encrypted, keeps its large integers, and is applied by a redrive', async () => {
   const keys = { current: 'a', keys: { a: randomBytes(32) } }
-  const own = guard.once({}, {}, { encryption: keys, secrets: keys, quiet: true })
+  const own = db.once({}, {}, { encryption: keys, secrets: keys, quiet: true })
   const seen: unknown[] = []
   const route = webhook(own, { from: github({ secrets: SECRET }), failuresMax: 1, writes: 'none' }, ({ payload }) => {
     if (seen.push(payload) === 1) throw new Error('broken')
   })
   expect(await deliver(route, githubPost(id, 'push', '{"card":"4242424242424242","n":9007199254740993}'))).toBe('202')
-  expect(await columnsWith(guard.admin, '4242424242424242')).toEqual([])
+  expect(await columnsWith(db.admin, '4242424242424242')).toEqual([])
 
   const parked = (await own.admin.unfinished()).find(({ kind }) => kind === 'webhook.github')
   await own.admin.redrive({ id: parked?.id ?? '' }, { actor: 'test', reason: 'mended' })
@@ -472,7 +472,7 @@ test('a repeat of an erased event gets 200 without the first body, and does not 
   expect(await (await post(route, stripePost({ id }))).json()).toEqual({ name: 'Ada' })
   await once.admin.erase({ scope: ['shop', id] }, { actor: 'test', reason: 'asked for it' })
   const again = await post(route, stripePost({ id }))
-  expect([again.status, await again.text(), await guard.count(id)]).toEqual([200, '', 1])
+  expect([again.status, await again.text(), await db.count(id)]).toEqual([200, '', 1])
 })
 
 test('a custom provider answers its handshake and acknowledges in its own words, and a conflict parks nothing', async () => {
@@ -490,5 +490,5 @@ test('a custom provider answers its handshake and acknowledges in its own words,
   })
   const textOf = async (payload: object) => await (await post(route, own.sign(payload))).text()
   expect([await textOf({ ping: 'p' }), await textOf({ id }), await textOf({ id })]).toEqual(['p', 'OK', 'OK'])
-  expect([await deliver(route, own.sign({ conflict: true })), await guard.count(id)]).toEqual(['503', 1])
+  expect([await deliver(route, own.sign({ conflict: true })), await db.count(id)]).toEqual(['503', 1])
 })

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { preview } from 'vite'
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { doors } from '../../../scripts/build/entry-points.ts'
+import { entryPoints } from '../../../scripts/build/entry-points.ts'
 import { SITE } from '../../../scripts/site/folders.ts'
 import { type Chromium, hasChromium, startChromium } from '../../support/services/chromium.ts'
 import { installedForHeavy } from '../../support/services/heavy.ts'
@@ -18,11 +18,14 @@ beforeAll(async () => {
   await promisify(execFile)('npm', ['run', 'docs'], { env: { ...process.env, NODE_ENV: 'production' } })
 }, 1_200_000)
 
-test.for(doors())('the API reference links every value that $specifier exports', async ({ specifier, module }) => {
-  const names = Object.keys(await import(pathToFileURL(module).href))
-  const index = apiPage(`${specifier}/index`)
-  expect(names.filter((name) => !index.includes(`>${name}</a>`))).toEqual([])
-})
+test.for(entryPoints())(
+  'the API reference links every value that $specifier exports',
+  async ({ specifier, module }) => {
+    const names = Object.keys(await import(pathToFileURL(module).href))
+    const index = apiPage(`${specifier}/index`)
+    expect(names.filter((name) => !index.includes(`>${name}</a>`))).toEqual([])
+  },
+)
 
 test('a method has its signature and the class of its error', () => {
   const text = apiPage('effectively-once/interfaces/LiveAdmin').replaceAll(/<[^>]*>/g, '')

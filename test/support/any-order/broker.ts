@@ -3,7 +3,7 @@
  * of its packets and loses all that are on their way when it ends.
  */
 
-import { Gate } from '../../../src/contracts/broker/condition-waiters.ts'
+import { ConditionWaiters } from '../../../src/contracts/broker/condition-waiters.ts'
 import type {
   Broker,
   ConnectionState,
@@ -102,7 +102,7 @@ class RemotePublisher extends Connection implements Publisher {
   readonly #history: History
   readonly #timeoutMs: number
   readonly #unanswered = new Set<(result: PublishResult) => void>()
-  readonly #gate = new Gate()
+  readonly #gate = new ConditionWaiters()
 
   constructor(real: Broker, life: Life, history: History, { publishTimeoutMs, onState }: PublisherOptions) {
     super(life, onState)

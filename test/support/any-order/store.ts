@@ -2,7 +2,7 @@
 import type { Store } from '../../../src/contracts/store/store.ts'
 import type { CommitEnd, GuardedTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
 import { OnceError } from '../../../src/shared/errors.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
 import type { Fault, Life } from './network.ts'
 
@@ -84,7 +84,7 @@ function remoteTransaction(part: string, real: Transaction, life: Life): Transac
         .catch(() => 'lost' as const)
     },
   }
-  return overlaid(real, members)
+  return withOverrides(real, members)
 }
 
 /** @param onSent - Called at once if the call will take effect. */

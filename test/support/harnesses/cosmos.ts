@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { ChangeFeedStartFrom } from '@azure/cosmos'
 import { Account } from '../../../src/adapters/stores/cosmos/connection/account.ts'
-import { OwnPartition } from '../../../src/adapters/stores/cosmos/connection/internal-partitions.ts'
+import { InternalPartition } from '../../../src/adapters/stores/cosmos/connection/internal-partitions.ts'
 import { type CosmosTx, cosmos } from '../../../src/adapters/stores/cosmos/index.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { partialHarness } from '../../../tools/conformance/store/partial-harness.ts'
@@ -20,7 +20,7 @@ export const cosmosHarness: StoreHarness<CosmosTx> = partialHarness({
     const store = cosmos(orders, { own, ChangeFeedStartFrom })
     await store.migrate()
     const partitions = new Set<string>()
-    const ownPartition = (name: 'inbox' | 'outbox') => new OwnPartition(new Account(orders, own), name)
+    const ownPartition = (name: 'inbox' | 'outbox') => new InternalPartition(new Account(orders, own), name)
     return {
       store,
       async write(tx, name) {

@@ -7,7 +7,7 @@ import {
   pullSubscription,
   type Receiver,
 } from '../../../src/adapters/brokers/index.ts'
-import { Gate } from '../../../src/contracts/broker/condition-waiters.ts'
+import { ConditionWaiters } from '../../../src/contracts/broker/condition-waiters.ts'
 import type { Depth, OutgoingMessage, PublishResult, Source } from '../../../src/contracts/broker/contract.ts'
 import type { BrokerHarness } from '../../../tools/conformance/broker/index.ts'
 
@@ -41,7 +41,7 @@ const delivered = (message: OutgoingMessage, source: string, redelivered: boolea
 
 function lockingQueue(name: string): Queue {
   const messages = new Set<Stored>()
-  const gate = new Gate()
+  const gate = new ConditionWaiters()
   const free = () => [...messages].filter(({ lock }) => lock === undefined)
   const act = (change: (stored: Stored) => unknown) => async (_: unknown, locks: readonly Lock[]) => {
     const refused = locks.filter((lock) => lock.stored.lock !== lock)

@@ -7,7 +7,7 @@ import { readFile, rename } from 'node:fs/promises'
 import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { inject } from 'vitest'
-import { doors } from '../../../scripts/build/entry-points.ts'
+import { entryPoints } from '../../../scripts/build/entry-points.ts'
 import { markOwnErrors } from '../../../scripts/build/own-errors.ts'
 import { esbuildOf, ownAddresses, type Plugin } from '../../../tools/drill/file/compile.ts'
 import { addressIn, type Commit, projectWith } from '../released-code.ts'
@@ -67,7 +67,7 @@ async function build(name: string, release: Commit | 'today', program: string): 
 
 /** Refuses other modules of the package, because the process would then mix today's code with the release. */
 function importsFrom(project: string): Plugin {
-  const specifiers = new Map(doors().map(({ source, specifier }) => [source, specifier]))
+  const specifiers = new Map(entryPoints().map(({ source, specifier }) => [source, specifier]))
   return {
     name: 'release',
     setup(bundler) {

@@ -1,14 +1,14 @@
 /** A lane's floor that a test moves by hand. */
 import { randomUUID } from 'node:crypto'
 import type { LaneLease, NextRead, OutboxStore, PendingRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
-import { Floor } from '../../../src/domain/relay/low-water-mark.ts'
-import { overlaid } from '../../../src/shared/with-overrides.ts'
+import { LowWaterMark } from '../../../src/domain/relay/low-water-mark.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 
 const LEASE_MS = 600_000
 const SETTLED = { history: false, progress: true }
 
-export interface FloorScene {
-  readonly floor: Floor
+export interface LowWaterMarkScene {
+  readonly floor: LowWaterMark
   readonly lease: LaneLease
   readonly reading: NextRead
   read(): Promise<readonly PendingRow[]>
@@ -21,18 +21,18 @@ export interface FloorScene {
 }
 
 /** @param commit - Commits one message to lane 0. */
-export async function floorOf(store: OutboxStore, commit: () => Promise<unknown>): Promise<FloorScene> {
+export async function floorOf(store: OutboxStore, commit: () => Promise<unknown>): Promise<LowWaterMarkScene> {
   const acquired = await store.acquire(0, randomUUID(), LEASE_MS)
   if (acquired.kind !== 'acquired') throw new Error(`the lane is ${acquired.kind}`)
   const { lease } = acquired
   let from: number | undefined
-  const watched = overlaid(store, {
+  const watched = withOverrides(store, {
     read(...given) {
       from = given[5]
       return store.read(...given)
     },
   })
-  const floor = new Floor(watched, lease)
+  const floor = new LowWaterMark(watched, lease)
   const reading = { inFlight: [], limit: 100, bytesMax: 1_000_000 }
   const read = async () => (await floor.read(reading)).rows
   return {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { checkedDrill } from '../../../tools/drill/file/validate.ts'
 import type { Boundary } from '../../../tools/drill/run/boundary.ts'
 import { phasesOf } from '../../../tools/drill/run/campaign.ts'
-import { everydayWindows } from '../../../tools/drill/run/common-windows.ts'
+import { commonWindows } from '../../../tools/drill/run/common-windows.ts'
 import { windowsOf } from '../../../tools/drill/run/find-windows.ts'
 import { named, withEqualOnes } from '../../../tools/drill/run/select-windows.ts'
 
@@ -24,7 +24,7 @@ function handler(steps: readonly string[], file: object = {}) {
     'orders.ts',
   )
   const found = windowsOf(drill, trace)
-  return { found, everyday: everydayWindows(drill, trace, found).map(({ name }) => name) }
+  return { found, everyday: commonWindows(drill, trace, found).map(({ name }) => name) }
 }
 
 test('quick: of forty statements it tries the claim, the counted write and the call of a provider', () => {

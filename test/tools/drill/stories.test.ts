@@ -1,10 +1,10 @@
 /** The failures that the command prints while a drill runs. */
 import { expect, test } from 'vitest'
 import { Stories } from '../../../tools/cli/drill/stories.ts'
-import type { Tally } from '../../../tools/drill/run/collect-results.ts'
+import type { ResultCollector } from '../../../tools/drill/run/collect-results.ts'
 import { begun, found, ran } from './results.ts'
 
-const taken = (stories: Stories, tally: Tally) =>
+const taken = (stories: Stories, tally: ResultCollector) =>
   stories.take(tally.result(), tally.running).map((story) => story.split('\n', 1)[0])
 
 test('stories: a failure waits for a more everyday window that is running, and their cause is printed once', () => {

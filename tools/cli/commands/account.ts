@@ -12,11 +12,11 @@ import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { effectTable } from '../list/entries.ts'
 import { withOnce } from '../load-once.ts'
-import { type PaceFlags, paceOptions, withProgress } from '../rate-flags.ts'
+import { type RateFlags, rateOptions, withProgress } from '../rate-flags.ts'
 import { SCOPE_FILTER } from '../scope-flag.ts'
 import { jsonLine, paragraphs, tableText } from '../table.ts'
 
-interface AccountFlags extends ActFlags, PaceFlags, Pick<AccountFilter, 'cause' | 'scope'> {
+interface AccountFlags extends ActFlags, RateFlags, Pick<AccountFilter, 'cause' | 'scope'> {
   readonly all?: boolean
   readonly effect?: string
   readonly refused?: boolean
@@ -29,7 +29,7 @@ const USAGE =
 
 export function account(program: Command, io: CliIo): void {
   const what = 'mark a listed call, or all those of an operation, as handled: refunded, or accepted'
-  paceOptions(actOptions(program.command('account [provider-key-or-id]').description(what)))
+  rateOptions(actOptions(program.command('account [provider-key-or-id]').description(what)))
     .option('--all', 'with --effect: all listed calls of that name')
     .option('--cause <cause>', 'with --all: the cause that `list` shows')
     .option('--refused', 'with --kind: close all jobs that a provider has refused')

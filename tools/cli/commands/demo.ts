@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto'
 import type { Command } from 'commander'
 import { serveChild } from '../demo/bridge.ts'
 import { hasPackage } from '../demo/drivers.ts'
-import { createShop, demoBroker, openWorld, removeTopology, type WorldSettings } from '../demo/services.ts'
+import { createShop, demoBroker, openServices, removeTopology, type ServiceSettings } from '../demo/services.ts'
 import { type DemoResult, holds, play, startDemoChild } from '../demo/story.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { refuseMongo } from '../mongodb.ts'
@@ -59,7 +59,7 @@ async function run(flags: DemoFlags, io: CliIo): Promise<DemoResult> {
   try {
     const [database, amqp] = await Promise.all([startDatabase(io, say, closing), startBroker(flags, io, say, closing)])
     io.signal.throwIfAborted()
-    const settings: WorldSettings = {
+    const settings: ServiceSettings = {
       databaseUrl: database,
       schema: `effectively_once_demo_${suffix}`,
       amqpUrl: amqp,
@@ -68,7 +68,7 @@ async function run(flags: DemoFlags, io: CliIo): Promise<DemoResult> {
     }
     const memory = amqp === undefined ? demoBroker(settings.queue) : undefined
     closing.push(() => removeTopology(settings))
-    const world = await openWorld(settings, memory)
+    const world = await openServices(settings, memory)
     closing.push(() => world.close())
     await world.once.migrate()
     closing.push(() => world.query(`drop schema if exists "${settings.schema}" cascade`))

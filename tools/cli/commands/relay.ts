@@ -10,7 +10,7 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import type { RelayOptions } from '../../../src/domain/relay/options.ts'
 import type { Relay } from '../../../src/domain/relay/relay.ts'
-import { markAsCommand } from '../../../src/domain/standstill/background-checks.ts'
+import { declareAsCommand } from '../../../src/domain/standstill/background-checks.ts'
 import type { Once } from '../../../src/once/released-type.ts'
 import { type Bounded, bounded } from '../../../src/shared/waiting.ts'
 import { findConfig, loadConfig } from '../config.ts'
@@ -56,7 +56,7 @@ async function run(flags: RelayFlags, io: CliIo): Promise<void> {
 async function publish(once: Once<unknown>, options: RelayOptions, flags: RelayFlags, io: CliIo): Promise<void> {
   await once.check()
   // From here on it is a process with a loop, which writes its row for `list`.
-  markAsCommand(false)
+  declareAsCommand(false)
   const print =
     flags.json === true
       ? (event: unknown) => io.out(JSON.stringify(event))

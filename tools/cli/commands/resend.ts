@@ -13,10 +13,10 @@ import { findConfig, loadConfig } from '../config.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { eventsText, type HistoryFlags, historyFilter, historyOptions } from '../list/published.ts'
 import { withOnce } from '../load-once.ts'
-import { type PaceFlags, paceOptions, withProgress } from '../rate-flags.ts'
+import { type RateFlags, rateOptions, withProgress } from '../rate-flags.ts'
 import { jsonLine, paragraphs } from '../table.ts'
 
-interface ResendFlags extends ActFlags, HistoryFlags, PaceFlags {
+interface ResendFlags extends ActFlags, HistoryFlags, RateFlags {
   readonly deadLetters?: string
   readonly override?: boolean
 }
@@ -25,7 +25,7 @@ type Report = ResendReport & { readonly sample?: readonly PublishedEvent[] }
 
 export function resend(program: Command, io: CliIo): void {
   const what = 'send events of the history again, or put dead letters back, with their first ids'
-  paceOptions(historyOptions(actOptions(program.command('resend [id...]').description(what))))
+  rateOptions(historyOptions(actOptions(program.command('resend [id...]').description(what))))
     .option(
       '--dead-letters <queue>',
       "instead: this queue's dead letters, at the broker of the configuration's `relay`",

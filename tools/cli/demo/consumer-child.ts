@@ -8,10 +8,10 @@
 import type { Source } from '../../../src/contracts/broker/contract.ts'
 import { dieNow, report } from './child.ts'
 import { projectingConsumer } from './projection.ts'
-import { openWorld, type WorldSettings } from './services.ts'
+import { openServices, type ServiceSettings } from './services.ts'
 
-const settings = JSON.parse(process.argv[2] ?? '{}') as WorldSettings
-const world = await openWorld(settings)
+const settings = JSON.parse(process.argv[2] ?? '{}') as ServiceSettings
+const world = await openServices(settings)
 const consumer = projectingConsumer({ ...world, source: dyingBeforeAck(world.source) }, settings.schema, (told) =>
   report({ kind: 'consumed', ...told }),
 )

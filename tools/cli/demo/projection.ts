@@ -5,7 +5,7 @@
  */
 
 import type { Consumer } from '../../../src/domain/inbox/options.ts'
-import type { World } from './services.ts'
+import type { DemoServices } from './services.ts'
 
 /** The result of one delivery. */
 export interface Told {
@@ -16,7 +16,7 @@ export interface Told {
 /** Name under which deliveries are deduplicated. */
 const CONSUMER = 'demo-projection'
 
-export function projectingConsumer(world: World, schema: string, onConsumed: (told: Told) => void): Consumer {
+export function projectingConsumer(world: DemoServices, schema: string, onConsumed: (told: Told) => void): Consumer {
   return world.once.consumer({
     name: CONSUMER,
     source: world.source,

@@ -6,9 +6,9 @@
 
 import { dieNow, report } from './child.ts'
 import { watchingConfirms } from './confirms.ts'
-import { LEASE_MS, openWorld, type WorldSettings } from './services.ts'
+import { LEASE_MS, openServices, type ServiceSettings } from './services.ts'
 
-const world = await openWorld(JSON.parse(process.argv[2] ?? '{}') as WorldSettings)
+const world = await openServices(JSON.parse(process.argv[2] ?? '{}') as ServiceSettings)
 const broker = watchingConfirms(world.broker, (messageId) => {
   report({ kind: 'confirmed', messageId })
   dieNow()

@@ -16,7 +16,7 @@ import { bridgedBroker, bridgedSource } from './bridge.ts'
 import { type Drivers, loadDrivers } from './drivers.ts'
 
 /** The settings of every process of the demo. */
-export interface WorldSettings {
+export interface ServiceSettings {
   readonly databaseUrl: string
   /** Schema of our tables and of the shop's; thrown away at the end. */
   readonly schema: string
@@ -36,7 +36,7 @@ export const CREDIT_LIMIT = 1_000
 /** Lease of lanes in the demo, milliseconds: short, so that a killed relay is replaced while you watch. */
 export const LEASE_MS = 1_500
 
-export interface World {
+export interface DemoServices {
   readonly once: Once<PgClient>
   readonly broker: Broker
   readonly source: Source
@@ -51,7 +51,7 @@ export interface OrderRequest {
 }
 
 /** Connects to the services in `settings`; in the parent, `parentBroker` is the in-process broker itself. */
-export async function openWorld(settings: WorldSettings, parentBroker?: MemoryBroker): Promise<World> {
+export async function openServices(settings: ServiceSettings, parentBroker?: MemoryBroker): Promise<DemoServices> {
   const { pg, amqp } = await loadDrivers(settings.amqpUrl !== undefined)
   const pool = new pg.Pool({ connectionString: settings.databaseUrl, pipeline: true, max: 8 })
   const once = createOnce({ store: postgres(pool, { schema: settings.schema }), errorDetails: true })
@@ -64,7 +64,7 @@ export async function openWorld(settings: WorldSettings, parentBroker?: MemoryBr
 }
 
 function transport(
-  settings: WorldSettings,
+  settings: ServiceSettings,
   amqp: Drivers['amqp'],
   parentBroker: MemoryBroker | undefined,
 ): { broker: Broker; source: Source } {
@@ -91,7 +91,7 @@ interface RemovingConnection {
 }
 
 /** Deletes the exchange and queues of the demo, because the broker may be the user's own. */
-export async function removeTopology({ amqpUrl, exchange, queue }: WorldSettings): Promise<void> {
+export async function removeTopology({ amqpUrl, exchange, queue }: ServiceSettings): Promise<void> {
   if (amqpUrl === undefined) return
   const { amqp } = await loadDrivers(true)
   const connection = (await amqp?.connect(amqpUrl)) as unknown as RemovingConnection | undefined
@@ -109,7 +109,7 @@ export function demoBroker(queue: string): MemoryBroker {
 }
 
 /** The shop's own tables. Nothing here is unique but the ids: only the operation prevents a second order. */
-export async function createShop(world: World, schema: string): Promise<void> {
+export async function createShop(world: DemoServices, schema: string): Promise<void> {
   await world.query(
     `create table "${schema}".orders (id bigint generated always as identity primary key, customer text not null, amount int not null)`,
   )
@@ -118,7 +118,7 @@ export async function createShop(world: World, schema: string): Promise<void> {
 
 /** The main job: one order and its event, in one transaction. */
 export function placeOrder(
-  world: World,
+  world: DemoServices,
   schema: string,
   key: string,
   request: OrderRequest,

@@ -9,7 +9,14 @@ import { pause } from '../../../src/shared/waiting.ts'
 import { type Child, startChild } from './child.ts'
 import { watchingConfirms } from './confirms.ts'
 import { projectingConsumer, type Told } from './projection.ts'
-import { CREDIT_LIMIT, LEASE_MS, ORDER_AUDITED, placeOrder, type World, type WorldSettings } from './services.ts'
+import {
+  CREDIT_LIMIT,
+  type DemoServices,
+  LEASE_MS,
+  ORDER_AUDITED,
+  placeOrder,
+  type ServiceSettings,
+} from './services.ts'
 
 /** The result of the demo; the JSON of `demo --json`. */
 export interface DemoResult {
@@ -28,8 +35,8 @@ export interface DemoResult {
 }
 
 export interface Stage {
-  readonly world: World
-  readonly settings: WorldSettings
+  readonly world: DemoServices
+  readonly settings: ServiceSettings
   readonly broker: DemoResult['broker']
   /** Starts a child process that can reach the broker. */
   readonly start: (name: 'relay-child' | 'consumer-child') => Child
@@ -43,7 +50,7 @@ const PATIENCE_MS = 20_000
 const POLL_MS = 20
 
 /** Starts a child of the demo; the bridge is up to the caller. */
-export function startDemoChild(name: 'relay-child' | 'consumer-child', settings: WorldSettings): Child {
+export function startDemoChild(name: 'relay-child' | 'consumer-child', settings: ServiceSettings): Child {
   return startChild(name, settings)
 }
 

@@ -48,7 +48,7 @@ async function attemptsOf({ inbox }: InboxBench): Promise<Record<string, number>
   return Object.fromEntries(rows.map(({ messageId, attempts }) => [messageId, attempts]))
 }
 
-export const aheadCases: readonly StoreCase[] = [
+export const inboxPrefetchCases: readonly StoreCase[] = [
   {
     name: 'I15: a claim that is made ahead counts its attempt only if that fails',
     requires: ['batches'],

@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ClaimedWaiting, WaitingClaim } from '../../../src/contracts/store/inbox/inbox-store.ts'
-import { aheadCases } from './inbox-prefetch.cases.ts'
+import { inboxPrefetchCases } from './inbox-prefetch.cases.ts'
 import {
   ACT,
   CONSUMER,
@@ -497,6 +497,6 @@ const cases: readonly StoreCase[] = [
 ]
 
 /** A store's conformance cases for received messages that wait or are in quarantine. */
-export const inboxWaitingCases: readonly StoreCase[] = suite(['inbox'], [...cases, ...aheadCases])
+export const inboxWaitingCases: readonly StoreCase[] = suite(['inbox'], [...cases, ...inboxPrefetchCases])
 
 const idsOfEntries = (entries: readonly { readonly id: string }[]): string[] => entries.map(({ id }) => id)

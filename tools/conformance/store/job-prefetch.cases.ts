@@ -147,4 +147,4 @@ const cases: readonly StoreCase[] = [
   })),
 ]
 
-export const jobAheadCases: readonly StoreCase[] = cases.map((each) => ({ ...each, needs: 'clock' }))
+export const jobPrefetchCases: readonly StoreCase[] = cases.map((each) => ({ ...each, needs: 'clock' }))

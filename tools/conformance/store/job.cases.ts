@@ -14,7 +14,7 @@ import { jobHandOverCases } from './job-hand-over.cases.ts'
 import { jobLimitCases } from './job-limit.cases.ts'
 import { jobOperatorCases } from './job-operator.cases.ts'
 import { jobParkCases } from './job-park.cases.ts'
-import { jobAheadCases } from './job-prefetch.cases.ts'
+import { jobPrefetchCases } from './job-prefetch.cases.ts'
 import { jobRepairCases } from './job-repair.cases.ts'
 import { jobReplaceCases } from './job-replace.cases.ts'
 import { jobSignalCases } from './job-signal.cases.ts'
@@ -27,7 +27,7 @@ const cases: readonly StoreCase[] = [
   ...jobStepCases,
   ...jobEffectCases,
   ...jobDueCases,
-  ...jobAheadCases,
+  ...jobPrefetchCases,
   ...jobLimitCases,
   ...jobCancelCases,
   ...jobHandOverCases,

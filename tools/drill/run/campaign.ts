@@ -6,8 +6,8 @@
 
 import { resultOf, type WindowResult } from '../result.ts'
 import { DrillRefused } from '../safety-checks.ts'
-import type { Tally } from './collect-results.ts'
-import { everydayWindows } from './common-windows.ts'
+import type { ResultCollector } from './collect-results.ts'
+import { commonWindows } from './common-windows.ts'
 import { execute, PLAIN, type RunResult } from './execute.ts'
 import { deliveryWindows, type FoundWindow, isAtExchange, pairsOf, windowsOf } from './find-windows.ts'
 import { isGood } from './judge.ts'
@@ -42,7 +42,7 @@ const ERRORS_MAX = 3
 export async function campaign(
   resources: Resources,
   plain: RunResult,
-  tally: Tally,
+  tally: ResultCollector,
   options: CampaignOptions,
 ): Promise<void> {
   const { only, quick } = options
@@ -50,7 +50,7 @@ export async function campaign(
   const trace = plain.traces[0]?.boundaries ?? []
   const all = windowsOf(resources.drill, trace)
   const found = all.filter(({ window }) => isPossible(resources, window))
-  const everyday = everydayWindows(resources.written, tally.result().trace, found)
+  const everyday = commonWindows(resources.written, tally.result().trace, found)
   tally.learn({ notTried: notTried(resources, all, pairs) })
   const wanted = only.length > 0 ? named([NO_FAULT, ...found], only.map(firstFaultOf)) : quick ? everyday : found
   const chosen = withEqualOnes(found, wanted)
@@ -60,7 +60,7 @@ export async function campaign(
   if (pairs) await runPairs(resources, tally, options)
 }
 
-async function runPairs(resources: Resources, tally: Tally, options: CampaignOptions): Promise<void> {
+async function runPairs(resources: Resources, tally: ResultCollector, options: CampaignOptions): Promise<void> {
   const { windows } = tally.result()
   const found = windows.flatMap(({ window, run, passed }) =>
     run !== undefined && passed && ['kill', 'lost', 'reset'].includes(window.fault)
@@ -77,7 +77,11 @@ async function runPairs(resources: Resources, tally: Tally, options: CampaignOpt
 }
 
 /** For a handler that fails without any fault: runs its deliveries alone and in pairs, to name the one that is lost. */
-export async function isolateDeliveries(resources: Resources, tally: Tally, options: CampaignOptions): Promise<void> {
+export async function isolateDeliveries(
+  resources: Resources,
+  tally: ResultCollector,
+  options: CampaignOptions,
+): Promise<void> {
   const found = deliveryWindows(resources.drill)
   const chosen = options.only.length === 0 ? found : options.only.flatMap((name) => matching(found, name))
   tally.learn({ notTried: ['all faults: the handler fails without any'] })
@@ -89,7 +93,7 @@ export async function isolateDeliveries(resources: Resources, tally: Tally, opti
 async function runAll(
   resources: Resources,
   chosen: readonly FoundWindow[],
-  tally: Tally,
+  tally: ResultCollector,
   { first, pairs, bail, budgetMs }: CampaignOptions,
 ): Promise<void> {
   const phases = phasesOf(chosen, first)

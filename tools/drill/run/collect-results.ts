@@ -19,7 +19,7 @@ type Facts = Pick<
 
 const SIGNAL_MS = 200
 
-export class Tally {
+export class ResultCollector {
   readonly #windows = new Map<string, WindowResult>()
   readonly #running = new Map<string, Window>()
   readonly #startedAt: string

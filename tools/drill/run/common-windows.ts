@@ -17,7 +17,7 @@ const EVERYDAY_WINDOWS = 9
 const WRITE = /^(?:MySQL )?(?:insert into|update|delete from|merge into) (\S+)/
 
 /** Returns windows that need a run of their own, the most common fault first. */
-export function everydayWindows(
+export function commonWindows(
   { counts }: Pick<Drill, 'counts'>,
   trace: readonly Boundary[],
   found: readonly FoundWindow[],

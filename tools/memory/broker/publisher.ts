@@ -5,7 +5,7 @@
  */
 
 import { settleSoon, type Ticket, Unconfirmed } from '../../../src/adapters/brokers/kit/unconfirmed.ts'
-import { Gate } from '../../../src/contracts/broker/condition-waiters.ts'
+import { ConditionWaiters } from '../../../src/contracts/broker/condition-waiters.ts'
 import type {
   ConnectionState,
   OutgoingMessage,
@@ -21,7 +21,7 @@ export class MemoryPublisher implements Publisher {
   readonly #options: PublisherOptions
   readonly #unwatch: () => void
   readonly #unconfirmed: Unconfirmed<Ticket>
-  readonly #gate = new Gate()
+  readonly #gate = new ConditionWaiters()
   #closed = false
 
   constructor(link: MemoryLink, route: (message: OutgoingMessage) => PublishResult, options: PublisherOptions) {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Gate } from '../../../src/contracts/broker/condition-waiters.ts'
+import { ConditionWaiters } from '../../../src/contracts/broker/condition-waiters.ts'
 import type {
   ConnectionState,
   Delivery,
@@ -34,7 +34,7 @@ export class MemorySource implements Source {
   }
 
   async subscribe(options: SubscriptionOptions, signal: AbortSignal): Promise<Subscription> {
-    const gate = new Gate()
+    const gate = new ConditionWaiters()
     const unwatch = this.#link.watch(() => gate.wake())
     try {
       await gate.until(() => this.#link.state.kind !== 'closed', signal)

@@ -14,7 +14,7 @@ import type {
 import type { InboxTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
 import { sameBytes } from '../../../src/shared/bytes.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'
-import { type MemoryGuard, MemoryGuardedTransaction, type MemoryHost } from './transaction.ts'
+import { MemoryGuardedTransaction, type MemoryHooks, type MemoryHost } from './transaction.ts'
 
 /** The part of the memory inbox that a transaction uses. */
 interface InboxTables {
@@ -42,7 +42,7 @@ export function inboxTransaction(
   runs: readonly InboxRun[],
   options: InboxOpenOptions,
 ): InboxTransaction<MemoryTx> {
-  const guard = new MemoryInboxGuard(store, runs, options)
+  const guard = new MemoryInboxHooks(store, runs, options)
   const transaction = new MemoryGuardedTransaction(host, guard)
   return Object.assign(transaction, {
     async ifNewer(consumer: string, entity: string, version: bigint) {
@@ -55,7 +55,7 @@ export function inboxTransaction(
   })
 }
 
-class MemoryInboxGuard implements MemoryGuard<readonly InboxVerdict[], undefined> {
+class MemoryInboxHooks implements MemoryHooks<readonly InboxVerdict[], undefined> {
   results: ReadonlyMap<string, string> | undefined
   readonly #store: InboxTables
   readonly #runs: readonly InboxRun[]

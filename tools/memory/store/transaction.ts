@@ -15,7 +15,7 @@ import { usedLate } from '../../../src/shared/used-after-end.ts'
 import { type MemoryDatabase, MemoryTransaction, type MemoryTx } from './database.ts'
 
 /** The question and the record of one kind. */
-export interface MemoryGuard<Verdict, Record> {
+export interface MemoryHooks<Verdict, Record> {
   /** Called at most once. May take locks. */
   ask(): Verdict
   /** Writes the record and returns `committed`, or writes nothing and returns the reason. */
@@ -38,20 +38,20 @@ export class MemoryGuardedTransaction<Verdict extends AnyVerdict, Record>
   readonly tx: MemoryTx
   readonly conflict: undefined = undefined
   readonly #host: MemoryHost
-  readonly #guard: MemoryGuard<Verdict, Record>
+  readonly #hooks: MemoryHooks<Verdict, Record>
   readonly #writes: MemoryTransaction
   #verdict: Verdict | undefined
 
-  constructor(host: MemoryHost, guard: MemoryGuard<Verdict, Record>) {
+  constructor(host: MemoryHost, hooks: MemoryHooks<Verdict, Record>) {
     this.#host = host
-    this.#guard = guard
+    this.#hooks = hooks
     this.#writes = new MemoryTransaction(host.database)
     this.tx = {
       get: (name) => this.statement().get(name),
       put: (name, value) => this.statement().put(name, value),
     }
     host.join(this.tx, this.#writes)
-    this.#writes.atEnd(() => guard.release?.())
+    this.#writes.atEnd(() => hooks.release?.())
   }
 
   get isAsked(): boolean {
@@ -68,7 +68,7 @@ export class MemoryGuardedTransaction<Verdict extends AnyVerdict, Record>
   }
 
   async commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
-    const end = endByVerdict(this.#ask()) ?? (this.#writes.ended ? 'endedByWork' : this.#guard.record(record))
+    const end = endByVerdict(this.#ask()) ?? (this.#writes.ended ? 'endedByWork' : this.#hooks.record(record))
     if (end === 'committed') {
       this.#writes.commit()
       if (outbox.length > 0) this.#host.insert(outbox)
@@ -100,7 +100,7 @@ export class MemoryGuardedTransaction<Verdict extends AnyVerdict, Record>
   #ask(): Verdict {
     // A lock that is taken after the end would never be released.
     if (this.#verdict === undefined && this.#writes.ended) throw usedLate('tx was used')
-    this.#verdict ??= this.#guard.ask()
+    this.#verdict ??= this.#hooks.ask()
     return this.#verdict
   }
 }

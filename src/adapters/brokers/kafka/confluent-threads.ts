@@ -8,7 +8,7 @@
  * @module
  */
 
-import { Gate } from '../../../contracts/broker/condition-waiters.ts'
+import { ConditionWaiters } from '../../../contracts/broker/condition-waiters.ts'
 import { bounded } from '../../../shared/waiting.ts'
 
 const POOL_DEFAULT = 4
@@ -22,7 +22,7 @@ interface Turn {
 
 /** In the order of their calls. */
 const turns = /* @__PURE__ */ new Set<Turn>()
-const changed = /* @__PURE__ */ new Gate()
+const changed = /* @__PURE__ */ new ConditionWaiters()
 
 /** The calls of one producer, consumer or admin. */
 export class Calls {

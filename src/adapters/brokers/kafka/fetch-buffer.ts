@@ -11,7 +11,7 @@
 import type { IncomingRecord } from './client.ts'
 
 /** Of all partitions of a reader. Only the last batch can exceed it. */
-export const BACKLOG_BYTES_MAX: number = 32 * 1_024 * 1_024
+export const BUFFER_BYTES_MAX: number = 32 * 1_024 * 1_024
 /** V8 lets the heap grow to several times its live records, so a consumer that keeps up must not fill the backlogs. */
 const PARTITION_BYTES_MAX = 1_024 * 1_024
 /** The objects and headers of a record. */
@@ -22,13 +22,13 @@ const PREFETCH_SHARE = 8
 const bytesOf = ({ key, value }: IncomingRecord): number => RECORD_BYTES + (key?.length ?? 0) + (value?.length ?? 0)
 
 /** Above this size a partition is no longer fetched. */
-export const backlogLimit = (bytesOfOthers: number): number =>
-  Math.min(PARTITION_BYTES_MAX, Math.max(0, BACKLOG_BYTES_MAX - bytesOfOthers) / 4)
+export const bufferLimit = (bytesOfOthers: number): number =>
+  Math.min(PARTITION_BYTES_MAX, Math.max(0, BUFFER_BYTES_MAX - bytesOfOthers) / 4)
 
 /** Whether a partition with `open` unacknowledged records leaves enough of the prefetch for the others. */
 export const isWithinShare = (open: number, free: number): boolean => open < PREFETCH_SHARE * free
 
-export class Backlog {
+export class FetchBuffer {
   #bytes = 0
   #arriving: IncomingRecord[] = []
   /** The oldest record comes last, because `shift` copies a long list. */

@@ -23,7 +23,7 @@ interface Unmarked {
   readonly position: string
 }
 
-export class Inherited {
+export class InheritedHeaders {
   readonly #session: Session
   readonly #options: SubscriptionOptions
   /** The position of the first record with each id. */

@@ -85,7 +85,7 @@ const PROBE_PAUSE_MS = 1_000
 const EMPTY_BATCH_BYTES = 61
 
 /** A wrapped client, or one of another major version, gives a consumer that is not mended. */
-export function mendedConsumer<Consumer>(
+export function patchedConsumer<Consumer>(
   client: { consumer(config: object): Consumer },
   config: object,
   deleted: Membership['deleted'],
@@ -99,12 +99,12 @@ export function mendedConsumer<Consumer>(
   return { consumer, isMended }
 }
 
-export function mendedProducer<Producer>(client: { producer(config: object): Producer }, config: object): Producer {
+export function patchedProducer<Producer>(client: { producer(config: object): Producer }, config: object): Producer {
   return withClusters(client, () => {}).producer(config)
 }
 
 /** By default the end of a partition is the start of its first open transaction, so the records after that would be no lag. */
-export function mendedAdmin(client: { admin(config: object): Admin }, config: object, isStable: boolean): Admin {
+export function patchedAdmin(client: { admin(config: object): Admin }, config: object, isStable: boolean): Admin {
   const added: Pick<Admin, 'refusesReads'> = {}
   const mend = (cluster: Cluster) => {
     added.refusesReads = (topic) => refusesReads(cluster, topic)

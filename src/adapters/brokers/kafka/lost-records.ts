@@ -24,7 +24,7 @@ const WARNINGS = {
     `A reset, another program or release 0.3.0 has moved group "${group}" past ${offsets}. If their messages were not applied and you need them, reset the group to the first of these offsets`,
 }
 
-export class Losses {
+export class LostRecords {
   readonly #group: string
   readonly #session: Session
   readonly #store: (count: number, warning: string) => Promise<void> | void

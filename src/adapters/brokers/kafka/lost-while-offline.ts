@@ -7,7 +7,7 @@
 
 import type { PartPositions } from '../../../contracts/broker/contract.ts'
 import { askOffsets, hasNoMembers, type PartitionOffsets } from './admin.ts'
-import type { Losses } from './lost-records.ts'
+import type { LostRecords } from './lost-records.ts'
 import type { SourceSettings } from './options.ts'
 
 /** The metadata of our commits. A reset of the offsets has none, which tells it from a member that crashed before it copied them. */
@@ -15,7 +15,7 @@ export const OWN_COMMIT = 'effectively-once'
 
 interface Group {
   readonly settings: SourceSettings
-  readonly losses: Losses
+  readonly losses: LostRecords
   /** By topic. */
   readonly copies: ReadonlyMap<string, PartPositions>
 }

@@ -8,7 +8,7 @@
  */
 
 import type { IncomingRecord, TopicPartition } from './client.ts'
-import { Backlog } from './fetch-buffer.ts'
+import { FetchBuffer } from './fetch-buffer.ts'
 
 /** How many times `prefetch` records a partition is read carefully after a crash. */
 const CAREFUL_WINDOWS = 100
@@ -20,7 +20,7 @@ export class Partition implements TopicPartition {
   readonly partition: number
   /** Set when the partition is revoked. */
   isGone = false
-  readonly backlog: Backlog = new Backlog()
+  readonly backlog: FetchBuffer = new FetchBuffer()
   /** Set while the client does not fetch it: the size of the backlog at which it goes on. */
   resumeAtBytes: number | undefined
   /** The group's offset when the partition was assigned; negative if that is unknown. */

@@ -12,7 +12,7 @@ export type Check = (address: string, session: Session) => Promise<unknown>
 const REST_MS = 60_000
 const TIMEOUT_MS = 30_000
 
-export class Rechecks {
+export class DestinationChecks {
   readonly #check: Check
   readonly #session: Session
   readonly #dueAtMs: Map<string, number> = new Map()

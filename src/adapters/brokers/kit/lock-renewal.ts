@@ -28,7 +28,7 @@ const LOOKS_PER_LOCK = 12
 /** A broker whose clock differs from ours can report a lock of any length. */
 const LOOK_MS = { min: 10, max: 60_000 }
 
-export class Locks<Locked extends Lock> {
+export class LockRenewal<Locked extends Lock> {
   readonly #holder: LockHolder<Locked>
   #timer: NodeJS.Timeout | undefined
   #everyMs = Number.POSITIVE_INFINITY

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { Gate } from '../../../contracts/broker/condition-waiters.ts'
+import { ConditionWaiters } from '../../../contracts/broker/condition-waiters.ts'
 import type {
   ConnectionState,
   Delivery,
@@ -16,7 +16,7 @@ import { soon } from '../../../shared/timer.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import { within } from './bounded-wait.ts'
 import { callApart, reasonOf } from './error-text.ts'
-import { type Lock, Locks } from './lock-renewal.ts'
+import { type Lock, LockRenewal } from './lock-renewal.ts'
 import { type Connector, Link, type Session } from './reconnecting-link.ts'
 import { Held } from './unsettled-deliveries.ts'
 
@@ -72,10 +72,10 @@ export class LockedSubscription<Connection, Handle> implements Subscription {
   readonly link: Link<Connection>
   readonly held: Held<Holding<Handle>>
   /** Wakes when there may be room for more. */
-  readonly gate: Gate = new Gate()
+  readonly gate: ConditionWaiters = new ConditionWaiters()
   readonly #settler: Settler<Connection, Handle>
   readonly #intake: Intake<Connection, Handle>
-  readonly #locks: Locks<Holding<Handle>>
+  readonly #locks: LockRenewal<Holding<Handle>>
   /** The acknowledgements of this turn, which travel together. */
   #acks: Holding<Handle>[] = []
   /** Deliveries that the broker has not answered for, after `ack`, `release` or `reject`. */
@@ -88,7 +88,7 @@ export class LockedSubscription<Connection, Handle> implements Subscription {
     this.options = options
     // A client may push before its `connect` has resolved, and a settlement needs the connection.
     this.held = new Held(options, () => (this.link.open === undefined ? 0 : options.prefetch))
-    this.#locks = new Locks({
+    this.#locks = new LockRenewal({
       held: () => this.held.handles.values(),
       renew: (due) => this.#refusedOf(due, (connection, handles) => this.#renew(connection, handles)),
       renewMax: settler.renewMax,

@@ -5,7 +5,7 @@
  */
 
 import { setMaxListeners } from 'node:events'
-import { Gate } from '../../../contracts/broker/condition-waiters.ts'
+import { ConditionWaiters } from '../../../contracts/broker/condition-waiters.ts'
 import type { ConnectionState } from '../../../contracts/broker/contract.ts'
 import { type Backoff, backoffMs, bounded, pause } from '../../../shared/waiting.ts'
 import { callApart, reasonOf } from './error-text.ts'
@@ -56,7 +56,7 @@ export class Link<Connection> {
   readonly #connector: Connector<Connection>
   readonly #listener: LinkListener
   readonly #stopping = new AbortController()
-  readonly #gate = new Gate()
+  readonly #gate = new ConditionWaiters()
   readonly #warnings = new Map<string, string>()
   readonly #finished: Promise<void>
   #state: ConnectionState = { kind: 'closed', reason: 'connecting' }

@@ -11,7 +11,7 @@
 
 import { setMaxListeners } from 'node:events'
 import { type BusClient, type BusConnection, connectionOf } from './client.ts'
-import { watchForSilence } from './dead-connection.ts'
+import { watchForDeadConnection } from './dead-connection.ts'
 
 /** In this time a call that notices the cut fails by itself, with the better reason. */
 const DELAY_MS = 10
@@ -36,7 +36,7 @@ export function beginCall(client: BusClient, signal: AbortSignal): ClientCall {
     signal.removeEventListener('abort', abortSoon)
     connection?.off('disconnected', abortSoon)
     // The call may have opened a new connection.
-    watchForSilence(client)
+    watchForDeadConnection(client)
   }
   const abort = () => {
     const current = connectionOf(client)

@@ -15,7 +15,10 @@ import { digestOf } from './message.ts'
 const PARTS = 16
 
 /** The function answers whether a message counts as redelivered. Its answers for one session keep their order. */
-export function suspicionOf({ onPart, prefetch }: SubscriptionOptions): (message: BusReceived) => Promise<boolean> {
+export function crashDetectionOf({
+  onPart,
+  prefetch,
+}: SubscriptionOptions): (message: BusReceived) => Promise<boolean> {
   const parts = new Map<number, Promise<{ suspects: number }>>()
   const begin = async (part: number, { sequenceNumber }: BusReceived) => ({
     suspects: (await onPart?.(`sessions/${part}`, String(sequenceNumber))) ? prefetch : 0,

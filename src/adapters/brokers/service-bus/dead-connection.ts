@@ -16,7 +16,7 @@ const QUIET_LOOKS = { ping: 1, cut: 4 }
 const watched = new WeakSet<BusConnection>()
 
 /** Watches the client's connection for as long as it is open. */
-export function watchForSilence(client: BusClient): void {
+export function watchForDeadConnection(client: BusClient): void {
   const connection = connectionOf(client)
   const socket = connection?._connection?.socket
   // A WebSocket counts no bytes.

@@ -9,7 +9,7 @@
 
 import type { OutgoingMessage, Publisher, PublisherOptions, PublishResult } from '../../../contracts/broker/contract.ts'
 import { pause } from '../../../shared/waiting.ts'
-import { type Check, Rechecks } from '../kit/destination-checks.ts'
+import { type Check, DestinationChecks } from '../kit/destination-checks.ts'
 import { ORDERING_KEY_HEADER } from '../kit/headers.ts'
 import { batchPublisher } from '../kit/publisher.ts'
 import { called } from './abort.ts'
@@ -39,7 +39,7 @@ type Senders = Map<string, { readonly sender: BusSender; requests: number }>
 
 interface Connection {
   readonly senders: Senders
-  readonly rechecks: Rechecks | undefined
+  readonly rechecks: DestinationChecks | undefined
 }
 
 export function openPublisher(client: BusClient, target: Target, options: PublisherOptions): Publisher {
@@ -51,7 +51,7 @@ export function openPublisher(client: BusClient, target: Target, options: Publis
     {
       connect: async (session) => ({
         senders: isOnlyEntity ? await opened(client, entity, session.signal) : new Map(),
-        rechecks: admin && new Rechecks(subscriptionCheck(admin), session),
+        rechecks: admin && new DestinationChecks(subscriptionCheck(admin), session),
       }),
       close: ({ senders }) => Promise.allSettled([...senders.values()].map(({ sender }) => sender.close())),
       encode(message) {

@@ -9,11 +9,11 @@
 import { setMaxListeners } from 'node:events'
 import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { pause } from '../../../shared/waiting.ts'
-import { type Lock, Locks } from '../kit/lock-renewal.ts'
+import { type Lock, LockRenewal } from '../kit/lock-renewal.ts'
 import type { Session } from '../kit/reconnecting-link.ts'
 import { codeOf, hadLock, isThrottled, troubleOf } from './classify.ts'
 import type { BusReceived, BusSessionReceiver } from './client.ts'
-import { suspicionOf } from './crash-detection.ts'
+import { crashDetectionOf } from './crash-detection.ts'
 import { type Entity, lockMsUntil, type Outcome, settlerOf } from './receiver.ts'
 import type { BusSubscription, Receivers } from './subscription.ts'
 
@@ -43,7 +43,7 @@ interface Throttling {
 
 export function takeSessions(entity: Entity, into: BusSubscription, session: Session, sessionsMax: number): Receivers {
   const owned = new Set<OwnedSession>()
-  const locks = new Locks<OwnedSession>({
+  const locks = new LockRenewal<OwnedSession>({
     held: () => owned,
     renew: async (due) => ((await due[0]?.renew(entity)) ? [] : due),
     renewMax: 1,
@@ -60,7 +60,7 @@ export function takeSessions(entity: Entity, into: BusSubscription, session: Ses
   const hasRoom = () =>
     owned.size + accepts < sessionsMax && into.held.flow === 'running' && into.held.withheld.size === 0
 
-  const isSuspect = suspicionOf(into.options)
+  const isSuspect = crashDetectionOf(into.options)
   const read: Read = async (message) => {
     try {
       return entity.deliveryOf(message, await isSuspect(message))

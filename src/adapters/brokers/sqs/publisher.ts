@@ -5,7 +5,7 @@
  */
 
 import type { Broker, OutgoingMessage, PublisherOptions, PublishResult } from '../../../contracts/broker/contract.ts'
-import { type Check, Rechecks } from '../kit/destination-checks.ts'
+import { type Check, DestinationChecks } from '../kit/destination-checks.ts'
 import { batchPublisher, type Sender } from '../kit/publisher.ts'
 import { sendUntilDone } from './batch.ts'
 import { type AwsBatchResult, type AwsCallOptions, type AwsClient, BATCH_MAX, callWithin, sendsOnce } from './client.ts'
@@ -53,7 +53,7 @@ export function awsBroker(
     },
     () => {},
   )
-  const senderFor = ({ publishTimeoutMs }: PublisherOptions): Sender<Rechecks, Entry> => ({
+  const senderFor = ({ publishTimeoutMs }: PublisherOptions): Sender<DestinationChecks, Entry> => ({
     get sendsOnce() {
       return isOnce
     },
@@ -63,7 +63,7 @@ export function awsBroker(
     async connect(session) {
       await knowing
       if (fixed !== undefined) await service.check(fixed, session)
-      return new Rechecks(service.check, session)
+      return new DestinationChecks(service.check, session)
     },
     async close() {},
     encode(message) {

@@ -15,7 +15,7 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once/released-type.ts'
 import { watchOrder } from './middleware-order.ts'
 import { catchSuspendedLast } from './quiet-suspended-errors.ts'
-import { patternWithoutMount, templateOf } from './route-pattern.ts'
+import { patternWithoutMount, routePatternOf } from './route-pattern.ts'
 import { watchUncaught } from './uncaught.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
@@ -92,7 +92,7 @@ export function idempotency<Tx, Req extends ExpressRequest = ExpressRouteRequest
       raw: request,
       response,
       target: request.originalUrl ?? request.url ?? '/',
-      template: guard.policy.operation === undefined ? templateOf(request) : undefined,
+      template: guard.policy.operation === undefined ? routePatternOf(request) : undefined,
       pattern: guard.policy.operation === undefined ? patternWithoutMount(request) : undefined,
       parsed: request as ParsedRequest,
     }

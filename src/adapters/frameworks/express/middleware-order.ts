@@ -16,7 +16,7 @@ import {
   type Mounted,
   matchOf,
   patternWithoutMount,
-  templateOf,
+  routePatternOf,
 } from './route-pattern.ts'
 
 interface Finished {
@@ -57,7 +57,7 @@ function check({ request, response }: Finished): void {
     : afterAllRoutes(request.app as Mounted).filter((layer) => matchOf(layer, baseUrl + request.path))
   const policy = late.map(policyOf).find((one) => one?.methods.has(method))
   if (policy === undefined || policy.observe || response.hasHeader(policy.replayHeader)) return
-  policy.trouble.comesAfterHandler({ method, template: templateOf(request), pattern: patternWithoutMount(request) })
+  policy.trouble.comesAfterHandler({ method, template: routePatternOf(request), pattern: patternWithoutMount(request) })
 }
 
 /** A guard between routes may be meant for the later ones only. */

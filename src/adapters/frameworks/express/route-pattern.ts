@@ -49,7 +49,7 @@ const lastMounts = new WeakMap<
 >()
 
 /** undefined: Express has matched no route yet. */
-export function templateOf({ app, baseUrl = '', route }: MatchedRequest): string | undefined {
+export function routePatternOf({ app, baseUrl = '', route }: MatchedRequest): string | undefined {
   // Of several paths the first, so that adding another changes nothing.
   const path: unknown = Array.isArray(route?.path) ? route.path[0] : route?.path
   if (route === undefined || !(typeof path === 'string' || path instanceof RegExp)) return undefined
@@ -65,7 +65,7 @@ export function templateOf({ app, baseUrl = '', route }: MatchedRequest): string
   return path === '/' ? last.mount : last.mount + String(path)
 }
 
-/** The pattern for events if the template has the values of a mount path, which may name a tenant. Call it after `templateOf`. */
+/** The pattern for events if the template has the values of a mount path, which may name a tenant. Call it after `routePatternOf`. */
 export function patternWithoutMount({ baseUrl = '', route }: MatchedRequest): string | undefined {
   if (baseUrl === '' || route === undefined || lastMounts.get(route)?.isHidden !== true) return undefined
   const path = String([route.path].flat()[0])

@@ -14,7 +14,7 @@ import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once/released-type.ts'
 import { addEarlierHeaders, nonceOf, noteNonce, withNonce } from './replay.ts'
 import { type LentRequest, lendRequest } from './request.ts'
-import { type RoutedRequest, templateOf } from './route-pattern.ts'
+import { type RoutedRequest, routePatternOf } from './route-pattern.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {
@@ -71,7 +71,7 @@ export function idempotency<Tx, Ctx extends HonoContext = HonoContext>(
     const exchange = {
       request: context as Ctx,
       raw: context.req.raw,
-      template: templateOf(context.req),
+      template: routePatternOf(context.req),
       uncaught: (): unknown => Reflect.get(context, 'error'),
       readAlready: () => readAlready(context),
       unguarded: async () => {

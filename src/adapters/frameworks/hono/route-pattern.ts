@@ -23,7 +23,7 @@ type MatchResult = readonly [readonly (readonly [readonly [handler: unknown, rou
  *
  * @throws {TypeError} This release of Hono does not reveal the path.
  */
-export function templateOf(req: RoutedRequest): string | undefined {
+export function routePatternOf(req: RoutedRequest): string | undefined {
   const path = req.routePath ?? matchedPath(req)
   return path.includes('*') ? undefined : path
 }

@@ -10,7 +10,7 @@
 import { tap } from 'rxjs'
 import { processWide } from '../../../shared/process-wide.ts'
 import { Reporter } from '../../../shared/reporter.ts'
-import { type Controller, markOf } from './decorated-handlers.ts'
+import { type Controller, decorationOf } from './decorated-handlers.ts'
 import { isIntercepted, type NestInterceptor } from './interceptor.ts'
 import { changeInterceptors, injectOptional } from './metadata.ts'
 
@@ -64,7 +64,7 @@ function checkOf(controller: Controller): object {
       if (this.preparer !== undefined || isIntercepted(context)) return next.handle()
       // After the handler, because the guard's interceptor may come after this one.
       const complete = () => {
-        if (!isIntercepted(context) && markOf(context.getClass(), context.getHandler(), reporter) !== undefined)
+        if (!isIntercepted(context) && decorationOf(context.getClass(), context.getHandler(), reporter) !== undefined)
           report()
       }
       return next.handle().pipe(tap({ complete }))

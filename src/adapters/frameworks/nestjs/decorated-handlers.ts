@@ -18,7 +18,7 @@ export interface Controller {
   readonly prototype: object
 }
 
-export interface Mark {
+export interface Decoration {
   /** For messages: `OrdersController.create`. */
   readonly name: string
   /** The options of the class, then those of the method. */
@@ -29,22 +29,22 @@ export interface Mark {
 
 /** undefined stands for the class. */
 type Place = string | symbol | undefined
-type Given = Mark['options'] | false
+type Given = Decoration['options'] | false
 
 const decorated = /* @__PURE__ */ processWide('decorated', () => new WeakMap<object, Map<Place, Given>>())
 const byFunction = /* @__PURE__ */ processWide('decorated functions', () => new WeakMap<object, Given>())
 
-export function addMark({ prototype }: Controller, place: Place, options: Given, handler: unknown): void {
+export function addDecoration({ prototype }: Controller, place: Place, options: Given, handler: unknown): void {
   if (typeof handler === 'function') byFunction.set(handler, options)
   decorated.set(prototype, (decorated.get(prototype) ?? new Map<Place, Given>()).set(place, options))
 }
 
 /** The marked methods of a controller by their functions, inherited ones included. */
-export function marksOf(controller: Controller): ReadonlyMap<object, Mark> {
+export function decorationsOf(controller: Controller): ReadonlyMap<object, Decoration> {
   const owners = prototypesOf(controller.prototype)
   const given = new Map(owners.flatMap((owner) => [...(decorated.get(owner) ?? [])]))
   const ofClass = given.get(undefined) ?? false
-  const marks = new Map<object, Mark>()
+  const marks = new Map<object, Decoration>()
   for (const [name, member] of methodsOf(controller)) {
     const ofMethod = given.get(name) ?? byFunction.get(member)
     const own = ofMethod ?? ofClass
@@ -59,8 +59,8 @@ export function marksOf(controller: Controller): ReadonlyMap<object, Mark> {
 }
 
 /** The mark of the function that Nest calls for a route. Reports a function that it cannot match with a method. */
-export function markOf(controller: Controller, handler: object, reporter: Reporter): Mark | undefined {
-  const marks = marksOf(controller)
+export function decorationOf(controller: Controller, handler: object, reporter: Reporter): Decoration | undefined {
+  const marks = decorationsOf(controller)
   if (marks.size === 0) return undefined
   const method = methodFor(controller, handler)
   if (method !== undefined) return marks.get(method)
@@ -70,9 +70,9 @@ export function markOf(controller: Controller, handler: object, reporter: Report
 }
 
 /** Makes one guard for each marked handler of each controller, when it is first asked for. */
-export function guardsByMark<G>(
+export function guardsByDecoration<G>(
   reporter: Reporter,
-  make: (mark: Mark) => G,
+  make: (mark: Decoration) => G,
 ): (controller: Controller, handler: object) => G | undefined {
   // A request-scoped controller may get a new wrapper of its handler for each request.
   const controllers = new WeakMap<Controller, { byHandler: WeakMap<object, G | undefined>; byName: Map<string, G> }>()
@@ -82,7 +82,7 @@ export function guardsByMark<G>(
       byName: new Map<string, G>(),
     }
     if (!guards.byHandler.has(handler)) {
-      const mark = markOf(controller, handler, reporter)
+      const mark = decorationOf(controller, handler, reporter)
       if (mark !== undefined && !guards.byName.has(mark.name)) guards.byName.set(mark.name, make(mark))
       guards.byHandler.set(handler, mark && guards.byName.get(mark.name))
       controllers.set(controller, guards)
@@ -92,11 +92,11 @@ export function guardsByMark<G>(
 }
 
 /** Finds the options of a marked method. */
-export function optionsByMark(
-  optionsOf: (mark: Mark) => RouteOptions<never>,
+export function optionsByDecoration(
+  optionsOf: (mark: Decoration) => RouteOptions<never>,
 ): (controller: Controller, method: object) => RouteOptions<never> | undefined {
   return (controller, method) => {
-    const mark = marksOf(controller).get(method)
+    const mark = decorationsOf(controller).get(method)
     return mark && optionsOf(mark)
   }
 }

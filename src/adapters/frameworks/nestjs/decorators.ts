@@ -8,7 +8,7 @@ import { onceOf } from '../../../http/handler/context.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { shown } from '../../../shared/options.ts'
 import { addCheck } from './controller-check.ts'
-import { addMark, type Controller } from './decorated-handlers.ts'
+import { addDecoration, type Controller } from './decorated-handlers.ts'
 import type { NestRequest } from './interceptor.ts'
 import { addParameter } from './metadata.ts'
 
@@ -38,7 +38,7 @@ export function Idempotent<Req extends object = NestRequest>(
   }
   return (target, name, descriptor) => {
     const controller = (name === undefined ? target : target.constructor) as Controller
-    addMark(controller, name, options, descriptor?.value)
+    addDecoration(controller, name, options, descriptor?.value)
     addCheck(controller)
   }
 }

@@ -13,7 +13,7 @@ import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once/released-type.ts'
 import { expectOwnInterceptor } from './controller-check.ts'
-import { guardsByMark, type Mark, optionsByMark } from './decorated-handlers.ts'
+import { type Decoration, guardsByDecoration, optionsByDecoration } from './decorated-handlers.ts'
 import { interceptor, type NestInterceptor, type NestRequest, send } from './interceptor.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
@@ -79,9 +79,9 @@ export function idempotencyForDecorated<Tx, Req extends object = NestRequest>(
   new Guard<Tx, Req>(where, once, options)
   expectOwnInterceptor()
   const { reporter } = engineOf(where, once)
-  const optionsOf = (mark: Mark) => ({ ...options, ...mark.options })
-  const guardOf = guardsByMark(reporter, (mark) => new Guard<Tx, never>(where, once, optionsOf(mark)))
-  return interceptor((context) => guardOf(context.getClass(), context.getHandler()), optionsByMark(optionsOf))
+  const optionsOf = (mark: Decoration) => ({ ...options, ...mark.options })
+  const guardOf = guardsByDecoration(reporter, (mark) => new Guard<Tx, never>(where, once, optionsOf(mark)))
+  return interceptor((context) => guardOf(context.getClass(), context.getHandler()), optionsByDecoration(optionsOf))
 }
 
 /**

@@ -13,7 +13,13 @@ import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/route
 import type { Once } from '../../../once/released-type.ts'
 import { booleanOption, describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { PREPARER, type Preparer } from './controller-check.ts'
-import { type Controller, guardsByMark, type Mark, marksOf, optionsByMark } from './decorated-handlers.ts'
+import {
+  type Controller,
+  type Decoration,
+  decorationsOf,
+  guardsByDecoration,
+  optionsByDecoration,
+} from './decorated-handlers.ts'
 import { interceptor, type NestInterceptor, type NestRequest } from './interceptor.ts'
 import { methodOf } from './metadata.ts'
 
@@ -118,20 +124,20 @@ function moduleGuards<Tx>(
 ): ModuleGuards {
   const { once: _once, migrate: _migrate, ...shared } = options
   const engine = engineOf(WHERE, once)
-  const guardOf = guardsByMark(engine.reporter, (mark) => markedGuard(once, shared, mark))
+  const guardOf = guardsByDecoration(engine.reporter, (mark) => markedGuard(once, shared, mark))
   const policy = readPolicy(WHERE, shared, engine.reporter, engine.ring)
   if (!policy.observe) copies.count += 1
   return {
     interceptor: interceptor(
       (context) => guardOf(context.getClass(), context.getHandler()),
-      optionsByMark((mark) => markedOptions(shared, mark)),
+      optionsByDecoration((mark) => markedOptions(shared, mark)),
     ),
 
     prepare(controller: Controller) {
       // Each copy guards every marked route, and the inner guard would fail each request.
       if (copies.count > 1)
         throw new TypeError(`${WHERE} is imported ${copies.count} times: call forRoot once, in the root module`)
-      const marks = [...marksOf(controller)]
+      const marks = [...decorationsOf(controller)]
       const unguarded = marks.filter(([handler]) => {
         const method = methodOf(handler)
         return method === undefined || !(guardOf(controller, handler)?.guards(method) === true || method === 'ALL')
@@ -156,12 +162,12 @@ function moduleGuards<Tx>(
   }
 }
 
-function markedGuard<Tx>(once: Once<Tx>, shared: RouteOptions<never>, mark: Mark): Guard<Tx, never> {
+function markedGuard<Tx>(once: Once<Tx>, shared: RouteOptions<never>, mark: Decoration): Guard<Tx, never> {
   const where = `@Idempotent() on ${mark.name}`
   return namingRoute(where, () => new Guard(where, once, markedOptions(shared, mark)))
 }
 
-function markedOptions(shared: RouteOptions<never>, mark: Mark): RouteOptions<never> {
+function markedOptions(shared: RouteOptions<never>, mark: Decoration): RouteOptions<never> {
   const methods = mark.options.methods ?? shared.methods ?? (mark.isOnMethod ? WRITING_METHODS : undefined)
   return { ...shared, ...mark.options, methods }
 }

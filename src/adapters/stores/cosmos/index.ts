@@ -9,11 +9,11 @@ import type { InboxPart, OperationPart, PartialStore } from '../../../contracts/
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import type { CosmosContainer } from './client.ts'
 import { Account } from './connection/account.ts'
-import { OwnPartition } from './connection/internal-partitions.ts'
+import { InternalPartition } from './connection/internal-partitions.ts'
 import { CosmosInbox } from './inbox/store.ts'
 import { CosmosOperations } from './operations.ts'
 import { COSMOS_OPTIONS, type CosmosOptions } from './options.ts'
-import { Feed } from './outbox/change-feed.ts'
+import { ChangeFeed } from './outbox/change-feed.ts'
 import { cosmosOutbox } from './outbox/store.ts'
 import type { CosmosTx } from './transaction/handle.ts'
 
@@ -61,8 +61,8 @@ export function cosmos(container: CosmosContainer, options: CosmosOptions): Cosm
     throw new TypeError('cosmos ChangeFeedStartFrom must be the export of that name from @azure/cosmos')
   }
   const account = new Account(container, own)
-  const outbox = new OwnPartition(account, 'outbox')
-  const feed = new Feed(account, outbox, ChangeFeedStartFrom)
+  const outbox = new InternalPartition(account, 'outbox')
+  const feed = new ChangeFeed(account, outbox, ChangeFeedStartFrom)
   return {
     name: 'cosmos',
     traits: TRAITS,

@@ -29,7 +29,7 @@ import { CONTROLS } from './control/documents.ts'
 import type { DriverDb, MongoTx } from './driver.ts'
 import { INBOX_COLLECTIONS } from './inbox/documents.ts'
 import { MongoInbox } from './inbox/store.ts'
-import { leasedParts } from './job/dependent-documents.ts'
+import { dependentDocuments } from './job/dependent-documents.ts'
 import { JOB_COLLECTIONS } from './job/documents.ts'
 import { type MongoJobs, mongoJobs } from './job/store.ts'
 import { OPERATIONS } from './operation/documents.ts'
@@ -95,7 +95,7 @@ export function storeOn(
       heartbeat.reporter = reporter
       database.clusterTime.reporter = reporter
     },
-    operations: new MongoOperations(host, leasedParts(database)),
+    operations: new MongoOperations(host, dependentDocuments(database)),
     jobs: mongoJobs(host),
     references: mongoReferences(database),
     routes: mongoRoutes(database),

@@ -31,7 +31,7 @@ const OUTDATED: readonly unknown[] = ['FetchPreparedStatement', 'RevalidateCache
 const DISPOSE = (Reflect.get(Symbol, 'dispose') ?? 'dispose') as symbol
 const ASYNC_DISPOSE = (Reflect.get(Symbol, 'asyncDispose') ?? 'asyncDispose') as symbol
 
-export class Guard implements Source, Viewer {
+export class SqlWrapper implements Source, Viewer {
   readonly sql: Sql
   readonly version: Version
   readonly names: RealNames | undefined

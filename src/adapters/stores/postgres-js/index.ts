@@ -13,7 +13,7 @@ import type { PgClient, PgPool } from '../postgres/connection/driver-types.ts'
 import { type PostgresOptions, postgres } from '../postgres/index.ts'
 import { versionOf } from './detect-version.ts'
 import type { Sql } from './driver.ts'
-import { Guard } from './guarded-sql.ts'
+import { SqlWrapper } from './guarded-sql.ts'
 
 /** The result of `postgres()` of postgres.js. */
 export interface PostgresJsSql {
@@ -57,10 +57,10 @@ export function poolOf(sql: PostgresJsSql): PgPool & Pick<PgClient, 'query'> {
 }
 
 /** By the plain and by the guarded `sql`. */
-const guards = /* @__PURE__ */ processWide('guards of postgres.js', () => new WeakMap<object, Guard>())
+const guards = /* @__PURE__ */ processWide('guards of postgres.js', () => new WeakMap<object, SqlWrapper>())
 
-function guardOf(given: object, call: string): Guard {
-  const guard = guards.get(given) ?? new Guard(given as Sql, versionOf(given, call))
+function guardOf(given: object, call: string): SqlWrapper {
+  const guard = guards.get(given) ?? new SqlWrapper(given as Sql, versionOf(given, call))
   guards.set(guard.sql, guard).set(guard.root, guard)
   return guard
 }

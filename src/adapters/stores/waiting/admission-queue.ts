@@ -31,7 +31,7 @@ const PASSES_MIN = -32
 /** So many more requests must time out than are served. That takes more than twice the capacity. */
 const FLOOD = 128
 
-export class Lines<W extends InLine> {
+export class AdmissionQueue<W extends InLine> {
   readonly #queues: Readonly<Record<Line, FairQueue<W>>>
   #turn: Line = 'statement'
   /** If positive, so many more times a new request is served before the older ones. */

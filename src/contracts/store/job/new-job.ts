@@ -22,6 +22,6 @@ export interface NewJob extends OperationIdentity {
   readonly startedBy?: string | undefined
   /** @internal For `EvidenceStore.runs`. */
   readonly retentionMs?: number | undefined
-  /** @internal From `OperationStore.markedIn`. */
-  readonly mark?: unknown
+  /** @internal From `OperationStore.withSavepointToken`. */
+  readonly savepointToken?: unknown
 }

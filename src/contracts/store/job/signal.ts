@@ -39,7 +39,7 @@ export interface Signal extends StoredEnd {
   /** Set if an operator sends it, which is audited. */
   readonly act?: VersionedAct | undefined
   /** As in `NewJob`. */
-  readonly mark?: unknown
+  readonly savepointToken?: unknown
 }
 
 /** Only `delivered` and `early` have stored the signal. `run`: send it to this newer run of the key. */

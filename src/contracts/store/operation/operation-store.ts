@@ -159,13 +159,13 @@ export interface OperationStore<Tx> extends Opens<Attempt, OpenOptions, Operatio
   /** Refuses a handle on which no transaction is open: NOT_A_TRANSACTION. */
   assertTransaction(tx: Tx): Promise<void>
   /**
-   * Marks the present point of the transaction, ahead of the caller's next statement. A write with that mark fails if a rollback
-   * to a savepoint has undone the point. The mark is undefined if there is no savepoint; otherwise `assertTransaction` has passed.
+   * Makes a token for the present point of the transaction, before the caller's next statement. A write with that token fails if
+   * a rollback to a savepoint has undone the point. The token is undefined if there is no savepoint; otherwise `assertTransaction` has passed.
    *
    * @internal
    */
-  markedIn?<T>(tx: Tx, write: (mark: unknown) => Promise<T>): Promise<T>
-  /** Adds messages in the caller's transaction. A wrapper of a store passes `mark` on. */
+  withSavepointToken?<T>(tx: Tx, write: (token: unknown) => Promise<T>): Promise<T>
+  /** Adds messages in the caller's transaction. A wrapper of a store passes `mark`, a savepoint token, on. */
   addIn(tx: Tx, rows: readonly OutboxRow[], mark?: unknown): Promise<void>
   claimIn(tx: Tx, attempt: Attempt): Promise<InnerClaim>
   /** The live record, read through the caller's own transaction. */

@@ -22,7 +22,7 @@ export function answerOfRuns(answers: readonly string[]): CancelAnswer {
 }
 
 /** For people and their programs: the plain version, and the mark as a member of its own. */
-export function withMark<T extends { readonly version?: number | undefined }>(
+export function withCancelFlag<T extends { readonly version?: number | undefined }>(
   job: T,
 ): T & { readonly cancelled?: true } {
   return job.version !== undefined && job.version < 0 ? { ...job, version: -job.version, cancelled: true } : job

@@ -26,11 +26,11 @@ import type { ConsumerSettings } from '../settings.ts'
 import type { Outlet } from './acks.ts'
 import { runBatch } from './batch.ts'
 import { Suspects } from './crash-suspects.ts'
-import { Refusals } from './invalid-deliveries.ts'
+import { InvalidDeliveries } from './invalid-deliveries.ts'
 import { LocalQueue } from './local-queue.ts'
 import { type DispatchState, next } from './next-work.ts'
 import type { PollerHost } from './poller.ts'
-import { Holder } from './row-claims.ts'
+import { RowClaims } from './row-claims.ts'
 import { Timers } from './timers.ts'
 
 export interface DispatcherHost {
@@ -51,7 +51,7 @@ const ABORT_BOUND_MS = 10_000
 
 export class Dispatcher<Tx> {
   /** For the poller. */
-  readonly holder: Holder<Tx>
+  readonly holder: RowClaims<Tx>
   readonly #settings: ConsumerSettings<Tx>
   readonly #host: DispatcherHost
   readonly #attempts: Attempts<Tx>
@@ -60,7 +60,7 @@ export class Dispatcher<Tx> {
   readonly #replies: Replies | undefined
   readonly #events: MessageEvents
   readonly #suspects: Suspects<Tx>
-  readonly #refusals: Refusals<Tx>
+  readonly #refusals: InvalidDeliveries<Tx>
   readonly #queue = new LocalQueue()
   readonly #timers = new Timers(() => this.schedule())
   #running = 0
@@ -81,7 +81,7 @@ export class Dispatcher<Tx> {
     this.#events = new MessageEvents(settings.consumer, host.emit, hasListener, stream, consumer.repeats)
     this.#fallback = new Fallback(consumer.store, settings, this.#events, this.#replies)
     const after = (ms: number, act: () => void) => this.#timers.after(ms, act)
-    this.holder = new Holder(settings, consumer, this.#queue, {
+    this.holder = new RowClaims(settings, consumer, this.#queue, {
       readable: host.readable,
       after,
       isSuspended: () => this.#isSuspended,
@@ -95,7 +95,7 @@ export class Dispatcher<Tx> {
         this.schedule()
       },
     })
-    this.#refusals = new Refusals(this.#fallback, {
+    this.#refusals = new InvalidDeliveries(this.#fallback, {
       finish: (delivery, disposition) => {
         host.outlet.decided(delivery, disposition)
         this.#acknowledge([delivery])

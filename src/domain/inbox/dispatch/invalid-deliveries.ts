@@ -20,7 +20,7 @@ interface RefusalHost {
   readonly storeFailed: (error: unknown) => void
 }
 
-export class Refusals<Tx> {
+export class InvalidDeliveries<Tx> {
   readonly #fallback: Fallback<Tx>
   readonly #host: RefusalHost
   #waiting: Refusal[] = []

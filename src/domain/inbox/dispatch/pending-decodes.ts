@@ -15,11 +15,11 @@ import type { DeliveredMessage } from '../message/message.ts'
 
 type Examined = Envelope | Refusal
 
-export interface ArrivalSettings extends EnvelopeSettings {
+export interface DecodeSettings extends EnvelopeSettings {
   readonly handlerTimeoutMs: number
 }
 
-export interface ArrivalHost {
+export interface DecodeHost {
   readonly signal: AbortSignal
   readonly add: (examined: Examined) => void
   readonly notDecoded: (delivery: Delivery, error: unknown) => void
@@ -33,13 +33,13 @@ const RETRY = { minMs: 100, maxMs: 5_000 }
 /** A message without an id cannot be redriven, so an error that looks final gets a few tries. */
 const TRIES_MAX = 5
 
-export class Arrivals {
-  readonly #settings: ArrivalSettings
-  readonly #host: ArrivalHost
+export class PendingDecodes {
+  readonly #settings: DecodeSettings
+  readonly #host: DecodeHost
   /** In the order of delivery. */
   readonly #line: Map<Delivery, Arrival> = new Map()
 
-  constructor(settings: ArrivalSettings, host: ArrivalHost) {
+  constructor(settings: DecodeSettings, host: DecodeHost) {
     this.#settings = settings
     this.#host = host
   }
@@ -96,7 +96,7 @@ export function isDecoding(examined: Examined): examined is Refusal & Required<P
 /** For an inbox, whose host brings the messages again. @throws The error of an outage, or the reason of the signal. */
 export function allDecoded(
   all: readonly Examined[],
-  settings: ArrivalSettings,
+  settings: DecodeSettings,
   signal: AbortSignal | undefined,
 ): Promise<Examined[]> {
   const own = AbortSignal.any(signal === undefined ? [] : [signal])
@@ -105,7 +105,7 @@ export function allDecoded(
 }
 
 /** Examines a delivery again when its body is there. @throws The error of an outage, or the reason of the signal. */
-async function decoded(first: Examined, settings: ArrivalSettings, signal: AbortSignal): Promise<Examined> {
+async function decoded(first: Examined, settings: DecodeSettings, signal: AbortSignal): Promise<Examined> {
   let examined = first
   for (let tries = 1; isDecoding(examined); tries += 1) {
     const { decoding: message, delivery } = examined

@@ -26,13 +26,13 @@ const SAMPLES_MIN = 20
 /** Weight of the latest transaction in the average. */
 const LATEST_WEIGHT = 0.1
 
-export interface AheadSettings {
+export interface PrefetchSettings {
   readonly concurrency: number
   readonly attemptsMax: number
   readonly batch: { readonly max: number } | undefined
 }
 
-export interface AheadHost {
+export interface PrefetchHost {
   readonly release: (claims: readonly WaitingClaim[]) => Promise<void>
   /** Claims have gone back. */
   readonly released: () => void
@@ -41,12 +41,12 @@ export interface AheadHost {
   readonly isSuspended: () => boolean
 }
 
-export class Ahead {
+export class Prefetch {
   /** Claims that have left the queue and may still be in the store. */
   readonly returning: Set<WaitingClaim> = new Set()
-  readonly #settings: AheadSettings
+  readonly #settings: PrefetchSettings
   readonly #queue: LocalQueue
-  readonly #host: AheadHost
+  readonly #host: PrefetchHost
   /** Average time for which one message holds a slot. */
   #messageMs = 0
   #samples = 0
@@ -56,7 +56,7 @@ export class Ahead {
   /** When the last claim found nothing; undefined if there has been a reason for another one since. */
   #foundNothingMs: number | undefined
 
-  constructor(settings: AheadSettings, queue: LocalQueue, host: AheadHost) {
+  constructor(settings: PrefetchSettings, queue: LocalQueue, host: PrefetchHost) {
     this.#settings = settings
     this.#queue = queue
     this.#host = host

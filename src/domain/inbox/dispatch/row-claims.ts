@@ -12,10 +12,10 @@ import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
 import type { LocalQueue } from './local-queue.ts'
 import type { ClaimHolder, PollerHost } from './poller.ts'
-import { Ahead, type AheadHost } from './prefetch.ts'
+import { Prefetch, type PrefetchHost } from './prefetch.ts'
 
 /** The dispatcher. */
-interface HolderHost extends Omit<AheadHost, 'release'> {
+interface HolderHost extends Omit<PrefetchHost, 'release'> {
   readonly readable: NonNullable<PollerHost['readable']>
   /** The slots in use; undefined while no row may be claimed. */
   readonly running: () => number | undefined
@@ -23,10 +23,10 @@ interface HolderHost extends Omit<AheadHost, 'release'> {
   readonly claimed: (suspects: boolean) => void
 }
 
-export class Holder<Tx> implements ClaimHolder {
+export class RowClaims<Tx> implements ClaimHolder {
   readonly owner: string = randomUUID()
   /** Only a listener has it. */
-  readonly ahead: Ahead | undefined
+  readonly ahead: Prefetch | undefined
   readonly #settings: ConsumerSettings<Tx>
   readonly #store: ConsumerHost<Tx>['store']
   readonly #queue: LocalQueue
@@ -44,7 +44,7 @@ export class Holder<Tx> implements ClaimHolder {
     this.#host = host
     // On a store that asks first, each row of a claim costs its own requests, so only batches gain from it.
     if (settings.expectsBacklog === true && (settings.batch !== undefined || traits?.asksFirst !== true)) {
-      this.ahead = new Ahead(settings, queue, { ...host, release: (claims) => store.release(claims, 0) })
+      this.ahead = new Prefetch(settings, queue, { ...host, release: (claims) => store.release(claims, 0) })
     }
   }
 

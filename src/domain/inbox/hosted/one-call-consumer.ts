@@ -14,7 +14,7 @@ import type { Envelope, Refusal } from '../message/envelope.ts'
 import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
 import { readableRows } from '../store-checks.ts'
-import type { ConsumerTrouble } from '../warnings.ts'
+import type { ConsumerWarnings } from '../warnings.ts'
 import { Receipts } from './message-results.ts'
 import type { FailedReceipt, Receipt } from './options.ts'
 
@@ -22,11 +22,11 @@ import type { FailedReceipt, Receipt } from './options.ts'
 export interface CallHost<Tx> {
   readonly settings: ConsumerSettings<Tx>
   readonly host: ConsumerHost<Tx>
-  readonly trouble: ConsumerTrouble
+  readonly trouble: ConsumerWarnings
   readonly emit: (event: ConsumerReport) => void
 }
 
-export class Call<Tx> {
+export class OneCallConsumer<Tx> {
   readonly #shared: CallHost<Tx>
   readonly #messages: readonly (Envelope | Refusal)[]
   readonly #receipts: Receipts

@@ -19,7 +19,7 @@ const MARKS_OVERDUE_MS = 86_400_000
 type Settings = Pick<ConsumerSettings<unknown>, 'consumer' | 'graceMs' | 'stopKeyOnWaiting'>
 type Host = Pick<ConsumerHost<unknown>, 'store' | 'engine' | 'nowMs'>
 
-export class InboxTrouble {
+export class InboxWarnings {
   readonly #reporter: Reporter
   readonly #subject: string
   readonly #settings: Settings

@@ -10,7 +10,7 @@ import type { JobStore, Lease } from '../../../contracts/store/job/job-store.ts'
 import { detached } from '../../../shared/detach-async-context.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'
-import { storeLack } from '../../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../../shared/unsupported-by-store.ts'
 import { checkLeasesOf } from '../../lease/lease.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput } from '../../operation/identity.ts'
@@ -78,8 +78,8 @@ export async function wasCancelled(jobs: Pick<JobStore<unknown>, 'history'>, { i
 }
 
 async function send<Tx>({ store: { jobs } }: Engine<Tx>, cancel: Cancel, tx?: Tx): Promise<CancelAnswer> {
-  if (jobs.cancel === undefined) throw storeLack(new TypeError('this store does not support cancel'))
+  if (jobs.cancel === undefined) throw unsupportedByStore(new TypeError('this store does not support cancel'))
   if (cancel.withholds === true && jobs.canWithhold !== true)
-    throw storeLack(new TypeError('this store does not support cancel with resend: false'))
+    throw unsupportedByStore(new TypeError('this store does not support cancel with resend: false'))
   return await jobs.cancel(cancel, tx)
 }

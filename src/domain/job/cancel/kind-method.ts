@@ -14,7 +14,7 @@ type JobAnswer = Exclude<CancelAnswer, 'needsRetry'>
 
 export function cancelJob<Tx>(
   engine: Engine<Tx>,
-  workers: { ring(): void },
+  workers: { notify(): void },
   kind: string,
   retentionMs: number,
   job: JobName,
@@ -24,14 +24,14 @@ export function cancelJob<Tx>(
   let cancel: Cancel | undefined
   const afterCommit = () => {
     if (cancel !== undefined) cancelCommitted(engine, cancel)
-    workers.ring()
+    workers.notify()
   }
   const call = async (turn?: Promise<unknown>) => {
     cancel = cancelOfJob(kind, retentionMs, job)
     await turn
     return (await (work ? cancelJoined(engine, cancel, work) : cancelAlone(engine, cancel))) as JobAnswer
   }
-  if (work === undefined) return call().finally(() => workers.ring())
+  if (work === undefined) return call().finally(() => workers.notify())
   const isMade = (answer: JobAnswer) => answer.startsWith('cancel')
   return joinedOf(work).run(call, { subject: `The cancel of job "${kind}"`, isMade, afterCommit })
 }

@@ -8,7 +8,7 @@ import type { OperationRecord } from '../../../contracts/store/operation/operati
 import { keeperOf } from '../../lease/lease.ts'
 import { type Call, fromWork } from '../../operation/call-event.ts'
 import type { Engine } from '../../operation/engine.ts'
-import type { Wanted } from '../../operation/requested-job.ts'
+import type { RequestedJob } from '../../operation/requested-job.ts'
 import type { RunSettings } from '../settings.ts'
 import type { LiveOp } from '../step/op.ts'
 import { runClaimed } from './attempt.ts'
@@ -20,7 +20,7 @@ import { Stopping } from './stopping.ts'
 
 export async function settle<Tx>(
   engine: Engine<Tx>,
-  wanted: Wanted,
+  wanted: RequestedJob,
   handler: (op: LiveOp<Tx>) => unknown,
   settings: RunSettings,
   call: Call | undefined,

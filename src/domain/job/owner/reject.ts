@@ -24,7 +24,7 @@ import {
   type RejectionCause,
   rejectionRow,
 } from '../step/rejection-row.ts'
-import { Accounts } from './step-verdicts.ts'
+import { StepVerdicts } from './step-verdicts.ts'
 import type { Judgement } from './uncompensated-steps.ts'
 
 /** The parts of an attempt (./attempt.ts) that a rejection needs. */
@@ -116,7 +116,7 @@ async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: G
   const { compensation, port, trail } = attempt.run
   const works = ending instanceof Rejection ? ending.works : compensation.names
   compensation.decide(works)
-  const accounts = new Accounts(port, grounds, trail.ended, attempt.rows)
+  const accounts = new StepVerdicts(port, grounds, trail.ended, attempt.rows)
   const isDecided = works.length === 0 || ending instanceof Rejection
   const rejection = isDecided ? ending : await decide(attempt, ending, works, grounds)
   if (works.length > 0) await runWorks(attempt, works, accounts)
@@ -126,7 +126,7 @@ async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: G
   return rejection
 }
 
-async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], accounts: Accounts): Promise<void> {
+async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], accounts: StepVerdicts): Promise<void> {
   const { run, rows, inTime } = attempt
   const { compensation } = run
   const own = rows.filter(({ position }) => position > REJECTION_POSITION)

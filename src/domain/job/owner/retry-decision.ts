@@ -31,7 +31,7 @@ interface Releasing {
   readonly held: HeldLease
 }
 
-export function releaseFor(cause: unknown, releasing: Releasing): Release {
+export function decideRetry(cause: unknown, releasing: Releasing): Release {
   if (cause instanceof Waiting) return cause.release
   const release = withoutFailure(cause, releasing)
   if (release === undefined) return afterFailure(cause, releasing)

@@ -15,7 +15,7 @@ import type { EndedStep } from '../step/finished-steps.ts'
 import { type Grounds, REJECTION_POSITION } from '../step/rejection-row.ts'
 import { type Judgement, judge, judgeCompensated } from './uncompensated-steps.ts'
 
-export class Accounts {
+export class StepVerdicts {
   readonly #port: EffectPort
   readonly #cause: Grounds['cause']
   readonly #steps: readonly EndedStep[]

@@ -18,7 +18,7 @@ import { Rejected } from '../../operation/rejected.ts'
 import { AFTER_CONFLICT, Contention } from '../../transaction/contention.ts'
 import type { LiveWorkContext } from '../../transaction/context.ts'
 import type { End } from '../../transaction/ends.ts'
-import { type FlowHost, type Guard, runGuarded, serverLimitMs } from '../../transaction/flow.ts'
+import { type FlowHost, runGuarded, serverLimitMs, type TransactionHooks } from '../../transaction/flow.ts'
 import type { OwnerEngine } from '../encrypted.ts'
 import { STEP_OPTIONS, type StepTransactionOptions } from '../settings.ts'
 import type { StartedStep } from './history.ts'
@@ -58,7 +58,7 @@ async function runTries<Tx, W>(
   const { name, position } = started
   let result: string | null = null
   let last: GuardedTransaction<Tx, StepVerdict, NewStep> | undefined
-  const guard: Guard<Tx, StepVerdict, NewStep> = {
+  const guard: TransactionHooks<Tx, StepVerdict, NewStep> = {
     id: held.lease.id,
     stop: held,
     open: () => openStep(jobs, held.lease, { idleTimeoutMs: serverLimitMs(timeoutMs), hasCaller: !held.isOfWorker }),

@@ -14,7 +14,7 @@ import { joinedOf, refuseOwnClaim, workInTransaction } from '../../transaction/c
 import type { JobName } from '../cancel/cancel.ts'
 import type { SignalName } from '../step/op.ts'
 import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal.ts'
-import type { Wakes } from '../worker-wakeups.ts'
+import type { WorkerWakeups } from '../worker-wakeups.ts'
 import { send, sendJoined } from './send-signal.ts'
 
 export interface Signals<Tx> {
@@ -39,11 +39,11 @@ type Given<T> = [T][T extends unknown ? 0 : never]
 
 export function signalsOf<Tx>(
   engine: Engine<Tx>,
-  wake: Pick<Wakes, 'ring' | 'ringSoon'>,
+  wake: Pick<WorkerWakeups, 'notify' | 'notifySoon'>,
   kind: string,
   ring: KeyRing | undefined,
 ): Signals<Tx> {
-  const afterCommit = () => wake.ring(kind)
+  const afterCommit = () => wake.notify(kind)
   const sendingOf = (job: JobName, name: string, value: unknown): Sending => {
     refuseUnknownOptions(`${kind}.signal`, job, ['scope', 'key', 'payload', 'madeAt'])
     const { id } = identify(job.scope, job.key)
@@ -68,12 +68,12 @@ export function signalsOf<Tx>(
     async signalIn(given, job, name, value) {
       const tx = handleOf(engine, given)
       const sending = sendingOf(job, name, value)
-      const write = (mark?: unknown) => send(engine, { ...sending, mark }, tx)
-      const answer = await (engine.store.operations.markedIn?.(tx, write) ?? write())
+      const write = (savepointToken?: unknown) => send(engine, { ...sending, savepointToken }, tx)
+      const answer = await (engine.store.operations.withSavepointToken?.(tx, write) ?? write())
       if (!isStored(answer)) return answer
       const work = workInTransaction()
       if (work?.open === true) joinedOf(work).afterCommit.push(afterCommit)
-      else wake.ringSoon(kind)
+      else wake.notifySoon(kind)
       return answer
     },
   }

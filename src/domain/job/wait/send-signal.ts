@@ -11,7 +11,7 @@ import { signalName } from '../../../contracts/store/rules/wait-names.ts'
 import { decryptText } from '../../../encryption/text.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
-import { storeLack } from '../../../shared/unsupported-by-store.ts'
+import { unsupportedByStore } from '../../../shared/unsupported-by-store.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { joinedOf, type WorkInTransaction } from '../../transaction/current-work.ts'
 import { encryptedResult, stepPlace } from '../encrypted.ts'
@@ -22,7 +22,7 @@ export async function send<Tx>(engine: Engine<Tx>, sending: Sending, tx?: Tx): P
   const { jobs } = engine.store
   const { text, ring, ...signal } = sending
   checkName(signal.name, "a signal's name")
-  if (jobs.signal === undefined) throw storeLack(new TypeError('this store does not support signals'))
+  if (jobs.signal === undefined) throw unsupportedByStore(new TypeError('this store does not support signals'))
   const plain = { result: text, resultVersion: SIGNAL_VERSION }
   const end = ring === undefined ? plain : encryptedResult(plain, signal.id, signalName(signal.name), ring)
   const answer = await jobs.signal({ ...signal, ...end }, tx)

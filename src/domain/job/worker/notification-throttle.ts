@@ -12,7 +12,7 @@ const LOSSES_MAX = 2
 /** A worker answers one ring in this time for all kinds that it has left to others. */
 const RETRY_MS = 3_000
 
-export class Rings {
+export class NotificationThrottle {
   /** Rings of each kind since its last job. */
   readonly #losses = new Map<string, number>()
   #retryAtMs = 0

@@ -27,7 +27,7 @@ type Store = Pick<JobStore<unknown>, 'overdue' | 'list'>
 const SHARED_MS = 100
 const LATEST_LOOKS = new WeakMap<Store, { readonly atMs: number; readonly answer: ReturnType<Store['overdue']> }>()
 
-export class Unclaimed {
+export class UnhandledJobs {
   readonly #store: Store
   readonly #whole: WholeStore<unknown>
   readonly #claimable: readonly ClaimableKind[]

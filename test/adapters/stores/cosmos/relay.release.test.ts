@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { Account } from '../../../../src/adapters/stores/cosmos/connection/account.ts'
-import { OwnPartition } from '../../../../src/adapters/stores/cosmos/connection/internal-partitions.ts'
+import { InternalPartition } from '../../../../src/adapters/stores/cosmos/connection/internal-partitions.ts'
 import type { Broker, OutgoingMessage, PublishResult, RelayEvent } from '../../../../src/index.ts'
 import { memoryBroker } from '../../../../tools/testing/index.ts'
 import { isRealAccount } from '../../../support/azure/cosmos/account.ts'
@@ -260,7 +260,7 @@ describe.skipIf(isRealAccount)('faults', () => {
 
   test('I5: after a response without etags the next write is still a compare-and-set', async (context) => {
     const { database } = await cosmosScene(context)
-    const own = new OwnPartition(new Account(database.orders, database.own), 'outbox')
+    const own = new InternalPartition(new Account(database.orders, database.own), 'outbox')
     database.standIn.next(
       ({ kind }) => kind === 'batch',
       (apply) => ({ ...apply(), body: [{ statusCode: 201 }] }),

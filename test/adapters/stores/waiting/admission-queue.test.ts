@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { type InLine, type Line, Lines } from '../../../../src/adapters/stores/waiting/admission-queue.ts'
+import { AdmissionQueue, type InLine, type Line } from '../../../../src/adapters/stores/waiting/admission-queue.ts'
 
 const waiter = (scope: string, line: Line = 'request'): InLine => ({ scope, line, refuse() {} })
 const users = (length: number) => Array.from({ length }, (_, n) => waiter(`user-${n}`))
 
-function servedOf(waiters: readonly InLine[], then?: (lines: Lines<InLine>) => void): InLine[] {
-  const lines = new Lines(1_000)
+function servedOf(waiters: readonly InLine[], then?: (lines: AdmissionQueue<InLine>) => void): InLine[] {
+  const lines = new AdmissionQueue(1_000)
   for (const one of waiters) lines.add(one)
   then?.(lines)
   const served: InLine[] = []
@@ -24,7 +24,7 @@ test('statements and background work do not wait for a crowd of users, and do no
 
 const flood = (length: number) => Array.from({ length }, () => waiter('flood'))
 
-function leave(lines: Lines<InLine>): void {
+function leave(lines: AdmissionQueue<InLine>): void {
   for (let callers = 0; callers < 3; callers++) lines.callerLeft()
 }
 
@@ -46,7 +46,7 @@ describe.for(Object.entries({ users, flood }))('a crowd of %s', ([, crowdOf]) =>
   })
 
   test('keeps its order if every tenth caller leaves', () => {
-    const [crowd, lines] = [crowdOf(500), new Lines(1_000)]
+    const [crowd, lines] = [crowdOf(500), new AdmissionQueue(1_000)]
     for (const one of crowd) lines.add(one)
     for (const [place, one] of crowd.entries()) {
       expect(lines.first).toBe(one)
@@ -59,7 +59,7 @@ describe.for(Object.entries({ users, flood }))('a crowd of %s', ([, crowdOf]) =>
     [1, false],
     [2, true],
   ])('with %i time-outs for each served request is a flood: %s; an empty line never is', (timeouts, isFlooded) => {
-    const [waiting, lines] = [new Set(crowdOf(1_000)), new Lines(1_000)]
+    const [waiting, lines] = [new Set(crowdOf(1_000)), new AdmissionQueue(1_000)]
     const leaving = (one: InLine | undefined) => {
       waiting.delete(one as InLine)
       return one as InLine

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { overlaid } from '../../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../../src/shared/with-overrides.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { callCases } from './calls.cases.ts'
 import { ACT, cancelCases, down, Shop } from './cancel.cases.ts'
@@ -14,7 +14,7 @@ describe('memory', () => {
 
 test('a store without cancel refuses it in one sentence', async () => {
   const store = inMemory()
-  const shop = new Shop(overlaid(store, { jobs: overlaid(store.jobs, { cancel: undefined as never }) }))
+  const shop = new Shop(withOverrides(store, { jobs: withOverrides(store.jobs, { cancel: undefined as never }) }))
   await expect(shop.define(down).cancel(shop.name)).rejects.toThrow('this store does not support cancel')
 })
 

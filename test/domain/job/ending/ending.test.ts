@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { overlaid } from '../../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../../src/shared/with-overrides.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { Shop } from '../cancel/cancel.cases.ts'
 import { changedCases } from './changed.cases.ts'
@@ -15,7 +15,7 @@ describe('memory', () => {
 
 test('with a store that keeps no verdicts, a warning names the left step', async () => {
   const store = inMemory()
-  const shop = new Shop(overlaid(store, { jobs: overlaid(store.jobs, { left: undefined }) }))
+  const shop = new Shop(withOverrides(store, { jobs: withOverrides(store.jobs, { left: undefined }) }))
   await cancelAfter(shop, call('charge'))
   expect(shop.warnings).toContainEqual(
     expect.objectContaining({ message: expect.stringContaining('leaves step "charge"') }),

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { allowance, nextTurnInMs } from '../../../../src/contracts/store/rules/job-limits.ts'
 import { claimLimit } from '../../../../src/domain/job/limit.ts'
 import { createOnce } from '../../../../src/index.ts'
-import { overlaid } from '../../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../../src/shared/with-overrides.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { memoryHarness } from '../../../support/harnesses/memory.ts'
 import { limitCases } from './limit.cases.ts'
@@ -36,6 +36,6 @@ test.each([
 
 test('a store that would ignore a limit refuses it', () => {
   const store = memory()
-  const once = createOnce({ store: overlaid(store, { jobs: overlaid(store.jobs, { controls: undefined }) }) })
+  const once = createOnce({ store: withOverrides(store, { jobs: withOverrides(store.jobs, { controls: undefined }) }) })
   expect(() => once.define('invoice', { handler() {}, limit: { perSecond: 1 } })).toThrow('supports neither')
 })

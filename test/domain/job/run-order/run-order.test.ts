@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from 'vitest'
-import { overlaid } from '../../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../../src/shared/with-overrides.ts'
 import { memoryHarness } from '../../../support/harnesses/memory.ts'
 import { callThenWrite, holdThenWrite, openerOf, turnCases, write } from './run-order.cases.ts'
 
@@ -21,7 +21,7 @@ test.each([
   ['compensates', holdThenWrite(), ['hold 1', 'free 1', 'hold 2', 'write 2']],
 ])('on a store that lists no runs, the previous run %s first', async (_, handler, done) => {
   const opened = await memoryHarness.open()
-  const store = overlaid(opened.store, { jobs: overlaid(opened.store.jobs, { runs: undefined }) })
+  const store = withOverrides(opened.store, { jobs: withOverrides(opened.store.jobs, { runs: undefined }) })
   const plan = await openerOf(async () => ({ ...opened, store }))(handler)
   await plan.change(1, 2)
   await plan.mend()

@@ -3,7 +3,7 @@ import { addFacts, errorType } from '../../../../src/adapters/otel/conventions.t
 import { SIGNALS_MAX } from '../../../../src/contracts/store/job/signal.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import type { LiveOp, OnceEvent } from '../../../../src/index.ts'
-import { overlaid } from '../../../../src/shared/with-overrides.ts'
+import { withOverrides } from '../../../../src/shared/with-overrides.ts'
 import { oncePerTicket } from '../../../../tools/console/acts/act.ts'
 import { preview } from '../../../../tools/console/acts/preview.ts'
 import { story } from '../../../../tools/console/acts/story.ts'
@@ -77,7 +77,7 @@ test('names, values and the number of signals are checked', async () => {
 
 test('a store without signals says so', async () => {
   const store = memory() as Store<unknown>
-  const shop = new Shop(overlaid(store, { jobs: overlaid(store.jobs, { signal: undefined as never }) }))
+  const shop = new Shop(withOverrides(store, { jobs: withOverrides(store.jobs, { signal: undefined as never }) }))
   await expect(shop.define(awaitPayment).signal(shop.name, 'paid', 1)).rejects.toThrow('does not support signals')
 })
 

@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { engineOf } from '../../../../src/domain/operation/engine.ts'
-import { markAsCommand } from '../../../../src/domain/standstill/background-checks.ts'
+import { declareAsCommand } from '../../../../src/domain/standstill/background-checks.ts'
 import { createOnce } from '../../../../src/once/create-once.ts'
 import { causeOf } from '../../../../src/shared/error-text.ts'
 import { pause } from '../../../../src/shared/waiting.ts'
@@ -52,7 +52,7 @@ export async function runShop(databaseUrl: string, isJson: boolean, io: CliIo, c
   await writeFile(statement, csv)
 
   // A command does not purge, but this one is an application.
-  markAsCommand(false)
+  declareAsCommand(false)
   const app = await startApp(shop, false)
   const cleanUp = app.worker.define('carts.clean-up', { handler: () => null, retentionMs: 3_600_000 })
   await app.worker.worker({ kinds: [cleanUp] }).start()

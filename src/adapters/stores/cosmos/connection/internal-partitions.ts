@@ -14,7 +14,7 @@ import { Partition, put, type Write } from './partition.ts'
 /** Keeps the name of a partition below the 101 bytes of a small key. */
 const NAME_CHARS_MAX = 20
 
-export class OwnPartition extends Partition {
+export class InternalPartition extends Partition {
   constructor(account: Account, name: 'inbox' | 'outbox') {
     const { id, database } = account.container
     const digest = hash('sha256', `${database.id}/${id}`, 'hex').slice(0, 16)

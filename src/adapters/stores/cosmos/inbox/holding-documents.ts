@@ -17,7 +17,7 @@ import type {
 import type { DueQuery, HoldingDocuments, QuarantineQuery, Read } from '../../documents/holding-documents.ts'
 import { base64 } from '../../documents/rows.ts'
 import type { Account } from '../connection/account.ts'
-import { OwnPartition } from '../connection/internal-partitions.ts'
+import { InternalPartition } from '../connection/internal-partitions.ts'
 import { set } from '../connection/partition.ts'
 import { bytesOf } from '../documents.ts'
 
@@ -36,11 +36,11 @@ export class CosmosHoldingDocuments implements HoldingDocuments {
   /** In base64 it takes half of a request. */
   readonly bodyBytesMax: number = 750_000
   readonly #account: Account
-  readonly #partition: OwnPartition
+  readonly #partition: InternalPartition
 
   constructor(account: Account) {
     this.#account = account
-    this.#partition = new OwnPartition(account, 'inbox')
+    this.#partition = new InternalPartition(account, 'inbox')
   }
 
   async nowMs(): Promise<number> {

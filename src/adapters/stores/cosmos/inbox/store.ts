@@ -19,7 +19,7 @@ import { inGroups } from '../../documents/bounded-concurrency.ts'
 import { Holding } from '../../documents/holding.ts'
 import { base64 } from '../../documents/rows.ts'
 import type { Account } from '../connection/account.ts'
-import { OwnPartition } from '../connection/internal-partitions.ts'
+import { InternalPartition } from '../connection/internal-partitions.ts'
 import {
   bytesOf,
   type EntityVersion,
@@ -43,14 +43,14 @@ const GRACE_MS = 7 * 86_400_000
 export class CosmosInbox extends Holding implements InboxPart<CosmosTx> {
   readonly #account: Account
   readonly #marks: Marks
-  readonly #held: OwnPartition
+  readonly #held: InternalPartition
 
   constructor(account: Account, markInDocument: readonly string[]) {
     const marks = new Marks(account, markInDocument)
     super(new CosmosHoldingDocuments(account), (mark) => marks.verdictOn(mark))
     this.#account = account
     this.#marks = marks
-    this.#held = new OwnPartition(account, 'inbox')
+    this.#held = new InternalPartition(account, 'inbox')
   }
 
   async admit(): Promise<void> {

@@ -14,7 +14,7 @@ import { inGroups } from '../../documents/bounded-concurrency.ts'
 import type { CosmosFeed, CosmosFeedStart } from '../client.ts'
 import type { Account } from '../connection/account.ts'
 import { errorOf } from '../connection/classify.ts'
-import type { OwnPartition } from '../connection/internal-partitions.ts'
+import type { InternalPartition } from '../connection/internal-partitions.ts'
 import { Partition, type Write } from '../connection/partition.ts'
 import { idOf, type Messages, readable, type Stored } from '../documents.ts'
 import { bytesIn, WRITES_MAX } from '../limits.ts'
@@ -65,15 +65,15 @@ export interface Pulled {
   readonly more: boolean
 }
 
-export class Feed {
+export class ChangeFeed {
   readonly #account: Account
-  readonly #own: OwnPartition
+  readonly #own: InternalPartition
   readonly #start: CosmosFeedStart
   #reader: Reader | undefined
   #last: Promise<unknown> = Promise.resolve()
   #behindSinceMs: number | undefined
 
-  constructor(account: Account, own: OwnPartition, start: CosmosFeedStart) {
+  constructor(account: Account, own: InternalPartition, start: CosmosFeedStart) {
     this.#account = account
     this.#own = own
     this.#start = start
@@ -107,7 +107,7 @@ export class Feed {
   }
 
   /** If no position is stored, stores one after the application's old documents. @returns The progress after that. */
-  async skipOld(): ReturnType<Feed['known']> {
+  async skipOld(): ReturnType<ChangeFeed['known']> {
     const known = await this.known()
     if (known.isForeign || known.progress.position !== null) return known
     const position = await firstPosition(this.#account, this.#start)

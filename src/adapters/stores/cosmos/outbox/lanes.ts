@@ -15,7 +15,7 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import type { Account } from '../connection/account.ts'
 import { AGAIN } from '../connection/partition.ts'
-import type { Feed } from './change-feed.ts'
+import type { ChangeFeed } from './change-feed.ts'
 import type { Lease } from './documents.ts'
 import type { Aside, Move, Table } from './table.ts'
 
@@ -48,9 +48,9 @@ export async function mustWin<Result>(attempt: () => Promise<Result | typeof RAC
 export class Lanes {
   readonly #account: Account
   readonly #table: Table
-  readonly #feed: Feed
+  readonly #feed: ChangeFeed
 
-  constructor(account: Account, table: Table, feed: Feed) {
+  constructor(account: Account, table: Table, feed: ChangeFeed) {
     this.#account = account
     this.#table = table
     this.#feed = feed

@@ -9,7 +9,7 @@
  */
 
 import type { PendingRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import type { OwnPartition } from '../connection/internal-partitions.ts'
+import type { InternalPartition } from '../connection/internal-partitions.ts'
 import { set, type Write } from '../connection/partition.ts'
 import { readable } from '../documents.ts'
 import { WRITES_MAX } from '../limits.ts'
@@ -43,10 +43,10 @@ interface LaneDocument {
 type Values = Readonly<Record<string, unknown>>
 
 export class Table {
-  readonly #own: OwnPartition
+  readonly #own: InternalPartition
   readonly #asides = new Map<number, Aside>()
 
-  constructor(own: OwnPartition) {
+  constructor(own: InternalPartition) {
     this.#own = own
   }
 

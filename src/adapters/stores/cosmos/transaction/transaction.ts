@@ -39,7 +39,7 @@ export interface First {
 }
 
 /** The part that differs between operations and messages. */
-export interface Guard<Verdict, Record> {
+export interface CosmosHooks<Verdict, Record> {
   readonly partition: string
   /** Set if the question is left to the batch, unless the work reads. */
   readonly presumed?: Verdict | undefined
@@ -64,17 +64,17 @@ export class BatchTransaction<Verdict extends AnyVerdict, Record>
   protected readonly handle: Handle
   readonly #account: Account
   readonly #layout: Layout
-  readonly #guard: Guard<Verdict, Record>
+  readonly #hooks: CosmosHooks<Verdict, Record>
   readonly #partition: Partition
   #verdict: Promise<Verdict> | undefined
   #isOver = false
   #isRefused = false
 
-  constructor(account: Account, layout: Layout, guard: Guard<Verdict, Record>) {
+  constructor(account: Account, layout: Layout, hooks: CosmosHooks<Verdict, Record>) {
     this.#account = account
     this.#layout = layout
-    this.#guard = guard
-    this.#partition = new Partition(account, account.container, guard.partition)
+    this.#hooks = hooks
+    this.#partition = new Partition(account, account.container, hooks.partition)
     this.handle = new Handle(this.#partition, layout.member, {
       admit: () => this.#admit(),
       assertOpen: () => this.#assertOpen(),
@@ -87,7 +87,7 @@ export class BatchTransaction<Verdict extends AnyVerdict, Record>
   }
 
   ask(): Promise<Verdict> {
-    const { presumed } = this.#guard
+    const { presumed } = this.#hooks
     return presumed === undefined || this.isAsked ? this.#ask() : Promise.resolve(presumed)
   }
 
@@ -100,11 +100,11 @@ export class BatchTransaction<Verdict extends AnyVerdict, Record>
     if (this.#isOver) throw ended()
     this.#isOver = true
     if (endByVerdict(await this.ask()) !== undefined) return 'refused'
-    if ((await this.#guard.isFenced?.()) === true) return 'fenced'
-    const first = this.#guard.first(record)
+    if ((await this.#hooks.isFenced?.()) === true) return 'fenced'
+    const first = this.#hooks.first(record)
     const batch = this.#batchOf(first, rows)
     const end = batch.length === 0 ? 'committed' : await this.#send(batch, first)
-    if (end === 'committed') await this.#guard.committed?.()
+    if (end === 'committed') await this.#hooks.committed?.()
     return end
   }
 
@@ -127,7 +127,7 @@ export class BatchTransaction<Verdict extends AnyVerdict, Record>
   }
 
   #ask(): Promise<Verdict> {
-    this.#verdict ??= this.#guard.ask().then((verdict) => {
+    this.#verdict ??= this.#hooks.ask().then((verdict) => {
       this.#isRefused = endByVerdict(verdict) !== undefined
       return verdict
     })
@@ -178,13 +178,13 @@ export class BatchTransaction<Verdict extends AnyVerdict, Record>
           // Also without a doubt of ours: the client itself repeats some requests.
           const winner = await this.#partition.read<Stored>(first.id)
           if (readable(winner?.effectivelyOnce)?.token === first.stamp.token) return 'committed'
-          if (winner !== undefined && winner._etag !== first.etag) return this.#lose(this.#guard.lost(winner))
+          if (winner !== undefined && winner._etag !== first.etag) return this.#lose(this.#hooks.lost(winner))
         }
       }
     } catch (error) {
       if (!isInDoubt) throw error
     }
-    return isInDoubt ? 'unresolved' : this.#lose(this.#guard.busy)
+    return isInDoubt ? 'unresolved' : this.#lose(this.#hooks.busy)
   }
 
   #lose(end: Verdict | 'exists'): CommitEnd {

@@ -12,7 +12,7 @@ import { PIECES, QUARANTINE, WAITING } from '../inbox/documents.ts'
 const STRAY_AFTER_MS = 3_600_000
 
 /** @returns Whether pieces without a document are left, because they are too young. */
-export async function removeStrayPieces(database: MongoDatabase): Promise<boolean> {
+export async function removeOrphanedPieces(database: MongoDatabase): Promise<boolean> {
   const doing = 'removing stray pieces of messages'
   const pieces = database.collection(PIECES)
   const old = { storedAt: { $lte: new Date((await database.now()).getTime() - STRAY_AFTER_MS) } }

@@ -18,8 +18,8 @@ import { changedNothing } from '../transaction/writes.ts'
 import { documentOverloaded, longWait, storeOverloaded, whyLost } from './advice.ts'
 import { changes, namesIn, targetsOf } from './lock-names.ts'
 import { Queue } from './queue.ts'
-import { Turns } from './read-conflicts.ts'
-import { Habits } from './route-statistics.ts'
+import { ReadConflicts } from './read-conflicts.ts'
+import { RouteStatistics } from './route-statistics.ts'
 import { WaitList } from './wait-list.ts'
 import { type Arena, Waits, type Wanted } from './waits.ts'
 
@@ -37,7 +37,7 @@ export function contenders(
   const arena: Arena = {
     database,
     reporter,
-    habits: new Habits(),
+    habits: new RouteStatistics(),
     table: new Map(),
     waitList: new WaitList(database),
     seats: new Queue(transactionsMax),
@@ -56,11 +56,11 @@ export function contenders(
 class MongoContender implements Contender {
   readonly party: Party
   overload: OnceError | undefined
-  readonly #habits: Habits
+  readonly #habits: RouteStatistics
   readonly #storeReporter: Arena['reporter']
   readonly #returning: Returning
   readonly #waits: Waits
-  readonly #turns: Turns
+  readonly #turns: ReadConflicts
   /** The collections that a route has read documents of. */
   readonly #read: Set<string> = new Set()
   /** The work does not queue for these names again: it would take its locks in the opposite order. */
@@ -79,7 +79,7 @@ class MongoContender implements Contender {
     this.#storeReporter = reporter
     this.#returning = returning
     this.#waits = waits
-    this.#turns = new Turns(database)
+    this.#turns = new ReadConflicts(database)
   }
 
   get advice(): string | undefined {

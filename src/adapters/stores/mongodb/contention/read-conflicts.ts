@@ -13,7 +13,7 @@ import type { MongoSession } from '../driver.ts'
 import { OPERATION_FORMAT, OPERATIONS } from '../operation/documents.ts'
 
 /** The turns of one transaction. Its methods throw the driver's errors. */
-export class Turns {
+export class ReadConflicts {
   readonly #database: MongoDatabase
   readonly #taken: Set<string> = new Set()
 

@@ -5,12 +5,12 @@
  */
 
 /** Entries of one map. */
-const HABITS_MAX = 10_000
+const ROUTES_MAX = 10_000
 /** A count and not a time, so that about one request in fifty is lost at any speed, and a rare loss hardly slows a busy route. */
 export const SINGLES_PER_LOSS = 50
 const SINGLES_MAX = 500
 
-export class Habits {
+export class RouteStatistics {
   /** By collection and route: whether the route changes the collection after reading it. */
   readonly #changes: Map<string, boolean> = new Map()
   readonly #changedAfterRead: Map<string, true> = new Map()
@@ -56,6 +56,6 @@ function pairOf(route: string, collection: string): string {
 }
 
 function remember<T>(map: Map<string, T>, key: string, value: T): void {
-  if (map.size >= HABITS_MAX) map.clear()
+  if (map.size >= ROUTES_MAX) map.clear()
   map.set(key, value)
 }

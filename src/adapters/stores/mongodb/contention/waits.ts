@@ -10,7 +10,7 @@ import { Wake } from '../../../../shared/wakeable-sleep.ts'
 import type { Party } from '../transaction/contender.ts'
 import { type LockRoom, Locks, type WaitEnd } from './locks.ts'
 import type { Entry, Queue, Wait } from './queue.ts'
-import type { Habits } from './route-statistics.ts'
+import type { RouteStatistics } from './route-statistics.ts'
 
 /** Longer than the poll for a lock, because each try repeats the transaction. */
 const AGAIN = { minMs: 2, maxMs: 128 }
@@ -27,7 +27,7 @@ const UNSEEN_WAIT_MS = 3_000
 
 /** What the works of one store share. */
 export interface Arena extends LockRoom {
-  readonly habits: Habits
+  readonly habits: RouteStatistics
   /** For `transactionsMax`. */
   readonly seats: Queue
   /** For a work whose calls the store does not see. */
@@ -97,7 +97,7 @@ export class Waits {
 
   end(): void {
     this.isEnded = true
-    this.#wake.ring()
+    this.#wake.notify()
     this.#leaveSeat()
     void this.locks.release().then(() => this.#single?.release())
   }

@@ -22,7 +22,7 @@ import type { MongoDatabase } from '../connection/database.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literals, NOW } from '../connection/expressions.ts'
 import type { MongoSession } from '../driver.ts'
-import type { MongoGuard } from '../transaction/transaction.ts'
+import type { MongoHooks } from '../transaction/transaction.ts'
 import { MARK_FORMAT, MARKS, type MarkDocument, VERSION_FORMAT, VERSIONS, WAITING } from './documents.ts'
 import { LATEST } from './holding.ts'
 import { type MongoMarks, SEEN, type SeenMark, verdictBy } from './marks.ts'
@@ -37,8 +37,8 @@ export interface InboxParts {
 
 const DOING = { ask: 'looking for earlier deliveries', commit: 'committing a message' }
 
-export class InboxGuard implements MongoGuard<Verdicts, undefined> {
-  readonly doing: MongoGuard<Verdicts, undefined>['doing'] = DOING
+export class InboxHooks implements MongoHooks<Verdicts, undefined> {
+  readonly doing: MongoHooks<Verdicts, undefined>['doing'] = DOING
   readonly busy: Verdicts
   results: ReadonlyMap<string, string> | undefined
   readonly #parts: InboxParts

@@ -25,7 +25,7 @@ import { NamedIndexes } from './constraints.ts'
 import { MARKS, type MarkDocument, WAITING } from './documents.ts'
 import { LATEST, MongoHolding } from './holding.ts'
 import { type Known, MongoMarks } from './marks.ts'
-import { InboxGuard, type InboxParts } from './open.ts'
+import { InboxHooks, type InboxParts } from './open.ts'
 
 export class MongoInbox extends Holding implements InboxStore<MongoTx> {
   readonly #host: TransactionHost
@@ -46,7 +46,7 @@ export class MongoInbox extends Holding implements InboxStore<MongoTx> {
     if (runs.length > 1 && runs.some((run) => run.claim !== undefined && run.claim.uncounted !== true)) {
       throw new TypeError('a message with a counted claim runs in a transaction of its own')
     }
-    const guard = new InboxGuard(this.#parts, runs, options)
+    const guard = new InboxHooks(this.#parts, runs, options)
     const { id, consumer } = (runs[0] as InboxRun).mark
     const party = { id, scope: consumer, line: 'background', limitMs: options.idleTimeoutMs } as const
     const transaction = await openTransaction(this.#host, guard, party)

@@ -9,7 +9,7 @@ import type { LeasedParts } from '../operation/documents.ts'
 import { LATEST, STEPS, UNACCOUNTED } from './documents.ts'
 import { listUnlistedSignals } from './unlisted-signals.ts'
 
-export function leasedParts(database: MongoDatabase): LeasedParts {
+export function dependentDocuments(database: MongoDatabase): LeasedParts {
   return {
     async spared() {
       const unlisted = await listUnlistedSignals(database)

@@ -28,13 +28,13 @@ import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession, MongoTx } from '../driver.ts'
 import { inCallersTransaction, noteChange, sessionOf } from '../transaction/callers-transaction.ts'
 import { handleBehind } from '../transaction/handle.ts'
-import { type MongoGuard, openTransaction, type TransactionHost } from '../transaction/transaction.ts'
+import { type MongoHooks, openTransaction, type TransactionHost } from '../transaction/transaction.ts'
 import { finishedFields, type LeasedParts, OPERATION_FORMAT, OPERATIONS } from './documents.ts'
 import { lookup } from './lookup.ts'
 import { overdueMs, purge } from './purge.ts'
 import { claimFields, takeKey } from './take-key.ts'
 
-type OperationGuard = MongoGuard<OperationVerdict, NewRecord | undefined>
+type OperationHooks = MongoHooks<OperationVerdict, NewRecord | undefined>
 
 const DOING = { ask: 'claiming the operation', commit: 'storing the outcome' }
 const VERIFY_AGAIN = { minMs: 10, maxMs: 250 }
@@ -155,7 +155,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
     return overdueMs(this.#database, this.#leased, graceMs)
   }
 
-  #gated(attempt: Attempt): OperationGuard {
+  #gated(attempt: Attempt): OperationHooks {
     return {
       doing: DOING,
       busy: 'busy',
@@ -166,7 +166,7 @@ export class MongoOperations implements OperationPart<MongoTx> {
     }
   }
 
-  #ungated({ id }: Attempt): OperationGuard {
+  #ungated({ id }: Attempt): OperationHooks {
     return {
       doing: DOING,
       mayAskAgain: true,

@@ -19,7 +19,7 @@ import { AUDIT, audit } from '../schema/audit.ts'
 import { UNDO, undoDocument } from '../schema/undo.ts'
 import { BY, type FormerMessage, IS_ASIDE, MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
 import type { MongoLanes } from './lanes.ts'
-import { ASIDE_FIELDS, WITHOUT_CONTENT } from './parking.ts'
+import { PARKING_FIELDS, WITHOUT_CONTENT } from './parking.ts'
 import { seqOf } from './seq.ts'
 import type { OutboxCalls } from './snapshot-calls.ts'
 
@@ -107,7 +107,7 @@ export class OutboxOperator {
       }
       const update = isAside
         ? { $set: fresh, $unset: { quarantinedAt: 1, history: 1 } }
-        : { $set: { state: 'pending' }, $unset: ASIDE_FIELDS }
+        : { $set: { state: 'pending' }, $unset: PARKING_FIELDS }
       await this.#calls.messages.updateOne({ _id, lane }, update, options)
       return { message: { ...message, payload: '', headers: '' }, follower: null }
     })

@@ -27,7 +27,7 @@ import type { OutboxCalls } from './snapshot-calls.ts'
 const CANDIDATES_MAX = 100_000
 
 /** For `$unset`: the fields that only parked and quarantined messages have. */
-export const ASIDE_FIELDS: Document = {
+export const PARKING_FIELDS: Document = {
   reason: 1,
   attempts: 1,
   lastError: 1,
@@ -47,7 +47,7 @@ interface Head extends StoppedKey {
   readonly waits: boolean
 }
 
-export class AsideMessages {
+export class ParkedMessages {
   readonly #calls: OutboxCalls
   readonly #lanes: MongoLanes
   readonly #pending: PendingMessages
@@ -142,14 +142,14 @@ export class AsideMessages {
       const parked = { lane: lease.lane, state: 'parked' }
       const confirmed = { ...parked, seq: calls.among(seqs) }
       const settled = await messages.find(confirmed, { ...byPlace, projection: { orderingKey: 1 } }).toArray()
-      const published = { $set: { state: 'published', publishedAt: held.now }, $unset: ASIDE_FIELDS }
+      const published = { $set: { state: 'published', publishedAt: held.now }, $unset: PARKING_FIELDS }
       await (history ? messages.updateMany(confirmed, published, byPlace) : messages.deleteMany(confirmed, byPlace))
       const keys = keysOf(settled)
       if (keys.length === 0) return { next: [], moved: 0 }
       const lowest = { ...options, hint: BY.key, sort: { seq: 1 }, limit, batchSize: limit + 1, projection: { seq: 1 } }
       const followers = await messages.find({ ...parked, stopsKey: true, orderingKey: { $in: keys } }, lowest).toArray()
       const returning = { ...parked, seq: { $in: followers.map(({ seq }) => seq) } }
-      await messages.updateMany(returning, { $set: { state: 'pending' }, $unset: ASIDE_FIELDS }, byPlace)
+      await messages.updateMany(returning, { $set: { state: 'pending' }, $unset: PARKING_FIELDS }, byPlace)
       return { next: followers.length < limit ? [] : await this.#goOn(held, settled, options), moved: followers.length }
     })
     return released === undefined ? { kind: 'lost', next: [], moved: 0 } : { kind: 'done', ...released }

@@ -1,5 +1,5 @@
 /**
- * The guarded transaction on MongoDB, for every kind. A `MongoGuard` has the question and the record of one kind.
+ * The guarded transaction on MongoDB, for every kind. A `MongoHooks` has the question and the record of one kind.
  *
  * The question is always answered before the first call of the work. A transaction reads writes that only the primary has, so
  * a refusal counts only after a commit has waited for a majority; that commit must contain nothing of the work.
@@ -28,7 +28,7 @@ import { Handle, type Handled } from './handle.ts'
 import { hasMissed } from './stale-snapshot.ts'
 
 /** The question and the record of one kind. Its methods pass `{ session }` to each call, and throw the driver's errors. */
-export interface MongoGuard<Verdict, Record> {
+export interface MongoHooks<Verdict, Record> {
   /** For error messages: "while claiming the operation". */
   readonly doing: { readonly ask: string; readonly commit: string }
   /** Reads without the session. The snapshot then has every write that this has seen. */
@@ -63,13 +63,13 @@ export interface TransactionHost {
 
 export async function openTransaction<Verdict extends AnyVerdict, Record>(
   host: TransactionHost,
-  guard: MongoGuard<Verdict, Record>,
+  hooks: MongoHooks<Verdict, Record>,
   party: Party,
 ): Promise<MongoTransaction<Verdict, Record>> {
   await host.database.checked()
   const contender = await host.admit(party)
   try {
-    return new MongoTransaction(host, guard, contender)
+    return new MongoTransaction(host, hooks, contender)
   } catch (error) {
     contender.ended('other')
     throw error
@@ -81,7 +81,7 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
   readonly endedByWorkHint: string =
     'MongoDB has no savepoints, so abortTransaction() after a write undoes the whole work. Respond with an error after it, or check before you write.'
   readonly #host: TransactionHost
-  readonly #guard: MongoGuard<Verdict, Record>
+  readonly #hooks: MongoHooks<Verdict, Record>
   readonly #own: Session
   readonly #handle: Handle
   readonly #contender: Contender
@@ -92,10 +92,10 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
   #isCurrent: boolean | undefined
   #hasMissed = false
 
-  constructor(host: TransactionHost, guard: MongoGuard<Verdict, Record>, contender: Contender) {
+  constructor(host: TransactionHost, hooks: MongoHooks<Verdict, Record>, contender: Contender) {
     const { database } = host
     this.#host = host
-    this.#guard = guard
+    this.#hooks = hooks
     this.#contender = contender
     this.#own = new Session(database.db, database.answerTimeoutMs)
     const handled: Handled = {
@@ -180,13 +180,13 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
     // A key that is taken after the end would be held until the server's time limit.
     if (this.#ending !== undefined) throw usedLate('tx was used')
     const { database } = this.#host
-    const { doing, busy } = this.#guard
+    const { doing, busy } = this.#hooks
     let isAllowed = false
     try {
       const ask = async (session: MongoSession) => {
-        await this.#guard.beforeSnapshot?.()
+        await this.#hooks.beforeSnapshot?.()
         this.#isCurrent ??= await database.clusterTime.catchUp(session)
-        return await this.#guard.ask(session)
+        return await this.#hooks.ask(session)
       }
       const verdict = await database.answer(doing.ask, () => (this.#asking = this.#own.whenListed(ask)))
       isAllowed = endByVerdict(verdict) === undefined
@@ -204,7 +204,7 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
   }
 
   async #restart(): Promise<boolean> {
-    if (this.#guard.mayAskAgain !== true) return false
+    if (this.#hooks.mayAskAgain !== true) return false
     const contender = this.#contender
     if (!(await this.#own.restart(() => contender.beforeRestart())) || contender.overload !== undefined) return false
     this.#verdict = this.#ask()
@@ -221,7 +221,7 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
     } finally {
       await this.#end(result === 'committed')
     }
-    return result === 'conflict' ? ((await this.#guard.endOfConflict?.()) ?? result) : result
+    return result === 'conflict' ? ((await this.#hooks.endOfConflict?.()) ?? result) : result
   }
 
   async #commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
@@ -232,9 +232,9 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
     const { staleRead } = this
     if (staleRead !== undefined && (this.#hasMissed || (outbox.length === 0 && !this.#hasWritten()))) throw staleRead
     const { database } = this.#host
-    const refusal = await database.answer(this.#guard.doing.commit, async () => {
+    const refusal = await database.answer(this.#hooks.doing.commit, async () => {
       await this.#contender.beforeCommit(this.#own.session)
-      const reason = await this.#guard.record(this.#own.session, record)
+      const reason = await this.#hooks.record(this.#own.session, record)
       if (reason === undefined && outbox.length > 0) await this.#host.addRows(this.#own.session, outbox)
       return reason
     })
@@ -253,7 +253,7 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
     const { failure } = this.#handle
     const isAborted = classify(error instanceof OnceError ? error.cause : error) === 'aborted'
     if (!isAborted || failure === undefined || failureOf(failure) !== 'other') {
-      return toOnceError(error, this.#guard.doing.commit, this.#host.database.db.databaseName)
+      return toOnceError(error, this.#hooks.doing.commit, this.#host.database.db.databaseName)
     }
     const message = `A call in the callback failed with ${nameOf(failure)} and the callback caught its error, so MongoDB rolled everything back`
     const hint = 'Let the error leave the callback, or avoid it: read first, or use an upsert.'
@@ -266,7 +266,7 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
       const hasLost = this.conflict !== undefined && !this.#handle.isCutOff
       this.#contender.ended(isCommitted ? 'committed' : hasLost ? 'conflict' : 'other')
       this.#handle.end(isCommitted)
-      await this.#guard.ended?.(isCommitted)
+      await this.#hooks.ended?.(isCommitted)
       return hasAnswered
     })
     return this.#ending

@@ -9,7 +9,7 @@
 
 import type { Bounded } from '../../../../shared/waiting.ts'
 
-export class AnswerBound {
+export class AnswerTimeout {
   /** The limit of each caller, milliseconds. */
   readonly #callers: number[] = []
   /** Sets the timer of the answer that is waited for now. */

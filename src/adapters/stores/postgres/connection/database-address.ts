@@ -5,7 +5,7 @@
  */
 
 /** The details that an error can name: the schema of our tables, and the connection that was used. */
-export interface Place {
+export interface DatabaseAddress {
   /** Quoted identifier. */
   readonly schema?: string | undefined
   /** A pool or a client of node-postgres. Other objects are named in general words. */
@@ -30,7 +30,7 @@ interface Target {
  * `PostgreSQL at db.internal:5432, database shop, user app (from DATABASE_URL)`. The pool of an embedded database has its
  * name in the option `embedded`.
  */
-export function serverAt({ pool }: Place): string {
+export function serverAt({ pool }: DatabaseAddress): string {
   const embedded = text(optionsOf(pool)?.['embedded'])
   if (embedded !== undefined) return embedded
   const target = targetOf(pool)
@@ -41,12 +41,12 @@ export function serverAt({ pool }: Place): string {
   return `PostgreSQL at ${named.join(', ')} (${from})`
 }
 
-export function isEmbedded({ pool }: Place): boolean {
+export function isEmbedded({ pool }: DatabaseAddress): boolean {
   return optionsOf(pool)?.['embedded'] !== undefined
 }
 
 /** The driver may take parts of the password of such a connection string for the host or the database, and quote them. */
-export function isUnreadable({ pool }: Place): boolean {
+export function isUnreadable({ pool }: DatabaseAddress): boolean {
   const target = targetOf(pool)
   return target !== undefined && target.host === undefined
 }
@@ -57,7 +57,7 @@ export function looksLikeUrl(connectionString: string): boolean {
 }
 
 /** Undefined if the pool does not show it. */
-export function databaseOf({ pool }: Place): string | undefined {
+export function databaseOf({ pool }: DatabaseAddress): string | undefined {
   return targetOf(pool)?.database
 }
 
@@ -68,7 +68,7 @@ export function isSameDatabase(one: object, other: object): boolean {
 }
 
 /** The role whose rights count: that of `-c role=`, otherwise the user; undefined if the pool does not show it. */
-export function roleOf({ pool }: Place): string | undefined {
+export function roleOf({ pool }: DatabaseAddress): string | undefined {
   const target = targetOf(pool)
   const role = [...(target?.switches ?? '').matchAll(ROLE_SWITCH)].at(-1)?.[1]?.replaceAll(/\\(.)/g, '$1')
   return role === undefined || role === 'none' ? target?.user : role

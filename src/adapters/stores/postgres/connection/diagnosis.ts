@@ -10,7 +10,7 @@
 import { describeError } from '../../../../shared/error-name.ts'
 import { wordsOf } from '../../../../shared/error-text.ts'
 import { nameOf, sqlState } from './classify.ts'
-import { isEmbedded, isUnreadable, type Place, URL_FORM } from './database-address.ts'
+import { type DatabaseAddress, isEmbedded, isUnreadable, URL_FORM } from './database-address.ts'
 
 export interface Diagnosis {
   /** For example `database "shpo" does not exist (3D000)`. */
@@ -82,7 +82,7 @@ const FIXED_SENTENCES =
   /^(Connection terminated|Client (has encountered|was closed)|The server does not support SSL|There was an error establishing an SSL|SASL: |Cannot use a pool after|timeout expired|Query read timeout|no answer within)/
 const TLS_CODES = /CERT|^UNABLE_TO_|^ERR_(SSL|TLS)_/
 
-export function diagnose(error: unknown, place: Place): Diagnosis {
+export function diagnose(error: unknown, place: DatabaseAddress): Diagnosis {
   if (isUnreadable(place) && !isAnswerToStatement(error)) {
     return { words: nameOf(error), hint: `Write it as ${URL_FORM}.` }
   }

@@ -8,7 +8,7 @@
 import { OnceError } from '../../../../shared/errors.ts'
 import { SCHEMA_DEFAULT } from '../../../../shared/identifier.ts'
 import { classify, sqlState, violatedConstraint } from './classify.ts'
-import { databaseOf, type Place, roleOf, serverAt } from './database-address.ts'
+import { type DatabaseAddress, databaseOf, roleOf, serverAt } from './database-address.ts'
 import { diagnose } from './diagnosis.ts'
 
 /**
@@ -16,7 +16,7 @@ import { diagnose } from './diagnosis.ts'
  *
  * @returns COMMIT_UNRESOLVED where the answer is missing, else as {@link toStoreError}.
  */
-export function actError(error: unknown, doing: string, place: Place): unknown {
+export function actError(error: unknown, doing: string, place: DatabaseAddress): unknown {
   // Nothing was sent after a OnceError (no connection) or a TypeError (a value that cannot be sent).
   const sent = !(error instanceof OnceError || error instanceof TypeError)
   if (!sent || classify(error) !== 'connection') return toStoreError(error, doing, place)
@@ -25,7 +25,7 @@ export function actError(error: unknown, doing: string, place: Place): unknown {
 }
 
 /** The error a caller gets for one of OUR statements: mapped to a code where the table has one, else as it is. */
-export function toOnceError(error: unknown, doing: string, place: Place): unknown {
+export function toOnceError(error: unknown, doing: string, place: DatabaseAddress): unknown {
   if (error instanceof OnceError) return error
   if (isNumberTaken(error, place)) return sequenceBehind(error, place)
   switch (classify(error)) {
@@ -54,7 +54,7 @@ export function toOnceError(error: unknown, doing: string, place: Place): unknow
   }
 }
 
-function unavailable(what: string, cause: unknown, place: Place): OnceError {
+function unavailable(what: string, cause: unknown, place: DatabaseAddress): OnceError {
   const { words, hint } = diagnose(cause, place)
   return new OnceError('STORE_UNAVAILABLE', `${what}: ${words}`, { cause, hint })
 }
@@ -63,7 +63,7 @@ function unavailable(what: string, cause: unknown, place: Place): OnceError {
 export function notMigrated(
   state: 'missing' | 'outdated' | 'missing or outdated',
   lack: string,
-  place: Place,
+  place: DatabaseAddress,
   cause?: unknown,
 ): OnceError {
   const schema = schemaOf(place)
@@ -76,7 +76,7 @@ export function notMigrated(
 }
 
 /** A standby, or a server or role that may only read. */
-export function readOnly(place: Place, cause?: unknown): OnceError {
+export function readOnly(place: DatabaseAddress, cause?: unknown): OnceError {
   const words = sqlState(cause) === '25006' ? `: ${diagnose(cause, place).words}` : ''
   const hint =
     'After a fail-over, a retry succeeds. Otherwise connect to the primary server. If this is the primary, check `default_transaction_read_only`; some providers turn it on when the disk is full.'
@@ -84,14 +84,14 @@ export function readOnly(place: Place, cause?: unknown): OnceError {
 }
 
 /** The connection is destroyed, which rolls everything back. */
-export function insideAnother(place: Place, cause?: unknown): OnceError {
+export function insideAnother(place: DatabaseAddress, cause?: unknown): OnceError {
   const message = `The pool gave a client on which another transaction was still open, for ${serverAt(place)}`
   const hint = 'Find the code that releases a client before its COMMIT or ROLLBACK.'
   return new OnceError('STORE_UNAVAILABLE', message, { cause, hint })
 }
 
 /** @param tables - Their names, if they are known. */
-export function hiddenRows(tables: string | undefined, place: Place, cause?: unknown): OnceError {
+export function hiddenRows(tables: string | undefined, place: DatabaseAddress, cause?: unknown): OnceError {
   const which = tables === undefined ? '' : ` (${tables})`
   const message = `Row-level security restricts ${grantee(place)} on the effectively-once tables${which} in ${serverAt(place)}`
   const table = `${schemaOf(place)}.${tables?.split(',')[0] ?? 'the_table'}`
@@ -99,7 +99,7 @@ export function hiddenRows(tables: string | undefined, place: Place, cause?: unk
   return new OnceError('SCHEMA_MISSING', message, { cause, hint })
 }
 
-export function otherEnvironment(stored: string, own: string, place: Place): OnceError {
+export function otherEnvironment(stored: string, own: string, place: DatabaseAddress): OnceError {
   const message = `${serverAt(place)} belongs to the environment ${stored}, but this process runs in ${own}`
   const hint = `Check the connection settings. If the database is a copy for ${own}, run ${actCommand(`reset-copy --environment ${own}`, place)}. If it replaces the original, run ${actCommand(`adopt --environment ${own}`, place)}.`
   return new OnceError('WRONG_ENVIRONMENT', message, { hint })
@@ -108,21 +108,21 @@ export function otherEnvironment(stored: string, own: string, place: Place): Onc
 /** Primary keys whose numbers only a sequence gives. */
 const NUMBERED = /^(audit|outbox|inbox_quarantine|job_event|undo)_pkey$/
 
-function isNumberTaken(error: unknown, place: Place): boolean {
+function isNumberTaken(error: unknown, place: DatabaseAddress): boolean {
   return sqlState(error) === 'EO015' || NUMBERED.test(violatedConstraint(error, schemaOf(place)) ?? '')
 }
 
-function sequenceBehind(cause: unknown, place: Place): OnceError {
+function sequenceBehind(cause: unknown, place: DatabaseAddress): OnceError {
   const message = `A sequence of effectively-once is behind its table in ${serverAt(place)}, as after a move by logical replication`
   return new OnceError('SCHEMA_MISSING', message, { cause, hint: `Run ${actCommand('adopt', place)}.` })
 }
 
-function actCommand(command: string, place: Place): string {
+function actCommand(command: string, place: DatabaseAddress): string {
   const flag = schemaOf(place) === SCHEMA_DEFAULT ? '' : ` --schema ${schemaOf(place)}`
   return `\`npx --no effectively-once ${command}${flag} --actor NAME --reason TEXT\``
 }
 
-function missingRights(error: unknown, place: Place): OnceError {
+function missingRights(error: unknown, place: DatabaseAddress): OnceError {
   if (sqlState(error) === 'EO014') return hiddenRows((error as { detail?: string }).detail, place, error)
   const { words } = diagnose(error, place)
   if (words.includes('row-level security')) return hiddenRows(/table "(\w+)"/.exec(words)?.[1], place, error)
@@ -140,12 +140,12 @@ function missingRights(error: unknown, place: Place): OnceError {
 }
 
 /** The error for a role that may not create or change our tables. */
-export function mayNotMigrate(error: unknown, place: Place): OnceError {
+export function mayNotMigrate(error: unknown, place: DatabaseAddress): OnceError {
   const hint = `Migrate as the owner of schema ${schemaOf(place)}, or let this role create it: ${grantOnDatabase('CREATE', place)}`
   return refusedRole(error, 'create or change', place, hint)
 }
 
-function refusedRole(cause: unknown, act: string, place: Place, hint: string): OnceError {
+function refusedRole(cause: unknown, act: string, place: DatabaseAddress, hint: string): OnceError {
   const role = roleOf(place)
   const who = role === undefined ? 'The database role' : `Role ${role}`
   const message = `${who} may not ${act} the effectively-once tables in ${serverAt(place)}`
@@ -153,14 +153,14 @@ function refusedRole(cause: unknown, act: string, place: Place, hint: string): O
 }
 
 /** The error for a pool that could not connect. */
-export function notConnected(cause: unknown, place: Place): OnceError {
+export function notConnected(cause: unknown, place: DatabaseAddress): OnceError {
   const what = `Cannot connect to ${serverAt(place)}`
   if (sqlState(cause) !== '42501') return unavailable(what, cause, place)
   const hint = `Run as the owner of the database: ${grantOnDatabase('CONNECT', place)}`
   return new OnceError('STORE_UNAVAILABLE', `${what}: ${diagnose(cause, place).words}`, { cause, hint })
 }
 
-function grantOnDatabase(right: 'CREATE' | 'CONNECT', place: Place): string {
+function grantOnDatabase(right: 'CREATE' | 'CONNECT', place: DatabaseAddress): string {
   const database = databaseOf(place)
   return `GRANT ${right} ON DATABASE ${database === undefined ? 'the_database' : quotedName(database)} TO ${grantee(place)};`
 }
@@ -170,12 +170,12 @@ function quotedName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`
 }
 
-function grantee(place: Place): string {
+function grantee(place: DatabaseAddress): string {
   const role = roleOf(place)
   return role === undefined ? 'the_role' : quotedName(role)
 }
 
-function schemaOf({ schema = SCHEMA_DEFAULT }: Place): string {
+function schemaOf({ schema = SCHEMA_DEFAULT }: DatabaseAddress): string {
   return schema.replaceAll('"', '')
 }
 
@@ -189,7 +189,7 @@ const PASSING_STATES = /^(53...|58...|55P03|57014|40001|40P01)$/
  * As {@link toOnceError}, for a statement that holds nothing of the application and may be sent again: an error that
  * passes by itself means that the store is away for the moment.
  */
-export function toStoreError(error: unknown, doing: string, place: Place): unknown {
+export function toStoreError(error: unknown, doing: string, place: DatabaseAddress): unknown {
   if (!PASSING_STATES.test(sqlState(error) ?? '')) return toOnceError(error, doing, place)
   return unavailable(`${serverAt(place)} could not continue ${doing} for the moment`, error, place)
 }

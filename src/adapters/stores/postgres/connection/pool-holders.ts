@@ -5,19 +5,19 @@
  * @module
  */
 
-import type { Tenure } from './client-checkout.ts'
+import type { ClientCheckout } from './client-checkout.ts'
 import { clientListOf } from './wire/pool-bypass.ts'
 
 const FREE_HOLDERS =
   'Look for a call that hangs in these handlers, keep their concurrency below transactionsMax, or raise `max` of the pool.'
 
 /** By client, for all stores of a pool. */
-export const latestTenures: WeakMap<object, Tenure> = new WeakMap()
+export const latestCheckouts: WeakMap<object, ClientCheckout> = new WeakMap()
 
 /** undefined unless handlers hold more than half of `total` connections. */
 export function holdersOf(pool: object, total: number): string | undefined {
   const names = clientListOf(pool).flatMap((client) => {
-    const { holder, wire } = latestTenures.get(client) ?? {}
+    const { holder, wire } = latestCheckouts.get(client) ?? {}
     if (holder === undefined || wire?.isIdle !== true) return []
     return typeof holder === 'string' ? holder : `consumer "${holder.consumer}"`
   })

@@ -18,7 +18,7 @@ interface Limited {
 /** With fewer, one slow handler would stop all others. So a pool of three or four may have no spare connection (`blocks`). */
 export const TRANSACTIONS_MIN = 2
 
-export class Kept {
+export class ReservedConnections {
   /** Only while they hold a connection, because an application may create a store for each request. */
   readonly busy: Set<Limited> = new Set()
   readonly #keepers: Set<object> = new Set()
@@ -49,10 +49,10 @@ export class Kept {
   }
 }
 
-const byPool = /* @__PURE__ */ new WeakMap<object, Kept>()
+const byPool = /* @__PURE__ */ new WeakMap<object, ReservedConnections>()
 
-export function keptOf(pool: object): Kept {
-  const kept = byPool.get(pool) ?? new Kept()
+export function reservedOf(pool: object): ReservedConnections {
+  const kept = byPool.get(pool) ?? new ReservedConnections()
   byPool.set(pool, kept)
   return kept
 }

@@ -7,7 +7,7 @@
 
 import { Connections } from './connections.ts'
 import type { PgClient, PgPool } from './driver-types.ts'
-import { keptOf, TRANSACTIONS_MIN } from './reserved-connections.ts'
+import { reservedOf, TRANSACTIONS_MIN } from './reserved-connections.ts'
 
 const WAITERS_MAX = 10_000
 
@@ -19,7 +19,7 @@ export function connectionsOf<C extends PgClient>(
   { transactionsMax: limit, acquireTimeoutMs }: { readonly transactionsMax: number; readonly acquireTimeoutMs: number },
   isDefault: boolean,
 ): Connections<C> {
-  const limits = { limit, acquireTimeoutMs, waitersMax: WAITERS_MAX, kept: isDefault ? keptOf(pool) : undefined }
+  const limits = { limit, acquireTimeoutMs, waitersMax: WAITERS_MAX, kept: isDefault ? reservedOf(pool) : undefined }
   if (!isDefault || limit < TRANSACTIONS_MIN) return new Connections(pool, limits)
   const known = shared.get(pool) ?? new Map<string, Connections<PgClient>>()
   const name = `${limit} ${acquireTimeoutMs}`

@@ -41,7 +41,7 @@ interface Waiter {
   readonly admit: () => void
 }
 
-export class Turns {
+export class ConnectionMutex {
   /** Transactions of the application, the innermost last. */
   readonly open: NestedTransaction[] = []
   /** No more turns are given: the work has ended, with nothing left open. */

@@ -15,7 +15,7 @@ const sql: Statements = /* @__PURE__ */ statements('')
 
 const SETS_MODES = /\bset\s+constraints\b/i
 
-export class Deferred {
+export class DeferredConstraints {
   readonly #catalog: Catalog
   /** The work has defined one, which the catalog of the pool may not show yet. */
   #hasOwn = false

@@ -15,7 +15,7 @@ import { catalogOf } from './catalog.ts'
 import { currentTransaction } from './current-transaction.ts'
 import { watchedClient } from './late-queries.ts'
 import { lentClient } from './lent-client.ts'
-import type { Borrower } from './library-expectations.ts'
+import type { LibraryExpectations } from './library-expectations.ts'
 import { inOwnContext, type PlainPool, plainPool } from './plain-pool.ts'
 import { withMembers } from './pool-proxy.ts'
 
@@ -45,7 +45,7 @@ export function forOtherDriver(pool: unknown): string {
 }
 
 /** `pool` with a `connect` and a `query` that work in the current transaction. */
-export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: Borrower): P {
+export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: LibraryExpectations): P {
   const catalog = catalogOf(plain)
   const connect = (...args: unknown[]): unknown => {
     const current = currentTransaction(plain)

@@ -6,7 +6,7 @@
 
 import { OnceError } from '../../../../shared/errors.ts'
 
-export interface Borrower {
+export interface LibraryExpectations {
   /** Stands for the library's own pool, if it has one. */
   readonly pool?: object | undefined
   /** The type parsers that the library gives its own connections. */

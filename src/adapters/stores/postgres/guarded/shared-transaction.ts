@@ -15,8 +15,8 @@ import { inlined } from '../connection/wire/inline-values.ts'
 import { isConnectionLoss } from '../transaction/failure.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'
 import { type Catalog, catalogOf, catalogSql } from './catalog.ts'
-import { type NestedTransaction, Turns } from './connection-mutex.ts'
-import { Deferred } from './deferred-constraints.ts'
+import { ConnectionMutex, type NestedTransaction } from './connection-mutex.ts'
+import { DeferredConstraints } from './deferred-constraints.ts'
 import { admitLate, noteLate } from './late-queries.ts'
 import type { Session } from './session.ts'
 import { Sessions } from './sessions.ts'
@@ -36,14 +36,14 @@ const DENIED_STATE = '42501'
 
 export class SharedTransaction {
   readonly tx: PgClient
-  readonly turns: Turns = new Turns()
+  readonly turns: ConnectionMutex = new ConnectionMutex()
   readonly sessions: Sessions
   /** The client that `pool.query` uses. */
   poolClient: { query(...args: readonly unknown[]): unknown; isInTransaction(): boolean } | undefined
   readonly #work: WorkInTransaction
   readonly #transaction: HandledTransaction
   readonly #catalog: Catalog
-  readonly #deferred: Deferred
+  readonly #deferred: DeferredConstraints
   /** The innermost savepoint: `used` = for a statement that is done, `clean` = nothing has happened since. */
   #last: 'none' | 'used' | 'clean' = 'none'
   /** `keptWrites` when the innermost savepoint was set or rolled back to. */
@@ -61,7 +61,7 @@ export class SharedTransaction {
     this.#work = work
     this.#transaction = transaction
     this.#catalog = catalogOf(transaction.pool)
-    this.#deferred = new Deferred(this.#catalog)
+    this.#deferred = new DeferredConstraints(this.#catalog)
     this.sessions = new Sessions(transaction.pool)
     transaction.sessions = this.sessions
     // Our record must not be written under the role of a client.

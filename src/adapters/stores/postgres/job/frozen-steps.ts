@@ -9,7 +9,7 @@
  */
 
 import type { Lease } from '../../../../contracts/store/job/job-store.ts'
-import { Watch } from '../../../../domain/transaction/watchdog.ts'
+import { Watchdog } from '../../../../domain/transaction/watchdog.ts'
 import { SchemaLocks } from '../connection/advisory-locks.ts'
 import { Connections } from '../connection/connections.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
@@ -41,7 +41,7 @@ export class FrozenSteps {
   /** Ends the steps of earlier owners that block `step`, until it is closed. */
   watch(lease: Lease, step: { readonly isClosed: boolean }): void {
     if (lease.fence === 1n) return
-    const watch: Watch = new Watch(LOOK_MS, () => {
+    const watch: Watchdog = new Watchdog(LOOK_MS, () => {
       if (step.isClosed) return
       const statement = this.#sql.endFrozen({ tag: this.tagOf(lease), fence: String(lease.fence) })
       this.#runner.ask(statement, 'ending the step of an earlier owner').then(

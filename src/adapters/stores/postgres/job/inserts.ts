@@ -11,7 +11,7 @@ import type { StatementRunner } from '../connection/statement-runner.ts'
 import { type Statements, statements } from './inserts.sql.ts'
 import { columnsOf, type JobValues } from './parameters.ts'
 import { flagsOf } from './rows.ts'
-import { Group } from './statement-batcher.ts'
+import { StatementBatcher } from './statement-batcher.ts'
 
 export type InsertAnswer = 'stored' | 'exists' | 'busy' | 'unresolved'
 
@@ -30,14 +30,14 @@ export class JobInserts<C extends PgClient> {
   readonly #runner: StatementRunner<C>
   readonly #settings: PostgresSettings
   readonly #sql: Statements
-  readonly #group: Group<JobValues, InsertAnswer | 'expired'>
+  readonly #group: StatementBatcher<JobValues, InsertAnswer | 'expired'>
   #repeats = 0
 
   constructor(runner: StatementRunner<C>, settings: PostgresSettings) {
     this.#runner = runner
     this.#settings = settings
     this.#sql = statements(settings.schema)
-    this.#group = new Group({
+    this.#group = new StatementBatcher({
       keyOf: (job) => job.id,
       sizeOf: (job) => job.scope.length + (job.payload?.length ?? 0),
       run: (items) => this.#insert(items),

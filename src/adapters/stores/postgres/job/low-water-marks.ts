@@ -34,7 +34,7 @@ interface Look {
   readonly oldestAtMs: number
 }
 
-export class Floors {
+export class LowWaterMarks {
   readonly #floors = new Map<string, Floor>()
 
   /** Null for a full look. */

@@ -17,7 +17,7 @@ import type { EffectFacts } from '../../../../contracts/store/rules/effect-resol
 import { keyInPayload } from '../../../../contracts/store/rules/job-key-in-payload.ts'
 import { withRunFacts } from '../../../../contracts/store/rules/job-runs.ts'
 import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
-import type { Place } from '../connection/database-address.ts'
+import type { DatabaseAddress } from '../connection/database-address.ts'
 import type { PgResult } from '../connection/driver-types.ts'
 import { readOnly } from '../connection/errors.ts'
 
@@ -27,7 +27,7 @@ const textOrNull = (value: unknown): string | null => (typeof value === 'string'
 const numberOrNull = (value: unknown): number | null => (value === null || value === undefined ? null : Number(value))
 
 /** Throws if the rows come from a standby, which may be stale. Drops the placeholder row of an empty result. */
-export function fromPrimary(rows: readonly Row[], key: string, place: Place): readonly Row[] {
+export function fromPrimary(rows: readonly Row[], key: string, place: DatabaseAddress): readonly Row[] {
   if (rows[0]?.['standby'] !== false) throw readOnly(place)
   return rows.filter((row) => row[key] !== null)
 }

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { type GroupOptions, Group as SharedGroup } from '../../../../shared/batcher.ts'
+import { type BatcherOptions, Batcher as SharedGroup } from '../../../../shared/batcher.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 
-export class Group<T, A> extends SharedGroup<T, A> {
-  constructor(options: GroupOptions<T, A>) {
+export class StatementBatcher<T, A> extends SharedGroup<T, A> {
+  constructor(options: BatcherOptions<T, A>) {
     super({ ...options, isOfOneRow })
   }
 }

@@ -9,7 +9,7 @@ import type { Isolation } from '../../../../contracts/store/operation/operation-
 import type { StepVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
-import type { PostgresGuard } from '../transaction/transaction.ts'
+import type { PostgresHooks } from '../transaction/transaction.ts'
 import { stepValues } from './parameters.ts'
 import type { Statements as StepStatements } from './steps.sql.ts'
 
@@ -24,7 +24,7 @@ export function stepGuard(
   lease: Lease,
   sql: StepStatements,
   { schema }: PostgresSettings,
-): PostgresGuard<StepVerdict, NewStep> {
+): PostgresHooks<StepVerdict, NewStep> {
   return {
     doing: DOING,
     asksBeforeCommit: false,

@@ -10,23 +10,23 @@ import type { PgClient } from '../connection/driver-types.ts'
 import { currentTransaction } from '../guarded/current-transaction.ts'
 import { watchLate } from '../guarded/late-queries.ts'
 import { lentClient } from '../guarded/lent-client.ts'
-import type { Borrower } from '../guarded/library-expectations.ts'
+import type { LibraryExpectations } from '../guarded/library-expectations.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
-import { failInTrial } from './join-check.ts'
+import { failInJoinCheck } from './join-check.ts'
 
-export class Lender {
+export class ConnectionChooser {
   readonly #plain: PlainPool
-  readonly #borrower: () => Borrower | Promise<Borrower>
+  readonly #borrower: () => LibraryExpectations | Promise<LibraryExpectations>
   readonly #lent = new WeakSet<object>()
 
-  constructor(plain: PlainPool, borrower: () => Borrower | Promise<Borrower>) {
+  constructor(plain: PlainPool, borrower: () => LibraryExpectations | Promise<LibraryExpectations>) {
     this.#plain = plain
     this.#borrower = borrower
   }
 
   /** @param own - Takes a connection from the library's pool. A new socket must not keep the context of a work. */
   async connect<T>(own: () => Promise<T>): Promise<T | PgClient> {
-    failInTrial()
+    failInJoinCheck()
     const current = currentTransaction(this.#plain)
     if (current === undefined) return await withoutWork(own)
     if (current.isOver) {

@@ -20,12 +20,12 @@ const trials = /* @__PURE__ */ new AsyncLocalStorage<Trial>()
 let running = 0
 
 /** Warns if a call succeeds without the replaced method. A failure proves nothing: the application may have closed the library. */
-export function startTrial(library: string, ...calls: readonly (() => unknown)[]): void {
+export function startJoinCheck(library: string, ...calls: readonly (() => unknown)[]): void {
   for (const call of calls) void run(library, call)
 }
 
 /** Called by each replaced method. */
-export function failInTrial(): void {
+export function failInJoinCheck(): void {
   const trial = trials.getStore()
   if (trial === undefined || trial.isOver) return
   trial.hasAsked = true

@@ -6,8 +6,8 @@
 
 import { hasMethod, memberOf } from '../connection/read-member.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
-import { builtOnBluebird, Lender, refuseOtherDatabase } from './choose-connection.ts'
-import { startTrial } from './join-check.ts'
+import { builtOnBluebird, ConnectionChooser, refuseOtherDatabase } from './choose-connection.ts'
+import { startJoinCheck } from './join-check.ts'
 
 export interface Knex {
   raw?(text: string): object
@@ -30,7 +30,7 @@ export function joinKnex(knex: Knex, plain: PlainPool): void {
   lendToKnex(knex, plain)
   // A query builder has a `client` too, and joins the instance that made it.
   if (knex.raw === undefined) return
-  startTrial(
+  startJoinCheck(
     'Knex',
     () => knex.raw?.('select 1'),
     () => knex.transaction(async () => {}),
@@ -41,7 +41,7 @@ export function joinKnex(knex: Knex, plain: PlainPool): void {
 export function lendToKnex({ client }: Knex, plain: PlainPool, types?: object): void {
   const schemas = [client.searchPath ?? []].flat().map((name) => `"${name.replaceAll('"', '""')}"`)
   const setting = schemas.length === 0 ? undefined : (['search_path', schemas.join()] as const)
-  const lender = new Lender(plain, () => ({
+  const lender = new ConnectionChooser(plain, () => ({
     types: client.connectionSettings?.types ?? types,
     setting,
     losesBeginError: true,

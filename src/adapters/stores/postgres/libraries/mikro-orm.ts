@@ -7,7 +7,7 @@
 import { hasMethod } from '../connection/read-member.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { refuseOtherDatabase } from './choose-connection.ts'
-import { startTrial } from './join-check.ts'
+import { startJoinCheck } from './join-check.ts'
 import { isKnex, type Knex, lendToKnex } from './knex.ts'
 
 interface Connection {
@@ -40,7 +40,7 @@ export function joinMikroOrm({ driver }: MikroOrm, plain: PlainPool): void {
     connection.getKnex()
   }
   // Its `execute` would connect, and log the failure.
-  startTrial(
+  startJoinCheck(
     'MikroORM',
     () => driver.connection.getKnex().raw?.('select 1'),
     () => driver.connection.transactional(async () => {}),

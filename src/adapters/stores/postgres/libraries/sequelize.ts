@@ -5,10 +5,10 @@
  */
 
 import { hasMethod, memberOf } from '../connection/read-member.ts'
-import type { Borrower } from '../guarded/library-expectations.ts'
+import type { LibraryExpectations } from '../guarded/library-expectations.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
-import { builtOnBluebird, Lender, refuseOtherDatabase } from './choose-connection.ts'
-import { startTrial } from './join-check.ts'
+import { builtOnBluebird, ConnectionChooser, refuseOtherDatabase } from './choose-connection.ts'
+import { startJoinCheck } from './join-check.ts'
 
 interface Sequelize {
   readonly config: { readonly database?: string; readonly keepDefaultTimezone?: boolean }
@@ -36,7 +36,7 @@ export function joinSequelize(sequelize: Sequelize, plain: PlainPool): void {
   const get = manager.getConnection.bind(manager)
   const release = manager.releaseConnection.bind(manager)
   const borrower = { types: { getTypeParser: manager.getTypeParser.bind(manager) }, setting: timeZoneOf(sequelize) }
-  const lender = new Lender(plain, async () => {
+  const lender = new ConnectionChooser(plain, async () => {
     // Sequelize learns the server's version and the numbers of its types on its first own connection.
     if (manager.nameOidMap.text === undefined) release(await get())
     return borrower
@@ -55,7 +55,7 @@ export function joinSequelize(sequelize: Sequelize, plain: PlainPool): void {
     return connection
   }
   manager.releaseConnection = (connection) => (lender.hasLent(connection) ? connection.release() : release(connection))
-  startTrial(
+  startJoinCheck(
     'Sequelize',
     () => sequelize.query('select 1', { transaction: null, retry: { max: 1 } }),
     () => sequelize.transaction(async () => {}),
@@ -68,7 +68,7 @@ export function joinSequelize(sequelize: Sequelize, plain: PlainPool): void {
 }
 
 /** PostgreSQL reads a bare `+02:00` as POSIX does, west of Greenwich. */
-function timeZoneOf({ config, options: { timezone } }: Sequelize): Borrower['setting'] {
+function timeZoneOf({ config, options: { timezone } }: Sequelize): LibraryExpectations['setting'] {
   if (config.keepDefaultTimezone === true) return undefined
   return ['timezone', /^[+-]?\d/.test(timezone) ? `interval '${timezone}'` : timezone]
 }

@@ -6,8 +6,8 @@
 
 import { hasMethod, memberOf } from '../connection/read-member.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
-import { Lender, refuseOtherDatabase } from './choose-connection.ts'
-import { startTrial } from './join-check.ts'
+import { ConnectionChooser, refuseOtherDatabase } from './choose-connection.ts'
+import { startJoinCheck } from './join-check.ts'
 
 type Obtain = () => Promise<readonly [connection: object, release: (error?: Error) => void]>
 
@@ -24,7 +24,7 @@ export function isDataSource(value: unknown): value is DataSource {
 export function joinTypeOrm(source: DataSource, plain: PlainPool): void {
   const { driver, options } = source
   refuseOtherDatabase('TypeORM', { database: driver.database }, plain)
-  const lender = new Lender(plain, () => ({ types: options.extra?.types }))
+  const lender = new ConnectionChooser(plain, () => ({ types: options.extra?.types }))
   // A replica would not show the writes of the work.
   for (const name of ['obtainMasterConnection', 'obtainSlaveConnection'] as const) {
     const own = driver[name].bind(driver)
@@ -33,7 +33,7 @@ export function joinTypeOrm(source: DataSource, plain: PlainPool): void {
       return lender.hasLent(obtained) ? [obtained, (error) => obtained.release(error)] : obtained
     }
   }
-  startTrial('TypeORM', async () => {
+  startJoinCheck('TypeORM', async () => {
     const runner = source.createQueryRunner()
     // Before `initialize()` a runner that bypasses the two methods fails, and that must count too.
     await runner.connect().then(

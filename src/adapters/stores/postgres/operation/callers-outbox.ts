@@ -17,7 +17,7 @@ import { outboxMark, writeOutbox } from '../outbox/insert.ts'
 import { inYourTransaction, requireClient, requireTransaction } from '../transaction/transaction-check.ts'
 
 /** Concurrent calls share their statements, because the driver has deprecated sending one while another runs. */
-export interface Mark {
+export interface SavepointToken {
   readonly number: number
   readonly transactionId: Promise<string>
   calls: number
@@ -25,55 +25,55 @@ export interface Mark {
 }
 
 /** Several stores and handles may stand for one transaction, and none may drop a mark that another one still needs. */
-const marks = /* @__PURE__ */ processWide('outbox marks', () => ({ last: 0, needed: new Set<number>() }))
+const tokens = /* @__PURE__ */ processWide('outbox marks', () => ({ last: 0, needed: new Set<number>() }))
 
 export class CallersOutbox {
   readonly #settings: PostgresSettings
-  readonly #unanswered = new WeakMap<PgClient, Mark>()
+  readonly #unanswered = new WeakMap<PgClient, SavepointToken>()
 
   constructor(settings: PostgresSettings) {
     this.#settings = settings
   }
 
   /** Gives the mark to the driver before it returns. */
-  async marked<T>(tx: PgClient, write: (mark: Mark) => Promise<T>): Promise<T> {
+  async withToken<T>(tx: PgClient, write: (token: SavepointToken) => Promise<T>): Promise<T> {
     requireClient(tx)
-    const mark = this.#unanswered.get(tx) ?? this.#newMark(tx)
-    mark.calls += 1
+    const token = this.#unanswered.get(tx) ?? this.#newToken(tx)
+    token.calls += 1
     try {
-      await mark.transactionId
-      return await write(mark)
+      await token.transactionId
+      return await write(token)
     } finally {
       // A driver that throws at once gives no answer.
-      if (this.#unanswered.get(tx) === mark) this.#unanswered.delete(tx)
-      mark.calls -= 1
-      if (mark.calls === 0) marks.needed.delete(mark.number)
+      if (this.#unanswered.get(tx) === token) this.#unanswered.delete(tx)
+      token.calls -= 1
+      if (token.calls === 0) tokens.needed.delete(token.number)
     }
   }
 
-  add(tx: PgClient, rows: readonly OutboxRow[], mark: Mark | undefined): Promise<void> {
-    if (mark === undefined) return this.marked(tx, (own) => this.add(tx, rows, own))
+  add(tx: PgClient, rows: readonly OutboxRow[], token: SavepointToken | undefined): Promise<void> {
+    if (token === undefined) return this.withToken(tx, (own) => this.add(tx, rows, own))
     // Two `once` objects may share the store, and differ in their use of Debezium.
-    const first = mark.batch?.rows[0]
-    if (mark.batch === undefined || first?.isCaptured !== rows[0]?.isCaptured || first?.slot !== rows[0]?.slot) {
+    const first = token.batch?.rows[0]
+    if (token.batch === undefined || first?.isCaptured !== rows[0]?.isCaptured || first?.slot !== rows[0]?.slot) {
       const all: OutboxRow[] = []
-      mark.batch = { rows: all, written: this.#write(tx, all, mark) }
+      token.batch = { rows: all, written: this.#write(tx, all, token) }
     }
-    for (const row of rows) mark.batch.rows.push(row)
-    return mark.batch.written
+    for (const row of rows) token.batch.rows.push(row)
+    return token.batch.written
   }
 
-  #newMark(tx: PgClient): Mark {
-    marks.last += 1
-    marks.needed.add(marks.last)
-    const mark = { number: marks.last, calls: 0, transactionId: this.#set(tx, marks.last) }
-    this.#unanswered.set(tx, mark)
-    return mark
+  #newToken(tx: PgClient): SavepointToken {
+    tokens.last += 1
+    tokens.needed.add(tokens.last)
+    const token = { number: tokens.last, calls: 0, transactionId: this.#set(tx, tokens.last) }
+    this.#unanswered.set(tx, token)
+    return token
   }
 
-  async #set(tx: PgClient, mark: number): Promise<string> {
-    const [oldest = mark] = marks.needed
-    const answer = tx.query(owned(outboxMark(this.#settings.schema, mark, oldest)))
+  async #set(tx: PgClient, token: number): Promise<string> {
+    const [oldest = token] = tokens.needed
+    const answer = tx.query(owned(outboxMark(this.#settings.schema, token, oldest)))
     // Directly on the driver's promise: the answer to the caller's next statement may arrive in the same packet.
     const { rows } = await Promise.resolve(answer)
       .finally(() => this.#unanswered.delete(tx))
@@ -82,11 +82,11 @@ export class CallersOutbox {
     return String(rows[0]?.['xid'])
   }
 
-  async #write(tx: PgClient, rows: readonly OutboxRow[], mark: Mark): Promise<void> {
+  async #write(tx: PgClient, rows: readonly OutboxRow[], token: SavepointToken): Promise<void> {
     // The other calls with this mark add their rows meanwhile.
-    const transactionId = await mark.transactionId
-    mark.batch = undefined
-    const written = await writeOutbox(tx, this.#settings.schema, rows, transactionId, mark.number).catch(this.#explain)
+    const transactionId = await token.transactionId
+    token.batch = undefined
+    const written = await writeOutbox(tx, this.#settings.schema, rows, transactionId, token.number).catch(this.#explain)
     if (written.rowCount === rows.length) return
     throw new OnceError(
       'NOT_A_TRANSACTION',

@@ -18,7 +18,7 @@ import { recordInsert } from './record.ts'
 const BEGIN = "begin; set local idle_in_transaction_session_timeout = '30s'"
 
 /** Returns an error after which the client is clean again, so that a duplicate costs no connection. */
-export async function statementThen(
+export async function encryptedStatement(
   client: PgClient,
   sql: Statements,
   { text, values = [] }: UserStatement,

@@ -12,7 +12,7 @@ import { bounded, pause } from '../../../../shared/waiting.ts'
 import type { Locks } from '../connection/advisory-locks.ts'
 import { classify } from '../connection/classify.ts'
 import type { Connections } from '../connection/connections.ts'
-import type { Place } from '../connection/database-address.ts'
+import type { DatabaseAddress } from '../connection/database-address.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { toOnceError } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
@@ -27,7 +27,7 @@ export async function verifyCommit<C extends PgClient>(
   sql: Statements,
   attempt: Attempt & Locks,
   boundMs: number,
-  place: Place,
+  place: DatabaseAddress,
 ): Promise<CommitVerdict> {
   const deadline = performance.now() + boundMs
   for (;;) {
@@ -44,7 +44,7 @@ async function tryOnce<C extends PgClient>(
   sql: Statements,
   attempt: Attempt & Locks,
   lockTimeoutMs: number,
-  place: Place,
+  place: DatabaseAddress,
 ): Promise<CommitVerdict | 'again'> {
   try {
     return await connections.use(

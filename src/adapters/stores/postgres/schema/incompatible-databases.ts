@@ -5,7 +5,7 @@
  */
 
 import { inOwnWords } from '../../../../shared/error-name.ts'
-import { type Place, serverAt } from '../connection/database-address.ts'
+import { type DatabaseAddress, serverAt } from '../connection/database-address.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { statements } from './migrate.sql.ts'
@@ -23,7 +23,7 @@ const LOOK_ALIKES = [
 ] as const
 
 /** @returns An error that names the database and the reason, or undefined for PostgreSQL. */
-export async function lookAlikeError(client: PgClient, place: Place): Promise<Error | undefined> {
+export async function incompatibleDatabaseError(client: PgClient, place: DatabaseAddress): Promise<Error | undefined> {
   const { rows } = await client.query(owned(statements('').product()))
   const found = LOOK_ALIKES.find(([pattern]) => pattern.test(String(rows[0]?.['version'])))
   if (found === undefined) return undefined

@@ -23,7 +23,7 @@ import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifie
 import { booleanOption, integerOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { classify, sqlState } from '../connection/classify.ts'
-import { type Place, serverAt } from '../connection/database-address.ts'
+import { type DatabaseAddress, serverAt } from '../connection/database-address.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { mayNotMigrate } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
@@ -186,7 +186,7 @@ function newest(applied: readonly { readonly version: number }[]): number | null
 }
 
 /** Turns a passing error into a reason to try again, and rethrows any other. */
-function afterError(error: unknown, place: Place): Turn {
+function afterError(error: unknown, place: DatabaseAddress): Turn {
   if (sqlState(error) === '55P03')
     return { kind: 'busy', why: 'other transactions held locks on the tables', cause: error }
   if (classify(error) === 'retry') return { kind: 'busy', why: 'other transactions were in the way', cause: error }

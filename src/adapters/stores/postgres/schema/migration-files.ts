@@ -13,5 +13,5 @@ function filesIn(path: string): Record<string, string> {
   )
 }
 
-export const SHIPPED: Readonly<Record<string, string>> = filesIn('postgres')
+export const MIGRATIONS: Readonly<Record<string, string>> = filesIn('postgres')
 export const INDEXES: Readonly<Record<string, string>> = filesIn('postgres/indexes')

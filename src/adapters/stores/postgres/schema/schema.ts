@@ -11,11 +11,11 @@ import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifie
 import { bounded } from '../../../../shared/waiting.ts'
 import { classify } from '../connection/classify.ts'
 import { Connections } from '../connection/connections.ts'
-import { type Place, serverAt } from '../connection/database-address.ts'
+import { type DatabaseAddress, serverAt } from '../connection/database-address.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { hiddenRows, notMigrated, readOnly, toOnceError } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
-import { lookAlikeError } from './incompatible-databases.ts'
+import { incompatibleDatabaseError } from './incompatible-databases.ts'
 import { statements } from './migrate.sql.ts'
 import { sessionError } from './session-settings.ts'
 
@@ -28,7 +28,7 @@ export interface SchemaLook {
   readonly serverVersion: number
 }
 
-export interface SchemaPlace extends Place {
+export interface SchemaPlace extends DatabaseAddress {
   readonly pool: PgPool
   /** Without quotes. */
   readonly schema: string
@@ -68,7 +68,7 @@ export async function firstLook(
   boundMs?: number,
 ): Promise<SchemaLook> {
   const read = async (client: PgClient) =>
-    (await lookAlikeError(client, place)) ??
+    (await incompatibleDatabaseError(client, place)) ??
     (await sessionError((statement) => client.query(owned(statement)), place)) ??
     (await lookAtSchema(client, place, files))
   const look = await withClient(place, signal, async (client) => {
@@ -87,7 +87,7 @@ let shipped: Promise<readonly MigrationFile[]> | undefined
 
 /** The files of this release in order. Loaded at the first use: only a check of the schema and `migrate` need them. */
 export function shippedMigrations(): Promise<readonly MigrationFile[]> {
-  shipped ??= import('./migration-files.ts').then(({ SHIPPED }) => parseMigrations(SHIPPED))
+  shipped ??= import('./migration-files.ts').then(({ MIGRATIONS }) => parseMigrations(MIGRATIONS))
   return shipped
 }
 

@@ -5,7 +5,7 @@
  */
 
 import { inOwnWords } from '../../../../shared/error-name.ts'
-import { type Place, serverAt } from '../connection/database-address.ts'
+import { type DatabaseAddress, serverAt } from '../connection/database-address.ts'
 import type { PgResult, PgStatement } from '../connection/driver-types.ts'
 import { statements } from './migrate.sql.ts'
 
@@ -15,7 +15,7 @@ const ENCODINGS: readonly unknown[] = ['UTF8', 'SQL_ASCII']
 /** @returns An error that names the setting, or undefined if the session is usable. */
 export async function sessionError(
   ask: (statement: PgStatement) => Promise<PgResult>,
-  place: Place,
+  place: DatabaseAddress,
 ): Promise<Error | undefined> {
   const { rows } = await ask(statements('').session())
   const problem = problemOf(rows[0] ?? {})

@@ -7,7 +7,7 @@
 import { withReason } from '../../../../shared/error-reason.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify, sqlState } from '../connection/classify.ts'
-import { type Place, serverAt } from '../connection/database-address.ts'
+import { type DatabaseAddress, serverAt } from '../connection/database-address.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { toOnceError } from '../connection/errors.ts'
 
@@ -18,7 +18,7 @@ import { toOnceError } from '../connection/errors.ts'
  */
 export async function requireTransaction(
   tx: Pick<PgClient, 'query'>,
-  place: Place & { readonly schema: string },
+  place: DatabaseAddress & { readonly schema: string },
 ): Promise<void> {
   requireClient(tx)
   const status = 'getTransactionStatus' in tx ? transactionStatus(tx) : undefined
@@ -50,7 +50,7 @@ export function requireClient(tx: Pick<PgClient, 'query'>): void {
  * The error of a statement of ours in the caller's transaction. The driver learns that a transaction has failed a moment
  * after its caller does, so the check above may have passed all the same.
  */
-export function inYourTransaction(error: unknown, doing: string, place: Place): unknown {
+export function inYourTransaction(error: unknown, doing: string, place: DatabaseAddress): unknown {
   if (classify(error) === 'replica') {
     // A failed transaction cannot be asked which of the two it is.
     const hint =

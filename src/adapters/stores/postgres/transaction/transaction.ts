@@ -1,7 +1,7 @@
 /**
  * The guarded transaction on PostgreSQL, for every kind: it turns the server's answers into verdicts and ends.
  *
- * A `PostgresGuard` has the statements of one kind. ./gated-transaction.ts decides in which round trip they travel.
+ * A `PostgresHooks` has the statements of one kind. ./gated-transaction.ts decides in which round trip they travel.
  *
  * @module
  */
@@ -26,15 +26,15 @@ import { type CommitResult, GatedTransaction } from './gated-transaction.ts'
 import { type Statements, statements } from './transaction.sql.ts'
 
 /** The question and the record of one kind. */
-export interface PostgresGuard<Verdict, Record> {
+export interface PostgresHooks<Verdict, Record> {
   /** For error messages: "while claiming the operation". */
   readonly doing: { readonly ask: string; readonly commit: string }
   /** True if the gate writes, or can refuse without an error. It then never shares a round trip with COMMIT. */
   readonly asksBeforeCommit: boolean
   /** The verdict if the gate returned a row. */
-  verdictOfRow(answer: PgResult, session: GuardSession): Verdict | Promise<Verdict>
+  verdictOfRow(answer: PgResult, session: HookSession): Verdict | Promise<Verdict>
   /** The verdict if the gate raised an error; undefined if the error is not a verdict. */
-  verdictOfError(error: unknown, session: GuardSession): Verdict | Promise<Verdict> | undefined
+  verdictOfError(error: unknown, session: HookSession): Verdict | Promise<Verdict> | undefined
   /**
    * The statements before COMMIT, if any. Outside the transaction `transactionId` the first one must raise EO004 or touch
    * no row. Without an id the work has sent nothing, so it cannot have ended the transaction.
@@ -45,7 +45,7 @@ export interface PostgresGuard<Verdict, Record> {
 }
 
 /** Lets a guard ask a further question. */
-export type GuardSession = Pick<GatedTransaction<PgClient>, 'query' | 'rollback'>
+export type HookSession = Pick<GatedTransaction<PgClient>, 'query' | 'rollback'>
 
 export interface Question {
   /** The first statement after BEGIN. Its row has the transaction's id as `xid`. */
@@ -67,7 +67,7 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   readonly tx: C
   readonly #gated: GatedTransaction<C>
   readonly #onEmptyCheck: Question['onEmptyCheck']
-  readonly #guard: PostgresGuard<Verdict, Record>
+  readonly #hooks: PostgresHooks<Verdict, Record>
   readonly #settings: PostgresSettings
   /** A plain value where possible, so that the usual commit waits for no promise. */
   #verdict: Verdict | Promise<Verdict> | undefined
@@ -77,12 +77,12 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
     connections: Connections<C>,
     settings: PostgresSettings,
     { gate, check, onEmptyCheck, isolation }: Question,
-    guard: PostgresGuard<Verdict, Record>,
+    hooks: PostgresHooks<Verdict, Record>,
   ) {
     const opening = check === undefined ? [beginOf(isolation), gate] : [beginOf(isolation), gate, check]
     this.#gated = new GatedTransaction(client, connections, opening, settings)
     this.tx = this.#gated.handle.tx
-    this.#guard = guard
+    this.#hooks = hooks
     this.#onEmptyCheck = onEmptyCheck
     this.#settings = settings
   }
@@ -112,7 +112,7 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   }
 
   commit(record: Record, outbox: readonly OutboxRow[]): Promise<CommitEnd> {
-    if (!this.isAsked && !this.#guard.asksBeforeCommit) return this.#commit(record, outbox, undefined)
+    if (!this.isAsked && !this.#hooks.asksBeforeCommit) return this.#commit(record, outbox, undefined)
     const verdict = this.#ask()
     if (verdict instanceof Promise) return verdict.then((known) => this.#commitIfAllowed(known, record, outbox))
     return this.#commitIfAllowed(verdict, record, outbox)
@@ -157,15 +157,15 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   }
 
   #verdictOfRow(answer: PgResult): Verdict | Promise<Verdict> {
-    const verdict = this.#guard.verdictOfRow(answer, this.#gated)
+    const verdict = this.#hooks.verdictOfRow(answer, this.#gated)
     if (verdict instanceof Promise) return verdict.catch((error: unknown) => this.#verdictOfError(error))
     this.#verdict = verdict
     return verdict
   }
 
   #verdictOfError(error: unknown): Verdict | Promise<Verdict> {
-    const verdict = this.#guard.verdictOfError(error, this.#gated)
-    if (verdict === undefined) throw this.#storeError(error, this.#guard.doing.ask)
+    const verdict = this.#hooks.verdictOfError(error, this.#gated)
+    if (verdict === undefined) throw this.#storeError(error, this.#hooks.doing.ask)
     return verdict
   }
 
@@ -179,7 +179,7 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   #commit(record: Record, outbox: readonly OutboxRow[], transactionId: string | undefined): Promise<CommitEnd> {
     const { schema } = this.#settings
     if (this.#gated.checked?.rowCount === 0) this.#onEmptyCheck?.()
-    const last = this.#guard.record(record, transactionId)
+    const last = this.#hooks.record(record, transactionId)
     if (transactionId === undefined) {
       if (outbox.length > 0) last.push(...outboxWrites(schema, outbox, null))
       if (last.length === 0) return this.rollback().then(() => 'committed')
@@ -205,9 +205,9 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
   /** Throws if the reason is not a race. `error` is undefined if the server answered COMMIT with ROLLBACK. */
   async #whyRolledBack(error: unknown): Promise<CommitEnd> {
     // Without a verdict so far, the gate travelled with COMMIT and the error may be its own.
-    this.#verdict ??= this.#guard.verdictOfError(error, this.#gated)
+    this.#verdict ??= this.#hooks.verdictOfError(error, this.#gated)
     const refusal = this.#verdict === undefined ? undefined : endByVerdict(await this.#verdict)
-    const end = refusal ?? this.#guard.endOfError(error)
+    const end = refusal ?? this.#hooks.endOfError(error)
     if (end !== undefined) return end
     if (sqlState(error) === ENDED_BY_WORK) return 'endedByWork'
     if (failureOf(error, this.#settings) === 'retry') return 'conflict'
@@ -228,7 +228,7 @@ export class PostgresTransaction<C extends PgClient, Verdict extends AnyVerdict,
         },
       )
     }
-    throw this.#storeError(error, this.#guard.doing.commit)
+    throw this.#storeError(error, this.#hooks.doing.commit)
   }
 
   #storeError(error: unknown, doing: string): unknown {

@@ -28,7 +28,7 @@ const HARMLESS = new Set(
   pg_advisory_unlock pg_advisory_unlock_all json_each_text strpos replace pg_get_function_sqlbody`.split(/\s+/),
 )
 
-export class Written {
+export class WriteDetector {
   /** Undefined after a write. Most works are never asked, so reads are not examined before. */
   #texts: string[] | undefined = []
 

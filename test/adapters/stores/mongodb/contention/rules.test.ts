@@ -6,7 +6,10 @@ import {
   lockInCircle,
   withInheritedAge,
 } from '../../../../../src/adapters/stores/mongodb/contention/precedence.ts'
-import { Habits, SINGLES_PER_LOSS } from '../../../../../src/adapters/stores/mongodb/contention/route-statistics.ts'
+import {
+  RouteStatistics,
+  SINGLES_PER_LOSS,
+} from '../../../../../src/adapters/stores/mongodb/contention/route-statistics.ts'
 
 const call = (method: string, first: unknown) => ({
   database: 'shop',
@@ -62,7 +65,7 @@ test('a work does not give way to an older one that needs its lock', () => {
 })
 
 test('a loss makes a limited number of requests of that route run singly', () => {
-  const habits = new Habits()
+  const habits = new RouteStatistics()
   habits.lost('orders')
   expect(habits.takeSingle('carts')).toBe(false)
   const singles = Array.from({ length: 2 * SINGLES_PER_LOSS }, () => habits.takeSingle('orders'))

@@ -2,22 +2,27 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
-import { TENURE_MS } from '../../../../../src/adapters/stores/postgres/connection/client-checkout.ts'
+import { CHECKOUT_MS } from '../../../../../src/adapters/stores/postgres/connection/client-checkout.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import type { NewRecord } from '../../../../../src/contracts/store/operation/operation-store.ts'
 import { newAttempt } from '../../../../../src/domain/operation/operation.ts'
-import { type Guard, insertOrder, openGuard, until } from '../../../../support/scenes/guard.ts'
+import {
+  insertOrder,
+  type OrdersDatabase,
+  openOrdersDatabase,
+  until,
+} from '../../../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 let blocker: pg.PoolClient
 const pools: pg.Pool[] = []
 /** Cut off after each test, so that a failed one does not keep its pool from ending. */
 const transactions: { abort(reason: Error): void }[] = []
 
 beforeAll(async () => {
-  guard = await openGuard()
-  blocker = await guard.admin.connect()
-  await guard.admin.query(`
+  db = await openOrdersDatabase()
+  blocker = await db.admin.connect()
+  await db.admin.query(`
     create function at_commit() returns trigger language plpgsql as $$ begin
       perform pg_advisory_xact_lock_shared(1);
       if new.ref = 'fails' then raise 'refused at commit'; end if;
@@ -35,7 +40,7 @@ afterEach(async () => {
 })
 afterAll(async () => {
   blocker.release()
-  await guard.close()
+  await db.close()
 })
 
 const blockCommits = () => blocker.query('select pg_advisory_lock(1)')
@@ -55,7 +60,7 @@ interface Setup {
 
 /** A pool of one connection, which the transaction `first` holds. */
 async function scene({ config, Pool = pg.Pool }: Setup = {}) {
-  const pool = new Pool({ connectionString: guard.url, max: 1, ...config })
+  const pool = new Pool({ connectionString: db.url, max: 1, ...config })
   pools.push(pool)
   const clients: pg.PoolClient[] = []
   pool.on('connect', (client) => clients.push(client))
@@ -74,7 +79,7 @@ async function scene({ config, Pool = pg.Pool }: Setup = {}) {
     const opened = await store.operations.open(attempt, { gated: true, isolation: undefined, idleTimeoutMs: 60_000 })
     transactions.push(opened)
     const write = () => insertOrder(opened.tx, ref)
-    return { ref, opened, write, commit: () => opened.finish(record, []), count: () => guard.count(ref) }
+    return { ref, opened, write, commit: () => opened.finish(record, []), count: () => db.count(ref) }
   }
   const first = await open()
   await first.write()
@@ -117,7 +122,7 @@ describe('a client goes back to its pool', () => {
     'if the pool has a listener for acquire': { meanwhile: ({ pool }) => pool.on('acquire', () => {}) },
     'if the application waits at the pool': { meanwhile: ({ pool }) => pool.query('select 1') },
     'if the pool is ending': { meanwhile: ({ pool }) => pool.end() },
-    'after a second outside of it': { meanwhile: () => vi.advanceTimersByTime(TENURE_MS) },
+    'after a second outside of it': { meanwhile: () => vi.advanceTimersByTime(CHECKOUT_MS) },
   }
   test.each(Object.entries(cases))('%s', async (_name, setup) => {
     const at = await scene(setup)

@@ -10,20 +10,20 @@ import { statements } from '../../../../../src/adapters/stores/postgres/inbox/ma
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { statements as transactionStatements } from '../../../../../src/adapters/stores/postgres/transaction/transaction.sql.ts'
 import { preparedName } from '../../../../support/prepared-name.ts'
-import { type Guard, openGuard, POOLS } from '../../../../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase, POOLS } from '../../../../support/scenes/orders-database.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
 
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 test.each(POOLS)(
   '%s pool: statements under way at once that meet a name of somebody else are all answered',
   async (_name, config) => {
-    const pool = new pg.Pool({ connectionString: guard.url, max: 8, ...config })
+    const pool = new pg.Pool({ connectionString: db.url, max: 8, ...config })
     const names = ['inbox.lookup', 'operation.lookup', 'outbox.quarantined'].map(preparedName)
     pool.on('connect', (client) => {
       // Queued before the pool hands the client out, as if another client had used this server session.

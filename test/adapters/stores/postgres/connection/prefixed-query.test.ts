@@ -6,7 +6,7 @@ import type {
   PgStatement,
 } from '../../../../../src/adapters/stores/postgres/connection/driver-types.ts'
 import { type BatchPort, batchPort } from '../../../../../src/adapters/stores/postgres/connection/wire/batch.ts'
-import { sendLed } from '../../../../../src/adapters/stores/postgres/connection/wire/prefixed-query.ts'
+import { sendPrefixed } from '../../../../../src/adapters/stores/postgres/connection/wire/prefixed-query.ts'
 import { createDatabase } from '../../../../support/database.ts'
 import { afterOldestPg } from '../../../../support/pg-release.ts'
 
@@ -49,13 +49,13 @@ interface Led {
 }
 
 function led(client: pg.Client, statements: readonly PgStatement[], ...args: readonly unknown[]): Led {
-  let sent: ReturnType<typeof sendLed>
+  let sent: ReturnType<typeof sendPrefixed>
   const lead = new Promise<readonly PgResult[]>((resolve, reject) => {
     const end = (error: Error | null, results: readonly PgResult[]) =>
       error === null ? resolve(results) : reject(error)
     const again = () => Promise.reject(new Error('not led'))
     const given = { statements, prepare: true, end, observe: () => {}, again }
-    sent = sendLed(client as unknown as PgClient, portOf(client), given, args)
+    sent = sendPrefixed(client as unknown as PgClient, portOf(client), given, args)
   })
   lead.catch(() => {})
   return { answer: sent?.answer as Promise<pg.QueryResult> | undefined, lead }

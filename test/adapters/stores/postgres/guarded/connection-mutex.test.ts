@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { Turns } from '../../../../../src/adapters/stores/postgres/guarded/connection-mutex.ts'
+import { ConnectionMutex } from '../../../../../src/adapters/stores/postgres/guarded/connection-mutex.ts'
 
 test.each([0, 1, 2, 3])(
   'idle() waits for chained callbacks whose statements take %i turns of the event loop',
   async (rounds) => {
-    const turns = new Turns()
+    const turns = new ConnectionMutex()
     let sent = 0
     const statement = async () => {
       for (let round = 0; round < rounds; round++) await new Promise(setImmediate)

@@ -8,28 +8,28 @@ import * as waitingSql from '../../../../../src/adapters/stores/postgres/inbox/w
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import type { ClaimedDue } from '../../../../../src/contracts/store/inbox/inbox-store.ts'
 import { deliveryOf, markOf, waitingOf } from '../../../../../tools/conformance/store/inbox-setup.ts'
-import { type Guard, openGuard } from '../../../../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase } from '../../../../support/scenes/orders-database.ts'
 
 const marks = marksSql.statements('effectively_once')
 const waiting = waitingSql.statements('effectively_once')
 
-let guard: Guard
+let db: OrdersDatabase
 let pool: pg.Pool
 let inbox: ReturnType<typeof postgres>['inbox']
 
 beforeAll(async () => {
-  guard = await openGuard()
-  pool = new pg.Pool({ connectionString: guard.url })
+  db = await openOrdersDatabase()
+  pool = new pg.Pool({ connectionString: db.url })
   inbox = postgres(pool).inbox
 })
 
 afterAll(async () => {
   await pool.end()
-  await guard.close()
+  await db.close()
 })
 
 async function session(first: string): Promise<pg.Client> {
-  const client = new pg.Client(guard.url).on('error', () => {})
+  const client = new pg.Client(db.url).on('error', () => {})
   await client.connect()
   onTestFinished(() => client.end())
   await client.query(first)

@@ -7,7 +7,7 @@ import type { Lease, NewJob } from '../../../../../src/contracts/store/job/job-s
 import { createOnce } from '../../../../../src/index.ts'
 import { tcpProxy } from '../../../../../tools/services/tcp-proxy.ts'
 import { preparedName } from '../../../../support/prepared-name.ts'
-import { POOLS } from '../../../../support/scenes/guard.ts'
+import { POOLS } from '../../../../support/scenes/orders-database.ts'
 import {
   EFFECT,
   type JobsDatabase,

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, inject, test } from 'vitest'
 import type { Lease, NewJob } from '../../../../../src/contracts/store/job/job-store.ts'
 import { programOf } from '../../../../support/processes/program.ts'
-import { until } from '../../../../support/scenes/guard.ts'
+import { until } from '../../../../support/scenes/orders-database.ts'
 import { type JobsDatabase, newJob, newStep, openJobs, recordOf } from '../../../../support/scenes/postgres-jobs.ts'
 
 let database: JobsDatabase

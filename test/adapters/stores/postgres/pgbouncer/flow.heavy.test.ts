@@ -9,22 +9,27 @@ import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { type ConsumerEvent, createOnce } from '../../../../../src/index.ts'
 import { memoryBroker } from '../../../../../tools/memory/broker/index.ts'
 import { eventually } from '../../../../support/eventually.ts'
-import { type Guard, insertOrder, openGuard, POOLS } from '../../../../support/scenes/guard.ts'
+import {
+  insertOrder,
+  type OrdersDatabase,
+  openOrdersDatabase,
+  POOLS,
+} from '../../../../support/scenes/orders-database.ts'
 import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../../../../support/services/pgbouncer.ts'
 
 const MESSAGES = 30
-let guard: Guard
+let db: OrdersDatabase
 let bouncer: PgBouncer
 
 describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () => {
   beforeAll(async () => {
-    guard = await openGuard()
-    bouncer = await startPgBouncer(guard.url, { poolSize: 4 })
+    db = await openOrdersDatabase()
+    bouncer = await startPgBouncer(db.url, { poolSize: 4 })
   })
 
   afterAll(async () => {
     await bouncer?.stop()
-    await guard.close()
+    await db.close()
   })
 
   const KINDS = ['handle', 'ordered', 'handleBatch'] as const
@@ -35,7 +40,7 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () =
   test.each(cases)(
     'I7, I8, I9: %s pool, preparedStatements %s, %s: every message is published, applied once and answered once',
     async (name, preparedStatements, kind, config) => {
-      const pool = new pg.Pool({ connectionString: bouncer.through(guard.url), max: 12, ...config })
+      const pool = new pg.Pool({ connectionString: bouncer.through(db.url), max: 12, ...config })
       pool.on('error', () => {})
       const once = createOnce({ store: postgres(pool, { preparedStatements }) })
       const tag = `${name} ${preparedStatements} ${kind}`
@@ -95,7 +100,7 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () =
       await eventually('every message is acknowledged', () => orders.length === 0, 60_000)
       await consumer.drain()
       await Promise.all([consumer.stop(), relay.stop()])
-      const { rows } = await guard.admin.query(
+      const { rows } = await db.admin.query(
         'select ref, count(*)::int as n from orders where ref = any($1) group by 1',
         [refs],
       )

@@ -1,7 +1,7 @@
 /** Leased operations behind a pooler in transaction mode. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { failureOf } from '../../../../../src/adapters/stores/postgres/transaction/failure.ts'
-import { POOLS } from '../../../../support/scenes/guard.ts'
+import { POOLS } from '../../../../support/scenes/orders-database.ts'
 import { type JobsDatabase, newJob, newStep, openJobs, recordOf } from '../../../../support/scenes/postgres-jobs.ts'
 import { canStartPgBouncer, startPgBouncer } from '../../../../support/services/pgbouncer.ts'
 

@@ -7,25 +7,25 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../../../src/index.ts'
 import { tcpProxy } from '../../../../../tools/services/tcp-proxy.ts'
-import { type Guard, openGuard, POOLS } from '../../../../support/scenes/guard.ts'
+import { type OrdersDatabase, openOrdersDatabase, POOLS } from '../../../../support/scenes/orders-database.ts'
 import { canStartPgBouncer, startPgBouncer } from '../../../../support/services/pgbouncer.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 beforeAll(async () => {
-  guard = await openGuard()
+  db = await openOrdersDatabase()
 })
-afterAll(() => guard.close())
+afterAll(() => db.close())
 
 /** One server session, so that names also survive with a PgBouncer that does not track them. */
 async function throughPgBouncer(): Promise<string> {
-  const bouncer = await startPgBouncer(guard.url, { poolSize: 1 })
+  const bouncer = await startPgBouncer(db.url, { poolSize: 1 })
   onTestFinished(() => bouncer.stop())
-  return bouncer.through(guard.url)
+  return bouncer.through(db.url)
 }
 
 /** Imitates that rule of Supavisor for one connection. */
 async function throughSupavisor(): Promise<string> {
-  const proxy = await tcpProxy({ target: { port: Number(new URL(guard.url).port) } })
+  const proxy = await tcpProxy({ target: { port: Number(new URL(db.url).port) } })
   onTestFinished(() => proxy.close())
   const names = new Set<string>()
   proxy.cutAt((packet) => {
@@ -40,7 +40,7 @@ async function throughSupavisor(): Promise<string> {
     }
     return false
   })
-  return proxy.through(guard.url)
+  return proxy.through(db.url)
 }
 
 const STATEMENTS = {

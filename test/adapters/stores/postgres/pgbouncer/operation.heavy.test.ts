@@ -3,21 +3,26 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, rejected } from '../../../../../src/index.ts'
-import { type Guard, insertOrder, openGuard, POOLS } from '../../../../support/scenes/guard.ts'
+import {
+  insertOrder,
+  type OrdersDatabase,
+  openOrdersDatabase,
+  POOLS,
+} from '../../../../support/scenes/orders-database.ts'
 import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../../../../support/services/pgbouncer.ts'
 
-let guard: Guard
+let db: OrdersDatabase
 let bouncer: PgBouncer
 
 describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () => {
   beforeAll(async () => {
-    guard = await openGuard()
-    bouncer = await startPgBouncer(guard.url, { poolSize: 4 })
+    db = await openOrdersDatabase()
+    bouncer = await startPgBouncer(db.url, { poolSize: 4 })
   })
 
   afterAll(async () => {
     await bouncer?.stop()
-    await guard.close()
+    await db.close()
   })
 
   const cases = POOLS.flatMap(([name, config]) =>
@@ -27,7 +32,7 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () =
   test.each(cases)(
     'I1, I3: %s pool, preparedStatements %s: every form works under concurrency',
     async (name, preparedStatements, config) => {
-      const pool = new pg.Pool({ connectionString: bouncer.through(guard.url), max: 8, ...config })
+      const pool = new pg.Pool({ connectionString: bouncer.through(db.url), max: 8, ...config })
       const once = createOnce({ store: postgres(pool, { preparedStatements }) })
       const scope = [`bouncer ${name} ${preparedStatements}`]
       const keys = Array.from({ length: 30 }, (_, n) => `${scope[0]} ${n}`)
@@ -57,8 +62,8 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () =
       const second = await runAll()
       expect(first.every((outcome) => !outcome.replayed)).toBe(true)
       expect(second).toEqual(first.map((outcome) => ({ ...outcome, replayed: true })))
-      for (const [n, key] of keys.entries()) expect(await guard.count(key)).toBe(n % 7 === 0 && n % 5 !== 0 ? 0 : 1)
-      expect(await guard.records(scope[0] ?? '')).toBe(keys.length)
+      for (const [n, key] of keys.entries()) expect(await db.count(key)).toBe(n % 7 === 0 && n % 5 !== 0 ? 0 : 1)
+      expect(await db.records(scope[0] ?? '')).toBe(keys.length)
 
       const client = await pool.connect()
       for (const kind of ['claimed', 'replay']) {

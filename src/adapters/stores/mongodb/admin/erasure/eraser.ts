@@ -11,7 +11,7 @@ import { refuseNewerFormat } from '../../connection/errors.ts'
 import { LATEST, LATEST_FORMAT } from '../../job/documents.ts'
 import { PROGRESS, PROGRESS_FORMAT } from '../../progress/documents.ts'
 import { audit } from '../../schema/audit.ts'
-import { removeStrayPieces } from '../orphaned-pieces.ts'
+import { removeOrphanedPieces } from '../orphaned-pieces.ts'
 import { forgetActs } from './acts.ts'
 import { MessageEraser } from './messages.ts'
 import { eraseOperations, searchOperations } from './operations.ts'
@@ -53,7 +53,7 @@ export function mongoEraser(database: MongoDatabase): Eraser {
         }),
       async forgetActs() {
         await forgetActs(database)
-        if (!(await removeStrayPieces(database))) return
+        if (!(await removeOrphanedPieces(database))) return
         // They may be this customer's, so the report must not say `complete`.
         throw new OnceError('TOO_BUSY', 'Pieces of a large message have no owner yet, and may hold the data to erase', {
           hint: 'Repeat the erasure. If a crash has left the pieces, it removes them when they are an hour old.',

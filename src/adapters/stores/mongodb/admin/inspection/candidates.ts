@@ -17,7 +17,7 @@ type Bound = Pick<Look, 'database' | 'now' | 'rowsMax'>
 const PROCESSING = { state: 'processing' }
 const BY_DUE_TIME = { 'job.dueAt': 1, 'job.createdAt': 1 }
 
-export async function suspectIds(look: Bound): Promise<string[]> {
+export async function candidateIds(look: Bound): Promise<string[]> {
   const { database, now } = look
   const found = [await failedJobs(look), await requests(look)]
   for (const state of ['unknown', 'parked']) {
@@ -37,7 +37,7 @@ export async function suspectIds(look: Bound): Promise<string[]> {
   return found.flat()
 }
 
-export async function troubledCount(look: Bound): Promise<number> {
+export async function candidateCount(look: Bound): Promise<number> {
   return Math.max((await failedJobs(look)).length, (await requests(look)).length)
 }
 

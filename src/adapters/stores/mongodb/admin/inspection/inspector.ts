@@ -10,7 +10,7 @@ import { refuseNewerFormat } from '../../connection/errors.ts'
 import { AUDIT, AUDIT_FORMAT } from '../../schema/audit.ts'
 import { auditLog } from './audit-log.ts'
 import { backlogs, laneStates } from './backlogs.ts'
-import { troubledCount } from './candidates.ts'
+import { candidateCount } from './candidates.ts'
 import { type Group, type Look, toStandstill } from './groups.ts'
 import { effects, operations } from './jobs.ts'
 import { lineages } from './lineage.ts'
@@ -40,7 +40,7 @@ export function mongoInspector(database: MongoDatabase): Inspector {
         .sort((one, other) => other.oldestMs - one.oldestMs)
     },
     backlogs: (countMax) => backlogs(database, countMax),
-    processing: async (rowsMax) => await troubledCount({ database, now: await database.now(), rowsMax }),
+    processing: async (rowsMax) => await candidateCount({ database, now: await database.now(), rowsMax }),
     lanes: () => laneStates(database),
     auditLog: (question) => auditLog(database, question),
     async audit(id) {

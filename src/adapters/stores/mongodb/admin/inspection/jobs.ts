@@ -12,7 +12,7 @@ import type { Document } from '../../driver.ts'
 import { JOBS, type JobDocument, STEPS, UNACCOUNTED, UNACCOUNTED_FORMAT, UNFINISHED } from '../../job/documents.ts'
 import { MongoLimits } from '../../job/limits.ts'
 import { OPERATION_FORMAT } from '../../operation/documents.ts'
-import { suspectIds } from './candidates.ts'
+import { candidateIds } from './candidates.ts'
 import { aggregated, firstOf, firstRows, type Group, groupsOf, isBy, type Look } from './groups.ts'
 
 /** The limit applies after backlogs are left out, so this many groups of each state are read. */
@@ -66,7 +66,7 @@ export function effects(look: Look): Promise<Group[]> {
 }
 
 async function judgedBy(look: Look): Promise<Document[]> {
-  const ids = look.rowsMax === undefined ? undefined : await suspectIds(look)
+  const ids = look.rowsMax === undefined ? undefined : await candidateIds(look)
   if (ids === undefined || ids.length > IDS_MAX) return [{ $match: { state: { $in: UNFINISHED } } }]
   // The limit keeps later conditions from choosing another index. An operation may have ended since its id was read.
   return [{ $match: { _id: { $in: ids } } }, { $limit: IDS_MAX }, { $match: { state: { $in: UNFINISHED } } }]

@@ -27,7 +27,7 @@ import { audit } from '../../schema/audit.ts'
 import { UNDO, UNDO_FORMAT, type UndoDocument } from '../../schema/undo.ts'
 import type { TransactionHost } from '../../transaction/transaction.ts'
 import { inBatches } from '../batches.ts'
-import { removeStrayPieces } from '../orphaned-pieces.ts'
+import { removeOrphanedPieces } from '../orphaned-pieces.ts'
 import { settleOperations, undoAccount, undoOnOperation } from './jobs.ts'
 import { futileEntries, futileEvents, undoOnDelivery, undoOnEvent } from './messages.ts'
 import type { Obstacle, Undoing, Verdict } from './undoing.ts'
@@ -121,7 +121,7 @@ export async function eraseCopies(
 
 async function purge(database: MongoDatabase, { graceMs, limit, after }: PurgeBatch): Promise<Purged> {
   const doing = 'purging the states before acts'
-  if (after === undefined) await removeStrayPieces(database)
+  if (after === undefined) await removeOrphanedPieces(database)
   const acts = database.collection(UNDO)
   const at = { $gte: new Date(Number(after ?? 0)), $lte: new Date((await database.now()).getTime() - graceMs) }
   const options = { sort: { at: 1 }, limit, projection: { at: 1, operation: 1 } }

@@ -25,7 +25,7 @@ interface Suspect extends Silent {
   endedAtLook: number | undefined
 }
 
-export class Watch {
+export class DeadSessions {
   /** As of the last look. */
   raisedMs = 0
   readonly #id: string

@@ -25,7 +25,7 @@ const pools = new WeakMap<object, { pool: DriverPool; connect: unknown; inherite
  *
  * @param view - The same pool as a store holds it.
  */
-export function noteStockPool(view: object, pool: { readonly connect: unknown }): void {
+export function noteUnmodifiedPool(view: object, pool: { readonly connect: unknown }): void {
   // A proxy may choose another pool for each request, such as that of a tenant's own database.
   if (types.isProxy(pool)) return
   const inherited = inheritedConnect(pool)

@@ -18,7 +18,7 @@ const ASK_AGAIN_MAX_MS = 2_000
 /** After this many owners have crashed in a row, rows are sent alone. */
 const DEATHS_MAX = 2
 
-export class OwnLease {
+export class LeaseTracker {
   readonly lease: LaneLease
   /** Rows still to be sent alone, because any row of the last owner's window may have crashed it (I15, SC38). */
   aloneLeft: number

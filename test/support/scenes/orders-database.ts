@@ -8,7 +8,7 @@ import { createOnce, type Once, type OnceOptions } from '../../../src/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
 
-export interface Guard {
+export interface OrdersDatabase {
   readonly url: string
   /** Pool of the tests themselves; the guard has its own. */
   readonly admin: pg.Pool
@@ -23,7 +23,7 @@ export interface Guard {
 
 type GuardOptions = Omit<OnceOptions<pg.PoolClient>, 'store'>
 
-export async function openGuard(): Promise<Guard> {
+export async function openOrdersDatabase(): Promise<OrdersDatabase> {
   const database = await migratedDatabase()
   const admin = new pg.Pool({ connectionString: database.url, max: 4 })
   admin.on('error', () => {})
