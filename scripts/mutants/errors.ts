@@ -1,7 +1,7 @@
 /** Mutants of the rules for the application's own errors. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const PLACES = 'test/admin/places/places.test.ts'
+const PLACES = 'test/admin/inspection/failure-locations.test.ts'
 
 export const errorMutants: readonly Mutant[] = [
   ...inFile('src/domain/encrypted/error-text.ts', {

@@ -14,8 +14,8 @@ export const joinedMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/job/define-kind.ts', {
     'start-commits-by-itself': [
-      'if (!work.open) return startAlone',
-      'if (work !== null) return startAlone',
+      'if (!work.open) return startOutside',
+      'if (work !== null) return startOutside',
       JOINED,
       'the job of a failed attempt of once.transaction does not exist',
     ],

@@ -1,7 +1,7 @@
 /** A developer finds a planted bug in a browser. */
 import { describe, expect, test } from 'vitest'
 import { operatorConsole } from '../../tools/console/index.ts'
-import { Failing, HERE, MARKER, mailBug, taxBug } from '../admin/places/failing.cases.ts'
+import { Failing, HERE, MARKER, mailBug, taxBug } from '../admin/inspection/failure-locations.cases.ts'
 import { listening } from '../support/http/console.ts'
 import { onPostgres } from '../support/scenes/list.ts'
 import { button, isInstalled, link, shows, visits } from './visit.ts'

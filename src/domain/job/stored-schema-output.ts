@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isDeepStrictEqual } from 'node:util'
+import { isDeepEqual } from '../../shared/deep-equal.ts'
 
 export interface FirstOutput {
   readonly value: unknown
@@ -18,7 +18,7 @@ export interface FirstOutput {
 type Members = Readonly<Record<string, unknown>>
 
 export function encodeOutput(input: unknown, output: unknown): unknown {
-  return isDeepStrictEqual(input, output) ? ['input'] : tagged(output, [])
+  return isDeepEqual(input, output) ? ['input'] : tagged(output, [])
 }
 
 function tagged(value: unknown, parents: readonly unknown[]): unknown {

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { isDeepStrictEqual } from 'node:util'
 import { SIGNAL_VERSION, SIGNALS_MAX, type StoredEnd } from '../../../contracts/store/job/signal.ts'
 import { isEncryptedResult } from '../../../contracts/store/rules/result-version.ts'
 import { signalName } from '../../../contracts/store/rules/wait-names.ts'
 import { decryptText } from '../../../encryption/text.ts'
+import { isDeepEqual } from '../../../shared/deep-equal.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { unsupportedByStore } from '../../../shared/unsupported-by-store.ts'
@@ -60,6 +60,6 @@ function answerAfter({ result, resultVersion }: StoredEnd, { id, name, text, rin
     result !== null && isEncrypted ? decryptText(result, stepPlace('result', id, signalName(name)), ring) : result
   if (first === null) return 'erased'
   const { value, isOfOperator } = decodeSignal(first)
-  if (isDeepStrictEqual(value, decodeSignal(text).value)) return 'repeated'
+  if (isDeepEqual(value, decodeSignal(text).value)) return 'repeated'
   return isOfOperator === true ? 'disputed' : 'other'
 }

@@ -10,7 +10,7 @@ import { keyOf } from '../../support/scenes/card.ts'
 
 export const ACT = { actor: 'ann', reason: 'fixed' }
 export const ENCRYPTION: NonNullable<OnceOptions<unknown>['encryption']> = { current: 'one', keys: { one: keyOf(1) } }
-export const HERE: RegExp = /places\/failing\.cases\.ts:\d+:\d+/
+export const HERE: RegExp = /inspection\/failure-locations\.cases\.ts:\d+:\d+/
 export const MARKER = 'ann@example.com'
 const LATER = { minMs: 3_600_000, maxMs: 3_600_000 }
 

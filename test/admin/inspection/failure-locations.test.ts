@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { Op } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { memoryCellsWith } from '../../support/dump.ts'
-import { ENCRYPTION, Failing, failingCases, HERE, MARKER, taxBug } from './failing.cases.ts'
+import { ENCRYPTION, Failing, failingCases, HERE, MARKER, taxBug } from './failure-locations.cases.ts'
 
 describe('memory', () => failingCases(memory))
 

@@ -9,7 +9,7 @@ import { migratedPglite } from '../../support/migrated-pglite.ts'
 import { openDatabase, STRICT, sharedMongo, type TestDatabase } from '../../support/mongodb.ts'
 import { codeOf } from '../../support/released-code.ts'
 import { onPostgres } from '../../support/scenes/list.ts'
-import { ACT, ENCRYPTION, Failing, failingCases, HERE, MARKER, mailBug, taxBug } from './failing.cases.ts'
+import { ACT, ENCRYPTION, Failing, failingCases, HERE, MARKER, mailBug, taxBug } from './failure-locations.cases.ts'
 
 function allCases(store: () => unknown, encryption?: typeof ENCRYPTION): void {
   failingCases(store, encryption)
