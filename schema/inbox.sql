@@ -14,7 +14,7 @@ create table :schema.inbox (
   handled_at timestamptz not null default clock_timestamp(),
   expires_at timestamptz not null,
   member_digests bytea,
-  -- As src/domain/inbox/stored-result.ts writes it, or encrypted. Null if the handler has no result, empty if it was erased.
+  -- As src/domain/inbox/message/stored-result.ts writes it, or encrypted. Null if the handler has no result, empty if it was erased.
   result text,
   constraint inbox_pkey primary key (id)
 );

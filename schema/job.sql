@@ -39,7 +39,7 @@ create trigger job_latest_moved before update of job on :schema.job_latest for e
 create trigger job_unlist_outdated after insert or update on :schema.job_latest for each row execute function :schema.job_unlist_outdated();
 
 -- From 0046_job_limits.sql
--- `allowance` of src/contracts/store/job-limits.ts, with its constants. If there is room, the control is locked.
+-- `allowance` of src/contracts/store/rules/job-limits.ts, with its constants. If there is room, the control is locked.
 -- r_opens_at is null while long jobs take all places.
 create or replace function :schema.job_allowance(p_name text, p_every_ms double precision,
     p_concurrency integer, p_now timestamptz, out r_room integer, out r_opens_at timestamptz)
@@ -73,7 +73,7 @@ end
 $function$;
 
 -- From 0027_cancel.sql
--- Answers as src/contracts/store/cancel.ts describes. p_kind null: any kind. p_actor null: not audited.
+-- Answers as src/contracts/store/job/cancel.ts describes. p_kind null: any kind. p_actor null: not audited.
 -- Replaced by 0037_refused_jobs.sql
 -- A cancel also takes a refused job off the list, or reaches the run that a redrive has started for it.
 create or replace function :schema.job_cancel(p_id uuid, p_kind text, p_token uuid,
@@ -140,13 +140,13 @@ $function$;
 
 -- From 0025_job_claim.sql
 -- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
+-- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
 --
 -- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
 -- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
 -- Replaced by 0041_claim_floor.sql
 -- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
+-- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
 -- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
 --
 -- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
@@ -155,7 +155,7 @@ $function$;
 -- The form without p_floor and p_ceiling is for 0.3.0.
 -- Replaced by 0046_job_limits.sql
 -- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
+-- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
 -- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
 -- p_limited, p_every_ms and p_concurrency describe the limits, and p_limit_of has the place in them for each of p_kind.
 --
@@ -178,13 +178,13 @@ $function$;
 
 -- From 0025_job_claim.sql
 -- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
+-- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
 --
 -- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
 -- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
 -- Replaced by 0041_claim_floor.sql
 -- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
+-- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
 -- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
 --
 -- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
@@ -193,7 +193,7 @@ $function$;
 -- The form without p_floor and p_ceiling is for 0.3.0.
 -- Replaced by 0046_job_limits.sql
 -- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/job-ahead.ts). Returns a row for each claimed or parked job, and a last row without a job.
+-- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
 -- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
 -- p_limited, p_every_ms and p_concurrency describe the limits, and p_limit_of has the place in them for each of p_kind.
 --
@@ -655,7 +655,7 @@ end
 $function$;
 
 -- From 0038_runs.sql
--- Answers as `outdate` in src/contracts/store/job-runs.ts describes.
+-- Answers as `outdate` in src/contracts/store/job/runs.ts describes.
 create or replace function :schema.job_outdate(p_id uuid, p_if_token uuid, p_replays boolean,
     p_token uuid, p_outcome_version integer, p_outcome text, p_retention_ms bigint, p_by text)
   returns text
@@ -794,7 +794,7 @@ end
 $function$;
 
 -- From 0037_refused_jobs.sql
--- Answers as `rerun` in src/contracts/store/refused.ts. The key's lock keeps a start with `latest` out.
+-- Answers as `rerun` in src/contracts/store/effect/refused-work.ts. The key's lock keeps a start with `latest` out.
 create or replace function :schema.job_rerun(p_id uuid, p_run uuid, p_series uuid,
     p_key_lock bigint, p_actor text, p_reason text)
   returns text
@@ -906,10 +906,10 @@ end
 $function$;
 
 -- From 0045_signal.sql
--- Answers in JSON, like src/contracts/store/signal-answer.ts. p_actor null: not audited.
+-- Answers in JSON, like src/contracts/store/rules/signal-answer.ts. p_actor null: not audited.
 -- A function, because only a statement that begins after the row's lock sees a time-out that was committing.
 -- Replaced by 0049_late_signal.sql
--- Answers in JSON, like src/contracts/store/signal-answer.ts. p_actor null: not audited.
+-- Answers in JSON, like src/contracts/store/rules/signal-answer.ts. p_actor null: not audited.
 -- A function, because only a statement that begins after the row's lock sees a time-out that was committing.
 create or replace function :schema.job_signal(p_id uuid, p_kind text, p_name text,
     p_result text, p_result_version integer, p_signals_max integer, p_dry boolean, p_actor text,

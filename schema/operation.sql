@@ -56,14 +56,14 @@ create table :schema.operation (
   resolved boolean,
   -- The job before this one, which has to end first.
   behind uuid,
-  -- Encrypted with a fingerprint secret; null without one (src/fingerprint/members/sealed.ts).
+  -- Encrypted with a fingerprint secret; null without one (src/fingerprint/members/encrypted-digests.ts).
   member_digests bytea,
   -- `traceparent`, and after a space `tracestate`; null without a tracer.
   trace text,
   -- src/domain/transaction/links.ts has the formats. Each link is stored at both ends, so neither needs an index.
   links text,
   started_by text,
-  -- Set while a rejected job is listed as refused: unread, read or half-done (src/contracts/store/refused.ts).
+  -- Set while a rejected job is listed as refused: unread, read or half-done (src/contracts/store/effect/refused-work.ts).
   refused text,
   refused_at timestamptz,
   -- The run that a redrive has started for this refused job.
@@ -78,7 +78,7 @@ create table :schema.operation (
   waiting_since timestamptz,
   -- The retention of a job's kind at its start, for an operator who ends the job. Null if an earlier release started it.
   retention_ms bigint,
-  -- The memo that will end the wait in which the job was given back (src/contracts/store/signal.ts).
+  -- The memo that will end the wait in which the job was given back (src/contracts/store/job/signal.ts).
   waits_for text,
   -- The job waits while this equals due_at. So every claim, signal, cancel and outcome ends the wait, in every release.
   waits_until timestamptz,
@@ -251,7 +251,7 @@ $function$;
 
 -- From 0036_left_steps.sql
 -- Lists the steps that a rejection leaves, and keeps the payload that names their order. Not through effect_unaccounted, whose
--- event would forbid an undo. Other stores use src/contracts/store/left-entries.ts.
+-- event would forbid an undo. Other stores use src/contracts/store/rules/uncompensated-steps.ts.
 create or replace function :schema.operation_ended()
   returns trigger
   language plpgsql

@@ -263,7 +263,7 @@ end
 $function$;
 
 -- From 0016_undo.sql
--- This function and the next two answer undone, or the obstacle (src/contracts/store/repair.ts).
+-- This function and the next two answer undone, or the obstacle (src/contracts/store/admin/repair.ts).
 -- Replaced by 0019_undo_finish.sql
 -- Replaced by 0032_evidence.sql
 -- As in 0019, and restores the evidence.

@@ -43,11 +43,11 @@ create table :schema.step (
   -- A person has accepted that the statement has this many rows for the call.
   accounted_rows smallint,
   links text,
-  -- `settled`, or the cause for which a rejection leaves the step (src/contracts/store/left-steps.ts). Null: no owner has judged it.
+  -- `settled`, or the cause for which a rejection leaves the step (src/contracts/store/effect/uncompensated-steps.ts). Null: no owner has judged it.
   verdict text,
   -- true: an operator has allowed its operation to continue although the code has another request for this call.
   may_change boolean,
-  -- Of `facts.reference` (src/contracts/store/call-hashes.ts). 0: there is none. Null with facts: an earlier release stored them.
+  -- Of `facts.reference` (src/contracts/store/rules/call-hashes.ts). 0: there is none. Null with facts: an earlier release stored them.
   reference_hash bigint,
   -- The same for the provider's id in the result of a call.
   id_hash bigint,
