@@ -44,18 +44,18 @@ const config: KnipConfig = {
     'dependency-cruiser',
     'publint',
     'typescript-7',
-    // Loaded by name in scripts/site/api.ts.
-    'typedoc-plugin-missing-exports',
     // Loaded by name in test/support/http/vendors.ts, and what they need themselves.
     'express4',
     // Read as a file by test/console/visit.ts.
     'axe-core',
     // Used in examples/existing.
     '@nestjs/typeorm',
-    // Started by name in test/tools/drill/in-tests.release.test.ts.
-    'jest',
-    // Fetched by scripts/check/module-systems.ts.
+    // In the manifests that scripts/on-demand installs.
+    '@dbos-inc/dbos-sdk',
     '@jest/globals',
+    /^@node-idempotency\//,
+    /^typedoc/,
+    'vitepress',
   ],
   // From Debian; it compiles a service for the probe's tests. OpenSSL makes certificates for tests.
   ignoreBinaries: ['flock', 'go', 'openssl'],

@@ -1,12 +1,10 @@
 /**
- * Peers: the workflow engine that leased operations are compared with. Queues and guards are in ./compare.
+ * Peers: the packages that only benchmarks use. They are installed in ./peers when a suite first needs them.
  *
  * @module
  */
 
-import { randomUUID } from 'node:crypto'
-import { DBOS } from '@dbos-inc/dbos-sdk'
-import { versionOf } from './subject.ts'
+import { installOnDemand, ON_DEMAND } from '../scripts/on-demand/install.ts'
 
 export interface Peer {
   readonly version: string
@@ -15,21 +13,13 @@ export interface Peer {
   stop(): Promise<void>
 }
 
-/** A durable workflow with one step, under an id of its own. */
-export async function dbosPeer(databaseUrl: string): Promise<Peer> {
-  DBOS.setConfig({
-    name: 'bench',
-    systemDatabaseUrl: databaseUrl,
-    systemDatabasePoolSize: 20,
-    logLevel: 'error',
-    runAdminServer: false,
-  })
-  const step = () => Promise.resolve(1)
-  const workflow = DBOS.registerWorkflow(async () => await DBOS.runStep(step, { name: 'step' }), { name: 'one-step' })
-  await DBOS.launch()
-  return {
-    version: versionOf('@dbos-inc/dbos-sdk'),
-    run: async () => await (await DBOS.startWorkflow(workflow, { workflowID: randomUUID() })()).getResult(),
-    stop: () => DBOS.shutdown(),
-  }
+export type StartPeer = (databaseUrl: string) => Promise<Peer>
+
+export const installPeers = (): Promise<void> => installOnDemand(ON_DEMAND.peers)
+
+export const dbosPeer: StartPeer = async (databaseUrl) => {
+  await installPeers()
+  // The compiler does not follow a URL, so the other benchmarks compile without the peers.
+  const { start }: { start: StartPeer } = await import(new URL('peers/dbos.ts', import.meta.url).href)
+  return await start(databaseUrl)
 }

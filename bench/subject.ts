@@ -41,8 +41,8 @@ export const prom: typeof Prometheus = (await load('prometheus/index.js')) as ty
 /** `effectively-once/console` */
 export const consoles: typeof Consoles = (await load('console/index.js')) as typeof Consoles
 
-/** The version of a development package. Not every package exports its own package.json. */
-export function versionOf(name: string): string {
-  const text = readFileSync(new URL(`../node_modules/${name}/package.json`, import.meta.url), 'utf8')
+/** The version of a package of the repository, or of ./peers. Not every package exports its own package.json. */
+export function versionOf(name: string, folder: '..' | 'peers' = '..'): string {
+  const text = readFileSync(new URL(`${folder}/node_modules/${name}/package.json`, import.meta.url), 'utf8')
   return (JSON.parse(text) as { version: string }).version
 }

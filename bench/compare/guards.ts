@@ -87,7 +87,7 @@ async function withTable(pool: pg.Pool, key: string, request: unknown): Promise<
 }
 
 async function redisGuard(url: string): Promise<RedisGuard> {
-  const require = createRequire(import.meta.url)
+  const require = createRequire(new URL('../peers/', import.meta.url))
   const core = require('@node-idempotency/core') as { Idempotency: new (storage: RedisStorage) => RedisGuard }
   const { RedisStorageAdapter } = require('@node-idempotency/storage-adapter-redis') as {
     RedisStorageAdapter: new (options: { url: string }) => RedisStorage

@@ -13,6 +13,7 @@ import { NEEDS } from '../../scripts/versions/needs.ts'
 import { NEWEST } from '../../scripts/versions/packages.ts'
 import { type BenchDatabase, startDatabase } from '../database.ts'
 import { aboutDatabase } from '../guard.ts'
+import { installPeers } from '../peers.ts'
 import type { Result } from '../report.ts'
 import { core, stores, versionOf } from '../subject.ts'
 import type { SuiteOptions, SuiteResult } from '../suite.ts'
@@ -20,16 +21,21 @@ import { AT_LEAST_ONCE, compareQueues, nameOf, SAME_PROMISE } from './drains.ts'
 import type { CompareOptions } from './options.ts'
 import { compareRoutes } from './routes.ts'
 
-const PEERS = ['graphile-worker', 'pg-boss', '@node-idempotency/core']
+const QUEUES = ['graphile-worker', 'pg-boss']
+const GUARD = '@node-idempotency/core'
 
 export async function compareSuite({ say, only, pairs = 7, messages = 6_000 }: SuiteOptions): Promise<SuiteResult> {
   const options = { say, pairs, items: messages, wanted: (name: string) => (only ?? name) === name }
+  await installPeers()
   const newest = await compareNewest(options)
   const { durable, versions, results } = await onNewDatabase(async (database) => [
     ...(await compareQueues(database, AT_LEAST_ONCE, options)),
     ...(await compareRoutes(database, options)),
   ])
-  const peers = Object.fromEntries(PEERS.map((name) => [name, versionOf(name)]))
+  const peers = {
+    ...Object.fromEntries(QUEUES.map((name) => [name, versionOf(name)])),
+    [GUARD]: versionOf(GUARD, 'peers'),
+  }
   return { durable, versions: { ...versions, ...peers, ...newest.versions }, results: [...newest.results, ...results] }
 }
 
@@ -38,7 +44,7 @@ async function compareNewest(options: CompareOptions): Promise<Omit<SuiteResult,
   if (!SAME_PROMISE.map(nameOf).some(options.wanted)) return { versions: {}, results: [] }
   const node = await NEEDS.node24()
   const peers = await fromNpm({
-    ...Object.fromEntries(Object.entries(NEWEST).filter(([name]) => PEERS.includes(name))),
+    ...Object.fromEntries(Object.entries(NEWEST).filter(([name]) => QUEUES.includes(name))),
     // pg-boss imports this peer dependency, and `fromNpm` installs none by itself.
     '@opentelemetry/api': versionOf('@opentelemetry/api'),
   })

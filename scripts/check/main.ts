@@ -13,6 +13,8 @@ interface Step {
   readonly command: string
   /** Steps that must pass first. */
   readonly after?: readonly string[]
+  /** It needs packages that `npm ci` leaves out, so outside CI it runs only if it is named. */
+  readonly isOnDemand?: true
 }
 
 /** TypeScript 7 checks several times faster. The scripts need the API of 6, and both packages call their program `tsc`. */
@@ -21,13 +23,15 @@ const TSC = 'node node_modules/typescript-7/bin/tsc'
 /** The longest steps come first, so that both cores have work until the end. */
 const steps: readonly Step[] = [
   { name: 'build', command: 'npm run build --silent' },
-  { name: 'package', command: 'tsx scripts/check/package.ts', after: ['build'] },
-  { name: 'modules', command: 'tsx scripts/check/module-systems.ts', after: ['build'] },
+  { name: 'install', command: 'tsx scripts/on-demand/main.ts', isOnDemand: true },
+  { name: 'package', command: 'tsx scripts/check/package.ts', after: ['build', 'install'] },
+  { name: 'modules', command: 'tsx scripts/check/module-systems.ts', after: ['build', 'install'] },
   // The examples get their types from dist/.
-  { name: 'lint', command: 'oxlint --type-aware --deny-warnings', after: ['build'] },
+  { name: 'lint', command: 'oxlint --type-aware --deny-warnings', after: ['build', 'install'] },
   { name: 'types', command: `${TSC} -p tsconfig.json` },
   { name: 'console', command: `${TSC} -p console` },
-  { name: 'site', command: `${TSC} -p scripts/site` },
+  { name: 'site', command: `${TSC} -p scripts/site`, after: ['install'], isOnDemand: true },
+  { name: 'peers', command: `${TSC} -p bench/peers`, after: ['install'], isOnDemand: true },
   { name: 'format', command: 'biome ci --diagnostic-level=error .' },
   {
     name: 'layers',
@@ -96,7 +100,12 @@ if (unknown.length > 0) {
 }
 writeSqlModules()
 const start = performance.now()
-const waiting = steps.filter(({ name }) => asked.length === 0 || asked.includes(name))
+const usual = steps.filter(({ isOnDemand }) => isOnDemand === undefined || process.env['CI'] === 'true')
+const waiting = asked.length === 0 ? [...usual] : steps.filter(({ name }) => asked.includes(name))
+if (asked.length === 0 && usual.length < steps.length) {
+  const others = steps.filter((step) => !usual.includes(step)).map(({ name }) => name)
+  console.log(`left to CI: npm run check -- ${others.join(' ')}`)
+}
 const ended = new Map<string, Ended>()
 const running = new Map<string, Promise<void>>()
 while (waiting.length > 0 || running.size > 0) {

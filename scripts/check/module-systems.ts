@@ -2,8 +2,8 @@
  * Module systems check: one application (module-systems/application.js) works wherever Node.js, a test runner or a bundler
  * loads it, as ES module and as CommonJS. Needs a build; starts a private PostgreSQL.
  *
- * The package is installed in .tmp/module-systems/node_modules as it would be published. Everything else is found in
- * the node_modules of this repository. Jest, webpack, rollup and NestJS 10 are fetched in CI only, and only there is
+ * The package is installed in module-systems/.tmp as it would be published. Jest, webpack, rollup and NestJS 10 are found
+ * one folder above, and everything else in the node_modules of this repository. Those four run in CI only, and only there is
  * the last commit installed from its git URL. NestJS has an application of its own (module-systems/nestjs.spec.ts).
  */
 import { execFile } from 'node:child_process'
@@ -13,27 +13,15 @@ import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import ts from 'typescript'
 import { startPostgres } from '../../tools/services/postgres.ts'
+import { installOnDemand, ON_DEMAND } from '../on-demand/install.ts'
 
 const execute = promisify(execFile)
 /** Only what hangs meets it: in CI the checks get the CPU that the tests leave. */
 const TIMEOUT_MS = 1_800_000
 const WORKS = 'the application works'
-const NESTJS_10 = ['common', 'core', 'testing', 'platform-express', 'platform-fastify'].map(
-  (name) => `@nestjs/${name}@10.4.22`,
-)
-const FETCHED = [
-  ...NESTJS_10,
-  'ts-jest@29.4.6',
-  'typescript@5.9.3',
-  'jest@30.5.2',
-  '@babel/plugin-transform-modules-commonjs@7.29.17',
-  'webpack@5.114.1',
-  'rollup@4.71.1',
-  '@rollup/plugin-node-resolve@16.1.0',
-]
-const folder = resolve('.tmp/module-systems')
+const folder = resolve(ON_DEMAND.modules, '.tmp')
 const bin = (name: string): string => resolve('node_modules/.bin', name)
-const fetched = (name: string): string => join(folder, 'node_modules/.bin', name)
+const fetched = (name: string): string => resolve(ON_DEMAND.modules, 'node_modules/.bin', name)
 
 interface Tool {
   readonly name: string
@@ -202,15 +190,11 @@ function withRequired(source: string): string {
   return text
 }
 
-/** Installs the package as it would be published, and fetches the tools. */
-async function install(tools: readonly string[]): Promise<void> {
+/** Installs the package as it would be published. */
+async function install(): Promise<void> {
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
   writeFileSync(join(folder, 'package.json'), '{ "private": true, "type": "module" }')
-  const quiet = ['--prefer-offline', '--no-audit', '--no-fund', '--no-save', '--ignore-scripts', '--legacy-peer-deps']
-  if (tools.length > 0) {
-    await execute('npm', ['install', ...quiet, ...tools], { cwd: folder, timeout: TIMEOUT_MS })
-  }
   const { stdout } = await execute('npm', ['pack', '--ignore-scripts', '--silent', '--pack-destination', folder])
   const place = join(folder, 'node_modules/effectively-once')
   mkdirSync(place, { recursive: true })
@@ -234,7 +218,8 @@ async function complaintOf({ commands }: Tool, env: NodeJS.ProcessEnv): Promise<
 
 const inCi = process.env['CI'] === 'true'
 const tools = inCi ? [...TOOLS, ...FETCHED_TOOLS] : TOOLS
-await install(inCi ? FETCHED : [])
+if (inCi) await installOnDemand(ON_DEMAND.modules)
+await install()
 writeApplications()
 const server = await startPostgres({ forgetful: true })
 try {

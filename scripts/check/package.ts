@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import { entryPoints, manifest } from '../build/entry-points.ts'
 import { isForContributors, linksOf } from '../docs/markdown.ts'
+import { installOnDemand, ON_DEMAND } from '../on-demand/install.ts'
 
 /** It only catches an accident, such as a packed folder of tests. */
 const TARBALL_BYTES_MAX = 3_330_000
@@ -79,8 +80,9 @@ function deadLinks(files: readonly string[]): readonly string[] {
     )
 }
 
-/** It is fetched in CI only, so that the check needs no network elsewhere. */
-const OLDEST_COMPILER = '5.9.3'
+/** It runs in CI only, so that the check needs no network elsewhere. */
+const OLDEST_COMPILER = resolve(ON_DEMAND.modules, 'node_modules/typescript/bin/tsc')
+const inCi = process.env['CI'] === 'true'
 
 /** With `declaration`, the compiler must be able to name these types through a door. */
 const INFERRED = `
@@ -96,7 +98,6 @@ function checkTypes(consumer: string): void {
   const names = entryPoints().map((_, index) => `door${index}`)
   const source = `${imports.join('\n')}\nexport const all: unknown = [${names.join(', ')}]\n${INFERRED}`
   for (const file of ['consumer.ts', 'consumer.cts']) writeFileSync(join(consumer, file), source)
-  const oldest = process.env['CI'] === 'true' ? fetched(OLDEST_COMPILER) : undefined
   for (const [module, moduleResolution, ...files] of [
     ['nodenext', 'nodenext', 'consumer.ts', 'consumer.cts'],
     ['node16', 'node16', 'consumer.ts', 'consumer.cts'],
@@ -121,19 +122,12 @@ function checkTypes(consumer: string): void {
     const patient = isNode10 ? ['--ignoreDeprecations', '6.0'] : []
     run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer, ...patient])
     if (!isNode10) run(resolve('node_modules/typescript-7/bin/tsc'), ['-p', consumer])
-    if (oldest !== undefined) run(oldest, ['-p', consumer])
+    if (inCi) run(OLDEST_COMPILER, ['-p', consumer])
   }
-  const others = oldest === undefined ? '' : `, also with TypeScript ${OLDEST_COMPILER}`
+  const others = inCi
+    ? `, also with TypeScript ${run(OLDEST_COMPILER, ['--version']).replace('Version', '').trim()}`
+    : ''
   console.log(`the types of every door compile for nodenext, node16, commonjs and bundlers${others}`)
-}
-
-/** Path of another TypeScript's compiler, in a folder of its own so that ours stays ours. */
-function fetched(version: string): string {
-  const own = join(folder, `typescript-${version}`)
-  mkdirSync(own)
-  writeFileSync(join(own, 'package.json'), '{ "private": true }')
-  run('npm', ['install', '--no-audit', '--no-fund', '--prefer-offline', `typescript@${version}`], own)
-  return join(own, 'node_modules/.bin/tsc')
 }
 
 /** The page needs no database, so the pool never connects. */
@@ -146,6 +140,7 @@ const { fetch } = operatorConsole(once, { authorize: () => ({ name: 'check', rol
 const script = await (await fetch(new Request('http://127.0.0.1:1/?file=console.js'))).text()
 if (!script.includes('contains preact')) throw new Error(script)`
 
+if (inCi) await installOnDemand(ON_DEMAND.modules)
 const folder = mkdtempSync(join(tmpdir(), 'effectively-once-package-'))
 try {
   const tarball = pack('.', folder)

@@ -1,15 +1,19 @@
 /** `npm run docs`: builds the manual and the API reference as a static site. ./README.md explains the steps. */
 import { execFileSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
-import { writeApiReference } from './api.ts'
+import { installOnDemand, ON_DEMAND } from '../on-demand/install.ts'
 import { brokenLinks } from './broken-links.ts'
 import { PAGES, SITE } from './folders.ts'
 import { copyPages } from './pages.ts'
 
+await installOnDemand(ON_DEMAND.site)
+// A static import would look for TypeDoc before it is installed.
+const { writeApiReference } = await import('./api.ts')
+
 for (const folder of [PAGES, SITE]) rmSync(folder, { recursive: true, force: true })
 copyPages('.', PAGES)
 await writeApiReference(`${PAGES}/api`)
-execFileSync(process.execPath, ['node_modules/vitepress/bin/vitepress.js', 'build', 'scripts/site'], {
+execFileSync(process.execPath, ['scripts/site/node_modules/vitepress/bin/vitepress.js', 'build', 'scripts/site'], {
   stdio: 'inherit',
 })
 
