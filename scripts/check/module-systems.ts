@@ -3,8 +3,10 @@
  * loads it, as ES module and as CommonJS. Needs a build; starts a private PostgreSQL.
  *
  * The package is installed in module-systems/.tmp as it would be published. Jest, webpack, rollup and NestJS 10 are found
- * one folder above, and everything else in the node_modules of this repository. Those four run in CI only, and only there is
- * the last commit installed from its git URL. NestJS has an application of its own (module-systems/nestjs.spec.ts).
+ * one folder above, and everything else in the node_modules of this repository. Those four run in CI only. NestJS has an
+ * application of its own (module-systems/nestjs.spec.ts).
+ *
+ * `--git` installs the last commit from its git URL instead. A release test passes it.
  */
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -92,22 +94,6 @@ const FETCHED_TOOLS: readonly Tool[] = [
     ],
   },
   {
-    name: 'a git URL',
-    commands: [
-      [
-        'npm',
-        'install',
-        '--prefix=git',
-        '--prefer-offline',
-        '--no-audit',
-        '--no-fund',
-        `git+${pathToFileURL('.').href}`,
-      ],
-      [node, 'git/node_modules/.bin/effectively-once', 'migrate'],
-      [node, 'git/main.js'],
-    ],
-  },
-  {
     name: 'NestJS 10 in ts-jest',
     commands: [jest('jest/nestjs.spec.ts', { '\\.ts$': ['ts-jest', { tsconfig: 'jest/tsconfig.json' }] })],
   },
@@ -119,11 +105,22 @@ const FETCHED_TOOLS: readonly Tool[] = [
     ],
   },
 ]
+/** npm installs all development dependencies to build the package, which takes minutes. */
+const FROM_GIT: Tool = {
+  name: 'a git URL',
+  commands: [
+    ['npm', 'install', '--prefix=git', '--prefer-offline', '--no-audit', '--no-fund', `git+${pathToFileURL('.').href}`],
+    [node, 'git/node_modules/.bin/effectively-once', 'migrate'],
+    [node, 'git/main.js'],
+  ],
+}
 
 /** The application as ES module, as CommonJS, and with both kinds of import; and a file to start each of them. */
 function writeApplications(): void {
   const source = readFileSync('scripts/check/module-systems/application.js', 'utf8')
   const write = (name: string, text: string): void => writeFileSync(join(folder, name), text)
+  // Otherwise the tools would follow the `paths` of the folder above.
+  write('tsconfig.json', '{}')
   write('application.js', source)
   const { outputText } = ts.transpileModule(source, { compilerOptions: { module: ts.ModuleKind.CommonJS, target: 9 } })
   write('application.cjs', outputText)
@@ -216,9 +213,14 @@ async function complaintOf({ commands }: Tool, env: NodeJS.ProcessEnv): Promise<
   return output.includes(WORKS) ? undefined : `the application did not run:\n${output}`
 }
 
-const inCi = process.env['CI'] === 'true'
-const tools = inCi ? [...TOOLS, ...FETCHED_TOOLS] : TOOLS
-if (inCi) await installOnDemand(ON_DEMAND.modules)
+async function chosenTools(): Promise<readonly Tool[]> {
+  if (process.argv.includes('--git')) return [FROM_GIT]
+  if (process.env['CI'] !== 'true') return TOOLS
+  await installOnDemand(ON_DEMAND.modules)
+  return [...TOOLS, ...FETCHED_TOOLS]
+}
+
+const tools = await chosenTools()
 await install()
 writeApplications()
 const server = await startPostgres({ forgetful: true })

@@ -111,6 +111,8 @@ function checkTypes(consumer: string): void {
       strict: true,
       exactOptionalPropertyTypes: true,
       skipLibCheck: false,
+      // The compiler's own declarations would take a quarter of the time.
+      skipDefaultLibCheck: true,
       declaration: true,
       noEmit: true,
       types: ['node'],
