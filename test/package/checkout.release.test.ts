@@ -1,17 +1,24 @@
-/** The drills of examples/checkout. */
+/** The drills of examples/checkout. `CHECKOUT_WINDOWS=all` also runs the windows that are equal to another one. */
 import { expect, test } from 'vitest'
 import { drill } from '../../tools/drill/drill.ts'
 import { failed } from '../tools/drill/verdicts.ts'
+import { drillDistinct } from './checkout-windows.ts'
 
 /** A timer sends the renewals of a lease, so a slow first run has some that a later run lacks. */
 const MISSED_RENEWAL = /job_renew.*: not reached$/
+
+const isAll = process.env['CHECKOUT_WINDOWS'] === 'all'
 
 test.for(['sold', 'refunded'])(
   'an order is %s once, with a fault at any window',
   { timeout: 3_000_000 },
   async (end) => {
-    const result = await drill(`examples/checkout/drills/${end}.drill.ts`, { databaseUrl: '' })
-    expect(failed(result).filter((window) => !MISSED_RENEWAL.test(window))).toEqual([])
-    expect(result.complete).toBe(true)
+    const file = `examples/checkout/drills/${end}.drill.ts`
+    const result = await (isAll ? drill(file, { databaseUrl: '' }) : drillDistinct(file))
+    const windows = result.windows.filter(({ leftOut }) => !leftOut)
+    expect(failed({ ...result, windows }).filter((window) => !MISSED_RENEWAL.test(window))).toEqual([])
+    expect(result.endedEarly).toBeUndefined()
+    // Fewer mean that changes are no longer seen, so that different windows count as equal.
+    expect(result.run).toBeGreaterThan(100)
   },
 )
