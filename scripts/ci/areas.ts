@@ -1,15 +1,16 @@
-/** The areas of `npm run check:release`. A release test or a mutant belongs to the first one that matches its path. */
+/** The areas of `npm run check:release`. A file belongs to the first one that matches its path. */
 const BY_PATH: Readonly<Record<string, RegExp>> = {
+  docs: /^docs\/|^\.changeset\/|\.md$|scripts\/site\//,
+  mutants: /^scripts\/mutants\//,
   mongodb: /mongo|\/documents\b/,
   kafka: /kafka|debezium|host-examples/,
   aws: /sqs/,
   azure: /cosmos|service-bus|event-hubs/,
-  checkout: /\/package\/checkout/,
-  drill: /\/(drill|windows)\//,
+  checkout: /(package|examples)\/checkout/,
+  drill: /\/(drills?|drill-zoo|zoo|windows)\//,
   probe: /\/probe\//,
   console: /console/,
   cli: /\/cli\//,
-  docs: /\/scripts\/site\//,
   upgrades: /\/released\//,
   postgres: /\/postgres/,
   http: /\/(http|frameworks|webhooks|client)\//,

@@ -1,24 +1,92 @@
-/** `areas|tests|mutants [AREA]...`: prints those of these areas in one line, for .ci/release. Without an area it prints all. */
-import { readdirSync, readFileSync } from 'node:fs'
-import { THREE_SIZES } from '../../test/support/sized-files.ts'
-import { mutants } from '../mutants/all.ts'
-import { AREAS, areaOf, areasOfTest } from './areas.ts'
+/** Select: the steps of `npm run check:release` for some areas, and the files on which each of their units depends. */
+import { readFileSync } from 'node:fs'
+import { unitOf } from '../mutants/changed.ts'
+import type { Mutant } from '../mutants/mutant.ts'
+import { filesOf, PARTS } from '../versions/parts.ts'
+import { areaOf, areasOfTest } from './areas.ts'
+import type { Unit } from './resume.ts'
+import type { Step } from './run-steps.ts'
 
-const [wanted = '', ...named] = process.argv.slice(2)
-const unknown = named.filter((area) => !AREAS.includes(area))
-if (unknown.length > 0) {
-  console.error(`no such area: ${unknown.join(', ')}; known: ${AREAS.join(', ')}`)
-  process.exit(2)
+export interface Selection {
+  readonly areas: readonly string[]
+  /** Also every part of the other versions, and every window of the checkout. */
+  readonly isAll: boolean
+  /** The files of Vitest's project `release`. */
+  readonly releaseTests: readonly string[]
+  /** The mutants that are due, each with the file that it breaks. */
+  readonly mutants: readonly Mutant[]
 }
-const areas = named.length > 0 ? named : AREAS
-const files = readdirSync('test', { recursive: true, encoding: 'utf8' })
-  .filter((file) => file.endsWith('.release.test.ts'))
-  .map((file) => `test/${file}`)
-const lists: Readonly<Record<string, readonly string[]>> = {
-  areas,
-  tests: [...files, ...THREE_SIZES].filter((file) =>
-    areasOfTest(file, readFileSync(file, 'utf8')).some((area) => areas.includes(area)),
-  ),
-  mutants: mutants.filter(({ file, test }) => areas.includes(areaOf(file, test.file))).map(({ id }) => id),
+
+const LIBRARY = ['core', 'postgres', 'http', 'messages']
+
+/** Commands that pass or fail as a whole. `folder` has their own code. */
+export const PROOFS: readonly { script: string; flags: string; folder: string; areas: readonly string[] }[] = [
+  { script: 'soak', flags: '--kills 300', folder: 'scripts/soak/', areas: LIBRARY },
+  { script: 'windows', flags: '', folder: 'scripts/windows/', areas: LIBRARY },
+  { script: 'soak', flags: '--store mongodb --kills 100', folder: 'scripts/soak/', areas: ['mongodb'] },
+  { script: 'soak', flags: '--broker kafka --kills 100', folder: 'scripts/soak/', areas: ['kafka'] },
+  { script: 'soak', flags: '--broker sqs --kills 100', folder: 'scripts/soak/', areas: ['aws'] },
+  { script: 'soak', flags: '--broker service-bus --kills 100', folder: 'scripts/soak/', areas: ['azure'] },
+  // The times of the zoo depend on the machine.
+  { script: 'drill:zoo', flags: '--untimed', folder: 'scripts/drill-zoo/', areas: ['drill'] },
+]
+
+const REPORTERS = ['--reporter=minimal', '--reporter=./scripts/ci/record-reporter.ts']
+
+export function stepsOf(selection: Selection): readonly Step[] {
+  const steps = [releaseTests(selection), ...versions(selection), ...proofs(selection), mutants(selection)]
+  return steps.filter(({ units }) => units.length > 0)
 }
-console.log(lists[wanted]?.join(' '))
+
+function releaseTests({ areas, isAll, releaseTests: files }: Selection): Step {
+  return {
+    name: isAll ? 'release tests with every window' : 'release tests',
+    units: files.filter((file) => areasOfTest(file, textOf(file)).some(among(areas))).map((file) => testFile(file)),
+    command: (open) => npm('test:release', ...REPORTERS, ...open),
+    env: isAll ? { CHECKOUT_WINDOWS: 'all' } : {},
+  }
+}
+
+function versions({ areas, isAll }: Selection): readonly Step[] {
+  return Object.entries(PARTS)
+    .filter(([, { runs }]) => isAll || runs === 'quick')
+    .filter(([name]) => areas.includes('versions') || (areas.includes('mongodb') && name.endsWith('mongodb')))
+    .map(([name, part]) => ({
+      name: `versions ${name}`,
+      units: filesOf(part).map((file) => testFile(file, 'scripts/versions/')),
+      command: (open) => npm('test:versions', name, ...REPORTERS, ...open.map((file) => `--only=${file}`)),
+    }))
+}
+
+function proofs({ areas: asked }: Selection): readonly Step[] {
+  return PROOFS.filter(({ areas }) => areas.some(among(asked))).map(({ script, flags, folder, areas }) => {
+    const name = `${script} ${flags}`.trim()
+    const command = npm(script, ...flags.split(' ').filter(Boolean))
+    return { name, units: [unit(name, areas, [folder])], isWhole: true, command: () => command }
+  })
+}
+
+function mutants({ areas, mutants: due }: Selection): Step {
+  const chosen = due.filter(({ file, test }) => areas.includes('mutants') || areas.includes(areaOf(file, test.file)))
+  const ids = new Map(chosen.map((mutant) => [unitOf(mutant).name, mutant.id]))
+  return {
+    name: 'mutants',
+    units: chosen.map(unitOf),
+    command: (open) => npm('mutants', '--only', open.map((name) => ids.get(name)).join(',')),
+  }
+}
+
+/** A test also depends on the pages and examples that it names, which are in other areas. */
+function testFile(file: string, ...folders: readonly string[]): Unit {
+  const text = textOf(file)
+  return unit(file, areasOfTest(file, text), [...folders, ...(text.match(/\b(docs|examples)\/[\w/-]+/g) ?? [])])
+}
+
+/** @param starts - Beginnings of further paths on which it depends. */
+function unit(name: string, areas: readonly string[], starts: readonly string[]): Unit {
+  return { name, dependsOn: (path) => areas.includes(areaOf(path)) || starts.some((start) => path.startsWith(start)) }
+}
+
+const npm = (script: string, ...args: readonly string[]) => ['npm', 'run', '--silent', script, '--', ...args]
+const among = (areas: readonly string[]) => (area: string) => areas.includes(area)
+const textOf = (file: string): string => readFileSync(file, 'utf8')

@@ -4,13 +4,7 @@ import { once } from 'node:events'
 import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { CACHE } from '../versions/install.ts'
-
-/** Full names. `error`: why there is no result of the tests. */
-export interface TestRun {
-  readonly passed: readonly string[]
-  readonly failed: readonly string[]
-  readonly error: string | undefined
-}
+import { REPORT, type TestRun } from './reporter.ts'
 
 export interface Bounds {
   readonly postgresUrl: string
@@ -25,7 +19,7 @@ export async function runTests(
   names: readonly string[],
   { postgresUrl, boundMs, bail }: Bounds,
 ): Promise<TestRun> {
-  const report = join(root, 'report.json')
+  const report = join(root, REPORT)
   rmSync(report, { force: true })
   // The copy has no installed servers of its own.
   const env = { ...process.env, MUTANTS_POSTGRES_URL: postgresUrl, EO_VERSIONS_CACHE: CACHE }
@@ -37,8 +31,6 @@ export async function runTests(
       file,
       '--config=scripts/mutants/vitest.config.ts',
       '--root=.',
-      '--reporter=json',
-      `--outputFile=${report}`,
       '--testNamePattern',
       [...new Set(names)].map(escaped).join('|'),
       ...(bail ? ['--bail', '1'] : []),
@@ -55,33 +47,15 @@ export async function runTests(
   await closed
   clearTimeout(timer)
   endGroup(child.pid)
-  if (late) return { passed: [], failed: [], error: `no end within ${boundMs / 1000} s` }
-  return readReport(report)
-}
-
-/** Vitest's JSON report. */
-interface Report {
-  readonly testResults: readonly {
-    readonly message: string
-    readonly assertionResults: readonly { readonly fullName: string; readonly status: string }[]
-  }[]
+  const run = readReport(report)
+  return late ? { ...run, timedOut: [...run.timedOut, `no end within ${boundMs / 1000} s`] } : run
 }
 
 function readReport(path: string): TestRun {
-  let report: Report
   try {
-    report = JSON.parse(readFileSync(path, 'utf8')) as Report
+    return JSON.parse(readFileSync(path, 'utf8')) as TestRun
   } catch {
-    return { passed: [], failed: [], error: 'the tests could not be started' }
-  }
-  const results = report.testResults.flatMap(({ assertionResults }) => assertionResults)
-  const named = (status: string) => results.filter((one) => one.status === status).map(({ fullName }) => fullName)
-  const [message] = report.testResults.map((one) => one.message).filter((text) => text !== '')
-  const [passed, failed] = [named('passed'), named('failed')]
-  return {
-    passed,
-    failed,
-    error: passed.length + failed.length === 0 ? (message ?? 'no test has the name') : undefined,
+    return { passed: [], failed: [], timedOut: [], error: 'the tests could not be started' }
   }
 }
 

@@ -1,0 +1,38 @@
+name: Weekly
+
+on:
+  schedule:
+    - cron: '17 2 * * 6'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  release-check:
+    # Two jobs, because GitHub ends a job after six hours.
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [--no-mutants, mutants]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    # ci.yml has the reasons for the container and the first four steps.
+    container:
+      image: node:20-bookworm
+      options: --init --shm-size 2g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
+      - run: npm install --global npm@11
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Run CI, which installs the packages and programs
+        run: bash .ci/run
+      - if: ${{ !cancelled() }}
+        run: npm run check:release -- --all ${{ matrix.part }}
