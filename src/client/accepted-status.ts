@@ -1,5 +1,5 @@
 /**
- * Accepted: reads the state of an operation from the status resource that a 202 names in `Location`.
+ * Accepted status: reads the state of an operation from the status resource that a 202 names in `Location`.
  *
  * @module
  */

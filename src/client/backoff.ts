@@ -20,17 +20,17 @@ const SPREAD = 0.2
  * Milliseconds to wait.
  *
  * @param retries - How many retries there were before this one.
- * @param floorMs - The wait that the server asked for, or null.
+ * @param waitMsMin - The wait that the server asked for, or null.
  * @param random - From 0 up to, not including, 1.
  */
 export function backoffMs(
   retries: number,
-  floorMs: number | null,
+  waitMsMin: number | null,
   random: () => number,
   options: BackoffOptions = {},
 ): number {
   const jitter = random() * Math.min(options.capMs ?? CAP_MS, (options.baseMs ?? BASE_MS) * 2 ** retries)
-  if (floorMs === null) return Math.ceil(jitter)
-  const least = Math.max(jitter, floorMs)
+  if (waitMsMin === null) return Math.ceil(jitter)
+  const least = Math.max(jitter, waitMsMin)
   return Math.ceil(least + random() * SPREAD * least)
 }

@@ -1,8 +1,8 @@
 /**
- * Classifies an answer: by the problem's `code` first, then the service's mark, then `retryable`, then the status.
+ * Classifies an answer: by the problem's `code` first, then the service's marker, then `retryable`, then the status.
  *
  * The status alone is not enough: 409 can mean "still running", "outcome unknown" or "not applied". An answer without
- * code and mark may come from a proxy, a gateway or a login page, and then describes only its own attempt. If an
+ * code and marker may come from a proxy, a gateway or a login page, and then describes only its own attempt. If an
  * earlier attempt has no answer, such a refusal says nothing about the operation, so the operation stays pending and a
  * new key is not safe.
  *
@@ -38,10 +38,10 @@ export type Decision =
   | { readonly kind: 'refused'; readonly safeNewKey: boolean | null }
   /** The outcome is unknown, and a retry will not reveal it. */
   | { readonly kind: 'unknown'; readonly reason: UnknownReason }
-  /** Retry, but not before `floorMs`. */
-  | { readonly kind: 'again'; readonly floorMs: number | null }
+  /** Retry, but not before `waitMsMin`. */
+  | { readonly kind: 'again'; readonly waitMsMin: number | null }
   /** Accepted; the outcome is found there. */
-  | { readonly kind: 'ask'; readonly statusUrl: string; readonly floorMs: number | null }
+  | { readonly kind: 'ask'; readonly statusUrl: string; readonly waitMsMin: number | null }
   /** The operation was not decided. It can be sent again after the cause is fixed. */
   | { readonly kind: 'later'; readonly reason: LaterReason }
 
@@ -119,7 +119,7 @@ export function turnedAway({ status, recorded, problem }: Seen): boolean {
 }
 
 function byRule(rule: Rule, code: string, seen: Seen): Decision {
-  if (rule === 'again') return { kind: 'again', floorMs: seen.retryAfterMs }
+  if (rule === 'again') return { kind: 'again', waitMsMin: seen.retryAfterMs }
   if (rule === 'refused') {
     // The request was not accepted this time. That says nothing about the times before.
     if (seen.unanswered && ABOUT_ONE_ATTEMPT.has(code)) return { kind: 'later', reason: 'fault' }
@@ -131,13 +131,13 @@ function byRule(rule: Rule, code: string, seen: Seen): Decision {
 /** The operation's recorded answer, which holds regardless of earlier attempts. */
 function byRecord({ status, problem, accepted, statusUrl, retryAfterMs }: Seen): Decision {
   // The service has handed the operation to a job.
-  if (accepted && statusUrl !== null) return { kind: 'ask', statusUrl, floorMs: retryAfterMs }
+  if (accepted && statusUrl !== null) return { kind: 'ask', statusUrl, waitMsMin: retryAfterMs }
   return status < 400 ? { kind: 'completed' } : refusal(status, problem)
 }
 
 function byStatus(seen: Seen): Decision {
   const { status, retryAfterMs, problem, unanswered } = seen
-  const again: Decision = { kind: 'again', floorMs: retryAfterMs }
+  const again: Decision = { kind: 'again', waitMsMin: retryAfterMs }
   if (status < 300) return bySuccess(seen)
   if (status < 400) {
     // These ask to send the request elsewhere, so it was not done by this attempt. Others lead to a result or to a login page.
@@ -160,8 +160,8 @@ function byStatus(seen: Seen): Decision {
 }
 
 function bySuccess({ status, retryAfterMs, statusUrl, accepted, page }: Seen): Decision {
-  if (status === 202 && statusUrl !== null) return { kind: 'ask', statusUrl, floorMs: retryAfterMs }
-  if (status === 202 && accepted) return { kind: 'again', floorMs: retryAfterMs ?? ACCEPTED_MS }
+  if (status === 202 && statusUrl !== null) return { kind: 'ask', statusUrl, waitMsMin: retryAfterMs }
+  if (status === 202 && accepted) return { kind: 'again', waitMsMin: retryAfterMs ?? ACCEPTED_MS }
   // A login form or the page of a hotel's network, sent with status 200.
   return page ? { kind: 'later', reason: 'login' } : { kind: 'completed' }
 }

@@ -165,7 +165,7 @@ export function sendable(
   { key, method, url, label, owner, createdAt, unknown }: Facts,
   made: OperationRecord | Promise<OperationRecord>,
   settings: Settings,
-  patience: 'wait' | 'try',
+  whenLocked: 'wait' | 'try',
 ): SendOperation {
   let inHand: Promise<OperationResult> | undefined
   let final: Completed | Refused | undefined
@@ -177,7 +177,7 @@ export function sendable(
     const note = (record: OperationRecord): void => {
       latest = record
     }
-    const result = await sendInTurn(await latest, { settings, patience, deadlineAt, signal, note })
+    const result = await sendInTurn(await latest, { settings, whenLocked, deadlineAt, signal, note })
     if (result.state === 'completed' || result.state === 'refused') final = result
     return result
   }
@@ -201,24 +201,24 @@ export function sendable(
 
 interface InTurn {
   readonly settings: Settings
-  readonly patience: 'wait' | 'try'
+  readonly whenLocked: 'wait' | 'try'
   readonly deadlineAt: number
   readonly signal: AbortSignal | undefined
   readonly note: (record: OperationRecord) => void
 }
 
 async function sendInTurn(record: OperationRecord, call: InTurn): Promise<OperationResult> {
-  const { settings, patience, deadlineAt, signal, note } = call
+  const { settings, whenLocked, deadlineAt, signal, note } = call
   const { clock, storage, attemptTimeoutMs: stepMs } = settings
   const { key } = record
-  const turn = await stored(() => obtainTurn(key, { storage, clock, patience, deadlineAt, stepMs, signal }))
+  const turn = await stored(() => obtainTurn(key, { storage, clock, whenLocked, deadlineAt, stepMs, signal }))
   try {
     const found = await pendingAs(record, storage)
     // The lifetime counts from the first attempt, even if another sender made it.
     if (found !== undefined) note(found)
     const current = found ?? record
     const entry = entryIn(storage, key, found !== undefined && found.attempts > 0, note)
-    if (found === undefined && patience === 'try') return notSent('gone', record)
+    if (found === undefined && whenLocked === 'try') return notSent('gone', record)
     if (turn !== undefined) return await new Sending(current, entry, turn, settings, deadlineAt, signal).run()
     // The other sender owns the entry, so it is only written here if it does not exist yet.
     if (found === undefined) await entry.save(record)

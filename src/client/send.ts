@@ -147,13 +147,13 @@ export class Sending {
   async #follow(decision: Decision, answer: Answer, seen: Seen): Promise<OperationResult | undefined> {
     switch (decision.kind) {
       case 'again': {
-        const { floorMs } = decision
-        if (answer.status === 409 || answer.status === 202) return this.#again(floorMs, 'progress')
-        return this.#again(floorMs, floorMs === null ? 'failure' : 'paced')
+        const { waitMsMin } = decision
+        if (answer.status === 409 || answer.status === 202) return this.#again(waitMsMin, 'progress')
+        return this.#again(waitMsMin, waitMsMin === null ? 'failure' : 'paced')
       }
       case 'ask':
         this.#accepted = { answer, statusUrl: decision.statusUrl, ours: seen.accepted, recorded: seen.recorded }
-        return this.#again(decision.floorMs ?? 0, 'progress')
+        return this.#again(decision.waitMsMin ?? 0, 'progress')
       case 'later':
         return this.#gaveUp(decision.reason)
       case 'unknown':
@@ -205,7 +205,7 @@ export class Sending {
       case undefined: {
         if (answer.status === 401 || answer.status === 407) return this.#gaveUp('login')
         const decision = answer.status >= 400 ? decide(seen) : undefined
-        if (decision?.kind === 'again') return this.#again(decision.floorMs ?? ASK_MS, 'failure')
+        if (decision?.kind === 'again') return this.#again(decision.waitMsMin ?? ASK_MS, 'failure')
         // Not our status document, so the 202 was the final answer and the caller can follow its Location.
         if (!ours) return this.#completed(accepted.answer)
         // The recorded 202 of a job stays, also after an operator has ended that job.
@@ -267,17 +267,17 @@ export class Sending {
    * Sets the time of the next attempt, or ends the call if there will be no attempt. With `progress` the service is
    * working on the operation, so the poll is not a retry and costs no budget.
    */
-  async #again(floorMs: number | null, cause: RetryCause | 'progress'): Promise<OperationResult | undefined> {
+  async #again(waitMsMin: number | null, cause: RetryCause | 'progress'): Promise<OperationResult | undefined> {
     const { backoff, random } = this.#settings
     const now = this.#now()
-    const notBeforeAt = floorMs === null || floorMs === 0 ? null : now + floorMs
+    const notBeforeAt = waitMsMin === null || waitMsMin === 0 ? null : now + waitMsMin
     if (cause === 'progress') {
       this.#budget.refund(this.#paid)
       this.#paid = undefined
       // The service named the time of the next poll, so earlier failures no longer lengthen the wait.
       if (notBeforeAt !== null) this.#retries = 0
     }
-    this.#nextAt = now + backoffMs(this.#retries, floorMs, random, backoff)
+    this.#nextAt = now + backoffMs(this.#retries, waitMsMin, random, backoff)
     this.#record = { ...this.#record, notBeforeAt }
     if (this.#nextAt >= this.#deadlineAt) return this.#gaveUp('deadline')
     if (cause !== 'progress') {

@@ -24,7 +24,7 @@ export interface TurnOptions {
   readonly storage: OperationStorage
   readonly clock: Clock
   /** `wait` waits for the current holder until `deadlineAt`; `try` only checks whether the holder is alive. */
-  readonly patience: 'wait' | 'try'
+  readonly whenLocked: 'wait' | 'try'
   readonly deadlineAt: number
   /** How long a first step may take. */
   readonly stepMs: number
@@ -57,7 +57,7 @@ function webLocks(): WebLocks | undefined {
 
 function byWebLock(locks: WebLocks, id: string, options: TurnOptions): Promise<HeldTurn | undefined> {
   const name = `effectively-once:${options.storage.name}:${id}`
-  const { patience, clock, deadlineAt, signal } = options
+  const { whenLocked, clock, deadlineAt, signal } = options
   return new Promise((resolve, reject) => {
     const waiting = new AbortController()
     const stop = (): void => waiting.abort()
@@ -78,12 +78,12 @@ function byWebLock(locks: WebLocks, id: string, options: TurnOptions): Promise<H
         })
       })
     }
-    if (patience === 'wait') {
+    if (whenLocked === 'wait') {
       signal?.addEventListener('abort', stop, { once: true })
       if (signal?.aborted === true) stop()
       void clock.sleep(Math.max(0, deadlineAt - clock.now()), waiting.signal).then(stop)
     }
-    const how = patience === 'try' ? { ifAvailable: true } : { signal: waiting.signal }
+    const how = whenLocked === 'try' ? { ifAvailable: true } : { signal: waiting.signal }
     locks.request(name, how, held).catch((error: unknown) => {
       signal?.removeEventListener('abort', stop)
       if (waiting.signal.aborted) resolve(undefined)
@@ -93,7 +93,7 @@ function byWebLock(locks: WebLocks, id: string, options: TurnOptions): Promise<H
 }
 
 async function byStorage(id: string, options: TurnOptions): Promise<HeldTurn | undefined> {
-  const { storage, clock, patience, deadlineAt, stepMs, signal } = options
+  const { storage, clock, whenLocked, deadlineAt, stepMs, signal } = options
   const owner = newKey()
   const take = (untilAt: number) => storage.takeTurn(id, { owner, untilAt: Math.ceil(untilAt + SLACK_MS) }, clock.now())
   let first: string | undefined
@@ -102,7 +102,7 @@ async function byStorage(id: string, options: TurnOptions): Promise<HeldTurn | u
     if (other === undefined) break
     const now = clock.now()
     // The turn of a dead page stays unchanged; a living page replaces or extends its turn.
-    if (patience === 'try') {
+    if (whenLocked === 'try') {
       const mayBeDead = storage.sharedBy === 'origin' && first === undefined && other.untilAt < deadlineAt
       if (!mayBeDead || signal?.aborted === true) return undefined
       first = other.owner

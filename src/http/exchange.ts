@@ -120,14 +120,14 @@ export interface Exchange<Tx, Req> extends Waiting {
 /**
  * The adapter's next step.
  * - `unguarded`: run the handler without a transaction; call `ended`, if there is one, after it has answered.
- * - `handler`: send the handler's own answer, which was held back; `marks`: the headers to add.
+ * - `handler`: send the handler's own answer, which was held back; `addedHeaders`: the headers to add.
  * - `instead`: send this; the handler did not run, or its answer must not go out. With `raised`, give that to the
  *   application's error handler instead, if the framework has one and can still reach it.
  * - `gone`: send nothing; the caller hung up before the handler started.
  */
 export type GuardAnswer =
   | { readonly kind: 'unguarded'; readonly ended?: (status: number, headers: HeaderList) => void }
-  | { readonly kind: 'handler'; readonly marks: HeaderList }
+  | { readonly kind: 'handler'; readonly addedHeaders: HeaderList }
   | Instead
   | { readonly kind: 'gone' }
 
@@ -148,7 +148,7 @@ export interface Raised {
 }
 
 /** The handler's own answer, of which there is no record. */
-export const UNRECORDED: GuardAnswer = { kind: 'handler', marks: [] }
+export const UNRECORDED: GuardAnswer = { kind: 'handler', addedHeaders: [] }
 
 export function instead(response: WholeResponse): GuardAnswer {
   return { kind: 'instead', response }

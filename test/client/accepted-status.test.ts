@@ -41,9 +41,9 @@ test('R10: 202 is followed to its status resource until that is decided, not bef
   expect(result.state === 'completed' && (await result.response.json())).toEqual({ orderId: 7 })
   expect(sent(server)).toEqual([POST, GET, GET, GET, GET, GET])
   const times = server.arrived.map(({ at }) => at)
-  const floors = [2_000, 3_000, 0, 4_000, 1_000]
-  floors.forEach((floor, index) => {
-    expect((times[index + 1] ?? 0) - (times[index] ?? 0)).toBeGreaterThanOrEqual(floor)
+  const minimums = [2_000, 3_000, 0, 4_000, 1_000]
+  minimums.forEach((minimum, index) => {
+    expect((times[index + 1] ?? 0) - (times[index] ?? 0)).toBeGreaterThanOrEqual(minimum)
   })
   expect(server.arrived.every(({ headers }) => headers['authorization'] === 'Bearer t')).toBe(true)
   expect(server.arrived.slice(1).every(({ headers }) => headers['idempotency-key'] === undefined)).toBe(true)

@@ -28,7 +28,7 @@ test('the built client imports nothing outside of its folder, and not its part f
   expect(files).not.toContain('dist/client/storages/file.js')
 })
 
-test('the door client/file adds modules of Node.js and nothing else', () => {
+test('the entry point client/file adds modules of Node.js and nothing else', () => {
   const { outside } = reach('dist/client/storages/file.js', 'dist/client')
   expect(outside.length).toBeGreaterThan(0)
   expect(outside.filter((found) => !/: node:[a-z_/]+$/.test(found))).toEqual([])

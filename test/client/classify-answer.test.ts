@@ -25,7 +25,7 @@ describe('decide', () => {
     const { status, retryable, safeNewKey } = ERRORS[code]
     const decision = decide(seen(status ?? 200, { problem: { code }, retryAfterMs: 2_000 }))
     expect(decision.kind === 'again').toBe(retryable)
-    if (decision.kind === 'again') expect(decision.floorMs).toBe(2_000)
+    if (decision.kind === 'again') expect(decision.waitMsMin).toBe(2_000)
     if (decision.kind === 'refused') expect(decision.safeNewKey).toBe(safeNewKey)
     // Only a refusal may allow a new key.
     expect(decision.kind === 'refused' && decision.safeNewKey === true).toBe(safeNewKey === true)
@@ -84,7 +84,7 @@ describe('decide', () => {
   })
 
   test('409 without a code is "still running" only with Retry-After', () => {
-    expect(decide(seen(409, { retryAfterMs: 1_000 }))).toEqual({ kind: 'again', floorMs: 1_000 })
+    expect(decide(seen(409, { retryAfterMs: 1_000 }))).toEqual({ kind: 'again', waitMsMin: 1_000 })
     expect(decide(seen(409))).toEqual({ kind: 'refused', safeNewKey: null })
   })
 
@@ -92,7 +92,7 @@ describe('decide', () => {
     expect(decide(seen(202, { statusUrl: 'http://a/s', retryAfterMs: 5 }))).toEqual({
       kind: 'ask',
       statusUrl: 'http://a/s',
-      floorMs: 5,
+      waitMsMin: 5,
     })
     expect(decide(seen(202, { accepted: true })).kind).toBe('again')
     expect(decide(seen(202)).kind).toBe('completed')

@@ -97,7 +97,7 @@ describe('after a refusal of a half-done operation', () => {
 })
 
 describe('redirects and pages', () => {
-  test.each([302, 303])('%i without the mark may lead to a login page: unknown, and kept', async (status) => {
+  test.each([302, 303])('%i without the marker may lead to a login page: unknown, and kept', async (status) => {
     const { send, kept } = await scene([answer(status, {}, { location: '/login' })])
     expect(await send()).toMatchObject({ state: 'unknown', reason: 'redirect' })
     expect(await kept()).toBe(1)
@@ -131,7 +131,7 @@ describe('redirects and pages', () => {
     expect(await kept()).toBe(0)
   })
 
-  test('isAnswer decides for services without marks, in both directions', async () => {
+  test('isAnswer decides for services without markers, in both directions', async () => {
     const isAnswer = (response: Response) => response.headers.has('x-billing')
     const own = await scene([reset, answer(402, {}, { 'x-billing': '1' })], { isAnswer })
     expect(await own.send()).toMatchObject({ state: 'refused', status: 402 })

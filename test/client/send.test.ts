@@ -98,13 +98,13 @@ describe('retrying', () => {
     [answer(429, {}, { 'retry-after': 'Wed, 21 Oct 2026 07:28:30 GMT' }), 30_000],
     [answer(425, {}, { 'retry-after': '5' }), 5_000],
     [answer(503, {}, { 'retry-after': '7' }), 7_000],
-  ])('B127: no attempt comes before Retry-After (%#)', async (step, floorMs) => {
+  ])('B127: no attempt comes before Retry-After (%#)', async (step, waitMsMin) => {
     for (const random of [() => 0, () => 0.999]) {
       const { server, send } = await scene([step, created], { random })
       expect((await send()).state).toBe('completed')
       const [first, second] = server.arrived
-      expect((second?.at ?? 0) - (first?.at ?? 0)).toBeGreaterThanOrEqual(floorMs)
-      expect((second?.at ?? 0) - (first?.at ?? 0)).toBeLessThanOrEqual(floorMs * 1.2)
+      expect((second?.at ?? 0) - (first?.at ?? 0)).toBeGreaterThanOrEqual(waitMsMin)
+      expect((second?.at ?? 0) - (first?.at ?? 0)).toBeLessThanOrEqual(waitMsMin * 1.2)
     }
   })
 

@@ -102,7 +102,7 @@ export function fileStorage({ folder }: FileStorageOptions): OperationStorage {
 
 /** Temporary files left by a crash are never read, and are removed after a while. */
 const HALF = '.tmp'
-const ASIDE = '.old'
+const OLD = '.old'
 const LEFT_BEHIND_MS = 3_600_000
 
 /** A random name, because process id and counter would repeat after a restart in a container. */
@@ -112,7 +112,7 @@ function temporaryName(target: string, suffix: string): string {
 
 async function sweep(folder: string, names: readonly string[]): Promise<void> {
   for (const name of names) {
-    if (!name.endsWith(HALF) && !name.endsWith(ASIDE)) continue
+    if (!name.endsWith(HALF) && !name.endsWith(OLD)) continue
     const path = join(folder, name)
     const found = await stat(path).catch(() => undefined)
     if (found !== undefined && Date.now() - found.mtimeMs > LEFT_BEHIND_MS) await rm(path, { force: true })
@@ -185,16 +185,16 @@ async function createWhole(target: string, text: string): Promise<boolean> {
 
 /** Removes the turn that was read, and puts back another one that had come in between. */
 async function takeAway(target: string, old: string): Promise<void> {
-  const aside = temporaryName(target, ASIDE)
+  const moved = temporaryName(target, OLD)
   try {
-    await rename(target, aside)
+    await rename(target, moved)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return
     throw error
   }
-  const taken = await textOf(aside)
-  if (taken !== undefined && taken !== old) await link(aside, target).catch(() => undefined)
-  await rm(aside, { force: true })
+  const taken = await textOf(moved)
+  if (taken !== undefined && taken !== old) await link(moved, target).catch(() => undefined)
+  await rm(moved, { force: true })
 }
 
 /** A rename or removal is on disk when its folder is. Some systems cannot sync folders; they need not. */

@@ -6,7 +6,7 @@
 
 import { soon } from '../../shared/timer.ts'
 import type { ReadBody } from '../exchange.ts'
-import { addPiece } from '../request/body-chunks.ts'
+import { addChunk } from '../request/body-chunks.ts'
 import { NO_BODY } from '../response/response.ts'
 
 /** Uses up the request's body, and passes it to `keep` if it is complete. */
@@ -53,7 +53,7 @@ async function readStream(request: Request, bytesMax: number): Promise<Uint8Arra
         cancelLater(reader)
         return 'too-large'
       }
-      addPiece(chunks, value)
+      addChunk(chunks, value)
     }
   } catch {
     return 'gone'

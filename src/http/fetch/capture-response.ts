@@ -1,10 +1,10 @@
 /**
- * Capture: reads the handler's `Response` for the store, and keeps it ready to be sent after the commit.
+ * Response capture: reads the handler's `Response` for the store, and keeps it ready to be sent after the commit.
  *
  * @module
  */
 
-import { addPiece } from '../request/body-chunks.ts'
+import { addChunk } from '../request/body-chunks.ts'
 import { type HeaderList, headerOf, isEventStream, NO_BODY, type Produced } from '../response/response.ts'
 import { cancelLater } from './body.ts'
 import { peekLightResponse } from './hono-node-response.ts'
@@ -65,7 +65,7 @@ async function captureStream(response: Response, bytesMax: number, pass: boolean
   for (;;) {
     const { done, value } = await reader.read()
     if (done) break
-    addPiece(chunks, value)
+    addChunk(chunks, value)
     size += value.byteLength
     if (size > bytesMax) {
       const drop = () => cancelLater(reader)

@@ -104,7 +104,7 @@ export function guardFetch<Tx, Req>(
         return runUnguarded(exchange, answer)
       case 'handler':
         if (captured === undefined) return new Response(null, { status: 500 })
-        return marked(captured.response(), answer.marks)
+        return withAddedHeaders(captured.response(), answer.addedHeaders)
       case 'instead':
         // The host gets this response, so it does not see an error of the handler.
         running?.catch((error: unknown) => guard.handlerFailed(error, facts, answer))
@@ -136,14 +136,14 @@ function replacing(captured: Captured | undefined, response: WholeResponse): Res
   return responseOf({ ...response, headers: [...outer, ...response.headers] })
 }
 
-function marked(response: Response, marks: HeaderList): Response {
+function withAddedHeaders(response: Response, addedHeaders: HeaderList): Response {
   try {
-    for (const [name, value] of marks) response.headers.set(name, value)
+    for (const [name, value] of addedHeaders) response.headers.set(name, value)
     return response
   } catch {
     // Responses from `Response.redirect()` and from `fetch` have immutable headers.
     const { status, statusText, body } = response
-    return marked(new Response(body, { status, statusText, headers: [...response.headers] }), marks)
+    return withAddedHeaders(new Response(body, { status, statusText, headers: [...response.headers] }), addedHeaders)
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Light response: reads a `Response` of `@hono/node-server` without making a stream of it.
+ * Hono's Node.js response: reads a `Response` of `@hono/node-server` without making a stream of it.
  *
  * That host replaces `Response` with a class that only remembers status, body and headers, and makes a real one on demand.
  * Reading the real one and making a second one costs as much as the rest of the guard. If the host changes its layout,

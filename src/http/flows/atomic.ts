@@ -25,7 +25,7 @@ import { endingOfResponse } from '../response/outcome.ts'
 import { acceptedResponse } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'
 import { headOf } from '../response/response.ts'
-import { recordedMarks } from '../response/retention-header.ts'
+import { recordedHeaders } from '../response/retention-header.ts'
 import type { References } from '../routes/references.ts'
 
 /** Thrown by our own work to roll back without storing anything; never seen outside. */
@@ -45,7 +45,7 @@ export class AtomicFlow<Tx, Req> {
   constructor(engine: Engine<Tx>, policy: Policy<Req>) {
     this.#engine = engine
     this.#policy = policy
-    this.#recorded = { kind: 'handler', marks: recordedMarks(policy.transaction.retentionMs) }
+    this.#recorded = { kind: 'handler', addedHeaders: recordedHeaders(policy.transaction.retentionMs) }
   }
 
   /** @param key - The caller's; undefined if the server has made the key. */
@@ -67,7 +67,7 @@ export class AtomicFlow<Tx, Req> {
     }
     try {
       this.#refuseKnownBusy(attempt)
-      // A crowd may have formed during a look-up.
+      // An overload may have begun during a look-up.
       this.#policy.trouble.crowd.arrives(exchange, this.#engine.store)
       const found = await settle(
         this.#engine,

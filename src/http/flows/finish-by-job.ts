@@ -1,5 +1,5 @@
 /**
- * Finish: the data that a route with `mode: 'run'` stores with its claim, so that a job can finish the request.
+ * Finish by job: the data that a route with `mode: 'run'` stores with its claim, so that a job can finish the request.
  * ../../domain/job/finish has the worker's side.
  *
  * @module

@@ -32,16 +32,16 @@ import { newRouteAttempt, refuseGuardInWork } from './attempt.ts'
 export class KeylessFlow<Tx, Req> {
   readonly #engine: Engine<Tx>
   readonly #policy: Policy<Req>
-  readonly #overdue: SlowRequests<Tx, Req>
-  readonly #shares: TenantLimit
+  readonly #slowRequests: SlowRequests<Tx, Req>
+  readonly #tenantLimit: TenantLimit
   readonly #doubleSubmits: AtomicFlow<Tx, Req> | undefined
 
-  constructor(engine: Engine<Tx>, policy: Policy<Req>, overdue: SlowRequests<Tx, Req>) {
+  constructor(engine: Engine<Tx>, policy: Policy<Req>, slowRequests: SlowRequests<Tx, Req>) {
     const { doubleSubmitMs } = policy
     this.#engine = engine
     this.#policy = policy
-    this.#overdue = overdue
-    this.#shares = tenantLimitOf(engine)
+    this.#slowRequests = slowRequests
+    this.#tenantLimit = tenantLimitOf(engine)
     this.#doubleSubmits =
       doubleSubmitMs === undefined ? undefined : new AtomicFlow(engine, doubleSubmitPolicy(policy, doubleSubmitMs))
   }
@@ -60,8 +60,8 @@ export class KeylessFlow<Tx, Req> {
     const body = await exchange.peekBody(policy.bodyBytesMax).catch(() => undefined)
     if (body === 'gone') return { kind: 'gone' }
     const partition = partitionOf(policy, exchange, body === 'too-large' ? undefined : body)
-    this.#overdue.awaitsDatabase(exchange)
-    const share = this.#shares.enter(tenant ?? [''], policy.inProgressMax)
+    this.#slowRequests.awaitsDatabase(exchange)
+    const share = this.#tenantLimit.enter(tenant ?? [''], policy.inProgressMax)
     try {
       return await this.#runUnrecorded(exchange, partition)
     } catch (error) {
@@ -71,19 +71,19 @@ export class KeylessFlow<Tx, Req> {
       policy.trouble.failed(new OnceError('COMMIT_UNRESOLVED', message, { cause: error, hint }), exchange)
       return instead(unresolvedWithoutKey(policy.problems))
     } finally {
-      this.#shares.leave(share)
+      this.#tenantLimit.leave(share)
     }
   }
 
   async #runRecorded(flow: AtomicFlow<Tx, Req>, exchange: Exchange<Tx, Req>, intent: Intent): Promise<GuardAnswer> {
-    this.#overdue.awaitsDatabase(exchange)
+    this.#slowRequests.awaitsDatabase(exchange)
     const { attempt, references } = await newRouteAttempt(this.#engine, this.#policy, exchange, intent)
     exchange.call?.about(attempt, undefined)
-    const share = this.#shares.enter(intent.tenant, this.#policy.inProgressMax, attempt.id)
+    const share = this.#tenantLimit.enter(intent.tenant, this.#policy.inProgressMax, attempt.id)
     try {
       return await flow.answer(exchange, attempt, undefined, references)
     } finally {
-      this.#shares.leave(share)
+      this.#tenantLimit.leave(share)
     }
   }
 

@@ -1,5 +1,5 @@
 /**
- * Observer: lets every request through, and counts and reports those that the guard would have refused or replayed.
+ * Observe only: lets every request through, and counts and reports those that the guard would have refused or replayed.
  *
  * It remembers requests in memory, so that it needs no tables and cannot slow down or fail with the database. The price: it does
  * not see a repeat that reaches another process.

@@ -9,7 +9,7 @@ import type { Once } from '../../once/released-type.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { RELEASE } from '../../shared/process-wide.ts'
 import type { LiveRouteContext } from '../exchange.ts'
-import { placeOfCaller } from '../reports/call-site.ts'
+import { callSite } from '../reports/call-site.ts'
 
 /** A member and no WeakMap: entries of one for each request are work for the garbage collector. */
 const CONTEXT = Symbol.for(`${RELEASE} context`)
@@ -75,7 +75,7 @@ export function onceOf<Tx>(once: Once<Tx>, request: object): LiveRouteContext<Tx
     : 'Put idempotency() before the handler'
   const message = `onceOf: this request is not guarded. ${guard}, add the method to its option methods, or remove observe: true`
   // Some frameworks log no errors by default.
-  const place = placeOfCaller()
+  const place = callSite()
   engineOf('onceOf', once).reporter.report('not-guarded', place === undefined ? message : `${place}: ${message}`)
   throw inOwnWords(new TypeError(message))
 }

@@ -13,7 +13,7 @@ import { isJson, parseMediaType } from '../../fingerprint/media-type.ts'
 import { RELEASE } from '../../shared/process-wide.ts'
 import type { ReadBody, RequestBody } from '../exchange.ts'
 import { SetupError } from '../reports/setup-error.ts'
-import { addPiece } from '../request/body-chunks.ts'
+import { addChunk } from '../request/body-chunks.ts'
 import { NO_BODY } from '../response/response.ts'
 import { arrivesUnread, hasArrived } from './internals.ts'
 import { canCopyArrivingBody, copyArrivingBody, keepUntilRead, showSocketAsReadable } from './request-overlay.ts'
@@ -119,7 +119,7 @@ export async function readReplacedBody(
     const bytes = Buffer.from(chunk as Uint8Array)
     size += bytes.byteLength
     if (size > bytesMax) return 'too-large'
-    addPiece(chunks, bytes)
+    addChunk(chunks, bytes)
   }
   const bytes = Buffer.concat(chunks)
   ;(request as Read)[BODY] = { bytes, contentDecoded: true }
@@ -208,7 +208,7 @@ function readAndPutBack(request: IncomingMessage, bytesMax: number): Promise<Buf
         // Middleware may have called `setEncoding`.
         const bytes = typeof chunk === 'string' ? Buffer.from(chunk, request.readableEncoding ?? 'utf8') : chunk
         size += bytes.byteLength
-        addPiece(chunks, bytes)
+        addChunk(chunks, bytes)
         if (size > bytesMax) {
           // A request without a key goes on to its handler, which needs all of the body.
           request.unshift(Buffer.concat(chunks))

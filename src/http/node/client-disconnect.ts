@@ -1,5 +1,5 @@
 /**
- * Hang-up: hides from a handler that its caller has gone, as long as its answer is held. Frameworks stop answering a
+ * Client disconnect: hides from a handler that its caller has gone, as long as its answer is held. Frameworks stop answering a
  * closed response, and then there would be nothing to store.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Connection: intercepts the closing of a connection while a response on it is held. The methods are replaced once for each
+ * Deferred close: intercepts the closing of a connection while a response on it is held. The methods are replaced once for each
  * socket, or for each stream in HTTP/2, and are never restored.
  *
  * If the caller hangs up, Node.js closes the socket first and notifies the response later. In between, a framework that

@@ -111,7 +111,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
       return
     }
     try {
-      if (answer.kind === 'handler') held?.release(answer.marks)
+      if (answer.kind === 'handler') held?.release(answer.addedHeaders)
       else if (answer.kind === 'instead') sendInstead(answer, response, held, adapter)
     } catch (error) {
       adapter.failed(error)

@@ -17,7 +17,7 @@ import { type ServerResponse, STATUS_CODES } from 'node:http'
 import { currentWork, isInside } from '../../domain/transaction/current-work.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { microtask } from '../../shared/timer.ts'
-import { addPiece, joinPieces } from '../request/body-chunks.ts'
+import { addChunk, joinChunks } from '../request/body-chunks.ts'
 import {
   type HeaderList,
   type Produced,
@@ -99,7 +99,7 @@ export class HeldResponse implements Holder {
   #frozen = false
   /** The body that `replace` sends. The `end` of an injected response passes it to `write`. */
   #replacement: Buffer | undefined
-  #hangUp: ClientDisconnect | undefined
+  #disconnect: ClientDisconnect | undefined
   /** The value of `produced`, as soon as it has one. */
   result: Produced | undefined
   hasHead = false
@@ -115,7 +115,7 @@ export class HeldResponse implements Holder {
     this.#outer = headerEntries(response)
     this.#native = redirectMethods(response, this)
     watchConnection(response)
-    if (response.destroyed) this.#hideHangUp()
+    if (response.destroyed) this.#hideDisconnect()
   }
 
   get isHolding(): boolean {
@@ -125,13 +125,13 @@ export class HeldResponse implements Holder {
   /**
    * Sends the handler's own answer, or the part of it that is there and then the rest as it comes.
    *
-   * @param marks - Headers to add.
+   * @param addedHeaders - Headers to add.
    */
-  release(marks: HeaderList = []): void {
+  release(addedHeaders: HeaderList = []): void {
     if (!this.isHolding) return
     this.#open('open')
     const response = this.#response
-    if (!response.headersSent) for (const [name, value] of marks) response.setHeader(name, value)
+    if (!response.headersSent) for (const [name, value] of addedHeaders) response.setHeader(name, value)
     if (this.hasHead) {
       response.statusCode = this.#status
       setReasonPhrase(response, this.#reason)
@@ -142,10 +142,10 @@ export class HeldResponse implements Holder {
       if (this.#cut) response.destroy()
     } else {
       for (const trailers of this.#trailers) Reflect.apply(this.#native.addTrailers, response, [trailers])
-      this.#send(joinPieces(this.#chunks))
+      this.#send(joinChunks(this.#chunks))
     }
     this.#chunks = []
-    this.#showHangUp()
+    this.#showDisconnect()
   }
 
   /** Sends another response, and drops all earlier and later writes of the handler. */
@@ -159,7 +159,7 @@ export class HeldResponse implements Holder {
     setReasonPhrase(response, STATUS_CODES[answer.status])
     this.#replacement = Buffer.from(answer.body)
     this.#send(this.#replacement)
-    this.#showHangUp()
+    this.#showDisconnect()
   }
 
   /** Answers in place of a handler that failed before its answer was complete. */
@@ -191,7 +191,7 @@ export class HeldResponse implements Holder {
   #open(phase: 'open' | 'dropped'): void {
     this.#phase = phase
     this.#frozen = false
-    this.#hangUp?.giveSocketBack()
+    this.#disconnect?.giveSocketBack()
     resumeSocketDestroy(this.#response)
   }
 
@@ -280,7 +280,7 @@ export class HeldResponse implements Holder {
     this.#phase = 'ended'
     deferSocketDestroy(response)
     this.#freezeHeaders()
-    const body = this.#settled ? Buffer.alloc(0) : joinPieces(this.#chunks)
+    const body = this.#settled ? Buffer.alloc(0) : joinChunks(this.#chunks)
     this.#report({ kind: 'whole', response: { status: this.#status, headers: headerList(response), body } })
     return response
   }
@@ -298,7 +298,7 @@ export class HeldResponse implements Holder {
 
   #take(chunk: Buffer): void {
     if (!hasBody(this.#status)) return
-    addPiece(this.#chunks, chunk)
+    addChunk(this.#chunks, chunk)
     this.#size += chunk.byteLength
     if (this.#size > this.#options.bytesMax) this.#unstorable('too-big')
   }
@@ -341,7 +341,7 @@ export class HeldResponse implements Holder {
       this.#abandon(inOwnWords(new Error('the handler closed the connection before its response was complete')))
     }
     const hide = () => {
-      if (this.isHolding) this.#hangingUp().hideConnection()
+      if (this.isHolding) this.#clientDisconnect().hideConnection()
     }
     // Error listeners must run first, because Koa would answer the error if it found the response writable.
     if (error === undefined) hide()
@@ -350,28 +350,28 @@ export class HeldResponse implements Holder {
 
   emit(event: string, args: unknown[]): boolean {
     if (event === 'close' && this.isHolding) {
-      this.#hideHangUp()
+      this.#hideDisconnect()
       return false
     }
-    if (event === 'timeout') this.#hangingUp().timedOut = true
+    if (event === 'timeout') this.#clientDisconnect().timedOut = true
     return Reflect.apply(this.#native.emit, this.#response, [event, ...args]) as boolean
   }
 
-  #hideHangUp(): void {
-    const hangUp = this.#hangingUp()
-    if (hangUp.isOurs && this.#phase === 'holding' && this.hasHead && !this.#settled) {
+  #hideDisconnect(): void {
+    const disconnect = this.#clientDisconnect()
+    if (disconnect.isOurs && this.#phase === 'holding' && this.hasHead && !this.#settled) {
       this.#abandon(inOwnWords(new Error('the connection closed before the response was complete')))
     }
-    hangUp.hide()
+    disconnect.hide()
   }
 
-  #showHangUp(): void {
-    if (this.#hangUp?.show() === true) Reflect.apply(this.#native.emit, this.#response, ['close'])
+  #showDisconnect(): void {
+    if (this.#disconnect?.show() === true) Reflect.apply(this.#native.emit, this.#response, ['close'])
   }
 
-  #hangingUp(): ClientDisconnect {
-    this.#hangUp ??= new ClientDisconnect(this.#response)
-    return this.#hangUp
+  #clientDisconnect(): ClientDisconnect {
+    this.#disconnect ??= new ClientDisconnect(this.#response)
+    return this.#disconnect
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * Overlay: replaces the public members of one `ServerResponse`, so that every use of it reaches its holder.
+ * Response overlay: replaces the public members of one `ServerResponse`, so that every use of it reaches its holder.
  *
  * All responses get the same functions, which look the holder up and are never removed. Closures as getters, or a deleted
  * member, would give each response its own hidden class and slow down all code that touches it.

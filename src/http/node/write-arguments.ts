@@ -1,5 +1,5 @@
 /**
- * Written: reads and checks the arguments of a `ServerResponse`'s methods as Node.js does.
+ * Write arguments: reads and checks the arguments of a `ServerResponse`'s methods as Node.js does.
  *
  * Node would find these mistakes when the answer is sent, and that is after the commit: too late to undo anything.
  *

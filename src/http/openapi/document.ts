@@ -20,7 +20,7 @@ import {
   replayHeaders,
 } from './components.ts'
 
-const MARK = 'x-effectively-once'
+const MARKER = 'x-effectively-once'
 
 interface Reference {
   readonly $ref?: string
@@ -32,7 +32,7 @@ interface Parameter extends Reference {
 }
 
 interface Operation {
-  readonly [MARK]?: number
+  readonly [MARKER]?: number
   readonly parameters?: readonly Parameter[]
   readonly responses?: Readonly<Record<string, ResponsePart & Reference>>
 }
@@ -48,11 +48,11 @@ export class GuardedOperations {
   readonly #routes: Described[] = []
 
   /** The extension for a route with a guard of these options. */
-  mark(options: RouteOptions<never>): Part {
-    return { [MARK]: this.#routes.push(described(options)) - 1 }
+  marker(options: RouteOptions<never>): Part {
+    return { [MARKER]: this.#routes.push(described(options)) - 1 }
   }
 
-  /** A copy of the document that describes the guards, and has no marks. */
+  /** A copy of the document that describes the guards, and has no markers. */
   describe<D extends object>(given: D): D {
     const document: Document = given
     const { openapi = '3.0', paths, webhooks, components } = document
@@ -60,8 +60,8 @@ export class GuardedOperations {
       mapValues(item, (value, method) => {
         // OpenAPI 3.2 has the rare methods there.
         if (method === 'additionalOperations') return inPath(value as Part)
-        if (typeof value !== 'object' || value === null || !(MARK in value)) return value
-        const { [MARK]: index = -1, ...operation } = value as Operation
+        if (typeof value !== 'object' || value === null || !(MARKER in value)) return value
+        const { [MARKER]: index = -1, ...operation } = value as Operation
         const route = this.#routes[index]
         const isGuarded = route?.observe === false && route.methods.some((one) => one === method.toUpperCase())
         return isGuarded ? withGuard(operation, route, document) : operation

@@ -1,5 +1,5 @@
 /**
- * Abandoned: warns about half-done requests that only a retry of their caller continues.
+ * Abandoned requests: warns about half-done requests that only a retry of their caller continues.
  *
  * The inspector reads every unfinished row, so checks are rare, and an idle process makes none after its start.
  *

@@ -1,5 +1,5 @@
 /**
- * Place: the line of the application that calls this package. The stack trace of a request does not show where its guard was made.
+ * Call site: the line of the application that calls this package. The stack trace of a request does not show where its guard was made.
  *
  * @module
  */
@@ -9,7 +9,7 @@ const FRAME = /^ {4}at (?:.*? \()?(.+:\d+):\d+\)?$/
 const OWN_FILE = /(?:http\/reports\/place\.[jt]s|shared\/chunks\/[\w-]+\.c?js):\d+$/
 
 /** For example `src/app.ts:12`. undefined in the application's bundle, or if a framework makes the guard. */
-export function placeOfCaller(): string | undefined {
+export function callSite(): string | undefined {
   const lines = String(new Error().stack).replaceAll('\\', '/').split('\n')
   const [own = '', ...callers] = lines.flatMap((line) => FRAME.exec(line)?.[1] ?? [])
   if (!OWN_FILE.test(own)) return undefined

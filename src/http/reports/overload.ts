@@ -1,5 +1,5 @@
 /**
- * Crowd: the requests of one route that arrive while all connections are taken.
+ * Overload: the requests of one route that arrive while all connections are taken.
  *
  * Such a request is dropped if its caller leaves before the handler begins. Other requests never are, because some callers send and
  * close without reading the response.
@@ -12,9 +12,9 @@ import { WARN_AFTER_MS } from '../../domain/transaction/watchdog.ts'
 import { OnceError } from '../../shared/errors.ts'
 
 export interface Waiting {
-  /** Returns a function that says whether the caller has left. Called only for a request in a crowd, as it may be costly. */
+  /** Returns a function that says whether the caller has left. Called only for a request during an overload, as it may be costly. */
   watchCaller(): () => boolean
-  /** Set for a request in a crowd. */
+  /** Set for a request during an overload. */
   hasLeft?: () => boolean
 }
 
@@ -24,7 +24,7 @@ export interface Capacity {
 }
 
 export class Overload {
-  /** 0: there is no crowd. */
+  /** 0: there is no overload. */
   #transactions = 0
   #served = 0
   #sinceMs = 0
@@ -46,7 +46,7 @@ export class Overload {
     this.#lastServedMs = performance.now()
   }
 
-  /** Undefined unless the route is serving a crowd. If nothing moves, a handler or the database is the cause of the wait. */
+  /** Undefined unless the route is overloaded and still serving. If nothing moves, a handler or the database is the cause of the wait. */
   get capacity(): Capacity | undefined {
     if (!this.#isMoving || this.#served < this.#transactions) return undefined
     return {

@@ -1,5 +1,5 @@
 /**
- * Overdue: decides whether a request that stands still waits for its handler or for the database.
+ * Slow requests: decides whether a request that stands still waits for its handler or for the database.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Trouble: passes the failures of one route to its `onError`, and has the sentences of its warnings.
+ * Warnings: passes the failures of one route to its `onError`, and has the sentences of its warnings.
  *
  * @module
  */
@@ -14,7 +14,7 @@ import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { RouteOptions } from '../options.ts'
-import { placeOfCaller } from './call-site.ts'
+import { callSite } from './call-site.ts'
 import { OUTAGE_CODES, type Outage, outageOf } from './outage.ts'
 import { Overload } from './overload.ts'
 import { type Matched, routeOf } from './route-name.ts'
@@ -55,7 +55,7 @@ export class RouteWarnings<Req> {
   readonly #onError: ((error: unknown, request: Req) => unknown) | undefined
   readonly #where: string
   readonly #operation: string | undefined
-  readonly #place: string | undefined = placeOfCaller()
+  readonly #place: string | undefined = callSite()
 
   constructor(where: string, { onError, operation }: RouteOptions<Req>, reporter: Reporter) {
     this.outage = outageOf(reporter)
@@ -69,7 +69,7 @@ export class RouteWarnings<Req> {
   /** Reports an error that neither the caller nor the framework gets. */
   failed(error: unknown, routed: RoutedRequest<Req>): void {
     this.#callOnError(error, routed)
-    if (isFailedCall(error) || (isOnceError(error, 'TOO_BUSY') && this.#blamesCrowd(routed))) return
+    if (isFailedCall(error) || (isOnceError(error, 'TOO_BUSY') && this.#blamesOverload(routed))) return
     const route = this.#nameOf(routed)
     const facts = this.#factsOf(routed, error)
     if (hasReason(error, 'conflict')) {
@@ -137,7 +137,7 @@ export class RouteWarnings<Req> {
   }
 
   stalled(matched: Matched): void {
-    if (this.#blamesCrowd(matched) || this.#reporter.blamesHandlers()) return
+    if (this.#blamesOverload(matched) || this.#reporter.blamesHandlers()) return
     const cause = 'is still waiting for an answer of the database'
     const next = 'Check that the server answers, that no lock blocks it, and that the pool has free connections.'
     this.#reporter.trouble('routes-stalled', `${this.#nameOf(matched)} ${cause}. ${next}`)
@@ -224,7 +224,7 @@ export class RouteWarnings<Req> {
   }
 
   /** Waits, refusals and dropped requests of an overloaded route share this one warning. */
-  #blamesCrowd(matched: Matched): boolean {
+  #blamesOverload(matched: Matched): boolean {
     const { capacity } = this.crowd
     if (capacity === undefined) return false
     const route = this.#nameOf(matched)

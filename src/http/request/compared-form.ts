@@ -60,10 +60,10 @@ function comparedValue(entry: FormEntry): unknown {
 
 /** Forms with files have their token in the query, because its check comes before the parser of uploads. */
 function withoutRenewed(target: string): string {
-  const mark = target.indexOf('?')
-  if (mark === -1) return target
-  const pairs = target.slice(mark + 1).split('&')
-  return `${target.slice(0, mark)}?${pairs.filter((pair) => !RENEWED.test(pair.split('=')[0] ?? '')).join('&')}`
+  const queryAt = target.indexOf('?')
+  if (queryAt === -1) return target
+  const pairs = target.slice(queryAt + 1).split('&')
+  return `${target.slice(0, queryAt)}?${pairs.filter((pair) => !RENEWED.test(pair.split('=')[0] ?? '')).join('&')}`
 }
 
 function asJson(headers: RequestHeaders): RequestHeaders {

@@ -1,5 +1,5 @@
 /**
- * Inflated: the content of a compressed request. A client that compresses again for its retry sends other bytes, because gzip
+ * Decompression: the content of a compressed request. A client that compresses again for its retry sends other bytes, because gzip
  * writes the time into them (RFC 1952, section 2.3.1).
  *
  * @module
@@ -15,7 +15,11 @@ const CODINGS_MAX = 2
 type Method = 'unzip' | 'inflateRaw' | 'brotliDecompress'
 
 /** undefined if the body is not compressed, is damaged, has an unknown coding, or inflates to more than `bytesMax`. */
-export function inflatedRequest(headers: RequestHeaders, bytes: Uint8Array, bytesMax: number): Uint8Array | undefined {
+export function decompressedRequest(
+  headers: RequestHeaders,
+  bytes: Uint8Array,
+  bytesMax: number,
+): Uint8Array | undefined {
   let content: Uint8Array | undefined
   try {
     for (const coding of codingsOf(headers)) {
@@ -34,7 +38,7 @@ export function inflatedRequest(headers: RequestHeaders, bytes: Uint8Array, byte
  * Inflates outside the event loop, because a webhook's limit is high and its sender is not known yet.
  * Returns `bytes` themselves for an unknown coding, because some senders put their charset into the header.
  */
-export async function inflatedPost(
+export async function decompressedPost(
   headers: RequestHeaders,
   bytes: Uint8Array,
   bytesMax: number,

@@ -8,7 +8,7 @@ import { charsetOf, inUtf8 } from '../../shared/charset.ts'
 import type { Exchange, RequestBody } from '../exchange.ts'
 import type { FingerprintBody } from '../options.ts'
 import type { Policy } from '../policy.ts'
-import { inflatedRequest } from './decompress.ts'
+import { decompressedRequest } from './decompress.ts'
 import { requestHeader } from './header.ts'
 
 type Parse = (text: string) => unknown
@@ -22,7 +22,10 @@ export function hookBody(
 ): FingerprintBody {
   if (bytes === undefined) return { bytes, json: () => parsed }
   const decoded = () =>
-    inUtf8(inflatedRequest(headers, bytes, bodyBytesMax) ?? bytes, charsetOf(requestHeader(headers, 'content-type')))
+    inUtf8(
+      decompressedRequest(headers, bytes, bodyBytesMax) ?? bytes,
+      charsetOf(requestHeader(headers, 'content-type')),
+    )
   return { bytes, json: () => jsonOf(bytes, parse) ?? jsonOf(decoded(), parse) }
 }
 

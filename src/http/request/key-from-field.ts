@@ -1,5 +1,5 @@
 /**
- * Field key: the key of a request whose route has `keyFrom: { field }`, from a form or a JSON body.
+ * Key from a field: the key of a request whose route has `keyFrom: { field }`, from a form or a JSON body.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Intent: the parts of a request that name its operation, which are tenant, route and fingerprint.
+ * Operation identity: the parts of a request that name its operation, which are tenant, route and fingerprint.
  *
  * @module
  */
@@ -21,7 +21,7 @@ import { awaitHook } from '../hooks.ts'
 import type { Policy } from '../policy.ts'
 import { SetupError } from '../reports/setup-error.ts'
 import { comparedForm } from './compared-form.ts'
-import { inflatedRequest } from './decompress.ts'
+import { decompressedRequest } from './decompress.ts'
 import { type FormEntry, formEntries } from './form-entries.ts'
 import { isLikelySecret, secretMember } from './form-secrets.ts'
 import { requestHeader } from './header.ts'
@@ -98,7 +98,7 @@ export function fingerprintOfRequest<Req>(
     const request = { method, target, headers, ...(chosen ?? sent) }
     const whole = requestFingerprint(request, options)
     const mayInflate = chosen === undefined && body.bytes !== undefined && !body.contentDecoded
-    const inflated = mayInflate ? inflatedRequest(headers, body.bytes, policy.bodyBytesMax) : undefined
+    const inflated = mayInflate ? decompressedRequest(headers, body.bytes, policy.bodyBytesMax) : undefined
     if (inflated === undefined) return needsMembers ? withMembers(policy, received, request, whole) : whole
     const content = { ...request, body: inflated, contentDecoded: true }
     return withMembers(policy, received, content, requestFingerprint(content, options), [whole])

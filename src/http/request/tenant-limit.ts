@@ -1,5 +1,5 @@
 /**
- * Share: how much of this process one tenant may use at once, so that a flood of its requests leaves the others alone.
+ * Tenant limit: how much of this process one tenant may use at once, so that a flood of its requests leaves the others alone.
  *
  * Counted in memory, over all routes of one `once`, because asking the store would use the connections that this protects.
  * Repeats of an operation that this process works on are not counted; they hold no connection, and have a bound of their

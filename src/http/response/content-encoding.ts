@@ -1,5 +1,5 @@
 /**
- * Coding: a stored answer in a form that the caller of a repeat reads.
+ * Content encoding: a stored answer in a form that the caller of a repeat reads.
  *
  * A response may be compressed inside the guard: by the handler, a hook of Fastify or middleware of Koa. The compressed
  * bytes are stored then, and a repeat may come from a client that cannot read them (RFC 9110, section 12.5.3).

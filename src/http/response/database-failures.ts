@@ -1,5 +1,5 @@
 /**
- * Causes: finds the failures of the database among the errors and responses of a handler.
+ * Database failures: finds the failures of the database among the errors and responses of a handler.
  *
  * @module
  */

@@ -48,13 +48,13 @@ export async function replayOf<Tx, Req>(
   engine.repeats.add(record.id, 'request', found.kind === 'answer' ? 'repeated' : 'refused')
   switch (found.kind) {
     case 'answer': {
-      const marks = [
+      const addedHeaders = [
         ['cache-control', 'no-store'],
         [policy.replayHeader, 'true'],
         [RECORDED, 'true'],
       ] as const
       const response = await readableFor(headers, found.response)
-      return { ...response, headers: [...response.headers, ...marks, ...retentionOfRecord(record)] }
+      return { ...response, headers: [...response.headers, ...addedHeaders, ...retentionOfRecord(record)] }
     }
     case 'forbidden':
       return plainProblem(policy.problems, 403, 'Forbidden', 'You may not see the response to this request.')

@@ -13,7 +13,7 @@ export function retentionHeader(ms: number | undefined): HeaderList {
 }
 
 /** The headers of a response that has just been recorded. */
-export function recordedMarks(retentionMs: number): HeaderList {
+export function recordedHeaders(retentionMs: number): HeaderList {
   return [[RECORDED, 'true'], ...retentionHeader(retentionMs)]
 }
 

@@ -1,5 +1,5 @@
 /**
- * Marked routes: they carry only a mark, and a module or a plugin makes their guards while the application starts.
+ * Declared routes: they carry only a declaration, and a module or a plugin makes their guards while the application starts.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import type { Once } from '../../once/released-type.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Policy } from '../policy.ts'
 
-/** The default of `methods` for a marked route: a mark on a PUT or DELETE route asks for a guard too. */
+/** The default of `methods` for a declared route: a declaration on a PUT or DELETE route asks for a guard too. */
 export const WRITING_METHODS = ['POST', 'PATCH', 'PUT', 'DELETE'] as const
 
 /** Adds the route to the error about a wrong option, because the stack trace does not lead to it. */

@@ -1,5 +1,5 @@
 /**
- * Store needs: options of a route that its store cannot serve stop the start, not the first request.
+ * Store requirements: options of a route that its store cannot serve stop the start, not the first request.
  *
  * @module
  */

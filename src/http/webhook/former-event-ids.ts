@@ -1,5 +1,5 @@
 /**
- * Former record: release 0.2.0 gave some events another id or scope, and its records and processes may still exist.
+ * Former event ids: release 0.2.0 gave some events another id or scope, and its records and processes may still exist.
  *
  * If that release has stored the former id, the event is a repeat. Otherwise the event's transaction also stores a placeholder
  * under the former id, so that a process of 0.2.0 cannot run the event, neither at the same time nor later. Several events may share it.

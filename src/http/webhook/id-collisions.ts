@@ -1,5 +1,5 @@
 /**
- * Shared ids: a record names the type and the secrets of its event, so any process can notice a repeat that may be another event.
+ * Id collisions: a record names the type and the secrets of its event, so any process can notice a repeat that may be another event.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Hold: a repeat whose record names only other secrets is parked for a person. It is either the event of a second route, which
+ * Ambiguous repeat: a repeat whose record names only other secrets is parked for a person. It is either the event of a second route, which
  * must run, or a true repeat after the secret was replaced, which must not.
  *
  * @module
@@ -31,7 +31,7 @@ const TRIES_MAX = 5
 const RETRY = { minMs: 20, maxMs: 1_000 }
 
 /** Returns when the event may be acknowledged: it is parked, or a person has decided about it. */
-export async function hold<Tx>(
+export async function parkAmbiguousRepeat<Tx>(
   engine: Engine<Tx>,
   setup: Setup<Tx>,
   scoped: Scoped,

@@ -20,7 +20,7 @@ import { hash } from '../../shared/crypto.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { type Applier, keyOf, type Scoped } from './apply.ts'
 import { areOthers, originOf, reportOtherSender, reportOtherType } from './id-collisions.ts'
-import { HELD_VERSION, hold } from './park-ambiguous-repeat.ts'
+import { HELD_VERSION, parkAmbiguousRepeat } from './park-ambiguous-repeat.ts'
 import { Redrive } from './redrive.ts'
 import type { Setup } from './setup.ts'
 import { PARKED, parkedJobOf, storedEventOf } from './stored-event.ts'
@@ -67,7 +67,7 @@ export class Parking<Tx> {
       ...defined,
       name: kindName(`webhook ${from.name}`),
       handlers: new Map([[HELD_VERSION, (op, stored) => this.#apply(op, stored as string)]]),
-      isResting: () => this.#redrive.offers.isResting,
+      isResting: () => this.#redrive.sharedKind.isResting,
     }
     const handlers = new Map([...defined.handlers, ...held.handlers])
     // A fixed scope changes the name, and the events that were held before it must still find their worker.
@@ -77,7 +77,7 @@ export class Parking<Tx> {
 
   /** Parks a repeat whose record names only other secrets. */
   hold(scoped: Scoped): Promise<void> {
-    return hold(engineOf<Tx>('webhook', this.#once), this.#setup, scoped, () => definedKind(this.kind))
+    return parkAmbiguousRepeat(engineOf<Tx>('webhook', this.#once), this.#setup, scoped, () => definedKind(this.kind))
   }
 
   /** Whether the event was parked, has ended and was erased. If an operator ended it, it has no record under its own id. */

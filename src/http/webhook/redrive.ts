@@ -24,7 +24,7 @@ const OTHER_SCOPE = "the event has another route's scope; redrive it while only 
 const NOT_OURS = 'its event may belong to another route'
 
 export class Redrive<Tx> {
-  readonly offers: SharedJobKind = new SharedJobKind()
+  readonly sharedKind: SharedJobKind = new SharedJobKind()
   readonly #engine: Engine<Tx>
   readonly #setup: Setup<Tx>
   readonly #applier: Applier<Tx>
@@ -45,8 +45,8 @@ export class Redrive<Tx> {
     const own = sendersOf(ofEndpoint.length > 0 ? ofEndpoint : from.secretHashes)
     const hasSecret = !areOthers(own, senders)
     const reason = (await this.#engine.store.jobs.find(id))?.reason
-    if (hasSecret && scope === undefined) this.offers.restart()
-    else if (this.offers.offer(id)) throw new GivenBack('processing', reason ?? 'put back', NOT_OURS)
+    if (hasSecret && scope === undefined) this.sharedKind.restart()
+    else if (this.sharedKind.offer(id)) throw new GivenBack('processing', reason ?? 'put back', NOT_OURS)
     const isAdopted = reason === OTHER_SECRET && scope === undefined
     if (!hasSecret && !isAdopted) throw new GivenBack('parked', OTHER_SECRET, NOT_OURS)
 

@@ -1,5 +1,5 @@
 /**
- * Hosts: shows the requests of Node.js and of fetch to a webhook route.
+ * Request adapters: shows the requests of Node.js and of fetch to a webhook route.
  *
  * @module
  */

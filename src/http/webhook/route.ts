@@ -15,7 +15,7 @@ import { isOnceError } from '../../shared/errors.ts'
 import { during } from '../../shared/events/activity.ts'
 import type { ReadBody } from '../exchange.ts'
 import { SetupError } from '../reports/setup-error.ts'
-import { inflatedPost } from '../request/decompress.ts'
+import { decompressedPost } from '../request/decompress.ts'
 import { fullDiskError } from '../response/database-failures.ts'
 import { problemOrRethrow } from '../response/failure.ts'
 import { failureProblem, problemOf } from '../response/problem.ts'
@@ -118,7 +118,7 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     if (shown === 'lost') return this.#refusals.parsedBefore({ parsed: '' }, parserFix)
 
     const isCoded = headers['content-encoding'] !== undefined
-    const content = isCoded ? await inflatedPost(headers, read.bytes, bytesMax) : read.bytes
+    const content = isCoded ? await decompressedPost(headers, read.bytes, bytesMax) : read.bytes
     if (content === 'too-large') return this.#refusals.tooLarge(0)
     // A parser or a gateway may have decompressed the body without removing the header.
     if (content === 'damaged' && !read.contentDecoded) return this.#refusals.damaged()

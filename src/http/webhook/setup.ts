@@ -13,7 +13,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { describe, shown } from '../../shared/options.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { type Policy, readPolicy } from '../policy.ts'
-import { placeOfCaller } from '../reports/call-site.ts'
+import { callSite } from '../reports/call-site.ts'
 import { type LiveWebhookHandler, WEBHOOK_OPTIONS, type WebhookOptions, type WebhookSettings } from './options.ts'
 import type { ReadEvent, WebhookEvent } from './provider.ts'
 
@@ -53,7 +53,7 @@ export function readSetup<Tx>(engine: Engine<Tx>, options: WebhookOptions, handl
   const name = ['webhook', from.name, ...fixedScope].join(' ').slice(0, 80)
   const shownName = engine.reporter.events.identifies ? name : `webhook ${from.name}`
   const retentionMs = retentionOf(settings)
-  const place = placeOfCaller()
+  const place = callSite()
   const setup = {
     from,
     scope,

@@ -1,5 +1,5 @@
 /**
- * Offers: routes without a scope share one kind of job, so a worker may claim the event of another route. It gives that job
+ * Shared job kind: routes without a scope share one kind of job, so a worker may claim the event of another route. It gives that job
  * back and claims none of the kind for a while, so that the right worker gets it if one runs.
  *
  * @module

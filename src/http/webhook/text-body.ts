@@ -1,5 +1,5 @@
 /**
- * Kept text: a parser that keeps the body as a string has decoded it already. A signature notices that, but a token does not.
+ * Text body: a parser that keeps the body as a string has decoded it already. A signature notices that, but a token does not.
  *
  * @module
  */

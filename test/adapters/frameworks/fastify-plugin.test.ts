@@ -52,7 +52,7 @@ test('a marked route that was added before the plugin had loaded is refused', as
   })
 })
 
-test('a mark outside the instance of the plugin, or outside config, is reported', async () => {
+test('a declaration outside the instance of the plugin, or outside config, is reported', async () => {
   const warnings: string[] = []
   const once = createOnce({ store: memory(), onEvent: ({ message }) => warnings.push(message) })
   const app = fastify()
@@ -93,7 +93,7 @@ test('a plugin that only observes does not refuse a route that was added too ear
   expect(await runsOnce(app, '/orders')).toBe(false)
 })
 
-test('a wrong mark is an error that names the route', async () => {
+test('a wrong declaration is an error that names the route', async () => {
   const app = fastify()
   await app.register(plugin())
   expect(() => app.post('/a', { config: { idempotent: { waitMs: -1 } } }, handler)).toThrow('POST /a: waitMs')

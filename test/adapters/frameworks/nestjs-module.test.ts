@@ -240,7 +240,7 @@ describe.each([
   })
 })
 
-test('a mark on a class guards its POST handlers, and a mark on a method overrides it', async () => {
+test('a decorator on a class guards its POST handlers, and a decorator on a method overrides it', async () => {
   const base = controller({ inherited: [[Post('inherited')]] }, [Controller('base')])
   const handlers: Record<string, Handler> = {
     create: [[Post()]],
@@ -334,7 +334,7 @@ test('a marked DELETE handler is guarded if methods is undefined', async () => {
 })
 
 describe('at the start', () => {
-  test('a wrong option of a mark stops the application and names the handler', async () => {
+  test('a wrong option of a decorator stops the application and names the handler', async () => {
     const controllers = [controller({ create: [[Post(), Idempotent({ waitMs: -1 })]] })]
     await expect(start({ imports: [onMemory()], controllers })).rejects.toThrow(
       /^@Idempotent\(\) on Orders.create: waitMs/,
@@ -371,7 +371,7 @@ describe('at the start', () => {
     expect(codes).toEqual(['not-checked'])
   })
 
-  test('a mark on a GET handler or on a service is reported', async () => {
+  test('a decorator on a GET handler or on a service is reported', async () => {
     const warnings: string[] = []
     await start({
       imports: [onMemory(warnings)],

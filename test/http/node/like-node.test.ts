@@ -45,7 +45,7 @@ async function seen(script: Script, guard: (handler: http.RequestListener) => ht
         response.on('end', () => {
           const { statusCode: status, statusMessage: message, rawHeaders, trailers } = response
           const lines = rawHeaders.flatMap((name, at) => (at % 2 === 0 ? [`${name}: ${rawHeaders[at + 1]}`] : []))
-          // Leaves out the headers that frame the body, and the guard's marks.
+          // Leaves out the headers that frame the body, and the guard's own headers.
           const own = lines.filter(
             (line) =>
               !/^(date|connection|keep-alive|content-length|transfer-encoding|idempotency-recorded|idempotency-retention):/i.test(

@@ -27,7 +27,7 @@ const scope = () => 'shop'
 
 function documentOf(options: Options, operation: object = { responses: { 200: { description: 'Done' } } }) {
   const operations = new GuardedOperations()
-  const post = { ...operation, ...operations.mark({ scope, ...options }) }
+  const post = { ...operation, ...operations.marker({ scope, ...options }) }
   const document = operations.describe({
     openapi: '3.0.3',
     paths: { '/': { post } },

@@ -61,7 +61,7 @@ function routeOn({ once }: ReturnType<typeof open>, work: () => Promise<void> = 
   }
 }
 
-test('without a crowd, a caller that does not wait for its response is served', async () => {
+test('without an overload, a caller that does not wait for its response is served', async () => {
   expect((await routeOn(open())(AbortSignal.abort())).status).toBe(200)
 })
 
@@ -71,9 +71,9 @@ test('an overloaded route answers 503 with Retry-After, and one warning names it
   const post = routeOn(shop, () => latch.wait())
   const first = post()
   await latch.reached
-  const crowd = [post(), post(), post(AbortSignal.abort()), post(AbortSignal.abort())]
+  const waiting = [post(), post(), post(AbortSignal.abort()), post(AbortSignal.abort())]
   latch.open()
-  const responses = await Promise.all([first, ...crowd])
+  const responses = await Promise.all([first, ...waiting])
   expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 503, 503])
   expect(responses.at(-1)?.headers.get('retry-after')).toMatch(/^\d+$/)
   expect(shop.warnings.filter(({ code }) => code === 'route-busy')).toMatchObject([

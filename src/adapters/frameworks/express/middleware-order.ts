@@ -1,5 +1,5 @@
 /**
- * Order: finds a guard that comes after its handler. Express never calls such a guard, so the check starts from the responses
+ * Middleware order: finds a guard that comes after its handler. Express never calls such a guard, so the check starts from the responses
  * that Node.js publishes, once for each route.
  *
  * @module

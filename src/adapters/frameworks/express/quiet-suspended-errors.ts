@@ -1,5 +1,5 @@
 /**
- * Suspended: keeps Express from logging one stack trace per request while a provider fails. The effect reports that failure
+ * Keeps Express from logging one stack trace per request while a provider fails. The effect reports that failure
  * itself, summed up. The error handlers of the application come first and still get the error.
  *
  * @module

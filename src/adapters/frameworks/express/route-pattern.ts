@@ -1,5 +1,5 @@
 /**
- * Template: the whole path pattern of the route that Express has matched.
+ * Route pattern: the whole path pattern of the route that Express has matched.
  *
  * Express shows the mount path of a router only with its values filled in (`baseUrl`), and most versions keep its pattern
  * nowhere. So the layers from the application down to the route are matched again, to find the segments that are parameters.

@@ -1,7 +1,7 @@
 /**
  * A plugin that guards the routes with `config: { idempotent: true }`.
  *
- * It is a door of its own because it adds to Fastify's type of `config`. After that TypeScript refuses other members that
+ * It is an entry point of its own because it adds to Fastify's type of `config`. After that TypeScript refuses other members that
  * are not declared, which must not happen to users of the hooks.
  *
  * @module
@@ -87,7 +87,7 @@ export function idempotencyPlugin<Tx, Req extends FastifyRequest = FastifyReques
   const plugin = async (instance: object) => {
     const app = instance as Instance
     app.addHook('onRoute', (route) => {
-      if (isMarked(route)) {
+      if (isDeclared(route)) {
         namingRoute(nameOf(route), () => addGuard(once, options, route))
         watchHooks(route, () => reportUnguarded(route, 'an onRoute hook replaces preHandler; make it add to the list'))
       } else if ('idempotent' in route && route.idempotent !== false) {
@@ -148,10 +148,10 @@ function rootOf(app: Instance): Instance {
 }
 
 function isMissed(route: Route): boolean {
-  return isMarked(route) && route.config?.[GUARDED] !== true
+  return isDeclared(route) && route.config?.[GUARDED] !== true
 }
 
-function isMarked({ config }: Route): boolean {
+function isDeclared({ config }: Route): boolean {
   return (config?.idempotent ?? false) !== false
 }
 

@@ -1,5 +1,5 @@
 /**
- * First send: Fastify passes the result or the error of a handler to `reply.send`, so that call shows two silent mistakes.
+ * Reply mistakes: Fastify passes the result or the error of a handler to `reply.send`, so that call shows two silent mistakes.
  * An `onError` hook would show errors too, but in spread options it would replace the application's own hook.
  *
  * @module

@@ -54,7 +54,7 @@ export function withIdempotency<Options extends object>(options: Options): Optio
       const hooks = [config?.[GUARD_HOOK], preHandler].flat()
       const [guard] = hooks.flatMap((hook) => optionsOfHook.get(hook as object) ?? [])
       if (guard === undefined) return transformed
-      return { ...transformed, schema: { ...(transformed.schema ?? given.schema), ...operations.mark(guard) } }
+      return { ...transformed, schema: { ...(transformed.schema ?? given.schema), ...operations.marker(guard) } }
     },
     transformObject(given) {
       const openapiObject = operations.describe(given.openapiObject)

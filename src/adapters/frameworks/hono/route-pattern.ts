@@ -1,5 +1,5 @@
 /**
- * Template: the path with which a route was registered. It names the operation, so it must be equal in Hono 4 and 5.
+ * Route pattern: the path with which a route was registered. It names the operation, so it must be equal in Hono 4 and 5.
  *
  * Hono 4 has `req.routePath`. Hono 5 moved it to `hono/route`, which an adapter cannot import: the application may have
  * another copy of Hono, or none that this package can resolve. That module reads the router's result from the only

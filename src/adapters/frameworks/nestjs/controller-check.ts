@@ -1,5 +1,5 @@
 /**
- * Controller check: finds the marked controllers of an application at its start, and reports those that have no guard.
+ * Controller check: finds the decorated controllers of an application at its start, and reports those that have no guard.
  *
  * `@Idempotent()` gives its class an interceptor that changes no request. Nest creates it with the controller and calls
  * its lifecycle hooks. A missing module is reported and is not an error, because unit tests create controllers without it.

@@ -1,7 +1,7 @@
 /**
- * Marks: which handlers have `@Idempotent()`, and with which options.
+ * Decorated handlers: which handlers have `@Idempotent()`, and with which options.
  *
- * A mark is kept by prototype and name, because a decorator that wraps the handler puts another function in its place. It
+ * A decoration is kept by prototype and name, because a decorator that wraps the handler puts another function in its place. It
  * is also kept by function, because a mixin copies the function to another prototype.
  *
  * @module
@@ -39,40 +39,40 @@ export function addDecoration({ prototype }: Controller, place: Place, options: 
   decorated.set(prototype, (decorated.get(prototype) ?? new Map<Place, Given>()).set(place, options))
 }
 
-/** The marked methods of a controller by their functions, inherited ones included. */
+/** The decorated methods of a controller by their functions, inherited ones included. */
 export function decorationsOf(controller: Controller): ReadonlyMap<object, Decoration> {
   const owners = prototypesOf(controller.prototype)
   const given = new Map(owners.flatMap((owner) => [...(decorated.get(owner) ?? [])]))
   const ofClass = given.get(undefined) ?? false
-  const marks = new Map<object, Decoration>()
+  const decorations = new Map<object, Decoration>()
   for (const [name, member] of methodsOf(controller)) {
     const ofMethod = given.get(name) ?? byFunction.get(member)
     const own = ofMethod ?? ofClass
     if (own === false) continue
-    marks.set(member, {
+    decorations.set(member, {
       name: `${controller.name}.${name}`,
       options: { ...ofClass, ...own },
       isOnMethod: ofMethod !== undefined,
     })
   }
-  return marks
+  return decorations
 }
 
-/** The mark of the function that Nest calls for a route. Reports a function that it cannot match with a method. */
+/** The decoration of the function that Nest calls for a route. Reports a function that it cannot match with a method. */
 export function decorationOf(controller: Controller, handler: object, reporter: Reporter): Decoration | undefined {
-  const marks = decorationsOf(controller)
-  if (marks.size === 0) return undefined
+  const decorations = decorationsOf(controller)
+  if (decorations.size === 0) return undefined
   const method = methodFor(controller, handler)
-  if (method !== undefined) return marks.get(method)
+  if (method !== undefined) return decorations.get(method)
   const cause = `A handler of ${controller.name} was replaced at run time, so @Idempotent() cannot protect it`
   reporter.report('not-guarded', `${cause}: give the new function the name or the metadata of the method`)
   return undefined
 }
 
-/** Makes one guard for each marked handler of each controller, when it is first asked for. */
+/** Makes one guard for each decorated handler of each controller, when it is first asked for. */
 export function guardsByDecoration<G>(
   reporter: Reporter,
-  make: (mark: Decoration) => G,
+  make: (decoration: Decoration) => G,
 ): (controller: Controller, handler: object) => G | undefined {
   // A request-scoped controller may get a new wrapper of its handler for each request.
   const controllers = new WeakMap<Controller, { byHandler: WeakMap<object, G | undefined>; byName: Map<string, G> }>()
@@ -82,22 +82,23 @@ export function guardsByDecoration<G>(
       byName: new Map<string, G>(),
     }
     if (!guards.byHandler.has(handler)) {
-      const mark = decorationOf(controller, handler, reporter)
-      if (mark !== undefined && !guards.byName.has(mark.name)) guards.byName.set(mark.name, make(mark))
-      guards.byHandler.set(handler, mark && guards.byName.get(mark.name))
+      const decoration = decorationOf(controller, handler, reporter)
+      if (decoration !== undefined && !guards.byName.has(decoration.name))
+        guards.byName.set(decoration.name, make(decoration))
+      guards.byHandler.set(handler, decoration && guards.byName.get(decoration.name))
       controllers.set(controller, guards)
     }
     return guards.byHandler.get(handler)
   }
 }
 
-/** Finds the options of a marked method. */
+/** Finds the options of a decorated method. */
 export function optionsByDecoration(
-  optionsOf: (mark: Decoration) => RouteOptions<never>,
+  optionsOf: (decoration: Decoration) => RouteOptions<never>,
 ): (controller: Controller, method: object) => RouteOptions<never> | undefined {
   return (controller, method) => {
-    const mark = decorationsOf(controller).get(method)
-    return mark && optionsOf(mark)
+    const decoration = decorationsOf(controller).get(method)
+    return decoration && optionsOf(decoration)
   }
 }
 

@@ -65,7 +65,7 @@ export function idempotency<Tx, Req extends object = NestRequest>(
 }
 
 /**
- * An interceptor for the whole application that guards only the handlers marked with `@Idempotent()`:
+ * An interceptor for the whole application that guards only the handlers decorated with `@Idempotent()`:
  * `app.useGlobalInterceptors(idempotencyForDecorated(once, { scope }))`.
  *
  * @throws {TypeError} An option is wrong. Options of `@Idempotent()` are checked at the first request;
@@ -79,8 +79,8 @@ export function idempotencyForDecorated<Tx, Req extends object = NestRequest>(
   new Guard<Tx, Req>(where, once, options)
   expectOwnInterceptor()
   const { reporter } = engineOf(where, once)
-  const optionsOf = (mark: Decoration) => ({ ...options, ...mark.options })
-  const guardOf = guardsByDecoration(reporter, (mark) => new Guard<Tx, never>(where, once, optionsOf(mark)))
+  const optionsOf = (decoration: Decoration) => ({ ...options, ...decoration.options })
+  const guardOf = guardsByDecoration(reporter, (decoration) => new Guard<Tx, never>(where, once, optionsOf(decoration)))
   return interceptor((context) => guardOf(context.getClass(), context.getHandler()), optionsByDecoration(optionsOf))
 }
 

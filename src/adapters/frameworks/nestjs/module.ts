@@ -124,26 +124,26 @@ function moduleGuards<Tx>(
 ): ModuleGuards {
   const { once: _once, migrate: _migrate, ...shared } = options
   const engine = engineOf(WHERE, once)
-  const guardOf = guardsByDecoration(engine.reporter, (mark) => markedGuard(once, shared, mark))
+  const guardOf = guardsByDecoration(engine.reporter, (decoration) => decoratedGuard(once, shared, decoration))
   const policy = readPolicy(WHERE, shared, engine.reporter, engine.ring)
   if (!policy.observe) copies.count += 1
   return {
     interceptor: interceptor(
       (context) => guardOf(context.getClass(), context.getHandler()),
-      optionsByDecoration((mark) => markedOptions(shared, mark)),
+      optionsByDecoration((decoration) => decoratedOptions(shared, decoration)),
     ),
 
     prepare(controller: Controller) {
-      // Each copy guards every marked route, and the inner guard would fail each request.
+      // Each copy guards every decorated route, and the inner guard would fail each request.
       if (copies.count > 1)
         throw new TypeError(`${WHERE} is imported ${copies.count} times: call forRoot once, in the root module`)
-      const marks = [...decorationsOf(controller)]
-      const unguarded = marks.filter(([handler]) => {
+      const decorations = [...decorationsOf(controller)]
+      const unguarded = decorations.filter(([handler]) => {
         const method = methodOf(handler)
         return method === undefined || !(guardOf(controller, handler)?.guards(method) === true || method === 'ALL')
       })
       for (const [, { name, isOnMethod }] of unguarded) {
-        if (!isOnMethod && unguarded.length < marks.length) continue
+        if (!isOnMethod && unguarded.length < decorations.length) continue
         engine.reporter.report(
           'not-guarded',
           `@Idempotent() on ${isOnMethod ? name : controller.name} protects nothing: put it on an HTTP route for POST, ` +
@@ -162,12 +162,12 @@ function moduleGuards<Tx>(
   }
 }
 
-function markedGuard<Tx>(once: Once<Tx>, shared: RouteOptions<never>, mark: Decoration): Guard<Tx, never> {
-  const where = `@Idempotent() on ${mark.name}`
-  return namingRoute(where, () => new Guard(where, once, markedOptions(shared, mark)))
+function decoratedGuard<Tx>(once: Once<Tx>, shared: RouteOptions<never>, decoration: Decoration): Guard<Tx, never> {
+  const where = `@Idempotent() on ${decoration.name}`
+  return namingRoute(where, () => new Guard(where, once, decoratedOptions(shared, decoration)))
 }
 
-function markedOptions(shared: RouteOptions<never>, mark: Decoration): RouteOptions<never> {
-  const methods = mark.options.methods ?? shared.methods ?? (mark.isOnMethod ? WRITING_METHODS : undefined)
-  return { ...shared, ...mark.options, methods }
+function decoratedOptions(shared: RouteOptions<never>, decoration: Decoration): RouteOptions<never> {
+  const methods = decoration.options.methods ?? shared.methods ?? (decoration.isOnMethod ? WRITING_METHODS : undefined)
+  return { ...shared, ...decoration.options, methods }
 }

@@ -41,7 +41,7 @@ export function withIdempotency<Document extends object>(app: object, createDocu
         const [guard] = interceptors.flatMap((one) => optionsOfInterceptor.get(one)?.(controller, handler) ?? [])
         const { prototype } = controller
         const former = Reflect.getOwnPropertyDescriptor(prototype, name)
-        return { prototype, name, former, value: standIn(handler, guard && operations.mark(guard)) }
+        return { prototype, name, former, value: standIn(handler, guard && operations.marker(guard)) }
       }),
   )
   try {
@@ -58,12 +58,12 @@ export function withIdempotency<Document extends object>(app: object, createDocu
 }
 
 /**
- * Controllers with different guards may inherit one handler, so the mark cannot go on the handler itself. Each gets its own
+ * Controllers with different guards may inherit one handler, so the marker cannot go on the handler itself. Each gets its own
  * function while the document is made, which inherits the handler's name and metadata.
  */
-function standIn(handler: object, mark: object | undefined): object {
+function standIn(handler: object, marker: object | undefined): object {
   const copy = Object.setPrototypeOf(() => {}, handler)
   Reflect.deleteProperty(copy, 'name')
-  if (mark !== undefined) addExtension(copy, mark)
+  if (marker !== undefined) addExtension(copy, marker)
   return copy
 }

@@ -192,8 +192,8 @@ export const endingScenarios: readonly RunScenario[] = [
           return { status: 403, headers: [], body: 'no' }
         },
         async (stage) => {
-          const mark = async () => (await stage.post()).headers['idempotency-recorded']
-          assert.deepEqual([await mark(), await mark(), await mark()], [undefined, 'partly', 'partly'])
+          const recorded = async () => (await stage.post()).headers['idempotency-recorded']
+          assert.deepEqual([await recorded(), await recorded(), await recorded()], [undefined, 'partly', 'partly'])
         },
       ),
   },
