@@ -6,13 +6,13 @@ const TESTS = 'test/adapters/brokers/kafka/shape.test.ts'
 export const kafkaMutants: readonly Mutant[] = [
   ...inFile('src/adapters/brokers/kafka/partition.ts', {
     'kafka-commits-past-a-hole': [
-      'const [position = Number(this.backlog.first?.offset ?? this.#next)] = this.#open',
+      'const [position = Number(this.buffer.first?.offset ?? this.#next)] = this.#open',
       'const position = this.#next',
       TESTS,
       'R31: the position never passes an unacknowledged record, and crosses gaps',
     ],
     'kafka-commits-past-its-backlog': [
-      'Number(this.backlog.first?.offset ?? this.#next)',
+      'Number(this.buffer.first?.offset ?? this.#next)',
       'this.#next',
       TESTS,
       'R31: the position never passes a record that is fetched and not delivered',

@@ -1,5 +1,5 @@
 /**
- * Around: the guarded transaction in which a ledger on a plain pool works. On a guarded pool, the pool itself does that.
+ * Enclosing transaction: the guarded transaction in which a ledger on a plain pool works. On a guarded pool, the pool itself does that.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The members of `@opentelemetry/api` 1.x that this door calls.
+ * The members of `@opentelemetry/api` 1.x that this entry point calls.
  *
  * @module
  */

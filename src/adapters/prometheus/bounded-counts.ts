@@ -1,5 +1,5 @@
 /**
- * Tally: counts and durations by name, for a bounded number of names.
+ * Bounded counts: counts and durations by name, for a bounded number of names.
  *
  * The client's own counters hash an object of labels at each call, and its histograms cannot take counts in bulk. So events are
  * counted here, and become samples at a scrape.

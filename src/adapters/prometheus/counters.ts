@@ -58,10 +58,10 @@ export class Counters {
   }
 
   families(): Family[] {
-    const operations = (samplesOf: (tally: BoundedCounts, part: string) => Sample[]) => () =>
-      [...this.#operations].flatMap(([part, tally]) => samplesOf(tally, part))
-    const counter = (name: string, help: string, tally: BoundedCounts, labels: Labels): Family => {
-      return { name, help, type: 'counter', samples: () => counts(tally, labels) }
+    const operations = (samplesOf: (bounded: BoundedCounts, part: string) => Sample[]) => () =>
+      [...this.#operations].flatMap(([part, bounded]) => samplesOf(bounded, part))
+    const counter = (name: string, help: string, bounded: BoundedCounts, labels: Labels): Family => {
+      return { name, help, type: 'counter', samples: () => counts(bounded, labels) }
     }
     const histogram = (name: string, help: string, samples: (metric: string) => Sample[]): Family => {
       return { name, help, type: 'histogram', samples: () => samples(PREFIX + name) }
@@ -71,10 +71,10 @@ export class Counters {
         name: 'operations_total',
         type: 'counter',
         help: 'Requests, calls and attempts of jobs, by their result.',
-        samples: operations((tally, part) => counts(tally, (name, result) => ({ part, name, result }))),
+        samples: operations((bounded, part) => counts(bounded, (name, result) => ({ part, name, result }))),
       },
       histogram('operation_duration_seconds', 'Duration of requests, calls and attempts of jobs.', (metric) =>
-        operations((tally, part) => durations(metric, tally, (name) => ({ part, name })))(),
+        operations((bounded, part) => durations(metric, bounded, (name) => ({ part, name })))(),
       ),
       counter('takeovers_total', 'Attempts that followed an ended lease.', this.#takeovers, (name) => ({ name })),
       counter('calls_total', 'Calls to providers.', this.#calls, (effect, result) =>
@@ -112,9 +112,9 @@ export class Counters {
         : ({ name, durationMs }) => operations.add(name, result, 1, durationMs)
     }
     const into =
-      (tally: BoundedCounts): Count =>
+      (bounded: BoundedCounts): Count =>
       ({ name, count = 1 }) =>
-        tally.add(name, result, count)
+        bounded.add(name, result, count)
     switch (part) {
       case 'effect':
         return ({ name, durationMs, declined }) => this.#calls.add(name, declined ? DECLINED : result, 1, durationMs)

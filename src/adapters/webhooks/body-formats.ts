@@ -1,5 +1,5 @@
 /**
- * Formats: distinguishes a body that is text on purpose from one that is damaged. A handler would find no member in the latter, and the
+ * Body formats: distinguishes a body that is text on purpose from one that is damaged. A handler would find no member in the latter, and the
  * event would be acknowledged.
  *
  * @module

@@ -135,9 +135,9 @@ export function defineProvider<Payload>(description: Description, options: Optio
     sign: (payload, signOptions = {}) => signed(description, (secrets ?? fixed())[0], payload, signOptions),
     async read(post, compressed) {
       const tried = scheme === 'none' ? [] : await secretsFor(post, scheme)
-      const signer = scheme === 'none' ? { endpoint: undefined } : await matchingSecret(scheme, tried, post, compressed)
-      if ('reason' in signer) return signer
-      const { endpoint } = signer
+      const match = scheme === 'none' ? { endpoint: undefined } : await matchingSecret(scheme, tried, post, compressed)
+      if ('reason' in match) return match
+      const { endpoint } = match
       const secretHashes = endpoint === undefined ? undefined : hashesAt(endpoint, tried)
       if (secretHashes !== undefined) lookedUp?.remember(endpoint, secretHashes)
       const reading = { kind: 'events', endpoint, ...(secretHashes && { secretHashes }) } as const

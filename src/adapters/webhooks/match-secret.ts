@@ -1,5 +1,5 @@
 /**
- * Signer: finds the secret that has signed a post, or says what was tried.
+ * Finds the secret that has signed a post, or says what was tried.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Looked-up secrets: those of one endpoint, for a worker. It has no post that it could give to a function `secrets`.
+ * Secret lookup: the secrets of one endpoint, for a worker. It has no post that it could give to a function `secrets`.
  *
  * @module
  */

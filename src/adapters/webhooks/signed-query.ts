@@ -1,5 +1,5 @@
 /**
- * Query: the spellings in which a provider may have signed a query. Twilio sorts the parameters after it has signed them, and a
+ * Signed query: the spellings in which a provider may have signed a query. Twilio sorts the parameters after it has signed them, and a
  * gateway passes them decoded, in any order.
  *
  * @module

@@ -1,4 +1,4 @@
-/** Trouble stays where it is: the claims about a relay that each broker's `bad-day.release.test.ts` runs. */
+/** A fault stays where it is: the claims about a relay that each broker's `bad-day.release.test.ts` runs. */
 import { randomUUID } from 'node:crypto'
 import { expect, type TestContext, test } from 'vitest'
 import { type Broker, createOnce, type RelayEvent } from '../../../src/index.ts'
@@ -10,7 +10,7 @@ export const BAD = 'known.bad'
 const WAIT_MS = 180_000
 
 /** `silent`: connections are accepted and get no answer. `forbidden` and `refusing` concern only the destination of `BAD`. */
-export type Trouble = 'silent' | 'forbidden' | 'forbidden elsewhere' | 'refusing' | 'slow'
+export type Fault = 'silent' | 'forbidden' | 'forbidden elsewhere' | 'refusing' | 'slow'
 
 export interface BadDay {
   /** It sends `GOOD` and `BAD` to destinations of their own. */
@@ -19,16 +19,16 @@ export interface BadDay {
   stored(topic: string): Promise<readonly string[]>
   /** Whether a silent connection has been made. */
   isAwaited(): boolean
-  /** Ends the trouble. Silent connections stay silent. */
+  /** Ends the fault. Silent connections stay silent. */
   mend(): Promise<void>
 }
 
-type Open = (trouble: Trouble, context: TestContext) => Promise<BadDay>
+type Open = (fault: Fault, context: TestContext) => Promise<BadDay>
 
 /** @param more - `forbidden elsewhere`: the destination of `BAD` needs a broker of its own, behind `routeByTopic`. */
-export function badDayClaims(open: Open, more: readonly Trouble[] = []): void {
-  async function scene(trouble: Trouble, context: TestContext) {
-    const day = await open(trouble, context)
+export function badDayClaims(open: Open, more: readonly Fault[] = []): void {
+  async function scene(fault: Fault, context: TestContext) {
+    const day = await open(fault, context)
     const once = createOnce({ store: memory(), quiet: true })
     const events: RelayEvent[] = []
     const onEvent = (event: RelayEvent) => void events.push(event)
@@ -65,10 +65,10 @@ export function badDayClaims(open: Open, more: readonly Trouble[] = []): void {
     expect(new Set(await day.stored(GOOD))).toEqual(new Set([...first(GOOD), ...later(GOOD)]))
   })
 
-  test.for<Trouble>(['forbidden', 'refusing', ...more])(
+  test.for<Fault>(['forbidden', 'refusing', ...more])(
     'beside a destination that is %s, each message of another one is sent once',
-    async (trouble, context) => {
-      const { day, relay, add, published, waitingTopics } = await scene(trouble, context)
+    async (fault, context) => {
+      const { day, relay, add, published, waitingTopics } = await scene(fault, context)
       await relay.start()
       // The first refusal of RabbitMQ closes the channel, which may repeat the messages in flight.
       const first = await add(1, () => BAD, String)

@@ -1,4 +1,4 @@
-/** The door on the real prom-client. The events are put into the stream directly; ./warnings.heavy.test.ts has a real shop. */
+/** The entry point on the real prom-client. The events are put into the stream directly; ./warnings.heavy.test.ts has a real shop. */
 import promClient, { AggregatorRegistry, Histogram, Registry } from 'prom-client'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { NAMES_MAX } from '../../../src/adapters/prometheus/bounded-counts.ts'

@@ -1,6 +1,6 @@
 /**
- * Each trouble is caused in a real shop. promtool gets the shop's own scrapes from before and after it, and the shipped rules
- * must fire the alert of that trouble and no other.
+ * Each problem is caused in a real shop. promtool gets the shop's own scrapes from before and after it, and the shipped rules
+ * must fire the alert of that problem and no other.
  */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
@@ -20,7 +20,7 @@ import { canStartPrometheus, testRules } from '../../support/services/prometheus
 import { advance } from '../../support/tables.ts'
 
 const HOUR_MS = 3_600_000
-/** Ages keep growing while a trouble lasts. */
+/** Ages keep growing while a problem lasts. */
 const AGE = /^(standstill_oldest|hanging_oldest|purge_lag|schedule_late)_seconds/
 const job = (key: string = randomUUID()) => ({ scope: 'shop', key, payload: null })
 const fail = () => Promise.reject(new RangeError('private'))
@@ -66,7 +66,7 @@ async function openShop({ onTestFinished }: TestContext, open = migratedDatabase
     return async (body = '{}') =>
       (await guarded(new Request('http://shop/orders', { method: 'POST', headers, body }))).status
   }
-  /** Waits until the series is above zero, and then lets the trouble last for nine minutes. */
+  /** Waits until the series is above zero, and then lets the problem last for nine minutes. */
   const fires = async (series: string, ...alerts: string[]) => {
     const after = await vi.waitFor(async () => {
       const scraped = await scrape(registry)

@@ -35,7 +35,7 @@ export async function askOffsets(
 }
 
 /** False also if Kafka does not say. */
-export async function hasNoMembers(settings: SourceSettings, signal: AbortSignal): Promise<boolean> {
+export async function hasNoConsumers(settings: SourceSettings, signal: AbortSignal): Promise<boolean> {
   const described = await optional(() => withAdmin(settings, signal, (admin) => admin.describeGroups([settings.group])))
   return described?.groups[0]?.members.length === 0
 }

@@ -74,7 +74,7 @@ export interface Admin extends Connectable {
     groupId: string
     topics: string[]
   }): Promise<{ topic: string; partitions: Omit<Position & Commit, 'topic'>[] }[]>
-  /** With Confluent's client, it leaves out the groups that have members. */
+  /** With Confluent's client, it leaves out the groups that have consumers. */
   describeGroups(groups: string[]): Promise<{ groups: { members: unknown[] }[] }>
   /** Confluent's client lacks it. */
   describeConfigs?(options: {
@@ -87,8 +87,8 @@ export interface Producer extends Connectable {
   send(topic: string, records: readonly OutgoingRecord[]): Promise<unknown>
 }
 
-/** A member of a consumer group. It never commits by itself, and reports a failure to its session. */
-export interface Member {
+/** A consumer of a group. It never commits by itself, and reports a failure to its session. */
+export interface GroupConsumer {
   connect(): Promise<void>
   /** Resolves at the first assignment. */
   join(topics: readonly string[]): Promise<void>
@@ -128,12 +128,12 @@ export interface Dialect {
   /** With `stable`, a partition ends before its first open transaction. After `signal` aborts, no answer is needed. */
   admin(ends?: 'stable', signal?: AbortSignal): Admin
   producer(limits: { readonly timeoutMs: number; readonly recordBytesMax: number }, session: Session): Producer
-  member(membership: Membership): Member
+  consumer(membership: Membership): GroupConsumer
 }
 
 /** Added partitions are noticed after this time. Event Hubs needs less than 240 s. */
 export const METADATA_AGE_MS = 60_000
-/** A member that leaves waits for its last fetch. */
+/** A consumer that leaves waits for its last fetch. */
 export const FETCH_WAIT_MS = 500
 
 export const heartbeatMs = (sessionTimeoutMs: number): number => Math.min(3_000, Math.floor(sessionTimeoutMs / 4))

@@ -27,14 +27,14 @@ interface Topic {
   readonly authorizedOperations?: readonly number[] | undefined
 }
 
-/** Asks a connected member for the offsets of its group. That saves a connection, which loads the metadata of all topics. */
-export type AskMember = (partitions: readonly TopicPartition[]) => ReturnType<typeof commitsOf>
+/** Asks a connected consumer for the offsets of its group. That saves a connection, which loads the metadata of all topics. */
+export type AskConsumer = (partitions: readonly TopicPartition[]) => ReturnType<typeof commitsOf>
 
 type Client = NativeClient<Connectable & CommitReader>
 
 /** The link tries again, and shows the error in the meantime. */
 export const CONNECT_ONCE: object = { kafkaJS: { retry: { retries: 0 } } }
-/** librdkafka's state of a group without members. */
+/** librdkafka's state of a group without consumers. */
 const EMPTY = 5
 /** Kafka's operations of ACLs. */
 const READ = 3
@@ -45,7 +45,7 @@ const ANSWER_MS = 5_000
 /** Its `connect` and `disconnect` use no thread of the pool. The client writes into the options that it gets. */
 export function adminOf(
   client: Client,
-  members: ReadonlySet<AskMember>,
+  consumers: ReadonlySet<AskConsumer>,
   options: object,
   signal: AbortSignal | undefined,
 ): Admin {
@@ -73,8 +73,8 @@ export function adminOf(
       const asked = (await topicsOf({ topics })).flatMap(({ name, partitions }) =>
         partitions.map(({ partitionId }) => ({ topic: name, partition: partitionId })),
       )
-      const [member] = members
-      const commits = await (member?.(asked) ?? run(() => askAsConsumer(client, groupId, asked)))
+      const [consumer] = consumers
+      const commits = await (consumer?.(asked) ?? run(() => askAsConsumer(client, groupId, asked)))
       return topics.map((topic) => ({ topic, partitions: commits.filter((one) => one.topic === topic) }))
     },
     async describeGroups(asked) {

@@ -1,5 +1,5 @@
 /**
- * Backlog: the records of a partition that the client has fetched and the consumer has not got yet.
+ * Fetch buffer: the records of a partition that the client has fetched and the consumer has not got yet.
  *
  * Both clients hand over one batch at a time. If the reader waited until the consumer had room for it, one busy key would stop
  * all other partitions. So records wait here, and partitions share this memory and the `prefetch` by one rule: each may use a
@@ -12,7 +12,7 @@ import type { IncomingRecord } from './client.ts'
 
 /** Of all partitions of a reader. Only the last batch can exceed it. */
 export const BUFFER_BYTES_MAX: number = 32 * 1_024 * 1_024
-/** V8 lets the heap grow to several times its live records, so a consumer that keeps up must not fill the backlogs. */
+/** V8 lets the heap grow to several times its live records, so a consumer that keeps up must not fill the buffers. */
 const PARTITION_BYTES_MAX = 1_024 * 1_024
 /** The objects and headers of a record. */
 const RECORD_BYTES = 1_024

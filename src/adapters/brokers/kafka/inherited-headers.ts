@@ -1,5 +1,5 @@
 /**
- * Inherited: records that only carry the headers of a relay's record. Kafka Streams copies them to all outputs for one input, which
+ * Inherited headers: records that only carry the headers of a relay's record. Kafka Streams copies them to all outputs for one input, which
  * then share an id. Those ids stay, because marks of earlier releases have them.
  *
  * @module

@@ -1,6 +1,6 @@
 /**
- * Mends: faults of kafkajs 2.2.4 that no option avoids. Only this file and ./kafkajs-addresses.ts use its private members. It changes only
- * the connections of our own clients, never the user's `Kafka` object.
+ * Workarounds for faults of kafkajs 2.2.4 that no option avoids. Only this file and ./kafkajs-addresses.ts use its private members. It
+ * changes only the connections of our own clients, never the user's `Kafka` object.
  *
  * @module
  */
@@ -84,19 +84,19 @@ const PROBE_PAUSE_MS = 1_000
 /** A batch without records: base offset (8 bytes), length (4), ..., distance of the last offset at 23, ..., count (4). */
 const EMPTY_BATCH_BYTES = 61
 
-/** A wrapped client, or one of another major version, gives a consumer that is not mended. */
+/** A wrapped client, or one of another major version, gives a consumer that is not patched. */
 export function patchedConsumer<Consumer>(
   client: { consumer(config: object): Consumer },
   config: object,
   deleted: Membership['deleted'],
-): { readonly consumer: Consumer; readonly isMended: boolean } {
-  let isMended = false
-  const mend = (cluster: Cluster) => {
-    isMended = true
+): { readonly consumer: Consumer; readonly isPatched: boolean } {
+  let isPatched = false
+  const patch = (cluster: Cluster) => {
+    isPatched = true
     mendCluster(cluster, deleted)
   }
-  const consumer = withClusters(client, mend).consumer(config)
-  return { consumer, isMended }
+  const consumer = withClusters(client, patch).consumer(config)
+  return { consumer, isPatched }
 }
 
 export function patchedProducer<Producer>(client: { producer(config: object): Producer }, config: object): Producer {
@@ -106,35 +106,35 @@ export function patchedProducer<Producer>(client: { producer(config: object): Pr
 /** By default the end of a partition is the start of its first open transaction, so the records after that would be no lag. */
 export function patchedAdmin(client: { admin(config: object): Admin }, config: object, isStable: boolean): Admin {
   const added: Pick<Admin, 'refusesReads'> = {}
-  const mend = (cluster: Cluster) => {
+  const patch = (cluster: Cluster) => {
     added.refusesReads = (topic) => refusesReads(cluster, topic)
     cluster.isolationLevel = isStable ? READ_COMMITTED : READ_UNCOMMITTED
   }
-  return Object.assign(withClusters(client, mend).admin(config), added)
+  return Object.assign(withClusters(client, patch).admin(config), added)
 }
 
 /** kafkajs cannot ask for rights, and the error of a fetch names no topic. So this fetches from the one topic alone. */
 async function refusesReads(cluster: Cluster, topic: string): Promise<boolean> {
   const { topicMetadata } = await cluster.metadata({ topics: [topic] })
-  const led = topicMetadata[0]?.partitionMetadata.find(({ leader }) => leader >= 0)
-  if (led === undefined) return false
-  const node = await cluster.findBroker({ nodeId: led.leader })
-  const partitions = [{ partition: led.partitionId, fetchOffset: '0', maxBytes: 1 }]
+  const withLeader = topicMetadata[0]?.partitionMetadata.find(({ leader }) => leader >= 0)
+  if (withLeader === undefined) return false
+  const node = await cluster.findBroker({ nodeId: withLeader.leader })
+  const partitions = [{ partition: withLeader.partitionId, fetchOffset: '0', maxBytes: 1 }]
   return await node.fetch({ maxWaitTime: 0, topics: [{ topic, partitions }] }).then(
     () => false,
     (error: unknown) => codeOf(error) === CODES.topicForbidden,
   )
 }
 
-/** A view of the client that mends each cluster that it makes. */
-function withClusters<Client extends object>(client: Client, mend: (cluster: Cluster) => void): Client {
+/** A view of the client that patches each cluster that it makes. */
+function withClusters<Client extends object>(client: Client, patch: (cluster: Cluster) => void): Client {
   const name = Object.getOwnPropertySymbols(client).find((one) => one.description === 'private:Kafka:createCluster')
   if (name === undefined) return client
   const value = (options: unknown) => {
     const cluster = (Reflect.get(client, name) as (options: unknown) => Cluster)(options)
     if (!CLUSTER_MEMBERS.every((member) => member in cluster)) return cluster
     avoidSilentAddresses(cluster, client)
-    mend(cluster)
+    patch(cluster)
     return cluster
   }
   return Object.create(client, { [name]: { value } }) as Client

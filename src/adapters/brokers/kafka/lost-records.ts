@@ -1,5 +1,6 @@
 /**
- * Losses: records that the group will never read. If Kafka has deleted them, both clients go on with the oldest record, and at most log it.
+ * Lost records: those that the group will never read. If Kafka has deleted them, both clients go on with the oldest record, and at most
+ * log it.
  *
  * The group's offset, or its copy, is the only proof of a loss, so it must not move before the report is stored.
  *

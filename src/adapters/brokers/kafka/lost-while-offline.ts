@@ -1,38 +1,38 @@
 /**
- * Missed: the records that a group has lost while it had no member. Before it joins, a reader compares the group's offsets with the
- * ends of the partitions, and with the copy in the database.
+ * Lost while offline: the records that a group has lost while it had no consumer. Before it joins, a reader compares the group's offsets
+ * with the ends of the partitions, and with the copy in the database.
  *
  * @module
  */
 
 import type { PartPositions } from '../../../contracts/broker/contract.ts'
-import { askOffsets, hasNoMembers, type PartitionOffsets } from './admin.ts'
+import { askOffsets, hasNoConsumers, type PartitionOffsets } from './admin.ts'
 import type { LostRecords } from './lost-records.ts'
 import type { SourceSettings } from './options.ts'
 
-/** The metadata of our commits. A reset of the offsets has none, which tells it from a member that crashed before it copied them. */
+/** The metadata of our commits. A reset of the offsets has none, which tells it from a consumer that crashed before it copied them. */
 export const OWN_COMMIT = 'effectively-once'
 
 interface Group {
   readonly settings: SourceSettings
-  readonly losses: LostRecords
+  readonly lostRecords: LostRecords
   /** By topic. */
   readonly copies: ReadonlyMap<string, PartPositions>
 }
 
 /** Resolves after the reports are stored, with the offsets that it has compared. */
-export async function reportMissed(group: Group, signal: AbortSignal): Promise<readonly PartitionOffsets[]> {
-  const { settings, losses, copies } = group
+export async function reportLostWhileOffline(group: Group, signal: AbortSignal): Promise<readonly PartitionOffsets[]> {
+  const { settings, lostRecords, copies } = group
   const readBefore = [...copies].flatMap(([topic, all]) => (Object.values(all).some((at) => at > 0) ? [topic] : []))
   const all = await askOffsets(settings, readBefore, signal)
   const moved = await movedByOthers(group, all, signal)
   for (const one of all) {
     const { part, offset, low, high } = one
     const copied = copiedOf(group, one)
-    if (copied !== undefined && moved.has(part)) await losses.report(part, copied, offset, 'moved')
-    if (offset >= 0 || copied === undefined) await losses.report(part, offset, low)
-    else if (copied > high) await losses.reportReplaced(part, copied)
-    else await losses.report(part, copied, low, 'forgotten')
+    if (copied !== undefined && moved.has(part)) await lostRecords.report(part, copied, offset, 'moved')
+    if (offset >= 0 || copied === undefined) await lostRecords.report(part, offset, low)
+    else if (copied > high) await lostRecords.reportReplaced(part, copied)
+    else await lostRecords.report(part, copied, low, 'forgotten')
   }
   signal.throwIfAborted()
   return all
@@ -46,14 +46,16 @@ export function warningWithoutCopy(group: string, all: readonly PartitionOffsets
   return `Group "${group}" has no offsets for topic "${first.topic}", whose oldest records Kafka has deleted. Unless the group is new there, it may have missed them. Send those messages again that were not applied.`
 }
 
-/** Kafka resets only a group without members. Members of 0.3.0 move the offsets without metadata too. */
+/** Kafka resets only a group without consumers. Consumers of 0.3.0 move the offsets without metadata too. */
 async function movedByOthers(
   group: Group,
   all: readonly PartitionOffsets[],
   signal: AbortSignal,
 ): Promise<Set<string>> {
   const moved = all.filter((one) => !one.metadata && one.offset > (copiedOf(group, one) ?? one.offset))
-  return new Set(moved.length > 0 && (await hasNoMembers(group.settings, signal)) ? moved.map(({ part }) => part) : [])
+  return new Set(
+    moved.length > 0 && (await hasNoConsumers(group.settings, signal)) ? moved.map(({ part }) => part) : [],
+  )
 }
 
 /** A partition that the copy of its topic lacks was added later. */

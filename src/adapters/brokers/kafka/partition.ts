@@ -1,5 +1,5 @@
 /**
- * Partition: the offsets of one partition, for as long as this member owns it.
+ * Partition: the offsets of one partition, for as long as this consumer owns it.
  *
  * Handlers finish in any order, and transactions and compaction leave gaps. So the position to commit is the first delivered
  * offset that is not acknowledged, never a count.
@@ -20,8 +20,8 @@ export class Partition implements TopicPartition {
   readonly partition: number
   /** Set when the partition is revoked. */
   isGone = false
-  readonly backlog: FetchBuffer = new FetchBuffer()
-  /** Set while the client does not fetch it: the size of the backlog at which it goes on. */
+  readonly buffer: FetchBuffer = new FetchBuffer()
+  /** Set while the client does not fetch it: the size of the buffer at which it goes on. */
   resumeAtBytes: number | undefined
   /** The group's offset when the partition was assigned; negative if that is unknown. */
   readonly assignedAt: number
@@ -70,7 +70,7 @@ export class Partition implements TopicPartition {
 
   /** The position to commit; undefined if Kafka has it. */
   get due(): number | undefined {
-    const [position = Number(this.backlog.first?.offset ?? this.#next)] = this.#open
+    const [position = Number(this.buffer.first?.offset ?? this.#next)] = this.#open
     return position > this.#committed ? position : undefined
   }
 
@@ -82,7 +82,7 @@ export class Partition implements TopicPartition {
   }
 
   fetched(records: readonly IncomingRecord[]): void {
-    this.backlog.add(records)
+    this.buffer.add(records)
     this.pass(Number(records.at(-1)?.offset ?? -1) + 1)
   }
 

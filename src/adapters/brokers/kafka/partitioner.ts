@@ -15,8 +15,8 @@ export function createPartitioner(): (choice: Choice) => number {
   return ({ partitionMetadata: partitions, message: { key } }) => {
     if (key !== null) return (murmur2(key) & 0x7fffffff) % partitions.length
     turn += 1
-    const led = partitions.filter(({ leader }) => leader >= 0)
-    return led[turn % led.length]?.partitionId ?? 0
+    const withLeader = partitions.filter(({ leader }) => leader >= 0)
+    return withLeader[turn % withLeader.length]?.partitionId ?? 0
   }
 }
 

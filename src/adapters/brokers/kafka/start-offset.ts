@@ -1,5 +1,5 @@
 /**
- * Start: where a group with `startAt` begins a partition for which Kafka has no offset.
+ * Start offset: where a group with `startAt` begins a partition for which Kafka has no offset.
  *
  * The first start turns `startAt` into offsets, and stores them in the database, because Kafka forgets those of an idle group. A
  * partition that was added later has no stored offset, so it is read from its oldest record.

@@ -1,5 +1,5 @@
 /**
- * Trouble: the codes in errors of both clients, and the next step for a reason.
+ * Warnings: the codes in errors of both clients, and the next step for a reason.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Within: a wait for a broker's client, which ends with its time limit or with its connection.
+ * Bounded wait: a wait for a broker's client, which ends with its time limit or with its connection.
  *
  * @module
  */

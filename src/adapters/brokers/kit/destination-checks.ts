@@ -1,5 +1,5 @@
 /**
- * Rechecks: repeats the check of each destination that takes messages. No message waits for it, and its errors are ignored.
+ * Destination checks: repeats the check of each destination that takes messages. No message waits for it, and its errors are ignored.
  *
  * @module
  */

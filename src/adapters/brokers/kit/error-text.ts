@@ -1,5 +1,5 @@
 /**
- * Reason: an error of a broker's client as one line for warnings and `health()`.
+ * Error text: an error of a broker's client as one line for warnings and `health()`.
  *
  * @module
  */

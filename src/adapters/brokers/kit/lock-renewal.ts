@@ -1,5 +1,5 @@
 /**
- * Locks: renews the time for which the broker hides each held delivery from other consumers.
+ * Lock renewal: renews the time for which the broker hides each held delivery from other consumers.
  *
  * A lock is renewed after a third of its time, so a renewal that fails or hangs can be repeated. Instants are monotonic
  * milliseconds.

@@ -1,5 +1,5 @@
 /**
- * Locked: a subscription for brokers that hide each message from other consumers until it is settled, and answer each
+ * Locking subscription: a subscription for brokers that hide each message from other consumers until it is settled, and answer each
  * settlement. Its intake pulls the messages, or the client pushes them.
  *
  * @module
@@ -66,7 +66,7 @@ export const ANSWER_TIMEOUT_MS = 10_000
 /** With the intake's bounds, it stays below the bound that a consumer gives `close`. */
 const CLOSE_SETTLEMENTS_MS = 5_000
 
-export class LockedSubscription<Connection, Handle> implements Subscription {
+export class LockingSubscription<Connection, Handle> implements Subscription {
   readonly reject?: (deliveries: readonly Delivery[], reason: string) => number
   readonly options: SubscriptionOptions
   readonly link: Link<Connection>

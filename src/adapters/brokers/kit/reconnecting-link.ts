@@ -1,5 +1,6 @@
 /**
- * Link: one connection to a broker, made again with backoff whenever it is lost. There is one loop, so two attempts never overlap.
+ * Reconnecting link: one connection to a broker, made again with backoff whenever it is lost. There is one loop, so two attempts never
+ * overlap.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Opened: the start of every subscription. If it fails or is aborted, it leaves no connection behind.
+ * Subscription start: the start of every subscription. If it fails or is aborted, it leaves no connection behind.
  *
  * @module
  */

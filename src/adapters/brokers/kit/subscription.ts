@@ -12,7 +12,7 @@ import { reasonOf } from './error-text.ts'
 import {
   ANSWER_TIMEOUT_MS,
   type Intake,
-  LockedSubscription,
+  LockingSubscription,
   type Received,
   type Settler,
 } from './locking-subscription.ts'
@@ -52,7 +52,7 @@ export function pullSubscription<Connection, Handle>(
 }
 
 class Puller<Connection, Handle> implements Intake<Connection, Handle> {
-  readonly subscription: LockedSubscription<Connection, Handle>
+  readonly subscription: LockingSubscription<Connection, Handle>
   readonly #receiver: Receiver<Connection, Handle>
   /** The calls of `receive`, and how many deliveries each has asked for. */
   readonly #receives = new Map<AbortController, number>()
@@ -60,7 +60,7 @@ class Puller<Connection, Handle> implements Intake<Connection, Handle> {
 
   constructor(receiver: Receiver<Connection, Handle>, options: SubscriptionOptions) {
     this.#receiver = receiver
-    this.subscription = new LockedSubscription(receiver, this, options)
+    this.subscription = new LockingSubscription(receiver, this, options)
   }
 
   fill(): void {

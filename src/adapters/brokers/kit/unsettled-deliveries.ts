@@ -1,5 +1,5 @@
 /**
- * Held: the deliveries of a subscription that are neither settled nor lost. Each leaves exactly once.
+ * Unsettled deliveries: those of a subscription that are neither settled nor lost. Each leaves exactly once.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Depth: the counts that AMQP gives for a queue. It has none of unacknowledged messages.
+ * Queue depth: the counts that AMQP gives for a queue. It has none of unacknowledged messages.
  *
  * @module
  */

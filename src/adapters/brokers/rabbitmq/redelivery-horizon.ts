@@ -1,5 +1,5 @@
 /**
- * Horizon: how long a queue can go on delivering one message.
+ * Redelivery horizon: how long a queue can go on delivering one message.
  *
  * Each delivery may stay unacknowledged until the consumer timeout. AMQP reveals neither that nor the delivery limit, so
  * both come from the options, from the topology, or are RabbitMQ's defaults.

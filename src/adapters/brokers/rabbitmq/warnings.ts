@@ -1,5 +1,5 @@
 /**
- * Trouble: the next step for a reason that RabbitMQ, amqplib or this adapter has given.
+ * Warnings: the next step for a reason that RabbitMQ, amqplib or this adapter has given.
  *
  * @module
  */

@@ -51,7 +51,7 @@ export function isAboutMessages(error: unknown): boolean {
 /** @param isOnlyEntity - No message can be sent while this entity fails, so the relay waits and counts no attempts. */
 export function resultOf(error: unknown, isOnlyEntity: boolean): PublishResult {
   const code = codeOf(error)
-  const reason = troubleOf(error)
+  const reason = failureTextOf(error)
   if (code === 'MessageSizeExceeded') return { kind: 'invalid', reason }
   if (code === 'QuotaExceeded' || isAboutMessages(error)) return { kind: 'refused', reason }
   if (isOnlyEntity) return { kind: 'disconnected', reason }
@@ -61,7 +61,7 @@ export function resultOf(error: unknown, isOnlyEntity: boolean): PublishResult {
 }
 
 /** Without the tracking id, which would make each repeat of an error a new state. */
-export function troubleOf(error: unknown): string {
+export function failureTextOf(error: unknown): string {
   if (error instanceof Error && error.name === 'AbortError') return 'the connection to Service Bus was lost'
   const code = codeOf(error)
   const words = reasonOf(error).replace(/\s*(Reference|TrackingId):.*/, '')
@@ -70,7 +70,7 @@ export function troubleOf(error: unknown): string {
 
 /** The kit shows an error's message as the reason. */
 export function rethrow(error: unknown): never {
-  throw new Error(troubleOf(error), { cause: error })
+  throw new Error(failureTextOf(error), { cause: error })
 }
 
 const ADVICE: readonly (readonly [RegExp, string])[] = [

@@ -1,5 +1,5 @@
 /**
- * Suspicion: notices a message of a session that kills its process. (I15)
+ * Crash detection: notices a message of a session that kills its process. (I15)
  *
  * Service Bus counts no delivery if a session ends with its connection, so such a message would come again as a new one, without
  * end. The consumer remembers instead where its last process began, as for the parts of a log.

@@ -1,5 +1,5 @@
 /**
- * Silence: cuts an open connection that no longer answers, after which the client makes a new one.
+ * Dead connection: cuts an open connection that no longer answers, after which the client makes a new one.
  *
  * The client notices that only after two minutes. Until then a new link would use the same connection, and an idle consumer
  * would look healthy. The ping is an empty AMQP session, which needs no right and touches no entity.

@@ -39,7 +39,7 @@ type Senders = Map<string, { readonly sender: BusSender; requests: number }>
 
 interface Connection {
   readonly senders: Senders
-  readonly rechecks: DestinationChecks | undefined
+  readonly destinationChecks: DestinationChecks | undefined
 }
 
 export function openPublisher(client: BusClient, target: Target, options: PublisherOptions): Publisher {
@@ -51,7 +51,7 @@ export function openPublisher(client: BusClient, target: Target, options: Publis
     {
       connect: async (session) => ({
         senders: isOnlyEntity ? await opened(client, entity, session.signal) : new Map(),
-        rechecks: admin && new DestinationChecks(subscriptionCheck(admin), session),
+        destinationChecks: admin && new DestinationChecks(subscriptionCheck(admin), session),
       }),
       close: ({ senders }) => Promise.allSettled([...senders.values()].map(({ sender }) => sender.close())),
       encode(message) {
@@ -61,7 +61,7 @@ export function openPublisher(client: BusClient, target: Target, options: Publis
         if (message.atMostOnce === true) atMostOnce.add(wire)
         return { wire, destination, bytes: bytesOf(wire) }
       },
-      async send({ senders, rechecks }, batch, { destination, signal }) {
+      async send({ senders, destinationChecks }, batch, { destination, signal }) {
         const used = senders.get(destination) ?? { sender: client.createSender(destination), requests: 0 }
         senders.set(destination, used)
         used.requests += 1
@@ -71,7 +71,7 @@ export function openPublisher(client: BusClient, target: Target, options: Publis
         )
         used.requests -= 1
         closeIdle(senders)
-        if (results.includes(CONFIRMED)) rechecks?.published(destination)
+        if (results.includes(CONFIRMED)) destinationChecks?.published(destination)
         return results
       },
       sendsOnce: neverRetries(client),

@@ -1,5 +1,5 @@
 /**
- * Intake of an entity without sessions: one receiver, and a lock for each message.
+ * Sessionless receiver: an entity without sessions has one receiver, and a lock for each message.
  *
  * @module
  */
@@ -7,7 +7,7 @@
 import { nextTurn } from '../../../shared/timer.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import type { Session } from '../kit/reconnecting-link.ts'
-import { hadLock, troubleOf } from './classify.ts'
+import { failureTextOf, hadLock } from './classify.ts'
 import type { BusReceived } from './client.ts'
 import { type Entity, lockMsUntil, settlerOf } from './receiver.ts'
 import type { BusSubscription, Receivers, Taken } from './subscription.ts'
@@ -25,7 +25,7 @@ export async function takeMessages(entity: Entity, into: BusSubscription, sessio
   into.gate
     .until(() => into.held.flow === 'running', session.signal)
     .then(() => (receiving = receive(entity, into, session)))
-    .catch((error: unknown) => session.signal.aborted || session.lose(troubleOf(error)))
+    .catch((error: unknown) => session.signal.aborted || session.lose(failureTextOf(error)))
   return { stop: async () => await (await receiving)?.stop(), close: async () => await (await receiving)?.close() }
 }
 
@@ -54,7 +54,7 @@ async function receive(entity: Entity, into: BusSubscription, session: Session):
 
   const handlers = {
     processMessage,
-    processError: async ({ error }: { readonly error: unknown }) => session.lose(troubleOf(error)),
+    processError: async ({ error }: { readonly error: unknown }) => session.lose(failureTextOf(error)),
     // These two undocumented handlers are the only signs of the client's link. Without them, renewals find the lost locks.
     async postInitialize() {
       isAttaching = false

@@ -11,7 +11,7 @@ import type { Delivery } from '../../../contracts/broker/contract.ts'
 import { pause } from '../../../shared/waiting.ts'
 import { type Lock, LockRenewal } from '../kit/lock-renewal.ts'
 import type { Session } from '../kit/reconnecting-link.ts'
-import { codeOf, hadLock, isThrottled, troubleOf } from './classify.ts'
+import { codeOf, failureTextOf, hadLock, isThrottled } from './classify.ts'
 import type { BusReceived, BusSessionReceiver } from './client.ts'
 import { crashDetectionOf } from './crash-detection.ts'
 import { type Entity, lockMsUntil, type Outcome, settlerOf } from './receiver.ts'
@@ -66,7 +66,7 @@ export function takeSessions(entity: Entity, into: BusSubscription, session: Ses
       return entity.deliveryOf(message, await isSuspect(message))
     } catch (error) {
       // Otherwise the session would be accepted again and again, and no reason would show.
-      session.lose(troubleOf(error))
+      session.lose(failureTextOf(error))
       throw error
     }
   }
@@ -99,7 +99,7 @@ export function takeSessions(entity: Entity, into: BusSubscription, session: Ses
   }
 
   for (let loops = 0; loops < ACCEPTS_MAX; loops += 1) {
-    accept().catch((error: unknown) => signal.aborted || session.lose(troubleOf(error)))
+    accept().catch((error: unknown) => signal.aborted || session.lose(failureTextOf(error)))
   }
   return {
     async stop() {

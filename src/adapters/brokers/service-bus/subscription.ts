@@ -6,7 +6,7 @@
 
 import type { SubscriptionOptions } from '../../../contracts/broker/contract.ts'
 import { bounded } from '../../../shared/waiting.ts'
-import { LockedSubscription } from '../kit/locking-subscription.ts'
+import { LockingSubscription } from '../kit/locking-subscription.ts'
 import type { Session } from '../kit/reconnecting-link.ts'
 import { rethrow } from './classify.ts'
 import type { Entity, Outcome } from './receiver.ts'
@@ -27,12 +27,12 @@ export interface Receivers {
   close(): Promise<void>
 }
 
-export type BusSubscription = LockedSubscription<Receivers | undefined, Taken>
+export type BusSubscription = LockingSubscription<Receivers | undefined, Taken>
 
 export type Take = (into: BusSubscription, session: Session) => Receivers | Promise<Receivers>
 
 export function busSubscription(entity: Entity, take: Take, options: SubscriptionOptions): BusSubscription {
-  const subscription: BusSubscription = new LockedSubscription<Receivers | undefined, Taken>(
+  const subscription: BusSubscription = new LockingSubscription<Receivers | undefined, Taken>(
     {
       async connect(session) {
         await entity.check(session.signal).catch(rethrow)
@@ -49,7 +49,7 @@ export function busSubscription(entity: Entity, take: Take, options: Subscriptio
     },
     {
       stop: async (receivers) => receivers && (await bounded(receivers.stop(), STOP_TIMEOUT_MS).catch(() => {})),
-      // An unsettled message would stay in the client's ring of 2_048, and stop the link.
+      // An unsettled message would stay in the client's circular buffer of 2_048, and stop the link.
       forget: (taken) => void taken.settle('release').catch(() => {}),
     },
     options,

@@ -74,14 +74,14 @@ export function awsBroker(
         throw new Error(`MessageTooLong: ${bytes} bytes, and AWS takes ${MESSAGE_BYTES_MAX}`)
       return { wire: { ...wire, atMostOnce: message.atMostOnce === true }, destination, bytes }
     },
-    async send(rechecks, batch, { destination, signal }) {
+    async send(destinationChecks, batch, { destination, signal }) {
       // A dead socket is an outage. Left to the kit's deadline, it would count against its messages.
       const timeoutMs = Math.ceil(publishTimeoutMs / 2)
       const send: Send = (wires) => callWithin(timeoutMs, signal, (call) => service.send(destination, wires, call))
       const request: Request = [service.action, destination]
       // Meanwhile the kit holds later messages of the same keys back, so throttling slows the relay and keeps the order.
       const failed = await sendUntilDone(batch, (open) => sendOnce(send, request, open), mayRepeat, signal)
-      if (service.mayDrop && failed.size < batch.length) rechecks.published(destination)
+      if (service.mayDrop && failed.size < batch.length) destinationChecks.published(destination)
       return batch.map((entry) => resultOf(failed.get(entry), fixed !== undefined))
     },
   })
@@ -119,7 +119,7 @@ function isAboutMessage({ kind }: Failure): boolean {
   return kind === 'invalid' || kind === 'refused'
 }
 
-/** Trouble with the only destination is an outage: the rows keep their places. One of several must not stop the others. */
+/** A failure of the only destination is an outage: the rows keep their places. One of several must not stop the others. */
 function resultOf(failure: Failure | undefined, isOnlyDestination: boolean): PublishResult {
   if (failure === undefined) return CONFIRMED
   const { kind, reason } = failure

@@ -1,5 +1,5 @@
 /**
- * Lost: jobs whose own statement takes the database down with it.
+ * Lost connections: jobs whose own statement takes the database down with it.
  *
  * The runner does not count a lost connection as a failed attempt, so such a job would be retried for ever. An ordinary
  * outage looks different: at most one delivery loses its connection, and the others never get one. So only connections

@@ -1,4 +1,4 @@
-/** Faults of records and of members. ./claims.ts has a missing topic, a rebalance, a kill and a reset. */
+/** Faults of records and of consumers. ./claims.ts has a missing topic, a rebalance, a kill and a reset. */
 import { once as eventOf } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { ConfigResourceTypes, PartitionAssigners } from 'kafkajs'
@@ -44,7 +44,7 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     context.expect(await scene.numbers()).toEqual(upTo(400).toSpliced(300, 1))
   })
 
-  test('a member that was frozen past its session applies nothing twice, and joins again', async (context) => {
+  test('a consumer that was frozen past its session applies nothing twice, and joins again', async (context) => {
     const scene = await kafkaScene(name, context, { partitions: 2 })
     const records = (from: number) => upTo(40).map((n) => numbered(from + n, { key: `k${n % 5}` }))
     await scene.produce(records(0))
@@ -52,7 +52,7 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     await scene.until('the freeze', () => frozen.hasPrinted('frozen'))
     const other = scene.consumer()
     await other.start()
-    await scene.until('the other member works', () => other.count('applied') > 0)
+    await scene.until('the other consumer works', () => other.count('applied') > 0)
     frozen.child.kill('SIGCONT')
     await scene.hasApplied(40)
     await other.stop()
@@ -63,7 +63,7 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     context.expect(overtaken(await scene.applied())).toEqual([])
   })
 
-  test('a member stays in its group while its handlers take longer than the session', async (context) => {
+  test('a consumer stays in its group while its handlers take longer than the session', async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce(upTo(20).map((n) => numbered(n)))
     const slow = new Latch()
@@ -208,7 +208,7 @@ test.skipIf(clients.length < 2)('kafkajs names a compression that it lacks, and 
 })
 
 test.skipIf(clients.length === 0)(
-  'kafkajs warns while the members of a group name different topics',
+  'kafkajs warns while the consumers of a group name different topics',
   async (context) => {
     const scene = await kafkaScene('kafkajs', context, { partitions: 2 })
     const source = kafkaTopic(scene.client, await createTopic({ partitions: 2 }), { group: scene.group })
@@ -223,7 +223,7 @@ test.skipIf(clients.length === 0)(
 )
 
 test.skipIf(clients.length === 0)(
-  'a start that waits for a silent member names the group as its cause',
+  'a start that waits for a silent consumer names the group as its cause',
   async (context) => {
     const scene = await kafkaScene('kafkajs', context)
     await scene.produce([numbered(0)])

@@ -14,7 +14,7 @@ const STORES = [
 
 describe.for(STORES)('the offset copy on $name', ({ open, isMissing }) => {
   test.skipIf(isMissing)(
-    'gets the partitions of two running members after a minute, for their group only',
+    'gets the partitions of two running consumers after a minute, for their group only',
     async () => {
       const empty = await open()
       const once = createOnce({ store: (await empty()).connect(), quiet: true })
@@ -23,11 +23,11 @@ describe.for(STORES)('the offset copy on $name', ({ open, isMissing }) => {
       const positions = logPositions(engineOf('test', once), (error) => refusals.push(error))
       vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
       onTestFinished(() => void vi.useRealTimers())
-      const member = (group: string) => new OffsetCopy(group, positions)
-      const copied = async (group: string) => (await member(group).read(['shop.orders'])).get('shop.orders')
+      const consumer = (group: string) => new OffsetCopy(group, positions)
+      const copied = async (group: string) => (await consumer(group).read(['shop.orders'])).get('shop.orders')
 
-      member('billing').note({ topic: 'shop.orders', partition: 0 }, 7)
-      member('billing').note({ topic: 'shop.orders', partition: 1 }, 2 ** 40)
+      consumer('billing').note({ topic: 'shop.orders', partition: 0 }, 7)
+      consumer('billing').note({ topic: 'shop.orders', partition: 1 }, 2 ** 40)
       expect(await copied('billing')).toBeUndefined()
       vi.advanceTimersByTime(60_000)
       await eventually('both have written', async () => Object.keys((await copied('billing')) ?? {}).length === 2)

@@ -1,4 +1,4 @@
-/** Trouble in one partition: it stays there, and a loss in it is stored. */
+/** A fault in one partition: it stays there, and a loss in it is stored. */
 import { Partitioners } from 'kafkajs'
 import { describe, test } from 'vitest'
 import type { ConnectionState, Delivery } from '../../../../src/contracts/broker/contract.ts'
@@ -95,7 +95,7 @@ describe.for(clients)('Kafka with %s', (name) => {
     ['some', 6],
     ['all', 10],
   ] as const)(
-    '%s records are deleted just before a partition passes to a running member: it is stored',
+    '%s records are deleted just before a partition passes to a running consumer: it is stored',
     async ([, low], context) => {
       const scene = await kafkaScene(name, context, { partitions: 2 })
       const partitions = [0, 1].map((partition) => ({ partition, offset: '0' }))
@@ -103,7 +103,7 @@ describe.for(clients)('Kafka with %s', (name) => {
         admin.setOffsets({ groupId: scene.group, topic: scene.topic, partitions }),
       )
       const source = () => scene.source({ sessionTimeoutMs: 10_000 })
-      // This member reads nothing, and reports to no store.
+      // This consumer reads nothing, and reports to no store.
       const idle = await source().subscribe({ prefetch: 1, startsPaused: true, onDelivery() {} }, context.signal)
       context.onTestFinished(() => idle.close())
       const consumer = scene.consumer({ source: source() })

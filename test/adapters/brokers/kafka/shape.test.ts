@@ -36,13 +36,13 @@ describe('Kafka options', () => {
     expect(call).toThrow(words)
   })
 
-  test('a kafkajs client that cannot be mended gives a member, and a warning', () => {
+  test('a kafkajs client that cannot be patched gives a consumer, and a warning', () => {
     const own = () => new Kafka({ brokers: ['127.0.0.1:1'] })
     const warningsOf = (one: KafkaClient) => {
       const warnings: unknown[] = []
       const ending = new AbortController()
       const session = { signal: ending.signal, warn: (_: string, warning: unknown) => warnings.push(warning) }
-      kafkajsDialect(one).member({ topics: ['a'], group: 'billing', sessionTimeoutMs: 30_000, session } as never)
+      kafkajsDialect(one).consumer({ topics: ['a'], group: 'billing', sessionTimeoutMs: 30_000, session } as never)
       ending.abort()
       return warnings
     }

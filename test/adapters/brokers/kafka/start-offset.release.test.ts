@@ -86,9 +86,9 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
   test('without a store for the copy, a group that has no offsets warns if records were deleted', async (context) => {
     const scene = await kafkaScene(name, context)
     const stateAtStart = async () => {
-      const member = await scene.source().subscribe({ prefetch: 10, onDelivery() {} }, context.signal)
-      const { state } = member
-      await member.close()
+      const subscription = await scene.source().subscribe({ prefetch: 10, onDelivery() {} }, context.signal)
+      const { state } = subscription
+      await subscription.close()
       return state
     }
     await scene.produce(upTo(5).map((n) => numbered(n)))
@@ -145,18 +145,18 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     context.expect(await readAll(scene, 'now')).toEqual([0, 1])
   })
 
-  test('records that a reset has skipped are listed, and those of a member that left no copy are not', async (context) => {
+  test('records that a reset has skipped are listed, and those of a consumer that left no copy are not', async (context) => {
     const scene = await kafkaScene(name, context)
     await readAll(scene)
     await scene.produce(upTo(2).map((n) => numbered(n)))
     // Without a store, like a process that is killed before it writes the copy.
     const deliveries: Delivery[] = []
     const options = { prefetch: 10, onDelivery: (delivery: Delivery) => void deliveries.push(delivery) }
-    const member = await scene.source().subscribe(options, context.signal)
+    const subscription = await scene.source().subscribe(options, context.signal)
     await scene.until('both are delivered', () => deliveries.length === 2)
-    member.ack(deliveries)
+    subscription.ack(deliveries)
     await scene.hasNoLag()
-    await member.close()
+    await subscription.close()
     await readAll(scene)
     context.expect(await scene.skipped()).toBe(0)
 

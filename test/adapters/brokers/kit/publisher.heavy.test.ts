@@ -257,7 +257,7 @@ describe('batch publisher', () => {
   )
 })
 
-describe('trouble stays where it is', () => {
+describe('a fault stays where it is', () => {
   test('a silent address gets one attempt at a time, and no message waits for it', async () => {
     let attempts = 0
     const connect = () => (++attempts === 1 ? new Promise<number>(() => {}) : Promise.resolve(attempts))

@@ -32,7 +32,7 @@ describe.skipIf(!canStartNode)('RabbitMQ', () => {
   useOwnNode()
 
   badDayClaims(
-    async (trouble) => {
+    async (fault) => {
       const exchange = uniqueName('exchange')
       const queueOf = (topic: string) => `${exchange}.${topic}`
       const queue = (topic: string) => quorumQueue(queueOf(topic), { bindings: [{ exchange, pattern: topic }] })
@@ -44,18 +44,18 @@ describe.skipIf(!canStartNode)('RabbitMQ', () => {
       const [user, full] = [uniqueName('user'), uniqueName('full')]
       const allow = (pattern: string) => node.ctl('set_topic_permissions', user, exchange, pattern, '.*')
       const allowExchanges = (pattern: string) => node.ctl('set_permissions', user, '.*', pattern, '.*')
-      const silence = trouble === 'silent' ? proxy.hold(() => true) : undefined
+      const silence = fault === 'silent' ? proxy.hold(() => true) : undefined
       let urls = [node.url]
-      if (trouble === 'silent') urls = [proxy.through(node.url), node.url]
-      if (trouble === 'slow') urls = [await slowAddress()]
-      if (trouble === 'refusing') {
+      if (fault === 'silent') urls = [proxy.through(node.url), node.url]
+      if (fault === 'slow') urls = [await slowAddress()]
+      if (fault === 'refusing') {
         await channel.assertQueue(full, { arguments: { 'x-max-length': 0, 'x-overflow': 'reject-publish' } })
         await channel.bindQueue(full, exchange, BAD)
       }
-      if (trouble.startsWith('forbidden')) {
+      if (fault.startsWith('forbidden')) {
         await node.ctl('add_user', user, 'secret')
         await allowExchanges('exchange')
-        if (trouble === 'forbidden') await allow('good$')
+        if (fault === 'forbidden') await allow('good$')
         urls = [Object.assign(new URL(node.url), { username: user, password: 'secret' }).href]
       }
       // As on the page.
@@ -65,13 +65,13 @@ describe.skipIf(!canStartNode)('RabbitMQ', () => {
       await channel.bindQueue(queueOf(BAD), 'amq.topic', BAD)
       const routed = () => routeByTopic({ [BAD]: rabbitmq(connectToNext, { exchange: 'amq.topic' }) }, broker)
       return {
-        broker: trouble === 'forbidden elsewhere' ? routed() : broker,
+        broker: fault === 'forbidden elsewhere' ? routed() : broker,
         stored: (topic) => drain(queueOf(topic)),
         isAwaited: () => (silence?.count ?? 0) > 0,
         async mend() {
-          if (trouble === 'forbidden') await allow('.*')
-          if (trouble === 'forbidden elsewhere') await allowExchanges('.*')
-          if (trouble === 'refusing') await channel.deleteQueue(full)
+          if (fault === 'forbidden') await allow('.*')
+          if (fault === 'forbidden elsewhere') await allowExchanges('.*')
+          if (fault === 'refusing') await channel.deleteQueue(full)
         },
       }
     },

@@ -17,17 +17,17 @@ const FULL = { status: 403, condition: 'amqp:resource-limit-exceeded', descripti
 const END_FRAME = Buffer.from([0x00, 0x53, 0x17])
 
 describe.skipIf(isRealNamespace)('Service Bus', () => {
-  badDayClaims(async (trouble, { onTestFinished }) => {
+  badDayClaims(async (fault, { onTestFinished }) => {
     const namespace = await openNamespace()
     const { standIn } = namespace
     const proxy = await tcpProxy({ target: { port: standIn.port } })
     onTestFinished(() => namespace.close().then(() => proxy.close()))
     for (const topic of [GOOD, BAD]) standIn.entities.create('queue', topic)
     standIn.credits.perSecond = 1_000
-    standIn.delayMs = trouble === 'slow' ? 250 : 10
+    standIn.delayMs = fault === 'slow' ? 250 : 10
     standIn.fault = (operation, path) =>
-      operation === 'send' && path === BAD ? (trouble === 'forbidden' ? FORBIDDEN : FULL) : undefined
-    const silence = trouble === 'silent' ? proxy.hold(() => true) : undefined
+      operation === 'send' && path === BAD ? (fault === 'forbidden' ? FORBIDDEN : FULL) : undefined
+    const silence = fault === 'silent' ? proxy.hold(() => true) : undefined
     return {
       broker: serviceBus(namespace.client(undefined, connectionStringOf(proxy.port)), { entity: ({ topic }) => topic }),
       stored: async (topic) =>

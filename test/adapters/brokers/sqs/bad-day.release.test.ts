@@ -7,7 +7,7 @@ import { BAD, badDayClaims } from '../bad-day.ts'
 
 const SEND = 'SendMessageBatch'
 
-badDayClaims(async (trouble, { onTestFinished }) => {
+badDayClaims(async (fault, { onTestFinished }) => {
   const proxy = await awsProxy()
   const client = new SQS({ ...awsConfig(proxy.port), maxAttempts: 1, md5: false })
   onTestFinished(() => {
@@ -18,12 +18,12 @@ badDayClaims(async (trouble, { onTestFinished }) => {
   const stored: { readonly queue: unknown; readonly id: string }[] = []
   let isMended = false
   proxy.requests.perSecond = 300
-  proxy.delayMs = trouble === 'slow' ? 250 : 10
+  proxy.delayMs = fault === 'slow' ? 250 : 10
   proxy.on(SEND, (call) => {
     const queue = call.input['QueueUrl']
-    if (trouble === 'silent' && !isMended) return 'hang'
+    if (fault === 'silent' && !isMended) return 'hang'
     if (queue === queueOf(BAD) && !isMended) {
-      return (trouble === 'forbidden' ? refuse('AccessDenied', 403) : refuse('ThrottlingException'))(call)
+      return (fault === 'forbidden' ? refuse('AccessDenied', 403) : refuse('ThrottlingException'))(call)
     }
     for (const entry of call.entries)
       stored.push({ queue, id: String(entry.MessageAttributes?.['eo-id']?.StringValue) })
