@@ -10,7 +10,7 @@ import { linkTo, place } from './data/place.ts'
 import { useRead } from './data/read.ts'
 import { SessionContext } from './data/session.ts'
 import { useShared } from './data/shared.ts'
-import { AttentionPage, troublesOf, useAttention } from './pages/attention.tsx'
+import { AttentionPage, problemsOf, useAttention } from './pages/attention.tsx'
 import { AuditPage } from './pages/audit.tsx'
 import { MessagesPage, OperationsPage } from './pages/items.tsx'
 import { JobsPage } from './pages/jobs.tsx'
@@ -55,7 +55,7 @@ export function App() {
   const { page, parameters } = useShared(place)
   const session = useRead('session', {}, Infinity).answer
   const attention = useAttention(page === 'attention' ? undefined : BADGE_POLL_MS)
-  const troubles = attention.answer ? troublesOf(attention.answer).length : 0
+  const problems = attention.answer ? problemsOf(attention.answer).length : 0
   const main = useRef<HTMLElement>(null)
   const isFirst = useRef(true)
   // Without this, the keyboard and a screen reader would stay at a link that has gone.
@@ -86,7 +86,7 @@ export function App() {
         {NAVIGATION.map(([name, title, icon]) => (
           <a key={name} href={linkTo(name)} aria-current={name === page ? 'page' : undefined}>
             <Icon name={icon} />
-            {title} {name === 'attention' && troubles > 0 && <Badge tone="bad">{troubles}</Badge>}
+            {title} {name === 'attention' && problems > 0 && <Badge tone="bad">{problems}</Badge>}
           </a>
         ))}
       </nav>

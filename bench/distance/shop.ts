@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import type { LiveOnce } from '../../src/index.ts'
-import { type CountingProxy, tripProxy } from '../../test/support/trip-proxy.ts'
+import { type CountingProxy, roundTripProxy } from '../../test/support/round-trip-proxy.ts'
 import type { BenchDatabase } from '../database.ts'
 import { core, stores } from '../subject.ts'
 import { type Routes, startRoutes } from './routes.ts'
@@ -41,7 +41,7 @@ export async function withShop<T>(database: BenchDatabase, use: (shop: Shop) => 
     drop table if exists stock;
     create table stock as select 1 as id, 0 as sold;
     truncate orders`)
-  const proxy = await tripProxy(database.url, ROUND_TRIP_MS)
+  const proxy = await roundTripProxy(database.url, ROUND_TRIP_MS)
   const pool = stores.guardedPool(new pg.Pool({ connectionString: proxy.url }))
   const once = core.createOnce({ store: stores.postgres(pool), quiet: true })
   const routes = await startRoutes(once)

@@ -15,14 +15,14 @@ import { type Loaded, useRead } from '../data/read.ts'
 import { counted, number, placedError, scopeParts, visible } from '../parts/format.ts'
 import { Icon } from '../parts/icon.tsx'
 import { Answered, Badge, Commands, Empty, Gaps, Loading, Name, Page, Sentences } from '../parts/layout.tsx'
-import { troubleOf, WHY_LISTED } from '../parts/states.tsx'
+import { problemTitleOf, WHY_LISTED } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
 import { Pauses } from './pauses.tsx'
 
 type Group = Attention['standstills'][number]
 
-export interface Trouble {
+export interface Problem {
   readonly of: Group['of']
   readonly state: string
   readonly groups: Group[]
@@ -39,19 +39,19 @@ const NEEDS_PROCESS = ['no-worker', 'no-relay', 'relay-stalled', 'no-consumer']
 const NEEDS_COMMAND = ['no-relay', 'other-cluster', 'blocking', 'left-open']
 const NOUNS = { operations: 'operation', effects: 'call', outbox: 'event', inbox: 'message', transactions: 'session' }
 
-export function troublesOf({ standstills, findings }: Attention): Trouble[] {
-  const troubles = new Map<string, Trouble>()
+export function problemsOf({ standstills, findings }: Attention): Problem[] {
+  const problems = new Map<string, Problem>()
   for (const one of [...standstills, ...findings]) {
     const { state, oldestMs = 0 } = one
     // All pauses share one card.
     const { of } = state === 'paused' ? (findings.find(({ pause }) => pause) ?? one) : one
-    const trouble = troubles.get(`${of} ${state}`) ?? { of, state, groups: [], findings: [], oldestMs }
-    if ('first' in one) trouble.groups.push(one)
-    else trouble.findings.push(one)
-    trouble.oldestMs = Math.max(trouble.oldestMs, oldestMs)
-    troubles.set(`${of} ${state}`, trouble)
+    const problem = problems.get(`${of} ${state}`) ?? { of, state, groups: [], findings: [], oldestMs }
+    if ('first' in one) problem.groups.push(one)
+    else problem.findings.push(one)
+    problem.oldestMs = Math.max(problem.oldestMs, oldestMs)
+    problems.set(`${of} ${state}`, problem)
   }
-  return [...troubles.values()].sort((one, other) => other.oldestMs - one.oldestMs)
+  return [...problems.values()].sort((one, other) => other.oldestMs - one.oldestMs)
 }
 
 /** While the server checks anew, as after each act, the former list stays, and with it the reader's place. */
@@ -78,19 +78,19 @@ export function AttentionPage({ loaded }: { readonly loaded: Loaded<Attention> }
   )
   return (
     <Page title="Attention" about={about}>
-      <Answered loaded={loaded}>{(attention) => <Troubles attention={attention} />}</Answered>
+      <Answered loaded={loaded}>{(attention) => <Problems attention={attention} />}</Answered>
     </Page>
   )
 }
 
-function Troubles({ attention }: { readonly attention: Attention }) {
+function Problems({ attention }: { readonly attention: Attention }) {
   const { checkedAtMs, advice, unchecked } = attention
   if (checkedAtMs === null) return <Loading />
-  const troubles = troublesOf(attention)
+  const problems = problemsOf(attention)
   return (
     <>
       <Gaps title="Not checked" lines={unchecked} />
-      {troubles.length === 0 && (
+      {problems.length === 0 && (
         <div class="card">
           {unchecked.length === 0 ? (
             <Empty icon="check" title="Nothing needs a person">
@@ -101,8 +101,8 @@ function Troubles({ attention }: { readonly attention: Attention }) {
           )}
         </div>
       )}
-      {troubles.map((trouble) => {
-        const { of, state, groups, findings, oldestMs } = trouble
+      {problems.map((problem) => {
+        const { of, state, groups, findings, oldestMs } = problem
         const step = advice.find((one) => one.of === of && one.state === state)
         const count = [...groups, ...findings].reduce((sum, one) => sum + (one.count ?? 1), 0)
         const hidden = (groups[0]?.groups ?? 0) - groups.length
@@ -111,14 +111,14 @@ function Troubles({ attention }: { readonly attention: Attention }) {
         const tone = NEEDS_ACT.includes(state) ? 'bad' : 'warn'
         const since = (ms: number | undefined) => <Time atMs={ms === undefined ? ms : checkedAtMs - ms} as="age" />
         return (
-          <section key={`${of} ${state}`} class="card trouble">
+          <section key={`${of} ${state}`} class="card problem">
             <div class="card-head">
               <span class={`disc ${tone}`}>
                 <Icon name={state === 'unknown' ? 'question' : tone === 'bad' ? 'alert' : 'clock'} />
               </span>
               <div>
                 <h2>
-                  {state === 'quarantined' && of === 'outbox' ? 'Events in quarantine' : troubleOf(state)}{' '}
+                  {state === 'quarantined' && of === 'outbox' ? 'Events in quarantine' : problemTitleOf(state)}{' '}
                   <Badge tone={tone}>
                     {number(count)}
                     {(hidden > 0 || groups.some(({ isCut }) => isCut)) && '+'}
@@ -150,7 +150,7 @@ type Since = (ms: number | undefined) => preact.JSX.Element
 function Groups({ groups, since }: { readonly groups: readonly Group[]; readonly since: Since }) {
   return (
     <Table
-      label={troubleOf(groups[0]?.state ?? '')}
+      label={problemTitleOf(groups[0]?.state ?? '')}
       rows={groups}
       keyOf={({ name, consumer, version, cancelled, state, first }) =>
         JSON.stringify([name, consumer, version, cancelled, state === 'refused' && first.id])
@@ -209,7 +209,7 @@ function Findings({ findings, since }: { readonly findings: readonly Finding[]; 
   if (findings[0]?.pause) return <Pauses rows={findings.flatMap(({ pause }) => pause ?? [])} />
   return (
     <Table
-      label={troubleOf(findings[0]?.state ?? '')}
+      label={problemTitleOf(findings[0]?.state ?? '')}
       rows={findings}
       keyOf={({ name, process }) => `${name} ${process}`}
       columns={[

@@ -13,7 +13,7 @@ import { Badge, type Tone } from '../parts/layout.tsx'
 import { dayOf, Time, withTimes } from '../parts/time.tsx'
 import { REPEATS } from './timeline-summary.tsx'
 
-type Mark = readonly [icon: IconName, tone: Tone, label?: string]
+type Look = readonly [icon: IconName, tone: Tone, label?: string]
 
 const LANES = {
   request: 'Request',
@@ -25,8 +25,8 @@ const LANES = {
   act: 'Person',
 }
 
-const MARKS: ReadonlyMap<string, Mark> = new Map(
-  Object.entries<Mark>({
+const LOOKS: ReadonlyMap<string, Look> = new Map(
+  Object.entries<Look>({
     crashed: ['bolt', 'bad', 'Crash'],
     inDoubt: ['question', 'warn', 'In doubt'],
     unaccounted: ['alert', 'bad', 'Extra call'],
@@ -49,11 +49,11 @@ const MARKS: ReadonlyMap<string, Mark> = new Map(
 /** Ids and provider keys within a sentence. */
 const ID = /(\b[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}\b)/
 
-function markOf({ part, event }: TimelineEntry): Mark {
+function lookOf({ part, event }: TimelineEntry): Look {
   if (part === 'act') return ['person', 'info']
   if (part !== 'call' && REPEATS.includes(event))
     return ['repeat', 'repeat', event === 'repeated' ? 'Repeat' : 'Refused repeat']
-  return MARKS.get(event) ?? ['dot', 'plain']
+  return LOOKS.get(event) ?? ['dot', 'plain']
 }
 
 export function Lanes({ entries, shownId }: { readonly entries: readonly TimelineEntry[]; readonly shownId: string }) {
@@ -71,13 +71,13 @@ export function Lanes({ entries, shownId }: { readonly entries: readonly Timelin
       <ol>
         {entries.map((entry, at) => {
           const { atMs, part, count } = entry
-          const [icon, tone, label] = markOf(entry)
+          const [icon, tone, label] = lookOf(entry)
           const isNewDay = atMs !== undefined && day !== dayOf(atMs)
           if (isNewDay) day = dayOf(atMs)
           return (
             <Fragment key={at}>
               {isNewDay && <li class="day">{day}</li>}
-              <li class={`entry ${tone} ${label === undefined ? '' : 'marked'}`}>
+              <li class={`entry ${tone} ${label === undefined ? '' : 'labelled'}`}>
                 <span class="when">{atMs !== undefined && <Time atMs={atMs} as="clock" />}</span>
                 {lanes.map((lane) => (
                   <span class={lane === part ? 'lane here' : 'lane'}>
@@ -106,7 +106,7 @@ export function Lanes({ entries, shownId }: { readonly entries: readonly Timelin
   )
 }
 
-/** The id of another member leads to its page, which has its own acts and data. */
+/** The id of another linked operation leads to its page, which has its own acts and data. */
 function Sentence({ entry: { id, part, text }, shownId }: { readonly entry: TimelineEntry; readonly shownId: string }) {
   const link = linkToStory(part === 'event' || part === 'delivery' ? { messageId: id } : { id })
   return visible(text)

@@ -28,7 +28,7 @@ const RESULTS: Readonly<Record<string, readonly [string, Tone]>> = {
 const total = (entries: readonly TimelineEntry[]) => entries.reduce((sum, { count = 1 }) => sum + count, 0)
 
 export function Summary({ entries }: { readonly entries: readonly TimelineEntry[] }) {
-  const figures = [...arrivals(entries), ...calls(entries), ...troubles(entries), ...messages(entries)]
+  const figures = [...arrivals(entries), ...calls(entries), ...problems(entries), ...messages(entries)]
   if (figures.length === 0) return null
   return (
     <dl class="figures">
@@ -68,7 +68,7 @@ function calls(entries: readonly TimelineEntry[]): Figure[] {
   })
 }
 
-function troubles(entries: readonly TimelineEntry[]): Figure[] {
+function problems(entries: readonly TimelineEntry[]): Figure[] {
   const kinds = [
     ['unaccounted', 'Extra calls', 'besides the recorded one'],
     ['crashed', 'Crashes', 'a process died or stalled'],

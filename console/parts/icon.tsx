@@ -4,7 +4,7 @@
  * @module
  */
 
-const ring = 'M3 12a9 9 0 1 0 18 0a9 9 0 1 0-18 0'
+const circle = 'M3 12a9 9 0 1 0 18 0a9 9 0 1 0-18 0'
 
 const PATHS = {
   alert: 'M12 4l9.500 16h-19zM12 10v4.500M12 17.400v.1',
@@ -21,9 +21,9 @@ const PATHS = {
   question: 'M8 8.500c0-5 8-5 8 0c0 3-4 3-4 6.500M12 19.400v.1',
   call: 'M6 18L18 6M9 6h9v9',
   play: 'M8 5.500l10 6.500l-10 6.500z',
-  clock: `${ring}M12 7v5l3.500 2`,
-  info: `${ring}M12 11v5.500M12 7.600v.1`,
-  theme: `${ring}M12 3v18M12 8l5-3.300M12 13l8.300-5M12 18l9-5.500`,
+  clock: `${circle}M12 7v5l3.500 2`,
+  info: `${circle}M12 11v5.500M12 7.600v.1`,
+  theme: `${circle}M12 3v18M12 8l5-3.300M12 13l8.300-5M12 18l9-5.500`,
   lock: 'M5 11h14v10H5zM8 11V8a4 4 0 0 1 8 0v3',
   copy: 'M9 9h11v11H9zM5 15H4V4h11v1',
   dot: 'M10 12a2 2 0 1 0 4 0a2 2 0 1 0-4 0',

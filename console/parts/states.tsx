@@ -9,7 +9,7 @@ import type { FindingState } from '../../src/domain/standstill/finding.ts'
 import { visible } from './format.ts'
 import { Badge, type Tone } from './layout.tsx'
 
-const TROUBLES: Readonly<Record<StandstillState | FindingState, string>> = {
+const PROBLEM_TITLES: Readonly<Record<StandstillState | FindingState, string>> = {
   unknown: 'Calls with an unknown result',
   parked: 'Parked operations',
   refused: 'Jobs that a provider has refused',
@@ -105,8 +105,8 @@ export const WHY_LISTED = {
   changed: 'Its request has changed, and it may be refunded already',
 } as const
 
-export function troubleOf(state: string): string {
-  return lookUp(TROUBLES, state) ?? visible(state)
+export function problemTitleOf(state: string): string {
+  return lookUp(PROBLEM_TITLES, state) ?? visible(state)
 }
 
 export function causeOf(cause: string, of: string): string {

@@ -30,11 +30,11 @@ export function exampleFiles(): readonly string[] {
 
 /** The examples of one file. */
 export function examplesOf(path: string, markdown: string): readonly Example[] {
-  return fencesOf(markdown).flatMap(({ words: [language = '', mark], line, code }) => {
-    if (!LANGUAGES.has(language) || mark?.includes('/') === true) return []
+  return fencesOf(markdown).flatMap(({ words: [language = '', tag], line, code }) => {
+    if (!LANGUAGES.has(language) || tag?.includes('/') === true) return []
     const name = `${path}:${line}`
-    if (mark === 'fragment') return [{ name, code: surrounded(path, code) }]
-    if (mark !== undefined) throw new Error(`${name}: "${mark}" is neither a file nor "fragment"`)
+    if (tag === 'fragment') return [{ name, code: surrounded(path, code) }]
+    if (tag !== undefined) throw new Error(`${name}: "${tag}" is neither a file nor "fragment"`)
     return [{ name, code }]
   })
 }

@@ -12,7 +12,7 @@ import { readFileSync } from 'node:fs'
 /** A fence whose second word is a path; its text belongs to the file. */
 const EXTRACT =
   /^(?<indent> *)```(?<language>\w+) (?<source>[^\s`]*\/[^\s`]*)[^\S\n]*\n[\s\S]*?^\k<indent>```[^\S\n]*$/gm
-const MARK = /^\s*(?:\/\/|--|#) #(?:region (?<name>[\w-]+)|endregion)\s*$/
+const MARKER = /^\s*(?:\/\/|--|#) #(?:region (?<name>[\w-]+)|endregion)\s*$/
 
 /** The page with the present text of the files that it shows. */
 export function withExtracts(page: string, read = (path: string): string => readFileSync(path, 'utf8')): string {
@@ -30,20 +30,20 @@ function diffLine(line: string): string {
   return line.includes('// removed: ') ? `-${line.replace('// removed: ', '')}` : ` ${line}`
 }
 
-/** The text of a file, or of one region of it, without the marks of regions. */
+/** The text of a file, or of one region of it, without the markers of regions. */
 function extractOf(source: string, text: string, region: string | undefined): string {
   const lines: string[] = []
   const open: (string | undefined)[] = []
   let found = region === undefined
   for (const line of text.trimEnd().split('\n')) {
-    const mark = MARK.exec(line)
-    if (mark === null) {
+    const marker = MARKER.exec(line)
+    if (marker === null) {
       if (region === undefined || open.includes(region)) lines.push(open.includes('added') ? `${line} // added` : line)
-    } else if (mark.groups?.['name'] === undefined) {
+    } else if (marker.groups?.['name'] === undefined) {
       open.pop()
     } else {
-      open.push(mark.groups['name'])
-      found ||= mark.groups['name'] === region
+      open.push(marker.groups['name'])
+      found ||= marker.groups['name'] === region
     }
   }
   if (!found) throw new Error(`${source}: the file has no line "// #region ${region}"`)

@@ -36,15 +36,15 @@ export function readNames(file: string): Names {
 
 /** The values and types of each entry point. A value counts if it is declared and the module has it. */
 export async function exportsOf(built: string): Promise<Names> {
-  const doors = doorsOf(built)
+  const entryPoints = entryPointsOf(built)
   const options = { module: ts.ModuleKind.NodeNext, noLib: true, types: [] }
   const program = ts.createProgram(
-    doors.map(({ types }) => types),
+    entryPoints.map(({ types }) => types),
     options,
   )
   const checker = program.getTypeChecker()
   const found: Record<string, readonly string[]> = {}
-  for (const { specifier, types, url } of doors) {
+  for (const { specifier, types, url } of entryPoints) {
     const source = program.getSourceFile(types)
     const module = source && checker.getSymbolAtLocation(source)
     if (module === undefined) throw new Error(`${types} is not built`)
@@ -62,7 +62,7 @@ export async function exportsOf(built: string): Promise<Names> {
 
 /** The members of `once`, and of `once.admin` if the release has it. */
 export async function membersOf(built: string): Promise<Names> {
-  const load = (name: string) => import(doorsOf(built).find(({ specifier }) => specifier === name)?.url ?? name)
+  const load = (name: string) => import(entryPointsOf(built).find(({ specifier }) => specifier === name)?.url ?? name)
   const [{ createOnce }, { memory }] = await Promise.all([load('effectively-once'), load('effectively-once/testing')])
   const once: { readonly admin?: object } = createOnce({ store: memory() })
   return { once: Object.keys(once), ...(once.admin && { 'once.admin': Object.keys(once.admin) }) }
@@ -91,7 +91,7 @@ function manifestOf(built: string): Manifest {
   return JSON.parse(readFileSync(join(built, 'package.json'), 'utf8')) as Manifest
 }
 
-function doorsOf(built: string): readonly { specifier: string; types: string; url: string }[] {
+function entryPointsOf(built: string): readonly { specifier: string; types: string; url: string }[] {
   return Object.entries(manifestOf(built).exports).flatMap(([name, target]) =>
     typeof target === 'string'
       ? []

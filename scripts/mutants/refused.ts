@@ -16,8 +16,8 @@ export const refusedMutants: readonly Mutant[] = [
   }),
   ...inFile('tools/console/acts/account-all.ts', {
     'console-closes-unseen-entries': [
-      'given.marks === undefined && marks',
-      'marks',
+      'given.marks === undefined && versions',
+      'versions',
       'test/tools/console/accounting.test.ts',
       'after its dry run',
     ],

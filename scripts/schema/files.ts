@@ -39,8 +39,8 @@ export function filesOf(
     for (const trigger of table.triggers) add(table.name, statement('trigger', trigger))
   }
   for (const routine of catalog.functions) {
-    const mark = uncalled.has(routine.name) ? [UNCALLED] : []
-    add(routine.name, [...above('function', routine.name), ...mark, functionText(routine)])
+    const marker = uncalled.has(routine.name) ? [UNCALLED] : []
+    add(routine.name, [...above('function', routine.name), ...marker, functionText(routine)])
   }
   return files
 }

@@ -85,8 +85,8 @@ function instants({ outcomes, from, to, retentionMs }: KeptFacts): readonly stri
 }
 
 function deadly({ deadly: { state, claims, claimsMax } }: KeptFacts): readonly string[] {
-  if (state === 'processing' && claims <= claimsMax) return ['I12: the job that kills its process is not set aside yet']
-  if (state !== 'parked') return [`I15: the job that kills its process is ${state}, and not set aside`]
+  if (state === 'processing' && claims <= claimsMax) return ['I12: the job that kills its process is not parked yet']
+  if (state !== 'parked') return [`I15: the job that kills its process is ${state}, and not parked`]
   return claims === claimsMax
     ? []
     : [`I15: the job that kills its process was claimed ${claims} times, not ${claimsMax}`]

@@ -6,7 +6,7 @@
  * `--kills N` default 300 · `--seed N` default at random; the same seed draws the same operations and disturbances, their
  * moments are the machine's · `--mutant ID` breaks the processes as `npm run mutants` does: then violations are due.
  * `--broker rabbitmq|kafka|sqs|service-bus` default rabbitmq; `npm run test:servers` installs Kafka and moto.
- * `--store postgres|mongodb` default postgres; MongoDB has three members, and `npm run test:servers` installs it.
+ * `--store postgres|mongodb` default postgres; MongoDB has three nodes, and `npm run test:servers` installs it.
  * `--wait-seconds N` default 600; the longest wait for unfinished work after the last kill.
  * The last line is `soak: 300 kills, 0 violations, seed 123`. The exit code is 1 with any violation, and 3 if the only
  * findings are work that was not finished.
@@ -47,7 +47,7 @@ const FOLDER = '.tmp/soak'
 const ACTS = 3
 /** A run of so many kills must reach every path. */
 const ALL_PATHS_KILLS = 100
-/** A burst may kill a worker that holds no job ahead. If all did, such a run adds up to so many. */
+/** A burst may kill a worker that holds no prefetched job. If all did, such a run adds up to so many. */
 const MORE_BURSTS_MAX = 20
 /** On a slow machine the callers go on after the last kill, so that the listener gets enough events. */
 const OPERATIONS_PER_KILL_MIN = 2
@@ -102,8 +102,8 @@ const [server, broker, provider] = await Promise.all([
   }),
 ])
 const slots: Slot[] = []
-const patience = new WaitLimit(() => performance.now())
-const givesUp = () => patience.state !== 'waiting'
+const waitLimit = new WaitLimit(() => performance.now())
+const givesUp = () => waitLimit.state !== 'waiting'
 let findings: readonly string[] | undefined
 let done = 0
 try {
@@ -156,22 +156,22 @@ async function soak(): Promise<readonly string[]> {
   const faults = new Faults({ server, slots, random: seededRandom(seed + 1), onFault, served: () => callers.served() })
   await Promise.all(slots.map((slot) => slot.ready()))
   const ofFaults = await faults.run(kills).catch((error: unknown) => {
-    // A member that starts too slowly ends the faults. The work up to here can still be judged.
+    // A node that starts too slowly ends the faults. The work up to here can still be judged.
     console.error(error)
     return [`not reached: the faults after number ${done}`]
   })
   console.log(faults.summary())
   stopped = true
   await operating
-  patience.begin(waitMsMax)
+  waitLimit.begin(waitMsMax)
   const repeated = load.then(() => callers.repeatAll(CALLERS))
   const settled = () => settles(Promise.all([repeated, buyers.ended()]), callers)
   for (let more = 1; (await settled()) && kills >= ALL_PATHS_KILLS && more <= MORE_BURSTS_MAX; more += 1) {
-    if ((await server.stored()).lostAhead !== 0) break
+    if ((await server.stored()).lostPrefetched !== 0) break
     buyers.burst(`m${more}`, true)
   }
   console.log(`${callers.keys.length} operations were asked for`)
-  const ofWait = givesUp() ? [`I12: the run is ${patience.state}`] : []
+  const ofWait = givesUp() ? [`I12: the run is ${waitLimit.state}`] : []
   return [...ofFaults, ...ofWait, ...(await judge(buyers, from))]
 }
 
@@ -182,7 +182,7 @@ async function settles(asking: Promise<unknown>, callers: Callers): Promise<bool
   for (let emptyLooks = 0; !givesUp(); await pause(LOOK_MS)) {
     // On a busy machine MongoDB holds elections without a kill.
     const left = await server.left().catch(() => undefined)
-    if (left !== undefined) patience.see(left, callers.answers)
+    if (left !== undefined) waitLimit.see(left, callers.answers)
     // A look is several reads, so it can miss work that moves between them.
     emptyLooks = hasEnded && left?.length === 0 ? emptyLooks + 1 : 0
     if (emptyLooks === 2) return true
@@ -193,7 +193,7 @@ async function settles(asking: Promise<unknown>, callers: Callers): Promise<bool
 
 /** @param from - The database's clock before anything was stored. */
 async function judge(buyers: Buyers, from: number): Promise<readonly string[]> {
-  const { state } = patience
+  const { state } = waitLimit
   if (state !== 'waiting' && broker.backlog !== undefined) console.log(await broker.backlog())
   // The facts are read one after the other, and would contradict each other if work went on.
   await Promise.all(slots.map((slot) => slot.end()))

@@ -15,7 +15,7 @@ export const HOT = { sku: 'hot' } as const
 /** How long a broker waits for a silent consumer: the session of a group, a visibility timeout or a lock. */
 export const BROKER_LEASE_MS = 2_000
 
-/** The job whose handler kills its process, and after how many claims it is to be set aside. */
+/** The job whose handler kills its process, and after how many claims it is to be parked. */
 export const DEADLY = { kind: 'deadly', key: 'deadly', claimsMax: 3 } as const
 
 /** The kind and scope of the jobs that compensate, are cancelled, or come in bursts. */

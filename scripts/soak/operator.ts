@@ -1,4 +1,4 @@
-/** Operator: redrives the job that kills its process a few times after it was set aside, and records the answers. */
+/** Operator: redrives the job that kills its process a few times after it was parked, and records the answers. */
 import { pause } from '../../src/shared/waiting.ts'
 import type { Acted, History } from './history.ts'
 import { DEADLY, SCOPE } from './names.ts'

@@ -29,7 +29,7 @@ const WAITS_MS = 600_000
 const KILLS_WITHIN_MS = 20
 /** Longest time from a start to its cancel, milliseconds. Most come much sooner. */
 const CANCEL_WITHIN_MS = 1_000
-/** A burst begins with jobs that have no step, so that workers claim the others ahead on a slow machine too. */
+/** A burst begins with jobs that have no step, so that workers prefetch the others on a slow machine too. */
 const BURST = { everyKills: 5, withoutStep: 100, withStep: 40, cancelled: 0.15 }
 
 /** The side of the workers. */

@@ -1,4 +1,4 @@
-/** Patience: how long a run waits after its last fault. A slow machine needs longer, so it waits while work gets done. */
+/** Wait limit: how long a run waits after its last fault. A slow machine needs longer, so it waits while work gets done. */
 
 /** How long nothing may get done. */
 const STALL_MS = 60_000

@@ -13,15 +13,15 @@ import { type Boundary, boundaryText } from '../../tools/drill/run/boundary.ts'
 import { changeOf, type Moment } from './moment.ts'
 
 /** The event that opens a window: the first step, the nth change of a name, or the final answer to a delivery. */
-export type Mark =
+export type Landmark =
   | { readonly kind: 'beginning' }
   | { readonly kind: 'change'; readonly change: string; readonly nth: number }
   | { readonly kind: 'answered'; readonly answered: number }
 
 export interface Death {
   readonly name: string
-  readonly since: Mark
-  /** Kill before the first step of this name since the mark. Undefined: kill right after the change itself. */
+  readonly since: Landmark
+  /** Kill before the first step of this name since the landmark. Undefined: kill right after the change itself. */
   readonly before?: string | undefined
 }
 
@@ -64,7 +64,7 @@ export function has(moments: readonly Moment[], death: Death, among: readonly (r
   return statesOf(moments, usualChanges(among)).some(({ deaths }) => deaths.some((one) => isSame(one, death)))
 }
 
-const isSame = (a: Death, b: Death): boolean => a.before === b.before && markText(a.since) === markText(b.since)
+const isSame = (a: Death, b: Death): boolean => a.before === b.before && landmarkText(a.since) === landmarkText(b.since)
 
 /** How often most runs make each change at least. */
 function usualChanges(runs: readonly (readonly Moment[])[]): ReadonlyMap<string, number> {
@@ -91,7 +91,7 @@ function statesOf(moments: readonly Moment[], usual: ReadonlyMap<string, number>
   let digest = 'as it was'
   let sent = 0
   let answered = 0
-  let since: Mark = { kind: 'beginning' }
+  let since: Landmark = { kind: 'beginning' }
   let name = 'from the beginning'
   let atStart: Death | undefined
   /** Steps that were begun since the window began. */
@@ -109,7 +109,7 @@ function statesOf(moments: readonly Moment[], usual: ReadonlyMap<string, number>
     if (!known.has(state) && round <= ROUNDS && deaths.length > 0) {
       found.push({
         name,
-        place: `${markText(since)} | ${next}`,
+        place: `${landmarkText(since)} | ${next}`,
         between: [...history, `| ${next}`].join(', '),
         deaths: [...new Map(deaths.map((death) => [death.name, death])).values()],
       })
@@ -152,19 +152,19 @@ function statesOf(moments: readonly Moment[], usual: ReadonlyMap<string, number>
   return found
 }
 
-const deathBefore = ({ boundary, step }: Moment, since: Mark): Death => ({
+const deathBefore = ({ boundary, step }: Moment, since: Landmark): Death => ({
   name: `kill before ${boundaryText(boundary)}`,
   since,
   before: step,
 })
 
-function markText(mark: Mark): string {
-  if (mark.kind === 'change') return `${mark.change} ${mark.nth}`
-  return mark.kind === 'answered' ? `answered ${mark.answered}` : 'beginning'
+function landmarkText(landmark: Landmark): string {
+  if (landmark.kind === 'change') return `${landmark.change} ${landmark.nth}`
+  return landmark.kind === 'answered' ? `answered ${landmark.answered}` : 'beginning'
 }
 
 /** The same for every repetition of a change; see ROUNDS. */
-const roundOf = (mark: Mark): string => (mark.kind === 'change' ? mark.change : markText(mark))
+const roundOf = (landmark: Landmark): string => (landmark.kind === 'change' ? landmark.change : landmarkText(landmark))
 
 /** Follows a run to the place of one death. */
 export class Trigger {

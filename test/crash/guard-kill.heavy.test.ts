@@ -4,9 +4,9 @@
  * all of it or nothing, the key is free, and a retry completes it.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { startGuardChild } from '../support/crash/guard-child.ts'
 import type { DeathAt, StepName } from '../support/crash/steps.ts'
-import type { GuardCommand } from '../support/processes/guard.ts'
+import { startTransactionChild } from '../support/crash/transaction-child.ts'
+import type { TransactionCommand } from '../support/processes/guarded-transaction.ts'
 import { type OrdersDatabase, openOrdersDatabase, until } from '../support/scenes/orders-database.ts'
 
 let db: OrdersDatabase
@@ -57,15 +57,15 @@ const FORMS = [
 ] as const
 
 /** All that an operation of this form leaves. */
-const wholeOf = (mode: GuardCommand['mode']): Left => ({
+const wholeOf = (mode: TransactionCommand['mode']): Left => ({
   orders: mode === 'rejected' ? 0 : 1,
   records: 1,
   messages: mode === 'gated' || mode === 'optimistic' ? 1 : 0,
 })
 
-describe.each(FORMS)('%s on a %s pool', (mode: GuardCommand['mode'], pool, pipeline) => {
+describe.each(FORMS)('%s on a %s pool', (mode: TransactionCommand['mode'], pool, pipeline) => {
   test('I1, I2, I6, R48: dying at each boundary leaves all or nothing, and the retry makes it exactly one', async () => {
-    const tracer = await startGuardChild(db.url, { PIPELINE: pipeline })
+    const tracer = await startTransactionChild(db.url, { PIPELINE: pipeline })
     await tracer.ask({ mode, keys: [`trace ${mode} ${pool}`] })
     const [traced] = await tracer.ask({ mode: 'trace', keys: [''] })
     await tracer.stop()
@@ -78,7 +78,7 @@ describe.each(FORMS)('%s on a %s pool', (mode: GuardCommand['mode'], pool, pipel
     const committed: string[] = []
     const dieAt = async ({ at, name }: { at: DeathAt; name: string }): Promise<void> => {
       const key = `${mode} ${pool} ${name}`
-      const child = await startGuardChild(db.url, { PIPELINE: pipeline, KILL_AT: JSON.stringify(at) })
+      const child = await startTransactionChild(db.url, { PIPELINE: pipeline, KILL_AT: JSON.stringify(at) })
       child.send({ mode, keys: [key] }, () => {})
       expect(await child.gone, name).toMatchObject({ signal: 'SIGKILL' })
       await until(async () => (await sessionsOf(child.process.pid)) === 0, 20_000)
@@ -103,11 +103,11 @@ describe.each(FORMS)('%s on a %s pool', (mode: GuardCommand['mode'], pool, pipel
   }, 120_000)
 })
 
-const retriers = new Map<string, ReturnType<typeof startGuardChild>>()
+const retriers = new Map<string, ReturnType<typeof startTransactionChild>>()
 
 /** Retries in a process that lives on, one for each kind of pool. */
-async function startedOnce(command: Omit<GuardCommand, 'n'>, pipeline: string) {
-  const known = retriers.get(pipeline) ?? startGuardChild(db.url, { PIPELINE: pipeline })
+async function startedOnce(command: Omit<TransactionCommand, 'n'>, pipeline: string) {
+  const known = retriers.get(pipeline) ?? startTransactionChild(db.url, { PIPELINE: pipeline })
   retriers.set(pipeline, known)
   const [answer] = await (await known).ask(command)
   if (answer === undefined) throw new Error('no answer')

@@ -4,23 +4,23 @@
  * Set GUARD_ROUNDS and GUARD_KEYS for longer runs.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { type GuardChild, startGuardChild } from '../support/crash/guard-child.ts'
-import type { GuardAnswer, GuardCommand } from '../support/processes/guard.ts'
+import { startTransactionChild, type TransactionChild } from '../support/crash/transaction-child.ts'
+import type { TransactionAnswer, TransactionCommand } from '../support/processes/guarded-transaction.ts'
 import { type OrdersDatabase, openOrdersDatabase } from '../support/scenes/orders-database.ts'
 
 const ROUNDS = Number(process.env['GUARD_ROUNDS'] ?? 200)
 const KEYS = Number(process.env['GUARD_KEYS'] ?? 100)
 
 let db: OrdersDatabase
-let children: GuardChild[]
+let children: TransactionChild[]
 
 beforeAll(async () => {
   db = await openOrdersDatabase()
   await db.admin.query('create table naive (key text not null, outcome text not null)')
   children = await Promise.all([
-    startGuardChild(db.url),
-    startGuardChild(db.url, { PIPELINE: '0' }),
-    startGuardChild(db.url),
+    startTransactionChild(db.url),
+    startTransactionChild(db.url, { PIPELINE: '0' }),
+    startTransactionChild(db.url),
   ])
 })
 
@@ -35,7 +35,7 @@ afterAll(async () => {
 const named = (name: string, count: number): string[] => Array.from({ length: count }, (_, n) => `${name} ${n}`)
 
 /** Keys whose number of orders is not one, or whose answers do not agree with the order that is there. */
-async function wrong(keys: readonly string[], answers: readonly GuardAnswer[]): Promise<readonly string[]> {
+async function wrong(keys: readonly string[], answers: readonly TransactionAnswer[]): Promise<readonly string[]> {
   const { rows } = await db.admin.query(
     'select ref, array_agg(id) as ids from orders where ref = any($1) group by ref',
     [keys],
@@ -50,8 +50,11 @@ async function wrong(keys: readonly string[], answers: readonly GuardAnswer[]): 
 }
 
 /** The barrier: one key at a time is written to all processes in the same turn of the event loop. */
-async function rounds(keys: readonly string[], command: Omit<GuardCommand, 'n' | 'keys'>): Promise<GuardAnswer[]> {
-  const answers: GuardAnswer[] = []
+async function rounds(
+  keys: readonly string[],
+  command: Omit<TransactionCommand, 'n' | 'keys'>,
+): Promise<TransactionAnswer[]> {
+  const answers: TransactionAnswer[] = []
   for (const key of keys) {
     const all = await Promise.all(children.map((child) => child.ask({ ...command, keys: [key] })))
     answers.push(...all.flat())
@@ -95,12 +98,12 @@ describe('two processes with three callers each, all keys at once', () => {
   test.each(cases)('I1, SC50: %s at %s: exactly one order and one answer a key', async (mode, isolation) => {
     const keys = named(`${mode} ${isolation}`, KEYS)
     let runners = children
-    const own: GuardChild[] = []
+    const own: TransactionChild[] = []
     if (mode === 'statement') {
       // A statement takes the isolation level of its session.
       const url = new URL(db.url)
       url.searchParams.set('options', `-c default_transaction_isolation=${isolation.replaceAll(' ', '\\ ')}`)
-      own.push(await startGuardChild(url.href), await startGuardChild(url.href, { PIPELINE: '0' }))
+      own.push(await startTransactionChild(url.href), await startTransactionChild(url.href, { PIPELINE: '0' }))
       runners = own
     }
     const command = { mode, isolation, keys, callers: 3, wait: true, persistent: true } as const

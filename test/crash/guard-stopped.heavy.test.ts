@@ -4,8 +4,8 @@
  */
 import { readFile } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { startGuardChild } from '../support/crash/guard-child.ts'
-import type { GuardAnswer } from '../support/processes/guard.ts'
+import { startTransactionChild } from '../support/crash/transaction-child.ts'
+import type { TransactionAnswer } from '../support/processes/guarded-transaction.ts'
 import { type OrdersDatabase, openOrdersDatabase, until } from '../support/scenes/orders-database.ts'
 
 let db: OrdersDatabase
@@ -40,10 +40,10 @@ describe.skipIf(process.platform !== 'linux').concurrent.each([
     async (mode) => {
       const key = `stopped ${mode} ${pool}`
       const [owner, other] = await Promise.all([
-        startGuardChild(db.url, { PIPELINE: pipeline }),
-        startGuardChild(db.url, { PIPELINE: pipeline }),
+        startTransactionChild(db.url, { PIPELINE: pipeline }),
+        startTransactionChild(db.url, { PIPELINE: pipeline }),
       ])
-      const told = new Promise<GuardAnswer>((resolve) => {
+      const told = new Promise<TransactionAnswer>((resolve) => {
         owner.send({ mode, keys: [key], stops: true, timeoutMs: 6_000 }, resolve)
       })
       await until(async () => (await stateOf(owner.process.pid)) === 'T')

@@ -19,7 +19,7 @@ describe('documents', () => {
     expect(Object.keys(ERRORS).filter((code) => !anchors.has(code.toLowerCase()))).toEqual([])
   })
 
-  test('fences: language, marks, line and indentation are read', () => {
+  test('fences: language, tags, line and indentation are read', () => {
     const text = '# A\n\n```ts fragment\na\n```\n\n1. x\n   ```sh\n   npm test\n   ```\n'
     expect(fencesOf(text)).toEqual([
       { words: ['ts', 'fragment'], code: 'a\n', line: 3 },

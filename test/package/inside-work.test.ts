@@ -25,17 +25,21 @@ function functionsOf(value: unknown, path: string): string[] {
   return [...Object.keys(value), ...methods].flatMap((name) => functionsOf(Reflect.get(value, name), `${path}.${name}`))
 }
 
-async function exportedFunctions(door: string): Promise<string[]> {
-  const exported: object = await import(`effectively-once${door.slice(1)}`)
-  return Object.entries(exported).flatMap(([name, value]) => (typeof value === 'function' ? [`${door} ${name}`] : []))
+async function exportedFunctions(entryPoint: string): Promise<string[]> {
+  const exported: object = await import(`effectively-once${entryPoint.slice(1)}`)
+  return Object.entries(exported).flatMap(([name, value]) =>
+    typeof value === 'function' ? [`${entryPoint} ${name}`] : [],
+  )
 }
 
 test('every public function has a class', async () => {
-  const doors = Object.keys(JSON.parse(readFileSync('package.json', 'utf8')).exports)
-  const exported = await Promise.all(doors.filter((door) => !NOT_WALKED.includes(door)).map(exportedFunctions))
+  const entryPoints = Object.keys(JSON.parse(readFileSync('package.json', 'utf8')).exports)
+  const exported = await Promise.all(
+    entryPoints.filter((entryPoint) => !NOT_WALKED.includes(entryPoint)).map(exportedFunctions),
+  )
   const members = Object.entries(objects).flatMap(([name, object]) => functionsOf(object, name))
-  const listed = Object.entries(WITHOUT_DATABASE).flatMap(([door, names]) =>
-    names.split(/\s+/).map((name) => `${door} ${name}`),
+  const listed = Object.entries(WITHOUT_DATABASE).flatMap(([entryPoint, names]) =>
+    names.split(/\s+/).map((name) => `${entryPoint} ${name}`),
   )
   expect([...exported.flat(), ...members].sort()).toEqual(
     [...Object.keys(classes), ...Object.keys(SAME_AS), ...listed].sort(),

@@ -80,8 +80,8 @@ export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
 /** The guards of all frameworks are the same three classes of src/http, so those of `./fetch` stand for them. */
 export const SAME_AS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
-    ['node', 'express', 'fastify', 'koa', 'hono', 'nestjs'].flatMap((door) =>
-      ['idempotency', 'operationStatus', 'webhook'].map((name) => [`./${door} ${name}`, `./fetch ${name}`]),
+    ['node', 'express', 'fastify', 'koa', 'hono', 'nestjs'].flatMap((entryPoint) =>
+      ['idempotency', 'operationStatus', 'webhook'].map((name) => [`./${entryPoint} ${name}`, `./fetch ${name}`]),
     ),
   ),
   'inbox.receiveSome': 'inbox.receiveAll',

@@ -82,12 +82,12 @@ test('the ES modules and the CommonJS files of one version share their state, an
 test('a version does not get the context of a request that another version guards, but recognises its errors', async () => {
   const program = `
     const [old, once] = [await start(OLD), await start(NEW, { onEvent() {} })]
-    const doors = { [OLD]: await load(OLD, 'frameworks/express/index.js'), [NEW]: await load(NEW, 'frameworks/express/index.js') }
+    const entryPoints = { [OLD]: await load(OLD, 'frameworks/express/index.js'), [NEW]: await load(NEW, 'frameworks/express/index.js') }
     const { default: express } = await import('express')
-    const guard = doors[OLD].idempotency(old, { scope: () => 'shop', writes: 'none' })
+    const guard = entryPoints[OLD].idempotency(old, { scope: () => 'shop', writes: 'none' })
     const app = express().post('/', guard, (request, response) => {
-      console.log(doors[OLD].onceOf(old, request).key)
-      try { doors[NEW].onceOf(once, request) } catch (error) { console.log(error.message) }
+      console.log(entryPoints[OLD].onceOf(old, request).key)
+      try { entryPoints[NEW].onceOf(once, request) } catch (error) { console.log(error.message) }
       response.end()
     })
     mock.timers.reset()

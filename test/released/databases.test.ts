@@ -63,7 +63,7 @@ describe.each([
     test.for([
       ['a cancelled job', 'operation where kind_version < 0'],
       [
-        'a job that is claimed ahead',
+        'a job that is prefetched',
         "operation where kind = 'short' and state = 'processing' and claims = 0 and lease_until is not null",
       ],
       ['a job that is about to be parked', "operation where due_at > now() + interval '50 years'"],

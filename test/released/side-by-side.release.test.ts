@@ -166,7 +166,7 @@ test('it neither continues a half-done compensation nor ends it for a newer job 
   expect(await notes()).toEqual(['charge', 'refund'])
 })
 
-test('it runs each job once that a dead worker had claimed ahead', async () => {
+test('it runs each job once that a dead worker had prefetched', async () => {
   const { pool, store, old, notes } = await migrated()
   const kind = old.define('note', { claimsMax: 2, handler: (op, n: number) => noting(op, n) })
   for (const n of numbers(9)) await kind.start({ ...JOB, key: `${n}`, payload: n })

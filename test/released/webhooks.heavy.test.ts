@@ -94,7 +94,7 @@ describe.each(Object.entries(CASES))('%s', (_name, one) => {
       hasEntered = true
       await eventually('the second delivery', () => isSent)
       // The second delivery has its turn during these round trips.
-      for (let trip = 0; trip < 30; trip++) await pool.query('select')
+      for (let roundTrip = 0; roundTrip < 30; roundTrip++) await pool.query('select')
     })
     const running = made[first](1)
     await eventually('the first handler', () => hasEntered)

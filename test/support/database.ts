@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto'
 import pg from 'pg'
 import { inject } from 'vitest'
-import { parted } from '../../tools/services/closing-clients.ts'
+import { clientsClosed } from '../../tools/services/closing-clients.ts'
 
 export interface Database {
   /** Its connection string. */
@@ -35,5 +35,5 @@ async function copyOf(template: string): Promise<Database> {
   await run(`create database ${name} template ${template} ${strategy}`)
   const url = new URL(server)
   url.pathname = `/${name}`
-  return { url: url.href, drop: () => run(parted(name), `drop database if exists ${name} with (force)`) }
+  return { url: url.href, drop: () => run(clientsClosed(name), `drop database if exists ${name} with (force)`) }
 }

@@ -5,7 +5,7 @@ export interface HeldClock {
 }
 
 /**
- * Stops `performance.now` until the test ends. Workers and listeners then find every handler short and claim ahead on any
+ * Stops `performance.now` until the test ends. Workers and listeners then find every handler short and prefetch on any
  * machine, and a worker gives nothing back before `advance`. Timers still run; leases are not renewed.
  */
 export function holdClock(): HeldClock {

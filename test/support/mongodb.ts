@@ -7,7 +7,7 @@ import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { AUDIT } from '../../src/adapters/stores/mongodb/schema/audit.ts'
 import { PREFIX } from '../../src/adapters/stores/mongodb/schema/declaration.ts'
 
-/** A replica set of one member. It starts only for a test file with this name in it: `describe.skipIf(sharedMongo === undefined)`. */
+/** A replica set of one node. It starts only for a test file with this name in it: `describe.skipIf(sharedMongo === undefined)`. */
 export const sharedMongo: string | undefined = inject('mongo')
 
 /** The same for mongos with two shards. Only release tests get it: its processes would slow down all of CI. */

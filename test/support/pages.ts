@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 
-/** The first block of `page` whose mark or code contains `text`. */
+/** The first block of `page` whose tag or code contains `text`. */
 export function blockOf(page: string, text: string): string {
   const block = fencesOf(readFileSync(page, 'utf8')).find(({ words, code }) =>
     [...words, code].join(' ').includes(text),

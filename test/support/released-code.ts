@@ -29,9 +29,9 @@ export interface Release {
  */
 export async function codeOf<More = unknown>(commit: Commit, more: readonly string[] = []): Promise<Release & More> {
   const project = await projectWith(commit)
-  const names = ['effectively-once', ...['postgres', ...more].map((door) => `effectively-once/${door}`)]
-  const doors = await Promise.all(names.map((name) => import(addressIn(project, name))))
-  return Object.assign({}, ...doors)
+  const names = ['effectively-once', ...['postgres', ...more].map((entryPoint) => `effectively-once/${entryPoint}`)]
+  const entryPoints = await Promise.all(names.map((name) => import(addressIn(project, name))))
+  return Object.assign({}, ...entryPoints)
 }
 
 /** A folder in which `effectively-once` is this release, and other packages are those of the repository. Later runs reuse it. */

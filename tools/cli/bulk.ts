@@ -81,7 +81,7 @@ export async function actOnMany(act: BulkAct, ids: readonly string[], flags: Bul
     ...given({ final, override, resend: flags.resend, acceptChanged: flags.acceptChanged }),
   }
   const report = await withOnce(flags, io, ({ admin }) =>
-    withProgress(flags, io, (pace) => admin.bulk(act, { ...filter, of }, { ...options, ...pace })),
+    withProgress(flags, io, (limits) => admin.bulk(act, { ...filter, of }, { ...options, ...limits })),
   )
   const sample = flags.dryRun === true ? [sampleText(report.sample, report.total), placesText(report.places)] : []
   io.out(flags.json === true ? jsonLine(report) : paragraphs([...sample, report.message]))

@@ -1,5 +1,5 @@
 /**
- * The output of `list`: one table for each kind of trouble, with the command that ends it. Payloads are never shown.
+ * The output of `list`: one table for each kind of problem, with the command that ends it. Payloads are never shown.
  *
  * @module
  */

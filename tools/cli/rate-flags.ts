@@ -28,7 +28,7 @@ export function rateOptions(command: Command): Command {
 export async function withProgress<Report>(
   { dryRun, limit, rate }: RateFlags,
   io: CliIo,
-  act: (pace: PaceOptions) => Promise<Report>,
+  act: (limits: PaceOptions) => Promise<Report>,
 ): Promise<Report> {
   let last: BulkProgress | undefined
   const onProgress = (progress: BulkProgress) => {

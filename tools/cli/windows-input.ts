@@ -1,5 +1,5 @@
 /**
- * Misread input: arguments that a shell has taken from a file of Windows, and programs that PowerShell has saved.
+ * Windows input: arguments that a shell has taken from a file of Windows, and programs that PowerShell has saved.
  *
  * An id with an invisible character matches nothing, and a command would report that as its result.
  *

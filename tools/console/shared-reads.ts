@@ -1,5 +1,5 @@
 /**
- * Sharing: all open pages get the answers of the same reads, so their number does not matter to the database.
+ * Shared reads: all open pages get the answers of the same reads, so their number does not matter to the database.
  *
  * A read cannot be cancelled. One that hangs keeps its slot for a while, so that the console does not fill the application's
  * pool, and is then given up, so that a lost connection does not block the console for ever.

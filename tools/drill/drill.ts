@@ -102,10 +102,12 @@ export async function watchedDrill(file: string, options: DrillOptions, watcher:
   if (quick && (pairs || only.length > 0)) throw new TypeError('`quick` cannot be combined with `only` or `pairs`')
   const settings: CampaignOptions = { pairs, first, only, quick, bail, budgetMs }
   const chosenBy = quick ? 'quick' : only.length > 0 ? 'only' : undefined
-  return conduct({ file, start: NO_FAULT, chosenBy, ...watcher }, options, async (resources, plain, tally) => {
+  return conduct({ file, start: NO_FAULT, chosenBy, ...watcher }, options, async (resources, plain, collector) => {
     const result = resultOf(NO_FAULT, plain)
-    tally.add([result])
-    await (result.passed ? campaign(resources, plain, tally, settings) : isolateDeliveries(resources, tally, settings))
+    collector.add([result])
+    await (result.passed
+      ? campaign(resources, plain, collector, settings)
+      : isolateDeliveries(resources, collector, settings))
   })
 }
 
@@ -117,15 +119,19 @@ export async function watchedDrill(file: string, options: DrillOptions, watcher:
 export async function replayDrill(token: string, folder: string, options: DrillOptions = {}): Promise<DrillResult> {
   const { path, window } = readToken(token)
   const start = { window, name: windowName(window) }
-  return conduct({ file: resolve(folder, path), start, chosenBy: 'only' }, options, async (resources, plain, tally) => {
-    if (!isPossible(resources, window)) {
-      throw new TypeError(
-        `${start.name}: the drill only restarts servers that it started itself; unset DATABASE_URL or AMQP_URL`,
-      )
-    }
-    tally.learn({ notTried: ['all other windows: this is a replay'] })
-    tally.add([resultOf(start, window.fault === 'none' ? plain : await execute(resources, window))])
-  })
+  return conduct(
+    { file: resolve(folder, path), start, chosenBy: 'only' },
+    options,
+    async (resources, plain, collector) => {
+      if (!isPossible(resources, window)) {
+        throw new TypeError(
+          `${start.name}: the drill only restarts servers that it started itself; unset DATABASE_URL or AMQP_URL`,
+        )
+      }
+      collector.learn({ notTried: ['all other windows: this is a replay'] })
+      collector.add([resultOf(start, window.fault === 'none' ? plain : await execute(resources, window))])
+    },
+  )
 }
 
 /** Returns the token for {@link replayDrill}. */
@@ -140,7 +146,7 @@ interface Task extends DrillWatcher {
   readonly chosenBy: DrillResult['chosenBy']
 }
 
-type Use = (resources: Resources, plain: RunResult, tally: ResultCollector) => Promise<void>
+type Use = (resources: Resources, plain: RunResult, collector: ResultCollector) => Promise<void>
 
 /** Ends the drill on its signal and at its time limit, and returns or throws what was found. */
 async function conduct(task: Task, options: DrillOptions, use: Use): Promise<DrillResult> {
@@ -148,27 +154,33 @@ async function conduct(task: Task, options: DrillOptions, use: Use): Promise<Dri
   const { signal, onProgress } = options
   const path = resolve(task.file)
   let done = 0
-  const tally: ResultCollector = new ResultCollector({ name: nameOfFile(path), path, chosenBy }, beganAt, (latest) => {
-    const result = tally.result()
-    onChange?.({ result, latest, running: tally.running })
-    if (latest === undefined) return
-    done += 1
-    onProgress?.({ done, of: result.windows.filter(({ leftOut }) => !leftOut).length, latest })
-  })
-  tally.plan([start])
-  const interrupt = (): void => tally.end('interrupted')
+  const collector: ResultCollector = new ResultCollector(
+    { name: nameOfFile(path), path, chosenBy },
+    beganAt,
+    (latest) => {
+      const result = collector.result()
+      onChange?.({ result, latest, running: collector.running })
+      if (latest === undefined) return
+      done += 1
+      onProgress?.({ done, of: result.windows.filter(({ leftOut }) => !leftOut).length, latest })
+    },
+  )
+  collector.plan([start])
+  const interrupt = (): void => collector.end('interrupted')
   signal?.addEventListener('abort', interrupt)
   if (signal?.aborted === true) interrupt()
   const isLimited = chosenBy === 'quick' && options.budgetMs === undefined
-  const limit = isLimited ? setTimeout(() => tally.end('time limit'), QUICK_MS.runs - tally.elapsedMs) : undefined
-  const work = withResources(path, options, tally, use).catch((error: unknown) => tally.fail(error))
+  const limit = isLimited
+    ? setTimeout(() => collector.end('time limit'), QUICK_MS.runs - collector.elapsedMs)
+    : undefined
+  const work = withResources(path, options, collector, use).catch((error: unknown) => collector.fail(error))
   // A `setUp` that hangs cannot be cancelled. Its servers are then stopped in the background.
-  await (isLimited ? bounded(work, QUICK_MS.all - tally.elapsedMs) : work)
+  await (isLimited ? bounded(work, QUICK_MS.all - collector.elapsedMs) : work)
   clearTimeout(limit)
   signal?.removeEventListener('abort', interrupt)
-  const result = tally.result()
-  if (tally.failure === undefined) return result
-  const { error } = tally.failure
+  const result = collector.result()
+  if (collector.failure === undefined) return result
+  const { error } = collector.failure
   const thrown = error instanceof Error ? error : new Error(String(error), { cause: error })
   // Not enumerable, because test runners print every member of an error.
   Reflect.defineProperty(thrown, 'result', { value: result, configurable: true })
@@ -176,38 +188,39 @@ async function conduct(task: Task, options: DrillOptions, use: Use): Promise<Dri
 }
 
 /** Opens everything, runs once without faults, and removes everything after the drill has ended. */
-async function withResources(path: string, options: DrillOptions, tally: ResultCollector, use: Use): Promise<void> {
+async function withResources(path: string, options: DrillOptions, collector: ResultCollector, use: Use): Promise<void> {
   const { env = process.env } = options
   const compiled = await compile(path)
   let resources: Resources | undefined
   // A crash of this process would leave no error in the reports, and the databases of the runs behind.
-  const onUncaught = (error: unknown): void => void tally.awaitSignal().then(() => tally.fail(uncaughtError(error)))
+  const onUncaught = (error: unknown): void =>
+    void collector.awaitSignal().then(() => collector.fail(uncaughtError(error)))
   process.on('uncaughtException', onUncaught)
   try {
     refuseProduction(env)
     refuseLiveKeys(env, compiled.code)
     const loaded = checkedDrill(await load(compiled, path), path)
-    tally.learn({ name: loaded.name, codeHash: compiled.codeHash })
-    tally.ended.throwIfAborted()
+    collector.learn({ name: loaded.name, codeHash: compiled.codeHash })
+    collector.ended.throwIfAborted()
     resources = await openResources(loaded, compiled, {
       databaseUrl: named(options.databaseUrl ?? env['DATABASE_URL']),
       amqpUrls: [options.amqpUrl ?? env['AMQP_URL'] ?? []].flat().filter((url) => url !== ''),
       workers: options.workers ?? Math.min(4, Math.max(2, availableParallelism())),
       permissions: { allowHosts: options.allowHosts ?? [], throwAway: options.throwAway },
       env,
-      signal: tally.ended,
+      signal: collector.ended,
     })
     const plain = await plainRun(resources)
-    tally.learn({
+    collector.learn({
       trace: stepsAtWork(plain.traces[0]?.boundaries ?? [], loaded.deliveries.length),
-      firstVerdictMs: tally.elapsedMs,
+      firstVerdictMs: collector.elapsedMs,
       versions: resources.versions,
     })
-    await use(resources, plain, tally)
-    tally.end()
+    await use(resources, plain, collector)
+    collector.end()
   } catch (error) {
-    await tally.awaitSignal()
-    tally.fail(error)
+    await collector.awaitSignal()
+    collector.fail(error)
   } finally {
     try {
       await resources?.close()

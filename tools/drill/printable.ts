@@ -7,7 +7,7 @@
 
 import { stripVTControlCharacters } from 'node:util'
 
-/** Control characters but the line feed, and the marks that reverse the direction of text. */
+/** Control characters but the line feed, and the characters that reverse the direction of text. */
 const CONTROL = /(?!\n)[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
 
 /** Keeps line breaks. */

@@ -1,5 +1,5 @@
 /**
- * Refuse: the safety checks. A drill kills processes and empties queues, so it runs only where no data can be lost.
+ * Safety checks: a drill kills processes and empties queues, so it runs only where no data can be lost.
  *
  * @module
  */

@@ -218,7 +218,7 @@ const OF_A_JOB =
  * Whether an interrupted operation may still finish after the probe has stopped waiting.
  *
  * Answers cannot tell a long lease from a key that is blocked for ever, or a late worker from none. The rows that the
- * operation has left can: a mark without a time cannot expire, and a job that is tried again records its attempts or lease.
+ * operation has left can: a marker without a time cannot expire, and a job that is tried again records its attempts or lease.
  *
  * @param rows - As JSON.
  * @param unresolved - The answer at which the client gave up; without one, the effect is missing.
@@ -227,6 +227,6 @@ function mayFinishLater(rows: readonly string[], unresolved: Attempt | undefined
   if (unresolved === undefined)
     return rows.some((row) => membersOf(row, 'json').some((column) => column.value !== null && named(column, OF_A_JOB)))
   const hasTime = rows.some((row) => TIME.test(row))
-  // Without any row, the mark is in another store, such as Redis.
+  // Without any row, the marker is in another store, such as Redis.
   return isBusy(unresolved) ? hasTime || rows.length === 0 : hasTime && unresolved.status === 'timeout'
 }

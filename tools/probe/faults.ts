@@ -5,9 +5,9 @@
  */
 
 import { otherRequestOf } from './request.ts'
-import { PATIENCE_MS } from './retry-policy.ts'
+import { WAIT_LIMIT_MS } from './retry-policy.ts'
 import { type Attempt, isFinalRefusal, succeeded } from './send.ts'
-import { Hold, NotRun } from './table-locks.ts'
+import { NotRun, TableLocks } from './table-locks.ts'
 import { isSame, POLL_MS, pause, quietMs, type Trial } from './trial.ts'
 
 export type Fault = 'repeat' | 'race' | 'dropped' | 'hung-up' | 'other-body' | 'cut' | 'cut-later' | 'cut-after'
@@ -58,16 +58,16 @@ export const repeat: Play = async (trial) => {
 /** First all tables are held, for a race about the key, and then only the counted ones, for a race about the effect. */
 export const race: Play = async (trial) => {
   const { connect, tables } = trial.scene
-  const answers = await Hold.during(connect, async (hold) => {
-    await hold.lock(tables)
-    const holdsOthers = await hold.lockOthers(tables)
+  const answers = await TableLocks.during(connect, async (locks) => {
+    await locks.lock(tables)
+    const holdsOthers = await locks.lockOthers(tables)
     const sent = Promise.all(Array.from({ length: AT_ONCE }, () => trial.sendPastOutages()))
-    await arrival(trial, hold, AT_ONCE, GATHER_MS)
+    await arrival(trial, locks, AT_ONCE, GATHER_MS)
     if (holdsOthers) {
-      await hold.releaseLast()
-      await arrival(trial, hold, AT_ONCE, GATHER_MS)
+      await locks.releaseLast()
+      await arrival(trial, locks, AT_ONCE, GATHER_MS)
     }
-    await hold.release()
+    await locks.release()
     return sent
   })
   for (const answer of answers) if (trial.unresolved.length === 0) await trial.insist(answer)
@@ -84,15 +84,15 @@ export const dropAnswer: Play = async (trial) => {
 export const hangUp: Play = async (trial) => {
   const { connect, tables, latencyMs = 0, lagMs } = trial.scene
   const line = new AbortController()
-  const first = await Hold.during(connect, async (hold) => {
+  const first = await TableLocks.during(connect, async (locks) => {
     // A worker's write comes after the answer. The request itself then writes to another table, if to any.
-    if (lagMs === 0) await hold.lock(tables)
-    else if (!(await hold.lockOthers(tables))) return undefined
+    if (lagMs === 0) await locks.lock(tables)
+    else if (!(await locks.lockOthers(tables))) return undefined
     const sent = trial.send(trial.request, line.signal)
-    await arrival(trial, hold, 1, FOLLOW_MS)
+    await arrival(trial, locks, 1, FOLLOW_MS)
     line.abort()
     await pause(trial.scene, FOLLOW_MS)
-    await hold.release()
+    await locks.release()
     return sent
   })
   if (first === undefined) return undefined
@@ -120,17 +120,17 @@ export const cutAt =
   (table: string, commits: number): Play =>
   (trial) => {
     const { connect, latencyMs = 0, lagMs } = trial.scene
-    return Hold.during(connect, (one) =>
-      Hold.during(connect, async (another) => {
-        let [hold, next] = [one, another]
-        await hold.lock([table])
+    return TableLocks.during(connect, (one) =>
+      TableLocks.during(connect, async (another) => {
+        let [locks, next] = [one, another]
+        await locks.lock([table])
         const line = new AbortController()
         const sent = trial.send(trial.request, line.signal)
-        for (let passed = 0; passed < commits && (await arrival(trial, hold, 1, 0)); passed += 1) {
-          await hold.handOver(next, table, COMMIT_MS + latencyMs + lagMs)
-          ;[hold, next] = [next, hold]
+        for (let passed = 0; passed < commits && (await arrival(trial, locks, 1, 0)); passed += 1) {
+          await locks.handOver(next, table, COMMIT_MS + latencyMs + lagMs)
+          ;[locks, next] = [next, locks]
         }
-        return cut(trial, hold, { sent, line }, { fault: commits === 0 ? 'cut' : 'cut-later', tables: [table] })
+        return cut(trial, locks, { sent, line }, { fault: commits === 0 ? 'cut' : 'cut-later', tables: [table] })
       }),
     )
   }
@@ -138,8 +138,8 @@ export const cutAt =
 /** Lets the counted write pass, and ends the session at its next write to another table. */
 export const cutAfter: Play = (trial) => {
   const { connect, tables } = trial.scene
-  return Hold.during(connect, (counted) =>
-    Hold.during(connect, async (others) => {
+  return TableLocks.during(connect, (counted) =>
+    TableLocks.during(connect, async (others) => {
       await counted.lock(tables)
       if (!(await others.lockOthers(tables))) return undefined
       await others.releaseLast()
@@ -159,7 +159,7 @@ interface InFlight {
 
 async function cut(
   trial: Trial,
-  hold: Hold,
+  locks: TableLocks,
   { sent, line }: InFlight,
   played: Omit<Played, 'change'>,
 ): Promise<Played | undefined> {
@@ -167,12 +167,12 @@ async function cut(
   let wasCut = false
   let answeredFirst = false
   try {
-    const arrived = await arrival(trial, hold, 1, FOLLOW_MS)
+    const arrived = await arrival(trial, locks, 1, FOLLOW_MS)
     answeredFirst = trial.attempts.length > 0
-    wasCut = arrived && (await hold.cutWaiting())
-    if (wasCut) await cutRepeats(trial, hold)
+    wasCut = arrived && (await locks.cutWaiting())
+    if (wasCut) await cutRepeats(trial, locks)
   } finally {
-    await hold.release()
+    await locks.release()
     // The effect of a request that was not cut must not count for the next test.
     if (!wasCut && succeeded(await sent)) await ending(trial)
   }
@@ -193,29 +193,29 @@ async function cut(
 }
 
 /** Some drivers, such as Go's, repeat the statement on a new connection, and the handler would never see the fault. */
-async function cutRepeats(trial: Trial, hold: Hold): Promise<void> {
+async function cutRepeats(trial: Trial, locks: TableLocks): Promise<void> {
   let cutAtMs = performance.now()
   for (let cuts = 1; cuts < CUTS_MAX && performance.now() - cutAtMs < RECONNECT_MS; ) {
     await pause(trial.scene, POLL_MS)
     // A worker has few attempts, and each cut would use one.
     if (trial.attempts.length > 0) return
-    if (!(await hold.cutWaiting())) continue
+    if (!(await locks.cutWaiting())) continue
     cuts += 1
     cutAtMs = performance.now()
   }
 }
 
 /**
- * Waits until a write waits for the hold, and then up to `moreMs` for the other requests. False if every request was
+ * Waits until a write waits for the locks, and then up to `moreMs` for the other requests. False if every request was
  * answered and no write came, or if none came in time.
  */
-async function arrival(trial: Trial, hold: Hold, requests: number, moreMs: number): Promise<boolean> {
+async function arrival(trial: Trial, locks: TableLocks, requests: number, moreMs: number): Promise<boolean> {
   const { scene } = trial
   const { latencyMs = 0, lagMs } = scene
   let untilAt = performance.now() + 3_000 + 2 * (latencyMs + lagMs)
   let arrived = false
   while (performance.now() < untilAt) {
-    const waiting = await hold.waiting()
+    const waiting = await locks.waiting()
     if (requests > 1 && waiting >= requests) return true
     if (waiting > 0 && !arrived) {
       arrived = true
@@ -234,6 +234,6 @@ async function ending(trial: Trial, answeredFirst = false): Promise<number[]> {
   // A worker may need its lease to expire before it tries again.
   const hasWorker = lagMs > 0 || answeredFirst || trial.attempts.some(({ status }) => status === 202)
   if (trial.attempts.some(succeeded) && trial.unresolved.length === 0)
-    await trial.awaitEffect(waitMs ?? (hasWorker ? PATIENCE_MS : LATE_EFFECT_MS))
+    await trial.awaitEffect(waitMs ?? (hasWorker ? WAIT_LIMIT_MS : LATE_EFFECT_MS))
   return trial.settled()
 }

@@ -1,5 +1,5 @@
 /**
- * Patience: how long a request is sent again before the probe gives up.
+ * Retry policy: how long a request is sent again before the probe gives up.
  *
  * From outside, a lease that has yet to expire looks like a key that is blocked for ever. The limits are therefore just
  * above the usual leases of 10 and 30 seconds, and short only where the effect already exists.
@@ -9,7 +9,7 @@
 
 import type { Attempt } from './send.ts'
 
-export const PATIENCE_MS = 11_000
+export const WAIT_LIMIT_MS = 11_000
 const PROMISED_MS = 32_000
 const BRIEF_MS = 1_000
 const RESTART_MS = 4_000
@@ -26,14 +26,14 @@ export interface Situation {
   readonly waitMs: number | undefined
 }
 
-export function patienceMs(last: Attempt, situation: Situation): number {
+export function waitLimitMs(last: Attempt, situation: Situation): number {
   const { hasEffect, replays, wasStuck, waitMs } = situation
   if (last.status === 'refused') return waitMs ?? RESTART_MS
   if (isDuplicateNotice(last, situation)) return 0
   if (hasEffect && wasStuck) return BRIEF_MS
   if (last.retryAfterMs !== undefined) return asksTooMuch(last, waitMs) ? RESTART_MS : (waitMs ?? PROMISED_MS)
   if (hasEffect && last.status === 500 && !replays) return BRIEF_MS
-  return waitMs ?? PATIENCE_MS
+  return waitMs ?? WAIT_LIMIT_MS
 }
 
 /** A final 409 for "this exists already". If plain repeats succeed, a 409 means a blocked key, whatever its text says. */

@@ -1,5 +1,5 @@
 /**
- * Hold: table locks in SHARE mode, under which reads pass and writes wait.
+ * Table locks: locks in SHARE mode, under which reads pass and writes wait.
  *
  * The locks belong to a transaction on a connection of their own, so they end with it if the probe is interrupted or
  * killed. The server also ends that transaction if the probe is frozen.
@@ -45,7 +45,7 @@ where c.relkind in ('r', 'p') and not c.relispartition and c.relpersistence <> '
       and l.database = (select oid from pg_database where datname = current_database()))
 order by 1 limit $2`
 
-export class Hold {
+export class TableLocks {
   readonly #session: Session
   /** The process id and the statement of each session that was ended. */
   readonly #cut: unknown[][] = []
@@ -54,12 +54,12 @@ export class Hold {
     this.#session = session
   }
 
-  /** Runs `use` with a hold that has no locks yet, and releases it afterwards. */
-  static async during<T>(connect: () => Promise<Session>, use: (hold: Hold) => Promise<T>): Promise<T> {
+  /** Runs `use` with a session that has no locks yet, and releases its locks afterwards. */
+  static async during<T>(connect: () => Promise<Session>, use: (locks: TableLocks) => Promise<T>): Promise<T> {
     const session = await connect().catch((error: unknown) => Promise.reject(new NotRun(messageOf(error))))
     try {
       await session.rows('begin read write')
-      return await use(new Hold(session))
+      return await use(new TableLocks(session))
     } finally {
       await session.end()
     }
@@ -90,7 +90,7 @@ export class Hold {
    * Lets the waiting write pass, and returns when `next` holds the table. `next` queues behind that write, so the server
    * grants its lock at the commit, before the service can write again. @throws {NotRun}
    */
-  async handOver(next: Hold, table: string, timeoutMs: number): Promise<void> {
+  async handOver(next: TableLocks, table: string, timeoutMs: number): Promise<void> {
     const [pid = []] = await next.#session.rows('select pg_backend_pid()')
     const locking = { ended: false }
     const release = async (): Promise<void> => {
@@ -112,13 +112,13 @@ export class Hold {
     await this.#session.rows('rollback')
   }
 
-  /** The number of sessions that wait for this hold. */
+  /** The number of sessions that wait for these locks. */
   async waiting(): Promise<number> {
     return (await this.#session.rows(WAITING)).length
   }
 
   /**
-   * Ends the sessions that wait for this hold, and no others. Later calls end only those that repeat a statement that was
+   * Ends the sessions that wait for this locks, and no others. Later calls end only those that repeat a statement that was
    * cut, so the service can clean up. False if none was ended. @throws {NotRun}
    */
   async cutWaiting(): Promise<boolean> {

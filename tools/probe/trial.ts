@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { count, nextTransaction, rowsSince, type Session } from './database.ts'
 import { type Ids, newIds, type Request, requestOf, type Template } from './request.ts'
-import { isDuplicateNotice, patienceMs, type Situation } from './retry-policy.ts'
+import { isDuplicateNotice, type Situation, waitLimitMs } from './retry-policy.ts'
 import { type Attempt, invitesRetry, isOutage, send } from './send.ts'
 
 /** The service and the database, and all that the probe has learned about them so far. */
@@ -92,7 +92,7 @@ export class Trial {
     return last
   }
 
-  /** Sends the request again, as a careful client would, until the answer is final or the patience is used up. */
+  /** Sends the request again, as a careful client would, until the answer is final or the wait limit is reached. */
   async insist(first: Attempt, request: Request = this.request): Promise<Attempt> {
     const startedAt = performance.now() - (first.status === 'timeout' ? first.tookMs : 0)
     let [before, last] = [first, first]
@@ -105,7 +105,7 @@ export class Trial {
       const isUsual = last.status === 202 && this.scene.usual?.includes(202) !== false
       if (isUsual && (situation.hasEffect || !this.attempts.some(invitesRetry))) return last
       const waitedMs = performance.now() - startedAt
-      const limitMs = patienceMs(last, situation)
+      const limitMs = waitLimitMs(last, situation)
       // A single outage must not hide the answer that has lasted.
       if (waitedMs >= limitMs && (isOutage(before) || !isOutage(last))) {
         if (!isDuplicateNotice(last, situation)) this.unresolved.push({ last, waitedMs })

@@ -10,7 +10,7 @@ import { once } from 'node:events'
 import { chown, mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { PARTING_MS } from './closing-clients.ts'
+import { CLOSING_MS } from './closing-clients.ts'
 import { scramSecret } from './scram-secret.ts'
 
 const run: (file: string, args: string[], options?: Account) => Promise<{ stdout: string }> = promisify(execFile)
@@ -106,7 +106,7 @@ export class InstalledPostgres {
     const server = this.#server
     if (server === undefined || server.exitCode !== null || server.signalCode !== null) return
     server.kill('SIGTERM')
-    await once(server, 'exit', { signal: AbortSignal.timeout(PARTING_MS) }).catch(() => {})
+    await once(server, 'exit', { signal: AbortSignal.timeout(CLOSING_MS) }).catch(() => {})
   }
 
   /** Shuts the server down cleanly, without waiting for its clients. */

@@ -93,14 +93,14 @@ export async function startRabbit(options: RabbitServiceOptions = {}): Promise<R
   }
 }
 
-/** @param member - For a cluster, whose nodes have names of their own and share a cookie and the port of epmd. */
+/** @param clusterNode - For a cluster, whose nodes have names of their own and share a cookie and the port of epmd. */
 export async function startNode(
   server: string,
   ports: NodePorts,
   options: RabbitServiceOptions,
-  member?: { readonly name: string; readonly cookie: string },
+  clusterNode?: { readonly name: string; readonly cookie: string },
 ): Promise<RabbitService> {
-  const nodeName = member?.name ?? NODE_NAME
+  const nodeName = clusterNode?.name ?? NODE_NAME
   const { port, epmdPort } = ports
   const owner = await runAs()
   const folder = await mkdtemp(join(tmpdir(), 'effectively-once-mq-'))
@@ -112,8 +112,8 @@ export async function startNode(
     RABBITMQ_NODENAME: nodeName,
   }
   await chmod(folder, 0o755)
-  if (member !== undefined) await writeFile(join(folder, COOKIE), member.cookie, { mode: 0o400 })
-  for (const name of ['', 'mnesia', 'log', 'enabled_plugins', ...(member === undefined ? [] : [COOKIE])]) {
+  if (clusterNode !== undefined) await writeFile(join(folder, COOKIE), clusterNode.cookie, { mode: 0o400 })
+  for (const name of ['', 'mnesia', 'log', 'enabled_plugins', ...(clusterNode === undefined ? [] : [COOKIE])]) {
     if (owner.uid !== undefined) await chown(join(folder, name), owner.uid, owner.gid)
   }
   const identity = owner.uid === undefined ? {} : owner

@@ -1,5 +1,5 @@
 /**
- * Greeting: asks a private server that is starting whether it answers yet.
+ * Readiness: asks a private server that is starting whether it answers yet.
  *
  * @module
  */

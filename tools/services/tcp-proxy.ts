@@ -125,10 +125,10 @@ export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
       return links.size
     },
     through(url) {
-      const led = new URL(url)
-      led.hostname = '127.0.0.1'
-      led.port = String(port)
-      return led.href
+      const redirected = new URL(url)
+      redirected.hostname = '127.0.0.1'
+      redirected.port = String(port)
+      return redirected.href
     },
     async pass() {
       rules.clear()

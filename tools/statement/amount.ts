@@ -21,8 +21,10 @@ const SIGNS = new Map(Object.entries({ '€': 'EUR', '£': 'GBP', '₹': 'INR', 
 const SIGN = /^(?:|[A-Z]{3}|[A-Z]{0,3}\p{Sc}|kr\.?|S?Fr\.?|zł|Kč|Ft|円)$/u
 const PARTS = /^(\D*?)((?<!\p{L})[.,]\d+|\d(?:[\d.,'’\s]*\d)?)(\D*)$/u
 /** Groups of three, or of two as in India. */
-const grouped = (mark: string, decimal: string) =>
-  new RegExp(`^(\\d*|[1-9]\\d{0,2}([${mark}'’\\s])(?:(?:\\d{3}\\2)*|(?:\\d{2}\\2)+)\\d{3})(?:[${decimal}](\\d+))?$`)
+const grouped = (separator: string, decimal: string) =>
+  new RegExp(
+    `^(\\d*|[1-9]\\d{0,2}([${separator}'’\\s])(?:(?:\\d{3}\\2)*|(?:\\d{2}\\2)+)\\d{3})(?:[${decimal}](\\d+))?$`,
+  )
 const NUMBERS = { point: grouped(',', '.'), comma: grouped('.', ',') }
 
 export function currencyOf(text: string): string | undefined {
@@ -34,10 +36,10 @@ export function writtenAmount(text: string): WrittenAmount | undefined {
   const [, before, digits, after] = PARTS.exec(text.replace(/^'|[\u200e\u200f]/g, '')) ?? []
   if (digits === undefined) return undefined
   const around = `${before}#${after}`.replace(/[−–]/g, '-').replace(/\s/g, '')
-  const marks = around.replace(/[^-+()#]/g, '')
+  const shape = around.replace(/[^-+()#]/g, '')
   const sign = around.replace(/[-+()#]/g, '')
-  if (!/^(?:[-+]?#|#[-+]|\(#\))$/.test(marks) || !SIGN.test(sign)) return undefined
-  return { isNegative: /[-(]/.test(marks), digits, sign }
+  if (!/^(?:[-+]?#|#[-+]|\(#\))$/.test(shape) || !SIGN.test(sign)) return undefined
+  return { isNegative: /[-(]/.test(shape), digits, sign }
 }
 
 /** The number without a sign, if it can be written so with this decimal separator. */

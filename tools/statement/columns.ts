@@ -48,7 +48,11 @@ function onlyAmountWithCurrency(header: readonly string[]): string | undefined {
 /** The names that can have a meaning, as `plain` makes them. */
 export function knownNames({ column = {}, where = [] }: StatementOptions): ReadonlySet<string> {
   const builtIn = [...LAYOUTS, ANY_FILE]
-    .flatMap(({ marks, columns, rules }) => [...marks, ...Object.values(columns), ...rules.map((rule) => rule.column)])
+    .flatMap(({ markers, columns, rules }) => [
+      ...markers,
+      ...Object.values(columns),
+      ...rules.map((rule) => rule.column),
+    ])
     .flatMap((names) => names.filter((name) => typeof name === 'string'))
   return new Set([...builtIn, ...Object.values(column), ...where.map(([name]) => name)].filter(Boolean).map(plain))
 }
@@ -60,7 +64,7 @@ export function chooseColumns(header: readonly string[], options: StatementOptio
   const all = (wanted: Names = []) =>
     wanted.map((name) => (typeof name === 'number' ? name : names.indexOf(plain(name)))).filter((at) => at in names)
   const first = (wanted?: Names) => all(wanted)[0]
-  const known = LAYOUTS.find(({ marks }) => marks.every((mark) => first(mark) !== undefined)) ?? ANY_FILE
+  const known = LAYOUTS.find(({ markers }) => markers.every((marker) => first(marker) !== undefined)) ?? ANY_FILE
   const { refunds } = sign === 'negative' ? known : {}
   const layout = { ...known, ...refunds, columns: { ...known.columns, ...refunds?.columns } }
 

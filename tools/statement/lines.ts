@@ -86,19 +86,19 @@ async function* withoutUtf16(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<B
 }
 
 function converterFor(start: Buffer): (piece: Buffer) => Buffer {
-  const mark = start.toString('hex', 0, 4)
-  const other = OTHER_FILES.find(([begin]) => mark.startsWith(begin))
+  const firstBytes = start.toString('hex', 0, 4)
+  const other = OTHER_FILES.find(([begin]) => firstBytes.startsWith(begin))
   if (other !== undefined) throw new StatementError(`The file is ${other[1]}`)
   return fromUtf16(start)
 }
 
 /** Other encodings pass unchanged. */
 function fromUtf16(start: Buffer): (piece: Buffer) => Buffer {
-  const mark = start.toString('hex', 0, 2)
+  const firstBytes = start.toString('hex', 0, 2)
   const zeros = (parity: number) => start.subarray(0, START_BYTES).filter((byte, at) => byte === 0 && at % 2 === parity)
-  const hasMark = /^(fffe|feff)/.test(mark)
+  const hasBom = /^(fffe|feff)/.test(firstBytes)
   const [even, odd] = [zeros(0).length, zeros(1).length]
-  if (!hasMark && 8 * (even + odd) <= Math.min(start.length, START_BYTES)) return (piece) => piece
-  const decoder = new TextDecoder((hasMark ? mark.startsWith('fffe') : odd > even) ? 'utf-16le' : 'utf-16be')
+  if (!hasBom && 8 * (even + odd) <= Math.min(start.length, START_BYTES)) return (piece) => piece
+  const decoder = new TextDecoder((hasBom ? firstBytes.startsWith('fffe') : odd > even) ? 'utf-16le' : 'utf-16be')
   return (piece) => Buffer.from(decoder.decode(piece, { stream: true }))
 }

@@ -1,4 +1,4 @@
-/** MongoDB: a replica set of three members, of which the primary or all are killed. */
+/** MongoDB: a replica set of three nodes, of which the primary or all are killed. */
 import { type Db, type Document, MongoClient, type Timestamp } from 'mongodb'
 import { MARKS, QUARANTINE, WAITING } from '../../../src/adapters/stores/mongodb/inbox/documents.ts'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
@@ -8,7 +8,7 @@ import { MESSAGES } from '../../../src/adapters/stores/mongodb/outbox/documents.
 import { AUDIT } from '../../../src/adapters/stores/mongodb/schema/audit.ts'
 import { createOnce } from '../../../src/index.ts'
 import { eventually } from '../../../test/support/eventually.ts'
-import { type MongoMember, startMongo } from '../../../test/support/services/mongodb.ts'
+import { type MongoNode, startMongo } from '../../../test/support/services/mongodb.ts'
 import { DEADLY, HOT, KEYS_OF_ORDERS, PROJECTION } from '../names.ts'
 import type { HotDocument, Stored, StoreServer } from './server.ts'
 
@@ -21,11 +21,11 @@ export async function startServer(): Promise<StoreServer> {
   const client = new MongoClient(url, { readConcernLevel: 'majority', heartbeatFrequencyMS: 1_000 })
   const db = client.db()
   const once = createOnce({ store: mongodb(db) })
-  const kill = async (members: readonly MongoMember[]) => {
-    await Promise.all(members.map((member) => member.kill()))
+  const kill = async (nodes: readonly MongoNode[]) => {
+    await Promise.all(nodes.map((node) => node.kill()))
     // The others elect a primary first, so that the old one has to undo the writes that only it had.
-    if (members.length === 1) await deployment.primary()
-    await Promise.all(members.map((member) => member.restart()))
+    if (nodes.length === 1) await deployment.primary()
+    await Promise.all(nodes.map((node) => node.restart()))
     await deployment.primary()
   }
   return {
@@ -39,9 +39,9 @@ export async function startServer(): Promise<StoreServer> {
         .collection('counter')
         .insertMany(Array.from({ length: KEYS_OF_ORDERS }, (_, n) => ({ key: `k${n}`, n: 0 })))
       await db.collection('stock').insertOne({ ...HOT, sold: 0 })
-      // Without a checkpoint, a restarted member would make every collection and index again from its log.
+      // Without a checkpoint, a restarted node would make every collection and index again from its log.
       const { lastWrite } = await db.command({ hello: 1 })
-      await Promise.all(deployment.members.map((member) => checkpoint(member, lastWrite.opTime.ts)))
+      await Promise.all(deployment.members.map((node) => checkpoint(node, lastWrite.opTime.ts)))
     },
     clock: async () => Number((await db.command({ hello: 1 }))['localTime']),
     async deadly() {
@@ -56,7 +56,7 @@ export async function startServer(): Promise<StoreServer> {
     },
     async killAll() {
       await kill(deployment.members)
-      return 'SIGKILL of all members of MongoDB'
+      return 'SIGKILL of all nodes of MongoDB'
     },
     async revive() {},
     async stop() {
@@ -66,11 +66,11 @@ export async function startServer(): Promise<StoreServer> {
   }
 }
 
-/** A checkpoint has only the writes that the member has applied and knows a majority to have, so the first may be too early. */
-function checkpoint(member: MongoMember, write: Timestamp): Promise<void> {
+/** A checkpoint has only the writes that the node has applied and knows a majority to have, so the first may be too early. */
+function checkpoint(node: MongoNode, write: Timestamp): Promise<void> {
   const hasWrite = async (): Promise<boolean> => {
-    await member.admin({ fsync: 1 })
-    return write.lessThanOrEqual((await member.admin({ replSetGetStatus: 1 }))['lastStableRecoveryTimestamp'])
+    await node.admin({ fsync: 1 })
+    return write.lessThanOrEqual((await node.admin({ replSetGetStatus: 1 }))['lastStableRecoveryTimestamp'])
   }
   return eventually('a checkpoint has the migration', hasWrite, CHECKPOINT_WITHIN_MS)
 }
@@ -141,7 +141,7 @@ async function storedIn(db: Db): Promise<Stored> {
     counters: await all<Stored['counters'][number]>(db, 'counter', { n: { $gt: 0 } }),
     projected,
     notes: await all<Stored['notes'][number]>(db, 'notes', {}, { seq: 1 }),
-    lostAhead: undefined,
+    lostPrefetched: undefined,
     outcomes: finished.map(({ _id: id, scope, state, outcome, job, expiresAt }) => ({
       id,
       scope,

@@ -9,7 +9,7 @@ import type { TicketFacts } from '../check-tickets.ts'
 export interface Stored
   extends Pick<Facts, 'projected'>,
     Pick<KeptFacts, 'audit'>,
-    Pick<TicketFacts, 'notes' | 'lostAhead'> {
+    Pick<TicketFacts, 'notes' | 'lostPrefetched'> {
   readonly orders: readonly { readonly ref: string; readonly id: string }[]
   /** `isOfJob`: the outcome of a job names this booking. */
   readonly bookings: readonly { readonly ref: string; readonly charge: string; readonly isOfJob: boolean }[]
@@ -52,7 +52,7 @@ export interface StoreServer {
   /** The job that kills its process. */
   deadly(): Promise<{ readonly state: string; readonly claims: number } | undefined>
   /**
-   * Unfinished work: operations without an outcome, and messages that are not published, not applied, or set aside.
+   * Unfinished work: operations without an outcome, and messages that are not published, not applied, parked or quarantined.
    * The line of a stored operation begins with `operation ID`, and that of a stored message with `message`.
    */
   left(): Promise<readonly string[]>

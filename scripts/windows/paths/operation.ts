@@ -1,4 +1,4 @@
-/** Paths of operations: each form of the guard, and claims in the caller's own transaction. */
+/** Paths of operations: each form of the guarded transaction, and claims in the caller's own transaction. */
 import type pg from 'pg'
 import { rejected } from '../../../src/index.ts'
 import { type Opened, OUTCOMES, order, type Paths, path, rowsIn, same } from '../path.ts'
@@ -51,7 +51,7 @@ async function own<T>(pool: pg.Pool, work: (tx: pg.PoolClient) => Promise<T>): P
 
 export const operationPaths: Paths = {
   'transaction, gated': path(guarded(), { effects: WITH_MESSAGE }),
-  'transaction, gated, stock pool': path(guarded(), { effects: WITH_MESSAGE, open: { pipeline: false } }),
+  'transaction, gated, unmodified pool': path(guarded(), { effects: WITH_MESSAGE, open: { pipeline: false } }),
   'transaction, optimistic': path(guarded({ optimistic: true }), { effects: WITH_MESSAGE }),
   'transaction, serializable': path(guarded({ isolation: 'serializable' }), { effects: WITH_MESSAGE }),
   'transaction, rejected': path(

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Claim } from '../../../src/domain/operation/in-callers-transaction.ts'
 import { createOnce, type Once, type OnceError } from '../../../src/index.ts'
-import { startGuardChild } from '../../support/crash/guard-child.ts'
+import { startTransactionChild } from '../../support/crash/transaction-child.ts'
 import { createDatabase } from '../../support/database.ts'
 import { rawClients } from '../../support/raw-client.ts'
 import { keyOf } from '../../support/scenes/card.ts'
@@ -389,8 +389,8 @@ test('SC57, R14, B113: clocks ten minutes apart and odd time zones give the same
   const name = url.pathname.slice(1)
   await db.admin.query(`alter database ${name} set timezone = 'America/New_York'`)
   const children = await Promise.all([
-    startGuardChild(db.url, { SHIFT_MS: '-300000', TZ: 'Asia/Kolkata' }),
-    startGuardChild(db.url, { SHIFT_MS: '300000', TZ: 'Pacific/Chatham' }),
+    startTransactionChild(db.url, { SHIFT_MS: '-300000', TZ: 'Asia/Kolkata' }),
+    startTransactionChild(db.url, { SHIFT_MS: '300000', TZ: 'Pacific/Chatham' }),
   ])
   const keys = Array.from({ length: 20 }, (_, n) => `clock ${n}`)
   const answers = (

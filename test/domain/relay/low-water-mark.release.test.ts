@@ -8,7 +8,7 @@ import { createOnce, type Once } from '../../../src/index.ts'
 import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { startPostgres } from '../../../tools/services/postgres.ts'
 import { codeOf, type Release } from '../../support/released-code.ts'
-import { floorOf } from '../../support/scenes/low-water-mark.ts'
+import { lowWaterMarkSceneOf } from '../../support/scenes/low-water-mark.ts'
 import { ACT, type Bench, openBench, SCHEMA, sink, until } from '../../support/scenes/relay.ts'
 
 const LATE = { topic: 'late', payload: 'late' }
@@ -29,7 +29,7 @@ describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit)
   afterAll(() => bench.close())
 
   test('B37, I8: its open writer holds the floor', async () => {
-    const lane = await floorOf(bench.store.outbox, () => bench.commit(ORDER))
+    const lane = await lowWaterMarkSceneOf(bench.store.outbox, () => bench.commit(ORDER))
     const tx = await bench.pool.connect()
     onTestFinished(() => tx.release(true))
     await tx.query('begin')
@@ -40,7 +40,7 @@ describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit)
   })
 
   test('I8: the next read has a row that it redrives', async () => {
-    const lane = await floorOf(bench.store.outbox, () => bench.commit(ORDER))
+    const lane = await lowWaterMarkSceneOf(bench.store.outbox, () => bench.commit(ORDER))
     await bench.commit(LATE)
     const outbox = await lane.quarantine()
     const { floor, last } = await lane.climb()
@@ -91,7 +91,7 @@ test('I8: a prepared transaction holds the floor, and another server ends it', a
   await once.migrate()
   const add = (message: typeof LATE | typeof ORDER) =>
     once.transaction(operation(), ({ outbox }) => outbox.add(message))
-  const lane = await floorOf(store.outbox, () => add(ORDER))
+  const lane = await lowWaterMarkSceneOf(store.outbox, () => add(ORDER))
   const tx = await pool.connect()
   await tx.query('begin')
   await once.in(tx).outbox.add(LATE)

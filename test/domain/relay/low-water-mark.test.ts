@@ -9,7 +9,7 @@ import { toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import { FULL_READ_MS, RISE_MIN } from '../../../src/domain/relay/low-water-mark.ts'
 import { withOverrides } from '../../../src/shared/with-overrides.ts'
-import { floorOf, type LowWaterMarkScene } from '../../support/scenes/low-water-mark.ts'
+import { type LowWaterMarkScene, lowWaterMarkSceneOf } from '../../support/scenes/low-water-mark.ts'
 import { ACT, type Bench, openBench, SCHEMA, sink, until } from '../../support/scenes/relay.ts'
 
 let bench: Bench
@@ -25,7 +25,7 @@ afterAll(() => bench.close())
 const SEQUENCE = `${SCHEMA}.outbox_seq_seq`
 const LATE = { topic: 'late', payload: 'late' }
 const commit = () => bench.commit({ topic: 'order', payload: 0 })
-const openLane = (store: OutboxStore = bench.store.outbox) => floorOf(store, commit)
+const openLane = (store: OutboxStore = bench.store.outbox) => lowWaterMarkSceneOf(store, commit)
 
 async function begin(statement = 'begin'): Promise<pg.PoolClient> {
   const client = await bench.pool.connect()

@@ -63,7 +63,7 @@ export interface Case {
   readonly isUndisturbed?: true | undefined
   readonly twoProcesses?: true | undefined
   readonly encryption?: true | undefined
-  /** The sequence has wide gaps, so that the relay's floor rises after each message. */
+  /** The sequence has wide gaps, so that the relay's low-water mark rises after each message. */
   readonly gaps?: true | undefined
   readonly lanes?: number | undefined
   readonly burstMax?: number | undefined
@@ -228,7 +228,7 @@ export function drawCase(seed: number): Case {
 }
 
 /**
- * A rush: dozens of short jobs or events, and then the first steps of the usual case. Workers and listeners claim ahead only
+ * A rush: dozens of short jobs or events, and then the first steps of the usual case. Workers and listeners prefetch only
  * after 20 short handlers, and give back only behind a slow one.
  */
 export function drawRush(seed: number): Case {

@@ -4,7 +4,7 @@ import type { JobStore } from '../../../src/contracts/store/job/job-store.ts'
 import type { MemoryInbox } from '../../../tools/memory/store/inbox.ts'
 import type { MemoryStore, MemoryTx } from '../../../tools/memory/store/index.ts'
 import { AUDIT, eventOf, type History, numberOf } from './history.ts'
-import { isAhead, tableOf } from './prefetch.ts'
+import { isPrefetched, tableOf } from './prefetch.ts'
 
 type Jobs = Required<JobStore<MemoryTx>>
 
@@ -35,12 +35,12 @@ function recordJobs(store: MemoryStore, history: History): void {
         history.claimed(id)
         if (cleared.delete(id) || leased.includes(id))
           history.takeovers.set(id, [...(history.takeovers.get(id) ?? []), fence])
-        if (unsettled.delete(id)) history.reach('a job that was claimed ahead is taken over')
+        if (unsettled.delete(id)) history.reach('a job that was prefetched is taken over')
       }
       for (const { id } of due.ahead ?? []) {
         history.claimed(id)
         unsettled.add(id)
-        history.reach('a job is claimed ahead')
+        history.reach('a job is prefetched')
       }
       return due
     },
@@ -56,7 +56,7 @@ function recordJobs(store: MemoryStore, history: History): void {
       return settleAhead(settlements)
     },
     cancel(asked, tx) {
-      if (isAhead(table, asked.id)) history.reach('a cancel meets a job that is claimed ahead')
+      if (isPrefetched(table, asked.id)) history.reach('a cancel meets a job that is prefetched')
       return cancel(asked, tx)
     },
   } satisfies Partial<Jobs>)
@@ -79,7 +79,7 @@ function recordEvents(inbox: MemoryInbox, history: History): void {
       const due = await claimDue(options)
       due.claimed.forEach(claimed)
       // The first claims of a batch are not counted either, but they only fill free slots.
-      if (options.ahead?.perKey === 1 && due.claimed.length > options.limit) history.reach('an event is claimed ahead')
+      if (options.ahead?.perKey === 1 && due.claimed.length > options.limit) history.reach('an event is prefetched')
       return due
     },
     async claimSuspect(options) {

@@ -65,7 +65,7 @@ export class History {
   readonly outcomes: Map<string, string> = new Map()
   /** By the id of the job, or by `eventOf`. */
   readonly starts: Map<string, Start[]> = new Map()
-  /** What workers have said about jobs that they had claimed ahead, and how often the handler had started by then. */
+  /** What workers have said about jobs that they had prefetched, and how often the handler had started by then. */
   readonly settlements: { readonly id: string; readonly hasBegun: boolean; readonly starts: number }[] = []
   /** Moments at which a kind ran more jobs than its `concurrency`. */
   readonly crowded: string[] = []

@@ -1,5 +1,5 @@
 /**
- * Lets the memory store claim jobs ahead, which otherwise only PostgreSQL does. It follows `job_claim` and
+ * Lets the memory store prefetch jobs, which otherwise only PostgreSQL does. It follows `job_claim` and
  * `job.settle_ahead`, and passes the same conformance cases.
  */
 import { randomUUID } from 'node:crypto'
@@ -18,22 +18,22 @@ type Jobs = Required<JobStore<MemoryTx>>
 export const tableOf = (store: Store<MemoryTx>): JobTable =>
   new JobTable(store.operations as MemoryOperations, () => {})
 
-export function isAhead(table: JobTable, id: string): boolean {
+export function isPrefetched(table: JobTable, id: string): boolean {
   const job = table.records.unfinished(id)
   return job?.claims === 0 && table.isHeld(job)
 }
 
-export function claimJobsAhead(store: Store<MemoryTx>): void {
+export function prefetchJobs(store: Store<MemoryTx>): void {
   const table = tableOf(store)
   const jobs = store.jobs as Jobs
   const { cancel, replace } = jobs
   const claimDue = jobs.claimDue.bind(jobs)
   const settled = <Answer>(id: string, act: () => Promise<Answer>) =>
-    whenSettled<Answer>(async (waits) => (waits && isAhead(table, id) ? 'ahead' : await act()))
+    whenSettled<Answer>(async (waits) => (waits && isPrefetched(table, id) ? 'ahead' : await act()))
   Object.assign(jobs, {
     async claimDue(kinds, limit, options) {
       const due = await claimDue(kinds, limit, options)
-      const ahead = claimAhead(table, kinds, options?.ahead ?? 0)
+      const ahead = prefetch(table, kinds, options?.ahead ?? 0)
       if (ahead.length === 0) return due
       return { ...due, ahead, nextDueInMs: (await claimDue(kinds, 0)).nextDueInMs }
     },
@@ -50,7 +50,7 @@ export function claimJobsAhead(store: Store<MemoryTx>): void {
   } satisfies Partial<Jobs>)
 }
 
-function claimAhead(table: JobTable, kinds: readonly ClaimableKind[], limit: number): AheadJob[] {
+function prefetch(table: JobTable, kinds: readonly ClaimableKind[], limit: number): AheadJob[] {
   const ahead: AheadJob[] = []
   const { now } = table
   const due = limit === 0 ? [] : table.records.jobs().filter(({ dueAtMs }) => dueAtMs !== null && dueAtMs <= now)

@@ -14,7 +14,7 @@ import { seededRandom } from '../seeded-random.ts'
 export const SLEEP_PATHS = [
   'a row sleeps behind a failing one',
   'a row that has slept is applied',
-  'a sleeping row is claimed ahead',
+  'a sleeping row is prefetched',
   'a row is given back',
 ] as const
 
@@ -102,7 +102,7 @@ export class SleepingRows {
       assert.ok(row !== undefined, `I9: ${mark.messageId} is claimed after its end`)
       assert.equal(claim.attempts, row.attempts + 1, `I15: the attempt of ${mark.messageId}`)
       assert.ok(checked !== true || this.#firstOf(row.key) === row, `I8: ${mark.messageId} is checked too early`)
-      if (this.#asleep.includes(mark.messageId)) this.#reach('a sleeping row is claimed ahead')
+      if (this.#asleep.includes(mark.messageId)) this.#reach('a sleeping row is prefetched')
       Object.assign(row, { held, attempts: claim.uncounted ? row.attempts : claim.attempts })
     }
     const together = claimed.filter(({ claim }) => claim.uncounted === true && perKey === 3)

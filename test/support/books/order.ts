@@ -126,7 +126,7 @@ export class Order {
     return ['subscription', 'cart', 'tick'].includes(this.shape)
   }
 
-  /** Its only trouble is a provider that asks it to wait. */
+  /** Its only problem is a provider that asks it to wait. */
   get onlyWaits(): boolean {
     return this.shape === 'payout' || this.shape === 'outage'
   }

@@ -98,7 +98,7 @@ export class Provider {
 
   #answer(call: Call, fate: Fate, number: number): Answer | undefined {
     if (fate === '429' || fate === '503') {
-      // One second is within the default patience, so a handler could spend it in its slot.
+      // One second is within the default `patienceMs`, so a handler could spend it in its slot.
       const seconds = call.order.shape === 'outage' && number === 1 ? '1' : '300'
       return responseOf([Number(fate), 'try_later'], { 'retry-after': seconds })
     }

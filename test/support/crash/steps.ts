@@ -215,7 +215,7 @@ function amqpReader(): Reader {
         greeted = true
         at = 8
       }
-      // A frame: type, channel, size, payload, end mark.
+      // A frame: type, channel, size, payload, end marker.
       while (greeted && all.length - at >= 7) {
         const length = all.readUInt32BE(at + 3) + 8
         if (all.length - at < length) break

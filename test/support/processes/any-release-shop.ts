@@ -1,7 +1,7 @@
 /**
  * A shop that runs on every release, with a worker, a relay and a consumer. Each effect is a note in the database.
  *
- * Environment: AMQP_URL, QUEUE, and NAME (its mark on notes and outcomes).
+ * Environment: AMQP_URL, QUEUE, and NAME (its tag on notes and outcomes).
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import amqp from 'amqplib'

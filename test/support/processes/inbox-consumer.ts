@@ -1,7 +1,7 @@
 /**
  * A consumer in a process that dies before a chosen step, or prints its steps and ends when all is settled.
  *
- * Environment: DATABASE_URL, AMQP_URL, QUEUE, CONSUMER (its name), SHAPE, PIPELINE=0 for a stock pool, SETTLE = how many
+ * Environment: DATABASE_URL, AMQP_URL, QUEUE, CONSUMER (its name), SHAPE, PIPELINE=0 for an unmodified pool, SETTLE = how many
  * ends of deliveries there are before it stops; KILL_AT and TRACE as ../crash/steps.ts has them.
  */
 import amqp from 'amqplib'

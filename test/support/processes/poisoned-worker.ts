@@ -1,4 +1,4 @@
-/** Two workers that book their jobs until none is due. The job `poison` kills the process. Prints `ahead` if it claims ahead. */
+/** Two workers that book their jobs until none is due. The job `poison` kills the process. Prints `ahead` if it prefetches. */
 import { writeSync } from 'node:fs'
 import pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'

@@ -1,4 +1,4 @@
-/** A lane's floor that a test moves by hand. */
+/** A lane's low-water mark that a test moves by hand. */
 import { randomUUID } from 'node:crypto'
 import type { LaneLease, NextRead, OutboxStore, PendingRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { LowWaterMark } from '../../../src/domain/relay/low-water-mark.ts'
@@ -16,12 +16,15 @@ export interface LowWaterMarkScene {
   payloads(): Promise<string[]>
   /** Quarantines all pending rows, and returns their ids. */
   quarantine(): Promise<string[]>
-  /** Publishes messages until the floor is as high as it can be. Returns that floor, and the last seq. */
+  /** Publishes messages until the low-water mark is as high as it can be. Returns it as `floor`, and the last seq. */
   climb(): Promise<{ floor: number | undefined; last: number }>
 }
 
 /** @param commit - Commits one message to lane 0. */
-export async function floorOf(store: OutboxStore, commit: () => Promise<unknown>): Promise<LowWaterMarkScene> {
+export async function lowWaterMarkSceneOf(
+  store: OutboxStore,
+  commit: () => Promise<unknown>,
+): Promise<LowWaterMarkScene> {
   const acquired = await store.acquire(0, randomUUID(), LEASE_MS)
   if (acquired.kind !== 'acquired') throw new Error(`the lane is ${acquired.kind}`)
   const { lease } = acquired
@@ -32,11 +35,11 @@ export async function floorOf(store: OutboxStore, commit: () => Promise<unknown>
       return store.read(...given)
     },
   })
-  const floor = new LowWaterMark(watched, lease)
+  const lowWaterMark = new LowWaterMark(watched, lease)
   const reading = { inFlight: [], limit: 100, bytesMax: 1_000_000 }
-  const read = async () => (await floor.read(reading)).rows
+  const read = async () => (await lowWaterMark.read(reading)).rows
   return {
-    floor,
+    floor: lowWaterMark,
     lease,
     reading,
     read,
@@ -54,13 +57,13 @@ export async function floorOf(store: OutboxStore, commit: () => Promise<unknown>
         const seqs = (await read()).map(({ seq }) => seq)
         await store.settle(lease, LEASE_MS, seqs, SETTLED)
         last = Math.max(last, ...seqs)
-        await floor.look()
+        await lowWaterMark.look()
       }
       await read()
       await read()
       return { floor: from, last }
     },
     readAfterSettling: async () =>
-      (await floor.readAfter((next) => store.settleAndRead(lease, LEASE_MS, [], SETTLED, next), reading)).rows,
+      (await lowWaterMark.readAfter((next) => store.settleAndRead(lease, LEASE_MS, [], SETTLED, next), reading)).rows,
   }
 }

@@ -1,7 +1,7 @@
-/** A primary of three members that has writes which the others lack, and then dies. */
+/** A primary of three nodes that has writes which the others lack, and then dies. */
 import { type ErrorCode, isOnceError } from '../../../src/shared/errors.ts'
 import { pause } from '../../../src/shared/waiting.ts'
-import type { MongoDeployment, MongoMember } from '../services/mongodb.ts'
+import type { MongoDeployment, MongoNode } from '../services/mongodb.ts'
 
 const TRIES_MAX = 100
 const AGAIN_MS = 200
@@ -9,16 +9,15 @@ const AGAIN_MS = 200
 /** Stops replication. The returned function kills the primary, and lets the others elect a new one. */
 export async function isolate(deployment: MongoDeployment): Promise<() => Promise<void>> {
   const primary = await deployment.primary()
-  const others = deployment.members.filter((member) => member !== primary)
-  const replicate = (member: MongoMember, mode: string) =>
-    member.admin({ configureFailPoint: 'stopReplProducer', mode })
-  for (const member of others) {
-    const { count } = await replicate(member, 'alwaysOn')
-    await member.admin({ waitForFailPoint: 'stopReplProducer', timesEntered: count + 1, maxTimeMS: 60_000 })
+  const others = deployment.members.filter((node) => node !== primary)
+  const replicate = (node: MongoNode, mode: string) => node.admin({ configureFailPoint: 'stopReplProducer', mode })
+  for (const node of others) {
+    const { count } = await replicate(node, 'alwaysOn')
+    await node.admin({ waitForFailPoint: 'stopReplProducer', timesEntered: count + 1, maxTimeMS: 60_000 })
   }
   return async () => {
     await primary.kill()
-    for (const member of others) await replicate(member, 'off')
+    for (const node of others) await replicate(node, 'off')
     await deployment.primary()
   }
 }

@@ -1,5 +1,5 @@
 /**
- * A database of its own with our tables and an `orders` table, and helpers for the tests of the guard.
+ * A database of its own with our tables and an `orders` table, and helpers for the tests of the guarded transaction.
  */
 import type { Socket } from 'node:net'
 import pg from 'pg'
@@ -10,10 +10,10 @@ import { eventually } from '../eventually.ts'
 
 export interface OrdersDatabase {
   readonly url: string
-  /** Pool of the tests themselves; the guard has its own. */
+  /** Pool of the tests themselves; `once` has its own. */
   readonly admin: pg.Pool
   /** A new `once` on a pool of its own; both end with `close`. */
-  once(pool?: pg.PoolConfig, store?: PostgresOptions, options?: GuardOptions): Once<pg.PoolClient>
+  once(pool?: pg.PoolConfig, store?: PostgresOptions, options?: OptionsWithoutStore): Once<pg.PoolClient>
   /** How many orders have this reference. */
   count(ref: string): Promise<number>
   /** How many records there are for operations with this first part of the scope. */
@@ -21,7 +21,7 @@ export interface OrdersDatabase {
   close(): Promise<void>
 }
 
-type GuardOptions = Omit<OnceOptions<pg.PoolClient>, 'store'>
+type OptionsWithoutStore = Omit<OnceOptions<pg.PoolClient>, 'store'>
 
 export async function openOrdersDatabase(): Promise<OrdersDatabase> {
   const database = await migratedDatabase()
@@ -55,7 +55,7 @@ export async function openOrdersDatabase(): Promise<OrdersDatabase> {
   }
 }
 
-/** The two ways in which a pool can send; the guard must hold on both. */
+/** The two ways in which a pool can send; the guarded transaction must hold on both. */
 export const POOLS: readonly (readonly [name: string, config: pg.PoolConfig])[] = [
   ['pipelined', { pipeline: true }],
   ['stock', { pipeline: false }],

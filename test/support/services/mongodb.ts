@@ -13,9 +13,9 @@ import { watchFolder } from '../../../tools/services/watchdog.ts'
 /** `one` and `three` are replica sets. `sharded` is mongos with two shards. `standalone` has no transactions. */
 export type MongoShape = 'one' | 'three' | 'sharded' | 'standalone'
 
-export interface MongoMember {
+export interface MongoNode {
   readonly port: number
-  /** Sends a command to the database `admin` of this member alone, such as `configureFailPoint`. */
+  /** Sends a command to the database `admin` of this node alone, such as `configureFailPoint`. */
   admin(command: Document): Promise<Document>
   /** With SIGKILL. */
   kill(): Promise<void>
@@ -26,10 +26,10 @@ export interface MongoMember {
 export interface MongoDeployment {
   /** Without a database. */
   readonly url: string
-  /** The members of the replica set, or the two shards. */
-  readonly members: readonly MongoMember[]
-  /** Waits until a living member takes writes. */
-  primary(): Promise<MongoMember>
+  /** The nodes of the replica set, or the two shards. */
+  readonly members: readonly MongoNode[]
+  /** Waits until a living node takes writes. */
+  primary(): Promise<MongoNode>
   /** Starts another mongos of a sharded deployment, and returns its address. */
   addRouter(): Promise<string>
   stop(): Promise<void>
@@ -59,7 +59,7 @@ export async function startMongo(
     unwatch()
   }
   const start = async (program: string, ...options: string[]) => {
-    // A port that the system hands out could go to another socket while a killed member is down.
+    // A port that the system hands out could go to another socket while a killed node is down.
     const ports = await reservePorts()
     reserved.push(ports)
     const server = new Server(program, ports.port, folder, options)
@@ -112,7 +112,7 @@ export async function startMongo(
   }
 }
 
-class Server implements MongoMember {
+class Server implements MongoNode {
   readonly port: number
   readonly #folder: string
   readonly #command: readonly string[]
@@ -174,15 +174,15 @@ class Server implements MongoMember {
   }
 }
 
-async function primaryOf(members: readonly Server[]): Promise<Server> {
+async function primaryOf(nodes: readonly Server[]): Promise<Server> {
   for (const deadlineMs = performance.now() + START_MS; performance.now() < deadlineMs; await sleep(100)) {
-    for (const member of members.filter(({ isAlive }) => isAlive)) {
-      if ((await member.admin({ hello: 1 }).catch(() => undefined))?.['isWritablePrimary'] === true) return member
+    for (const node of nodes.filter(({ isAlive }) => isAlive)) {
+      if ((await node.admin({ hello: 1 }).catch(() => undefined))?.['isWritablePrimary'] === true) return node
     }
   }
   throw new Error('MongoDB elected no primary')
 }
 
-function hostsOf(members: readonly Server[]): string {
-  return members.map(({ port }) => `127.0.0.1:${port}`).join(',')
+function hostsOf(nodes: readonly Server[]): string {
+  return nodes.map(({ port }) => `127.0.0.1:${port}`).join(',')
 }

@@ -70,10 +70,10 @@ ignore_startup_parameters = extra_float_digits,options
   })
   return {
     through(target) {
-      const led = new URL(target)
-      led.hostname = '127.0.0.1'
-      led.port = String(port)
-      return led.href
+      const redirected = new URL(target)
+      redirected.hostname = '127.0.0.1'
+      redirected.port = String(port)
+      return redirected.href
     },
     async stop() {
       if (child.exitCode === null && child.signalCode === null) {

@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { chmod, cp, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import pg from 'pg'
-import { PARTING_MS } from '../../../tools/services/closing-clients.ts'
+import { CLOSING_MS } from '../../../tools/services/closing-clients.ts'
 import { freePort, type PostgresService } from '../../../tools/services/postgres.ts'
 
 export interface Standby {
@@ -53,7 +53,7 @@ export async function startStandby(primary: PostgresService): Promise<Standby> {
         const gone = once(server, 'exit')
         // First as long as clients are leaving, then without them.
         server.kill('SIGTERM')
-        const cut = setTimeout(() => server.kill('SIGINT'), PARTING_MS)
+        const cut = setTimeout(() => server.kill('SIGINT'), CLOSING_MS)
         void gone.finally(() => clearTimeout(cut))
         await gone
       }

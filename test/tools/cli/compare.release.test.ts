@@ -156,8 +156,10 @@ test('the CSV parser is in one chunk with its licence, which neither the command
   const [[name, text] = [], ...others] = texts.filter(([, code]) => code?.includes('CSV_QUOTE_NOT_CLOSED'))
   expect([text, others]).toEqual([expect.stringMatching(/Copyright \(c\) 2010 Adaltas\s+Permission is hereby/), []])
   const built = join(dirname(main), '..')
-  const doors = (await readdir(built, { recursive: true })).filter((file) => /^(?!shared.chunks).*\.js$/.test(file))
-  const loaded = new Set([main, ...doors.map((file) => join(built, file))])
+  const entryPoints = (await readdir(built, { recursive: true })).filter((file) =>
+    /^(?!shared.chunks).*\.js$/.test(file),
+  )
+  const loaded = new Set([main, ...entryPoints.map((file) => join(built, file))])
   for (const file of loaded) {
     const imports = (await readFile(file, 'utf8')).matchAll(/^(?:import|export .* from|import .* from) "(\.[^"]+)"/gm)
     for (const [, path = ''] of imports) loaded.add(join(dirname(file), path))

@@ -65,7 +65,7 @@ test('a command of the page names the schema or the file of its console, and no 
 test.for(['js', 'cjs'])('the page survives a bundler (%s), and the console lets the process end', async (ending) => {
   const folder = await mkdtemp(join(tmpdir(), 'console-'))
   onTestFinished(() => rm(folder, { recursive: true }))
-  const from = (door: string) => JSON.stringify(resolve(`dist/${door}index.${ending}`))
+  const from = (entryPoint: string) => JSON.stringify(resolve(`dist/${entryPoint}index.${ending}`))
   const program = `import { createOnce } from ${from('')}
     import { postgres } from ${from('stores/postgres/')}
     import { operatorConsole } from ${from('console/')}

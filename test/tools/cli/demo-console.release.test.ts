@@ -9,7 +9,7 @@ import { eventually } from '../../support/eventually.ts'
 
 const WAIT_MS = 60_000
 
-test('demo --console shows each trouble, and leaves nothing after SIGINT', { timeout: 3 * WAIT_MS }, async () => {
+test('demo --console shows each problem, and leaves nothing after SIGINT', { timeout: 3 * WAIT_MS }, async () => {
   const database = await createDatabase()
   onTestFinished(() => database.drop())
   const demo = await startDemo(database.url)
@@ -19,11 +19,11 @@ test('demo --console shows each trouble, and leaves nothing after SIGINT', { tim
     const body = `${JSON.stringify(given)}\n${file}`
     return (await (await fetch(`${demo.url}?ask=${name}`, { method: 'POST', headers, body })).json()) as Answer
   }
-  const troubles = async () =>
+  const problems = async () =>
     (await ask<Attention>('attention', {})).standstills.map(({ state, name, count }) => `${state} ${name} ${count}`)
 
-  await eventually('the first check is done', async () => (await troubles()).length > 0, WAIT_MS)
-  expect((await troubles()).sort()).toEqual([
+  await eventually('the first check is done', async () => (await problems()).length > 0, WAIT_MS)
+  expect((await problems()).sort()).toEqual([
     'hangs-after-call invoices.export 1',
     'job-fails shipment.book 1',
     'no-queue order.returned.v1 1',
@@ -43,7 +43,7 @@ test('demo --console shows each trouble, and leaves nothing after SIGINT', { tim
   expect(differences.map(({ kind }) => kind)).toEqual(['twice'])
 
   demo.startWorker()
-  await eventually('the labels are printed', async () => !(await troubles()).join().includes('no-worker'), WAIT_MS)
+  await eventually('the labels are printed', async () => !(await problems()).join().includes('no-worker'), WAIT_MS)
 
   await demo.stop()
   const client = new pg.Client(database.url)

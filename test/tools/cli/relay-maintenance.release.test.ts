@@ -1,4 +1,4 @@
-/** The command `relay` runs for long, so it does the upkeep of a process with a loop. */
+/** The command `relay` runs for long, so it does the maintenance of a process with a loop. */
 import { spawn } from 'node:child_process'
 import { once as event } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'

@@ -588,7 +588,7 @@ const cases: Readonly<Record<string, Case>> = {
     cause: 'publish-outside-the-transaction',
     says: 'a rollback cannot take it back',
   },
-  'a relay without confirms, whose mark overtakes the publish, is not told to get an outbox': {
+  'a relay without confirms, whose sent flag overtakes the publish, is not told to get an outbox': {
     ...lost(
       'reset',
       [NEW, 'select id from seen -> SELECT 1', DONE, 'amqp publish events -> sent'],

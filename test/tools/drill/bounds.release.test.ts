@@ -182,7 +182,7 @@ test.concurrent(
   DRILL_MS,
 )
 
-test('R48: the processes of a drill load only the parts of the testing door that the file uses', async () => {
+test('R48: the processes of a drill load only the parts of the testing entry point that the file uses', async () => {
   const compiled = await compile(resolve('examples/zoo/swallowed-error.ts'))
   await compiled.remove()
   expect(compiled.code).toContain('function defineDrill')

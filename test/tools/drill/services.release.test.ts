@@ -67,7 +67,7 @@ describe.skipIf(!canStartRedis)('Redis', () => {
     expect(text).not.toMatch(/cmdstat_(del|auth|flush)/)
   })
 
-  test.concurrent('R48: a lock of five minutes expires in the drill, and the mark of finished work only by `expire`', async () => {
+  test.concurrent('R48: a lock of five minutes expires in the drill, and the marker of finished work only by `expire`', async () => {
     const result = await expectVerdicts(handler('redis-long-lock'), {
       'kill after redis:4:EXEC (INCRBY, SET)': 'one effect',
       'paused beyond the lease before redis:4:EXEC (INCRBY, SET)': 'DUPLICATE',

@@ -64,7 +64,7 @@ const CASES: readonly Case[] = [
   { claim: 'a balance that falls by a decimal amount is one effect', path: '/withdraw', words: ['-d', '{"cents":19.99}', ...BALANCE, '--only', 'twice,other-body'], found: {} },
   { claim: 'a webhook owes a repeat no answer and another body no refusal', path: '/webhook', words: [...WITH_ID, ...COUNT, '--only', 'twice,other-body'], found: { 'other-body': 'note' } },
   { claim: 'a lease that outlasts a cut connection is waited for', path: '/lease', words: [...FIXED, ...COUNT, '--only', 'at-once,cut'], env: { BUSY: '503' }, found: {} },
-  { claim: 'a lease that is longer than the patience is undecided', path: '/lease', words: [...FIXED, ...COUNT, '--only', 'cut'], env: { LEASE: '600' }, found: { cut: 'undecided' }, advice: '--wait 605' },
+  { claim: 'a lease that is longer than the wait limit is undecided', path: '/lease', words: [...FIXED, ...COUNT, '--only', 'cut'], env: { LEASE: '600' }, found: { cut: 'undecided' }, advice: '--wait 605' },
   { claim: 'effects that a worker makes after the answer are waited for', path: '/queue', words: [...WITH_ID, ...COUNT, '--only', 'twice,cut'], env: { WORKER: '1' }, found: {} },
   { claim: 'a service that dies from the cut is down', path: '/keyed', words: [...FIXED, ...COUNT, ...CUT], env: { FRAGILE: '1' }, found: { cut: 'down' }, advice: 'died when its database connection was cut' },
   { claim: 'a service that runs out of test data fails no test', path: '/five-only', words: [...FIXED, ...COUNT, '--only', 'twice,lost-answer,other-body,cut'], found: { 'other-body': 'not run', cut: 'not run' }, advice: 'refill its test data' },

@@ -64,7 +64,7 @@ async function accountForAll(flags: AccountFlags, io: CliIo): Promise<void> {
   if (flags.ifVersion !== undefined) throw new UsageError('--if-version is for one operation, not for a filter')
   const filter = filterOf(flags)
   const report = await withOnce(flags, io, ({ admin }) =>
-    withProgress(flags, io, (pace) => admin.accountForAll(filter, { actor, reason, ...pace })),
+    withProgress(flags, io, (limits) => admin.accountForAll(filter, { actor, reason, ...limits })),
   )
   const sample = flags.dryRun === true ? tableText({ ...effectTable({ effects: report.sample }), next: [] }) : ''
   io.out(flags.json === true ? jsonLine(report) : paragraphs([sample, report.message]))

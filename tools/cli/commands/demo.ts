@@ -68,13 +68,13 @@ async function run(flags: DemoFlags, io: CliIo): Promise<DemoResult> {
     }
     const memory = amqp === undefined ? demoBroker(settings.queue) : undefined
     closing.push(() => removeTopology(settings))
-    const world = await openServices(settings, memory)
-    closing.push(() => world.close())
-    await world.once.migrate()
-    closing.push(() => world.query(`drop schema if exists "${settings.schema}" cascade`))
-    await createShop(world, settings.schema)
+    const services = await openServices(settings, memory)
+    closing.push(() => services.close())
+    await services.once.migrate()
+    closing.push(() => services.query(`drop schema if exists "${settings.schema}" cascade`))
+    await createShop(services, settings.schema)
     const playing = play({
-      world,
+      services,
       settings,
       broker: memory === undefined ? 'rabbitmq' : 'memory',
       say,

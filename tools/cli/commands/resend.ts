@@ -47,8 +47,8 @@ async function run(ids: readonly string[], flags: ResendFlags, io: CliIo): Promi
     throw new UsageError('--dead-letters needs a configuration file that exports `relay`, for example { broker }')
   }
   const act = ({ admin }: Once<unknown>) =>
-    withProgress(flags, io, (pace) => {
-      const options = { ...pace, actor, reason, override }
+    withProgress(flags, io, (limits) => {
+      const options = { ...limits, actor, reason, override }
       return queue === undefined || broker === undefined
         ? admin.resend(filter, options)
         : admin.resendDeadLetters({ broker, queue }, options)

@@ -11,8 +11,8 @@ import { projectingConsumer } from './projection.ts'
 import { openServices, type ServiceSettings } from './services.ts'
 
 const settings = JSON.parse(process.argv[2] ?? '{}') as ServiceSettings
-const world = await openServices(settings)
-const consumer = projectingConsumer({ ...world, source: dyingBeforeAck(world.source) }, settings.schema, (told) =>
+const services = await openServices(settings)
+const consumer = projectingConsumer({ ...services, source: dyingBeforeAck(services.source) }, settings.schema, (told) =>
   report({ kind: 'consumed', ...told }),
 )
 await consumer.start()

@@ -16,10 +16,10 @@ export interface Told {
 /** Name under which deliveries are deduplicated. */
 const CONSUMER = 'demo-projection'
 
-export function projectingConsumer(world: DemoServices, schema: string, onConsumed: (told: Told) => void): Consumer {
-  return world.once.consumer({
+export function projectingConsumer(services: DemoServices, schema: string, onConsumed: (told: Told) => void): Consumer {
+  return services.once.consumer({
     name: CONSUMER,
-    source: world.source,
+    source: services.source,
     pollMs: 100,
     leaseMs: 1_500,
     handle: async ({ tx, message }) => {

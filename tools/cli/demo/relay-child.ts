@@ -8,11 +8,11 @@ import { dieNow, report } from './child.ts'
 import { watchingConfirms } from './confirms.ts'
 import { LEASE_MS, openServices, type ServiceSettings } from './services.ts'
 
-const world = await openServices(JSON.parse(process.argv[2] ?? '{}') as ServiceSettings)
-const broker = watchingConfirms(world.broker, (messageId) => {
+const services = await openServices(JSON.parse(process.argv[2] ?? '{}') as ServiceSettings)
+const broker = watchingConfirms(services.broker, (messageId) => {
   report({ kind: 'confirmed', messageId })
   dieNow()
 })
-const relay = world.once.relay({ broker, leaseMs: LEASE_MS })
+const relay = services.once.relay({ broker, leaseMs: LEASE_MS })
 await relay.start()
 report({ kind: 'ready' })

@@ -1,5 +1,5 @@
 /**
- * World: the services of the demo, and the small shop that runs on them.
+ * The services of the demo, and the small shop that runs on them.
  *
  * @module
  */
@@ -109,21 +109,21 @@ export function demoBroker(queue: string): MemoryBroker {
 }
 
 /** The shop's own tables. Nothing here is unique but the ids: only the operation prevents a second order. */
-export async function createShop(world: DemoServices, schema: string): Promise<void> {
-  await world.query(
+export async function createShop(services: DemoServices, schema: string): Promise<void> {
+  await services.query(
     `create table "${schema}".orders (id bigint generated always as identity primary key, customer text not null, amount int not null)`,
   )
-  await world.query(`create table "${schema}".projection (order_id text not null, message_id text not null)`)
+  await services.query(`create table "${schema}".projection (order_id text not null, message_id text not null)`)
 }
 
 /** The main job: one order and its event, in one transaction. */
 export function placeOrder(
-  world: DemoServices,
+  services: DemoServices,
   schema: string,
   key: string,
   request: OrderRequest,
 ): Promise<Outcome<{ orderId: string; messageId: string }, { code: string; limit: number }>> {
-  return world.once.transaction(
+  return services.once.transaction(
     { scope: ['demo', 'orders.create'], key, payload: request },
     async ({ tx, outbox }) => {
       const { rows } = await tx.query({

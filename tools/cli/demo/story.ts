@@ -35,7 +35,7 @@ export interface DemoResult {
 }
 
 export interface Stage {
-  readonly world: DemoServices
+  readonly services: DemoServices
   readonly settings: ServiceSettings
   readonly broker: DemoResult['broker']
   /** Starts a child process that can reach the broker. */
@@ -46,7 +46,7 @@ export interface Stage {
 }
 
 /** Longest wait for one thing to happen, milliseconds. */
-const PATIENCE_MS = 20_000
+const WAIT_LIMIT_MS = 20_000
 const POLL_MS = 20
 
 /** Starts a child of the demo; the bridge is up to the caller. */
@@ -72,11 +72,13 @@ interface PlacedOrder {
   readonly messageId: string
 }
 
-async function threeAtOnce({ world, settings, say }: Stage): Promise<PlacedOrder> {
+async function threeAtOnce({ services, settings, say }: Stage): Promise<PlacedOrder> {
   say('1. Ada taps "Order". Her phone sends the request three times at once, with the same key.')
   const request = { customer: 'ada', amount: 42 }
-  const outcomes = await Promise.all([1, 2, 3].map(() => placeOrder(world, settings.schema, 'ada-checkout-1', request)))
-  const rows = await world.query(`select count(*)::int as n from "${settings.schema}".orders where customer = 'ada'`)
+  const outcomes = await Promise.all(
+    [1, 2, 3].map(() => placeOrder(services, settings.schema, 'ada-checkout-1', request)),
+  )
+  const rows = await services.query(`select count(*)::int as n from "${settings.schema}".orders where customer = 'ada'`)
   const orders = Number(rows[0]?.['n'])
   const fresh = outcomes.filter((outcome) => !outcome.replayed).length
   const ids = new Set(outcomes.map((outcome) => outcome.value?.orderId))
@@ -90,7 +92,7 @@ async function threeAtOnce({ world, settings, say }: Stage): Promise<PlacedOrder
 }
 
 async function relayKilled(stage: Stage, messageId: string): Promise<number> {
-  const { world, say, run } = stage
+  const { services, say, run } = stage
   say(
     '2. A relay process publishes the event. The broker confirms it, and at that moment the relay is killed (SIGKILL).',
   )
@@ -99,12 +101,12 @@ async function relayKilled(stage: Stage, messageId: string): Promise<number> {
   let published = child.lines.filter((line) => line.kind === 'confirmed' && line.messageId === messageId).length
   say(`   The relay ended with ${String(ended)}; confirmed so far: ${published}. The event is not marked as sent.`)
   say(`   Another relay takes over when the lease of the killed one ends (${LEASE_MS} ms).`)
-  const counting = watchingConfirms(world.broker, (confirmed) => {
+  const counting = watchingConfirms(services.broker, (confirmed) => {
     if (confirmed === messageId) published += 1
   })
-  const relay = world.once.relay({ broker: counting, leaseMs: LEASE_MS })
+  const relay = services.once.relay({ broker: counting, leaseMs: LEASE_MS })
   await run(relay)
-  await relay.drain(AbortSignal.timeout(PATIENCE_MS))
+  await relay.drain(AbortSignal.timeout(WAIT_LIMIT_MS))
   await relay.stop()
   say(`   The event was sent again with the same id ${messageId}; confirmed: ${published} times.`)
   return published
@@ -114,7 +116,7 @@ async function consumerKilled(
   stage: Stage,
   order: PlacedOrder,
 ): Promise<Pick<DemoResult, 'applied' | 'projectionRows'>> {
-  const { world, settings, say } = stage
+  const { services, settings, say } = stage
   say(
     '3. The queue now contains the event twice. A consumer processes it, commits, and is killed before it acknowledges.',
   )
@@ -122,14 +124,16 @@ async function consumerKilled(
   const ended = await within(child.ended, 'the consumer to be killed')
   const told: Told[] = child.lines.flatMap((line) => (line.kind === 'consumed' ? [line] : []))
   const rows = () =>
-    world.query(`select count(*)::int as n from "${settings.schema}".projection where order_id = $1`, [order.orderId])
+    services.query(`select count(*)::int as n from "${settings.schema}".projection where order_id = $1`, [
+      order.orderId,
+    ])
   say(`   It ended with ${String(ended)}; projection rows: ${Number((await rows())[0]?.['n'])}.`)
   say('   Another consumer gets both messages again.')
   // The child is killed after the commit and before its report, so a committed message counts as applied.
   if (told.length === 0 && Number((await rows())[0]?.['n']) === 1) {
     told.push({ messageId: order.messageId, result: 'applied' })
   }
-  const consumer = projectingConsumer(world, settings.schema, (one) => told.push(one))
+  const consumer = projectingConsumer(services, settings.schema, (one) => told.push(one))
   await stage.run(consumer)
   await until(() => told.length >= 3, 'both copies to be recognised')
   await consumer.stop()
@@ -138,12 +142,12 @@ async function consumerKilled(
   return { applied: told.slice(0, 2).map((one) => one.result), projectionRows }
 }
 
-async function nobodyListens({ world, settings, say, run }: Stage): Promise<boolean> {
+async function nobodyListens({ services, settings, say, run }: Stage): Promise<boolean> {
   say('4. An event is sent to a topic that no queue takes. The broker alone would accept it and lose it.')
-  await placeOrder(world, settings.schema, 'bob-checkout-1', { customer: 'bob', amount: 7, topic: ORDER_AUDITED })
+  await placeOrder(services, settings.schema, 'bob-checkout-1', { customer: 'bob', amount: 7, topic: ORDER_AUDITED })
   let returned = false
-  const relay = world.once.relay({
-    broker: world.broker,
+  const relay = services.once.relay({
+    broker: services.broker,
     leaseMs: LEASE_MS,
     onEvent: (event) => {
       if (event.event === 'waiting' && event.reason === 'returned') returned = true
@@ -158,14 +162,14 @@ async function nobodyListens({ world, settings, say, run }: Stage): Promise<bool
   return pending
 }
 
-async function rejectionAgain({ world, settings, say }: Stage): Promise<boolean> {
+async function rejectionAgain({ services, settings, say }: Stage): Promise<boolean> {
   say(
     `5. Eve orders for more than her limit of ${CREDIT_LIMIT}. The order is refused, and she tries again with the same key.`,
   )
   const request = { customer: 'eve', amount: CREDIT_LIMIT + 1 }
-  const first = await placeOrder(world, settings.schema, 'eve-checkout-1', request)
-  const second = await placeOrder(world, settings.schema, 'eve-checkout-1', request)
-  const rows = await world.query(`select count(*)::int as n from "${settings.schema}".orders where customer = 'eve'`)
+  const first = await placeOrder(services, settings.schema, 'eve-checkout-1', request)
+  const second = await placeOrder(services, settings.schema, 'eve-checkout-1', request)
+  const rows = await services.query(`select count(*)::int as n from "${settings.schema}".orders where customer = 'eve'`)
   const how = second.replayed ? 'the stored response' : 'RUN AGAIN'
   say(`   First: ${first.rejection?.code ?? first.state}. Again: ${second.rejection?.code ?? second.state}, ${how}.`)
   return (
@@ -177,10 +181,10 @@ async function rejectionAgain({ world, settings, say }: Stage): Promise<boolean>
   )
 }
 
-async function otherAmount({ world, settings, say }: Stage): Promise<boolean> {
+async function otherAmount({ services, settings, say }: Stage): Promise<boolean> {
   say("6. Ada's key is used again, with another amount.")
   try {
-    await placeOrder(world, settings.schema, 'ada-checkout-1', { customer: 'ada', amount: 43 })
+    await placeOrder(services, settings.schema, 'ada-checkout-1', { customer: 'ada', amount: 43 })
     say('   It was ACCEPTED.')
     return false
   } catch (error) {
@@ -205,17 +209,17 @@ export function holds(result: DemoResult): boolean {
 }
 
 async function until(condition: () => boolean, what: string): Promise<void> {
-  const signal = AbortSignal.timeout(PATIENCE_MS)
+  const signal = AbortSignal.timeout(WAIT_LIMIT_MS)
   while (!condition()) {
-    if (signal.aborted) throw new Error(`waited ${PATIENCE_MS} ms for ${what}`)
+    if (signal.aborted) throw new Error(`waited ${WAIT_LIMIT_MS} ms for ${what}`)
     await pause(POLL_MS)
   }
 }
 
 async function within<T>(promise: Promise<T>, what: string): Promise<T> {
-  const signal = AbortSignal.timeout(PATIENCE_MS)
+  const signal = AbortSignal.timeout(WAIT_LIMIT_MS)
   const late = new Promise<never>((_, reject) => {
-    signal.addEventListener('abort', () => reject(new Error(`waited ${PATIENCE_MS} ms for ${what}`)), { once: true })
+    signal.addEventListener('abort', () => reject(new Error(`waited ${WAIT_LIMIT_MS} ms for ${what}`)), { once: true })
   })
   return await Promise.race([promise, late])
 }

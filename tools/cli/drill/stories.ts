@@ -1,13 +1,13 @@
 /**
  * Stories: decides which failures of a running drill are printed now. Each is printed once.
  *
- * Windows run side by side, and a rare fault often finishes just before an everyday one that fails for the same reason.
- * So a finding is held while a more everyday window is running.
+ * Windows run side by side, and a rare fault often finishes just before a common one that fails for the same reason.
+ * So a finding is held while a more common window is running.
  *
  * @module
  */
 
-import { findings, isMoreEveryday } from '../../drill/report/findings.ts'
+import { findings, isMoreCommon } from '../../drill/report/findings.ts'
 import { againLine, findingLines } from '../../drill/report/story.ts'
 import type { DrillResult } from '../../drill/result.ts'
 import type { Window } from '../../drill/run/window.ts'
@@ -32,15 +32,16 @@ export class Stories {
     for (const finding of findings(result)) {
       // The id of a finding may change as more windows are known.
       const keys = [`finding ${finding.id}`, ...[finding.window, ...finding.also].map(({ name }) => `window ${name}`)]
-      const isHeld = !this.#isPrinted(keys) && running.some((one) => isMoreEveryday(one, finding.window.window))
+      const isHeld = !this.#isPrinted(keys) && running.some((one) => isMoreCommon(one, finding.window.window))
       if (isHeld) this.isHolding = true
-      else if (this.#mark(keys)) stories.push(findingLines(finding, result, this.#folder))
+      else if (this.#notePrinted(keys)) stories.push(findingLines(finding, result, this.#folder))
     }
     for (const window of result.windows) {
       const { name, status, error } = window
       const again = (): string => againLine(result, window, this.#folder)
-      if (status === 'not reached' && this.#mark([status])) stories.push([`NOT REACHED: ${name}`, NOT_REACHED, again()])
-      if (error !== undefined && this.#mark([`error ${error}`]))
+      if (status === 'not reached' && this.#notePrinted([status]))
+        stories.push([`NOT REACHED: ${name}`, NOT_REACHED, again()])
+      if (error !== undefined && this.#notePrinted([`error ${error}`]))
         stories.push([`ERROR: ${name}`, `   ${error}`, again()])
     }
     return stories.map((lines) => `${lines.join('\n')}\n`)
@@ -51,7 +52,7 @@ export class Stories {
   }
 
   /** Marks the keys as printed. Returns false if one of them was. */
-  #mark(keys: readonly string[]): boolean {
+  #notePrinted(keys: readonly string[]): boolean {
     const isNew = !this.#isPrinted(keys)
     for (const key of keys) this.#printed.add(key)
     return isNew

@@ -25,7 +25,7 @@ import type { Quarantined } from '../../../src/admin/repair/quarantine.ts'
 import type { JobSummary } from '../../../src/contracts/store/job/job-store.ts'
 import { withPlace } from '../../../src/contracts/store/rules/failure-text.ts'
 import { age, type NextStep, type Table } from '../table.ts'
-import { marked, NO_KIND } from './groups.ts'
+import { NO_KIND, withCancelNote } from './groups.ts'
 
 export interface Entries extends Quarantined {
   readonly operations: readonly JobSummary[]
@@ -63,7 +63,7 @@ function operationTable({ operations }: Entries): Table {
       age(job.ageMs),
       job.scope,
       job.key ?? '-',
-      marked(job.kind ?? NO_KIND, job.cancelled),
+      withCancelNote(job.kind ?? NO_KIND, job.cancelled),
       withPlace(reasonText(job.reason), job.place) ?? '-',
       job.unknownEffects
         .map((effect) => `${effect.name} (${age(effect.ageMs)}, provider key ${effect.providerKey})`)

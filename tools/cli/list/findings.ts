@@ -1,5 +1,5 @@
 /**
- * The table of `list` for trouble that no unfinished row shows.
+ * The table of `list` for problems that no unfinished row shows.
  *
  * @module
  */

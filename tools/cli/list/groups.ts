@@ -120,10 +120,10 @@ function tableOf(title: string, columns: Columns, groups: readonly Standstill[],
 }
 
 function kindOf({ name, version, cancelled }: Standstill): string {
-  return marked(name === undefined ? NO_KIND : `${name} (version ${version})`, cancelled)
+  return withCancelNote(name === undefined ? NO_KIND : `${name} (version ${version})`, cancelled)
 }
 
-export function marked(text: string, cancelled: true | undefined): string {
+export function withCancelNote(text: string, cancelled: true | undefined): string {
   return cancelled === true ? `${text}, cancelled` : text
 }
 

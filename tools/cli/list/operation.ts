@@ -8,7 +8,7 @@ import type { ShownOperation, ShownStep } from '../../../src/admin/inspection/sh
 import { needsCaller, reasonText } from '../../../src/admin/operation-advice.ts'
 import type { Timeline } from '../../../src/admin/timeline/timeline.ts'
 import { age, flattened, paragraphs, tableText } from '../table.ts'
-import { marked, NO_KIND } from './groups.ts'
+import { NO_KIND, withCancelNote } from './groups.ts'
 import { escaped } from './message-data.ts'
 import { timelineText } from './timeline.ts'
 
@@ -51,7 +51,7 @@ function factsText({
     Operation: id,
     Scope: scope,
     Key: key ?? '(hashed or encrypted)',
-    State: marked(
+    State: withCancelNote(
       state === 'processing' && job !== null && needsCaller({ ...job, state }) ? 'needs-caller' : state,
       job?.cancelled,
     ),

@@ -43,7 +43,7 @@ const actOnMany: Run<'bulk'> = async ({ admin, person, signal }, given, onProgre
     ticket: optional(text),
     dryRun: optional(flag),
     resend: optional(flag),
-    marks: optional((marks) => given.act === 'account' && Array.isArray(marks)),
+    marks: optional((versions) => given.act === 'account' && Array.isArray(versions)),
     limit: count,
     perSecond: count,
   })

@@ -1,5 +1,5 @@
 /**
- * Words: the notices of `once.admin` for a reader who has buttons and no terminal.
+ * The notices of `once.admin` for a reader who has buttons and no terminal.
  *
  * @module
  */

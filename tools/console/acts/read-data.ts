@@ -1,5 +1,5 @@
 /**
- * Data: the audited reading of payloads and bodies.
+ * The audited reading of payloads and bodies.
  *
  * @module
  */

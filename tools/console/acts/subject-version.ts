@@ -1,5 +1,5 @@
 /**
- * Seen: the present state of an act's subject, and the version that stands for it between the preview and the act.
+ * Subject version: the present state of an act's subject, and the version that stands for it between the preview and the act.
  *
  * @module
  */
@@ -47,7 +47,7 @@ export async function seenOf(admin: OnceAdmin, act: Act): Promise<Seen> {
     const calls =
       operation?.listed ?? (await admin.unaccounted({ limit: UNACCOUNTED_MAX })).filter((one) => one.id === id)
     // An undo returns a call to the list, and leaves the version of its operation as it is.
-    return { operation, calls, version: [operation?.version, ...calls.map(markOf).sort()].join('.') }
+    return { operation, calls, version: [operation?.version, ...calls.map(entryVersionOf).sort()].join('.') }
   }
   const earlier = await earlierAct(admin, act)
   return { operation, earlier, version: operation?.version ?? earlier?.id ?? null }
@@ -61,7 +61,7 @@ async function operationOf(admin: OnceAdmin, act: Exclude<Act, PauseAct>): Promi
 }
 
 /** A short name of a listed call or a refused job. It changes if a proof makes the call certain. */
-export function markOf({ id, providerKey, cause, applied }: Partial<ListedCall>): string {
+export function entryVersionOf({ id, providerKey, cause, applied }: Partial<ListedCall>): string {
   return hash('sha256', JSON.stringify([id, providerKey, cause, applied]), 'hex').slice(0, 16)
 }
 

@@ -1,5 +1,5 @@
 /**
- * Given: checks of the input from a browser. An unknown member is refused, so that it cannot become an option of `once.admin`.
+ * Validates the input from a browser. An unknown member is refused, so that it cannot become an option of `once.admin`.
  *
  * @module
  */

@@ -89,18 +89,18 @@ export const publishWithoutConfirm: Rule = ({ missing, steps, usual }) => {
   const publish = alike(steps, missing).at(-1)
   const writes = steps.filter((step) => isWrite(step) && lasted(step))
   const isLater = (step: TakenStep): boolean => step.actor === publish?.actor && step.answeredAt > publish.sentAt
-  // A client buffers a publish, so the relay's mark can reach the wire first although the code sends it second.
-  const isMarkOfRelay = (step: TakenStep): boolean =>
+  // A client buffers a publish, so the relay's sent flag can reach the wire first although the code sends it second.
+  const isSentFlagOfRelay = (step: TakenStep): boolean =>
     !isConfirmed(missing) &&
     !isInsert(step) &&
     (isRelease(step) ||
       step.boundary.toldBefore > 0 ||
       writes.some((row) => isInsert(row) && samePlace(row, step) && lastedAt(row) < step.sentAt)) &&
     steps.some((read) => samePlace(read, step) && (read.rows ?? 0) > 0 && read.sentAt < step.sentAt)
-  const mark = writes.find((step) => alike(usual, step).length > 0 && (isLater(step) || isMarkOfRelay(step)))
+  const sentFlag = writes.find((step) => alike(usual, step).length > 0 && (isLater(step) || isSentFlagOfRelay(step)))
   // After an earlier COMMIT a confirm would not help, because the retry skips the publish.
-  if (mark === undefined && (publish === undefined || writes.length > 0)) return undefined
-  const next = mark ?? steps.find((step) => isAck(step) && isLater(step))
+  if (sentFlag === undefined && (publish === undefined || writes.length > 0)) return undefined
+  const next = sentFlag ?? steps.find((step) => isAck(step) && isLater(step))
   if (next === undefined && isConfirmed(missing)) return undefined
   return {
     cause: 'publish-without-confirm',

@@ -138,24 +138,24 @@ const entryAt = (path: string): Plugin => ({
   },
 })
 
-/** The door that every drill file imports, for a function of one line. */
-const OWN_DOOR = 'effectively-once/testing'
+/** The entry point that every drill file imports, for a function of one line. */
+const OWN_ENTRY_POINT = 'effectively-once/testing'
 
 /**
  * Imports each package by its resolved path, and drops unused packages that declare no side effects. Only the used
- * parts of our testing door are bundled: the whole door would be a quarter of the code that each process loads.
+ * parts of our testing entry point are bundled: the whole entry point would be a quarter of the code that each process loads.
  */
 const packagesOutside: Plugin = {
   name: 'packages-outside',
   setup(build) {
-    let door: string | undefined
+    let entryPoint: string | undefined
     build.onResolve({ filter: /^[^./]/ }, async ({ path, kind, resolveDir, pluginData }) => {
       if (pluginData === 'found' || kind === 'entry-point' || path.startsWith('node:')) return undefined
       const found = await build.resolve(path, { kind, resolveDir, pluginData: 'found' })
       if (found.errors.length > 0 || found.external) return { path, external: true }
       const { sideEffects } = found
-      if (path === OWN_DOOR && kind === 'import-statement') {
-        door = found.path
+      if (path === OWN_ENTRY_POINT && kind === 'import-statement') {
+        entryPoint = found.path
         return { path: found.path, sideEffects }
       }
       // An alias of the project's tsconfig leads to a file of the project.
@@ -163,9 +163,9 @@ const packagesOutside: Plugin = {
       const outside = kind === 'require-call' ? found.path : pathToFileURL(found.path).href
       return { path: outside, external: true, sideEffects }
     })
-    // Modules that the door shares with our other doors stay external, so that they are loaded only once.
+    // Modules that the entry point shares with our other entry points stay external, so that they are loaded only once.
     build.onResolve({ filter: /^\./ }, async ({ path, importer }) =>
-      importer === door
+      importer === entryPoint
         ? { path: pathToFileURL(resolve(dirname(importer), path)).href, external: true, sideEffects: false }
         : undefined,
     )

@@ -1,5 +1,5 @@
 /**
- * Checked: validates a drill file and fills in its defaults.
+ * Validates a drill file and fills in its defaults.
  *
  * @module
  */

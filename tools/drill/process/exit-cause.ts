@@ -27,10 +27,10 @@ export function onExit(report: (cause: string) => void): void {
 
 /** Node.js marks the error of an `error` event without a listener, for its own crash report. */
 function uncaught(error: unknown): string {
-  const mark = Object.getOwnPropertySymbols(Object(error)).find(
+  const symbol = Object.getOwnPropertySymbols(Object(error)).find(
     ({ description }) => description === 'kEnhanceStackBeforeInspector',
   )
-  const enhance: unknown = mark === undefined ? undefined : Reflect.get(Object(error), mark)
+  const enhance: unknown = symbol === undefined ? undefined : Reflect.get(Object(error), symbol)
   if (typeof enhance !== 'function') return 'uncaught error'
   const emitter = /Emitted 'error' event on (\S+) instance/.exec(String(enhance()))?.[1]
   return `unhandled 'error' event${emitter === undefined ? '' : ` of ${emitter}`}`

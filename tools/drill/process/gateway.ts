@@ -93,7 +93,7 @@ export async function openGateway(): Promise<Gateway> {
   const known = new Map<number, Target>()
   let route: Route | undefined
   let onRoute: (route: Route) => void = () => {}
-  const led = new Promise<Route>((resolve) => {
+  const routed = new Promise<Route>((resolve) => {
     onRoute = resolve
   })
   /** Connections that have no link yet. */
@@ -144,7 +144,7 @@ export async function openGateway(): Promise<Gateway> {
 
   const joinRedis = async (client: Socket, first: FirstPacket, insteadOf?: number): Promise<void> => {
     // A client that a module opens on import waits here until a run takes the process.
-    const { redis, onRedisCommand, refuse } = await led
+    const { redis, onRedisCommand, refuse } = await routed
     try {
       const address = await redis(insteadOf)
       if (!client.destroyed)
@@ -166,7 +166,7 @@ export async function openGateway(): Promise<Gateway> {
     server.destroy()
     if (protocol === 'redis') return joinRedis(client, first, target.port)
     client.destroy()
-    const { refuse } = await led
+    const { refuse } = await routed
     refuse(new DrillRefused(`The handler connects to ${ownAddress}, so that each run has its own data`))
   }
 

@@ -212,8 +212,8 @@ class ForkedHandler implements HandlerProcess {
       this.#started = resolve
     })
     const redisUrl = world.redisUrl === '' ? '' : redisUrlOf(this.gateway)
-    const led: DrillWorld = { ...world, databaseUrl: this.#databaseUrl, amqpUrl: this.#amqpUrl, redisUrl }
-    this.#send({ kind: 'start', world: led, serves })
+    const redirected: DrillWorld = { ...world, databaseUrl: this.#databaseUrl, amqpUrl: this.#amqpUrl, redisUrl }
+    this.#send({ kind: 'start', world: redirected, serves })
     const started = await bounded(Promise.race([answer, refused]), START_MS)
     if (started.kind === 'timeout') return this.#fail(`\`start\` took too long (${START_MS / 1_000} s)`)
     if (started.value.kind === 'failed') return this.#fail(`the handler did not start: ${started.value.message}`)
@@ -290,10 +290,10 @@ class ForkedHandler implements HandlerProcess {
 const redisUrlOf = ({ port }: Gateway): string => `redis://127.0.0.1:${port}`
 
 function through(url: string, port: number): string {
-  const led = new URL(url)
-  led.hostname = '127.0.0.1'
-  led.port = String(port)
-  return led.href
+  const redirected = new URL(url)
+  redirected.hostname = '127.0.0.1'
+  redirected.port = String(port)
+  return redirected.href
 }
 
 export interface ProcessEntry {

@@ -69,9 +69,9 @@ export function redirectOutgoing(
           tls: tlsOptionsOf(this),
         })
     })
-    const led = { ...options, path: undefined, host: '127.0.0.1', port: outgoingPort }
-    if (!isNormalized) return original.call(this, led, callback)
-    return original.call(this, Object.assign([led, callback], marks(normalized)))
+    const redirected = { ...options, path: undefined, host: '127.0.0.1', port: outgoingPort }
+    if (!isNormalized) return original.call(this, redirected, callback)
+    return original.call(this, Object.assign([redirected, callback], symbolsOf(normalized)))
   })
 }
 
@@ -88,9 +88,9 @@ function normalizedArguments(args: readonly unknown[]): [ConnectOptions, unknown
 }
 
 /** The symbol by which Socket.connect recognises normalized arguments. */
-function marks(normalized: unknown[]): Record<symbol, unknown> {
+function symbolsOf(normalized: unknown[]): Record<symbol, unknown> {
   return Object.fromEntries(
-    Object.getOwnPropertySymbols(normalized).map((mark) => [mark, Reflect.get(normalized, mark)]),
+    Object.getOwnPropertySymbols(normalized).map((symbol) => [symbol, Reflect.get(normalized, symbol)]),
   )
 }
 

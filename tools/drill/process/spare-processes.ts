@@ -1,5 +1,5 @@
 /**
- * Spares: processes that have loaded the drill file before a run needs them.
+ * Spare processes have loaded the drill file before a run needs them.
  *
  * Loading can take as long as a lease. Without a spare, a retry or a duplicate would arrive that much later, and might never
  * meet the lease of the first process.

@@ -65,14 +65,14 @@ export function writeReports(
 
 /** A name that no other drill or file in the folder has. */
 function stemOf(name: string, file: string, present: readonly string[], own: readonly string[]): string {
-  const [plain, marked] = stemsOf(name, file)
-  if (own.includes(marked)) return marked
+  const [plain, suffixed] = stemsOf(name, file)
+  if (own.includes(suffixed)) return suffixed
   const names = Object.values(ENDINGS).map((ending) => `${plain}${ending}`.toLowerCase())
-  return own.includes(plain) || !present.some((one) => names.includes(one.toLowerCase())) ? plain : marked
+  return own.includes(plain) || !present.some((one) => names.includes(one.toLowerCase())) ? plain : suffixed
 }
 
-/** The letters and digits of a drill's name, without and with a mark of its file. */
-function stemsOf(name: string, file: string): readonly [plain: string, marked: string] {
+/** The letters and digits of a drill's name, without and with a suffix for its file. */
+function stemsOf(name: string, file: string): readonly [plain: string, suffixed: string] {
   const words = name.match(/[\p{L}\p{N}_]+/gu) ?? ['drill']
   const plain = Array.from(words.join('-')).slice(0, NAME_CHARS).join('')
   return [plain, `${plain}-${createHash('sha256').update(file).digest('hex').slice(0, 8)}`]

@@ -1,5 +1,5 @@
 /**
- * Findings: the failed windows of a drill, grouped by their cause, with the everyday case first.
+ * Findings: the failed windows of a drill, grouped by their cause, with the most common case first.
  *
  * @module
  */
@@ -14,9 +14,9 @@ import type { Fault, Window } from '../run/window.ts'
 export interface Finding extends Advice {
   /** The verdict of `window`. */
   readonly verdict: Verdict
-  /** The most everyday window with this cause. It has a `run`. */
+  /** The most common window with this cause. It has a `run`. */
   readonly window: WindowResult
-  /** The other windows with this cause, the everyday ones first. */
+  /** The other windows with this cause, the common ones first. */
   readonly also: readonly WindowResult[]
 }
 
@@ -52,7 +52,7 @@ const EVERYDAY: readonly Fault[] = [
 /** Windows that were not run or not reached are in no finding. Also works while the drill still runs. */
 export function findings(known: KnownWindows): readonly Finding[] {
   const groups = new Map<string, Finding & { readonly also: WindowResult[] }>()
-  for (const window of known.windows.toSorted(everydayFirst)) {
+  for (const window of known.windows.toSorted(commonFirst)) {
     const advice = adviceFor(window, known)
     if (advice === undefined || window.verdict === undefined) continue
     const group = groups.get(advice.id)
@@ -65,7 +65,7 @@ export function findings(known: KnownWindows): readonly Finding[] {
 /** The processes that ended by themselves, once for each cure, also in windows that passed. */
 export function exits({ windows }: KnownWindows): readonly Exit[] {
   const groups = new Map<string, Exit & { readonly also: WindowResult[] }>()
-  for (const window of windows.toSorted(everydayFirst)) {
+  for (const window of windows.toSorted(commonFirst)) {
     for (const { cause } of window.run?.deaths ?? []) {
       const advice = adviceOf(diagnoseDeath(cause))
       const group = groups.get(advice.id)
@@ -83,10 +83,10 @@ export function adviceFor(window: WindowResult, known: KnownWindows): Advice | u
   return executed?.run === undefined ? undefined : advise(executed.window, executed.run, known)
 }
 
-export const isMoreEveryday = (a: Window, b: Window): boolean =>
+export const isMoreCommon = (a: Window, b: Window): boolean =>
   a.second === undefined && EVERYDAY.indexOf(a.fault) < EVERYDAY.indexOf(b.fault)
 
-function everydayFirst(a: WindowResult, b: WindowResult): number {
+function commonFirst(a: WindowResult, b: WindowResult): number {
   const ranks = ({ window, run }: WindowResult): readonly number[] => [
     Number(run === undefined),
     Number(window.second !== undefined),

@@ -33,7 +33,7 @@ function headline(window: WindowResult): string {
   return `${window.passed ? 'ok  ' : 'FAIL'} ${oneLine(window.name).padEnd(WIDTH)} ${verdictText(window)}  ${seconds} s`
 }
 
-/** One finding: its everyday window step by step, what to fix, and how to run it again. */
+/** One finding: its most common window step by step, what to fix, and how to run it again. */
 export function findingLines(finding: Finding, drill: Pick<DrillResult, 'path'>, folder: string): readonly string[] {
   const { window } = finding
   return [

@@ -9,7 +9,7 @@ import { findRabbit } from '../../services/rabbitmq-search.ts'
 import type { Drill } from '../file/validate.ts'
 import type { Address } from '../process/gateway.ts'
 import { type Permissions, refuseHost, refuseQueues } from '../safety-checks.ts'
-import { type Amqp, vendor } from './drivers.ts'
+import { type Amqp, loadDriver } from './drivers.ts'
 import { OpenVhost, type Vhost } from './vhost.ts'
 
 export interface Broker {
@@ -37,7 +37,7 @@ export async function openBroker(
   permissions: Permissions,
 ): Promise<Broker | undefined> {
   if (drill.queues.length === 0) return undefined
-  const amqp = await vendor<Amqp>('amqplib', drill.path)
+  const amqp = await loadDriver<Amqp>('amqplib', drill.path)
   const [url] = urls
   if (url !== undefined) {
     for (const one of urls) refuseHost(one, 'the broker', permissions)

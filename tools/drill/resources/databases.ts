@@ -5,13 +5,13 @@
  */
 
 import { randomBytes } from 'node:crypto'
-import { parted } from '../../services/closing-clients.ts'
+import { clientsClosed } from '../../services/closing-clients.ts'
 import { MissingPostgres, type PostgresService, startPostgres } from '../../services/postgres.ts'
 import type { DrillFile, DrillPlace } from '../file/format.ts'
 import { callHook } from '../file/hook.ts'
 import type { Address } from '../process/gateway.ts'
 import { MARKER_TABLE, type Permissions, refuseDatabase } from '../safety-checks.ts'
-import { type Pg, type PgClient, reach, vendor } from './drivers.ts'
+import { loadDriver, type Pg, type PgClient, reach } from './drivers.ts'
 
 export interface Databases {
   readonly address: Address
@@ -38,7 +38,7 @@ export async function openDatabases(
   path: string,
   permissions: Permissions,
 ): Promise<Databases> {
-  const pg = await vendor<Pg>('pg', path)
+  const pg = await loadDriver<Pg>('pg', path)
   const clientOf = async (connectionString: string): Promise<PgClient> => {
     const client = new pg.Client({ connectionString, connectionTimeoutMillis: CONNECT_MS })
     client.on('error', () => {})
@@ -79,9 +79,9 @@ export async function openDatabases(
     return done
   }
   const urlOf = (database: string): string => {
-    const led = new URL(base)
-    led.pathname = `/${database}`
-    return led.href
+    const redirected = new URL(base)
+    redirected.pathname = `/${database}`
+    return redirected.href
   }
   const drop = async (database: string): Promise<void> => {
     // sql-built: an identifier made here, of letters, digits and _.
@@ -107,7 +107,7 @@ export async function openDatabases(
         await client.end()
       }
       // A connection that set-up left open would block every copy. Connections that are closing get time to finish.
-      await admin.query(parted(template))
+      await admin.query(clientsClosed(template))
       await admin.query('select pg_terminate_backend(pid) from pg_stat_activity where datname = $1', [template])
     },
     async create() {

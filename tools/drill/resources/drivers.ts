@@ -1,5 +1,5 @@
 /**
- * Vendors: `pg` and `amqplib` from the user's project, for the drill's own connections.
+ * Drivers: `pg` and `amqplib` from the user's project, for the drill's own connections.
  *
  * @module
  */
@@ -49,7 +49,7 @@ export interface Amqp {
 }
 
 /** @throws {TypeError} The project at `path` lacks the package; the message has the command that installs it. */
-export async function vendor<T>(name: 'pg' | 'amqplib', path: string): Promise<T> {
+export async function loadDriver<T>(name: 'pg' | 'amqplib', path: string): Promise<T> {
   let found: string
   try {
     found = createRequire(path).resolve(name)

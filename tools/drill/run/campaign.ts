@@ -42,7 +42,7 @@ const ERRORS_MAX = 3
 export async function campaign(
   resources: Resources,
   plain: RunResult,
-  tally: ResultCollector,
+  collector: ResultCollector,
   options: CampaignOptions,
 ): Promise<void> {
   const { only, quick } = options
@@ -50,18 +50,18 @@ export async function campaign(
   const trace = plain.traces[0]?.boundaries ?? []
   const all = windowsOf(resources.drill, trace)
   const found = all.filter(({ window }) => isPossible(resources, window))
-  const everyday = commonWindows(resources.written, tally.result().trace, found)
-  tally.learn({ notTried: notTried(resources, all, pairs) })
-  const wanted = only.length > 0 ? named([NO_FAULT, ...found], only.map(firstFaultOf)) : quick ? everyday : found
+  const common = commonWindows(resources.written, collector.result().trace, found)
+  collector.learn({ notTried: notTried(resources, all, pairs) })
+  const wanted = only.length > 0 ? named([NO_FAULT, ...found], only.map(firstFaultOf)) : quick ? common : found
   const chosen = withEqualOnes(found, wanted)
-  tally.plan(found, chosen)
-  const ordered = [...new Set([...everyday.filter((one) => chosen.includes(one)), ...chosen])]
-  await runAll(resources, ordered, tally, { ...options, pairs })
-  if (pairs) await runPairs(resources, tally, options)
+  collector.plan(found, chosen)
+  const ordered = [...new Set([...common.filter((one) => chosen.includes(one)), ...chosen])]
+  await runAll(resources, ordered, collector, { ...options, pairs })
+  if (pairs) await runPairs(resources, collector, options)
 }
 
-async function runPairs(resources: Resources, tally: ResultCollector, options: CampaignOptions): Promise<void> {
-  const { windows } = tally.result()
+async function runPairs(resources: Resources, collector: ResultCollector, options: CampaignOptions): Promise<void> {
+  const { windows } = collector.result()
   const found = windows.flatMap(({ window, run, passed }) =>
     run !== undefined && passed && ['kill', 'lost', 'reset'].includes(window.fault)
       ? pairsOf(resources.drill, window, run.traces)
@@ -72,28 +72,28 @@ async function runPairs(resources: Resources, tally: ResultCollector, options: C
   const allPassed = windows.every(({ passed, leftOut }) => passed || leftOut)
   const matches = allPassed ? named(found, names) : names.flatMap((name) => matching(found, name))
   const chosen = names.length === 0 ? found : withEqualOnes(found, matches)
-  tally.plan(found, chosen)
-  await runAll(resources, chosen, tally, { ...options, pairs: false })
+  collector.plan(found, chosen)
+  await runAll(resources, chosen, collector, { ...options, pairs: false })
 }
 
 /** For a handler that fails without any fault: runs its deliveries alone and in pairs, to name the one that is lost. */
 export async function isolateDeliveries(
   resources: Resources,
-  tally: ResultCollector,
+  collector: ResultCollector,
   options: CampaignOptions,
 ): Promise<void> {
   const found = deliveryWindows(resources.drill)
   const chosen = options.only.length === 0 ? found : options.only.flatMap((name) => matching(found, name))
-  tally.learn({ notTried: ['all faults: the handler fails without any'] })
-  tally.plan(found, chosen)
-  await runAll(resources, [...new Set(chosen)], tally, { ...options, pairs: false })
+  collector.learn({ notTried: ['all faults: the handler fails without any'] })
+  collector.plan(found, chosen)
+  await runAll(resources, [...new Set(chosen)], collector, { ...options, pairs: false })
 }
 
 /** Also ends the drill on `bail`, at its budget and after errors. With `pairs`, more runs follow this call. */
 async function runAll(
   resources: Resources,
   chosen: readonly FoundWindow[],
-  tally: ResultCollector,
+  collector: ResultCollector,
   { first, pairs, bail, budgetMs }: CampaignOptions,
 ): Promise<void> {
   const phases = phasesOf(chosen, first)
@@ -101,31 +101,31 @@ async function runAll(
   let errors = 0
   let isOverBudget = false
   const runOne = async (next: FoundWindow): Promise<void> => {
-    if (bail && tally.hasFailedWindow) tally.end('bail')
-    isOverBudget ||= tally.elapsedMs > budgetMs
-    if (tally.ended.aborted || isOverBudget) return
+    if (bail && collector.hasFailedWindow) collector.end('bail')
+    isOverBudget ||= collector.elapsedMs > budgetMs
+    if (collector.ended.aborted || isOverBudget) return
     if (next === phases.at(-1)?.at(-1) && !pairs) resources.processes.stopRefilling()
-    tally.begin(next)
+    collector.begin(next)
     let run: RunResult | undefined
     try {
       run = await untilReached(resources, next.window)
     } catch (error) {
-      await tally.awaitSignal()
-      tally.addError(next, error)
+      await collector.awaitSignal()
+      collector.addError(next, error)
       errors += 1
-      if (errors >= ERRORS_MAX || error instanceof DrillRefused) tally.end('error')
+      if (errors >= ERRORS_MAX || error instanceof DrillRefused) collector.end('error')
     }
     open -= 1
     if (run === undefined) return
     // An exchange that no further run has was a ping.
-    if (!run.reached && isAtExchange(next.window) && isGood(run.verdict)) return tally.remove(next)
+    if (!run.reached && isAtExchange(next.window) && isGood(run.verdict)) return collector.remove(next)
     const own = resultOf(next, run)
     const equals = chosen.filter(({ equalTo }) => equalTo === next.name)
-    tally.add([own, ...equals.map((equal) => ({ ...own, ...equal, run: undefined }))])
-    if (bail && !own.passed && open > 0) tally.end('bail')
+    collector.add([own, ...equals.map((equal) => ({ ...own, ...equal, run: undefined }))])
+    if (bail && !own.passed && open > 0) collector.end('bail')
   }
   for (const phase of phases) await inPool(phase, resources.runs, runOne)
-  if (isOverBudget) tally.end('budget')
+  if (isOverBudget) collector.end('budget')
 }
 
 async function untilReached(resources: Resources, window: Window): Promise<RunResult> {

@@ -1,5 +1,5 @@
 /**
- * Tally: collects the results of a drill while it runs. After its end nothing is added, because a run that was under
+ * Collects the results of a drill while it runs. After its end nothing is added, because a run that was under
  * way then may have been broken by the cause of the end: Ctrl+C also reaches a private PostgreSQL.
  *
  * @module

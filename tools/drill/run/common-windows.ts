@@ -1,5 +1,5 @@
 /**
- * Everyday windows: the few that find most mistakes. They run first, and they are all that `quick` runs.
+ * Common windows: the few that find most mistakes. They run first, and they are all that `quick` runs.
  *
  * A handler with forty statements has hundreds of windows, and the first ten of them are ten kills. So each kind of
  * fault gets a turn, at the step that has the effect and at its neighbours.

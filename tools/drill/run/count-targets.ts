@@ -1,5 +1,5 @@
 /**
- * Counted: where a count looks for its effects, so that the advice can tell which step made too many or too few.
+ * Count targets: where a count looks for its effects, so that the advice can tell which step made too many or too few.
  *
  * @module
  */

@@ -36,59 +36,59 @@ export function inject(fault: BoundaryFault, side: Side, actor: Actor, context: 
   const boundary = run.events.findLast(
     (event) => event.actor === actor.number && event.boundary !== undefined,
   )?.boundary
-  const mark: Strike['mark'] = (text, at = actor.number) => run.note(at, text, { kind: 'fault', fault, side, boundary })
-  return run.awaits(run.stall.hold(Promise.resolve(ACTS[fault](actor, { ...context, mark }, side))))
+  const note: Strike['note'] = (text, at = actor.number) => run.note(at, text, { kind: 'fault', fault, side, boundary })
+  return run.awaits(run.stall.hold(Promise.resolve(ACTS[fault](actor, { ...context, note }, side))))
 }
 
 interface Strike extends FaultContext {
   /** Notes the fault. @param actor - Default: the process that is struck. */
-  readonly mark: (text: string, actor?: number) => void
+  readonly note: (text: string, actor?: number) => void
 }
 
 type Act = (actor: Actor, context: Strike, side: Side) => Decision | Promise<Decision>
 
 const ACTS: Readonly<Record<Injection['fault'], Act>> = {
-  async kill(actor, { mark }, side): Promise<Decision> {
-    mark(side === 'before' ? 'is killed before it can send this' : 'is killed right after this')
+  async kill(actor, { note }, side): Promise<Decision> {
+    note(side === 'before' ? 'is killed before it can send this' : 'is killed right after this')
     await actor.process.kill()
     return 'reset'
   },
 
-  reset(_actor, { mark }) {
-    mark('loses the connection before this reaches the server')
+  reset(_actor, { note }) {
+    note('loses the connection before this reaches the server')
     return 'reset'
   },
 
-  lost(_actor, { mark }) {
-    mark('loses the connection before this answer reaches it; the server has done the step')
+  lost(_actor, { note }) {
+    note('loses the connection before this answer reaches it; the server has done the step')
     return 'reset'
   },
 
-  async timeout(_actor, { run, mark, drill: { timeoutMs } }): Promise<Decision> {
-    mark(`hears nothing for ${timeoutMs / 1_000} s, then loses the connection; the server has done the step`)
+  async timeout(_actor, { run, note, drill: { timeoutMs } }): Promise<Decision> {
+    note(`hears nothing for ${timeoutMs / 1_000} s, then loses the connection; the server has done the step`)
     await pause(timeoutMs, run.givenUp)
     return 'reset'
   },
 
-  serialization(_actor, { mark }) {
-    mark('is refused: could not serialize access (40001)')
+  serialization(_actor, { note }) {
+    note('is refused: could not serialize access (40001)')
     return { refuse: '40001' }
   },
 
-  deadlock(_actor, { mark }) {
-    mark('is refused: deadlock detected (40P01)')
+  deadlock(_actor, { note }) {
+    note('is refused: deadlock detected (40P01)')
     return { refuse: '40P01' }
   },
 
-  async during(actor, { run, mark }): Promise<Decision> {
-    mark('is slow here, and another process gets the same delivery')
+  async during(actor, { run, note }): Promise<Decision> {
+    note('is slow here, and another process gets the same delivery')
     await deliverDuplicate(run, actor, await run.start())
     run.note(actor.number, 'goes on')
     return 'pass'
   },
 
-  async pause(actor, { run, mark, drill }): Promise<Decision> {
-    mark(`stands still for longer than ${drill.leaseMs} ms (SIGSTOP)`)
+  async pause(actor, { run, note, drill }): Promise<Decision> {
+    note(`stands still for longer than ${drill.leaseMs} ms (SIGSTOP)`)
     actor.process.signal('SIGSTOP')
     try {
       const [second] = await Promise.all([run.start(), pause(PAUSE_LEASES * drill.leaseMs, run.givenUp)])
@@ -102,14 +102,14 @@ const ACTS: Readonly<Record<Injection['fault'], Act>> = {
     return 'pass'
   },
 
-  async restart(actor, { mark, restarts }): Promise<Decision> {
-    mark('PostgreSQL is restarted', 0)
+  async restart(actor, { note, restarts }): Promise<Decision> {
+    note('PostgreSQL is restarted', 0)
     await restarts.restart?.()
     return actor.process.alive ? 'reset' : 'pass'
   },
 
-  async 'broker-restart'(_actor, { mark, restarts }, side): Promise<Decision> {
-    mark('RabbitMQ is restarted', 0)
+  async 'broker-restart'(_actor, { note, restarts }, side): Promise<Decision> {
+    note('RabbitMQ is restarted', 0)
     await restarts['broker-restart']?.()
     // A publisher relies on its confirm, even if the broker goes down a moment later.
     return side === 'after' ? 'pass' : 'reset'

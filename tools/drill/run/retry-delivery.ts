@@ -1,5 +1,5 @@
 /**
- * Settle: repeats one delivery, as clients, brokers and runners do, until it has a final answer.
+ * Repeats one delivery, as clients, brokers and runners do, until it has a final answer.
  *
  * @module
  */

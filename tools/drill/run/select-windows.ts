@@ -1,5 +1,5 @@
 /**
- * Choose: the windows that `only` names.
+ * Selects the windows that `only` names.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Reading: what 202 and 409 mean to the senders of one handler. Either may say "in progress" or "done", and only the
+ * Status meaning: what 202 and 409 mean to the senders of one handler. Either may say "in progress" or "done", and only the
  * answer to a plain repeat shows which. The probe decides in the same way.
  *
  * A run begins with the usual reading, because most runs never get such an answer.

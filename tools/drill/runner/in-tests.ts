@@ -1,5 +1,5 @@
 /**
- * In tests: `drill` and `replayDrill` as the testing door exports them, and the assertion for their result.
+ * In tests: `drill` and `replayDrill` as the testing entry point exports them, and the assertion for their result.
  *
  * @module
  */

@@ -12,7 +12,7 @@ import { type DrillResult, isFailure, type WindowResult } from '../result.ts'
 const NOT_REACHED = 'The handler did not take this step again, so the fault was not tested.'
 const GUIDE = 'effectively-once/docs/guides/drill-in-tests.md'
 
-/** For a drill that has not passed. The everyday case of each cause comes first. */
+/** For a drill that has not passed. The most common case of each cause comes first. */
 export function failureText(result: DrillResult): string {
   const { name, windows, error } = result
   const found = findings(result)

@@ -191,7 +191,7 @@ export function amqpCodec(vhost: string, handOver?: HandOver, onDeclare?: (queue
   }
 }
 
-/** The first frame, if it is complete: type, channel, size, payload, end mark. */
+/** The first frame, if it is complete: type, channel, size, payload, end marker. */
 function frameOf(bytes: Buffer): Buffer | undefined {
   if (bytes.length < 8) return undefined
   const length = bytes.readUInt32BE(3) + 8

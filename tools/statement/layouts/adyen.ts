@@ -20,7 +20,7 @@ export const ADYEN: readonly Layout[] = [
     name: "Adyen's settlement details report",
     source: 'OCA/bank-statement-import, wikimedia/wikimedia-fundraising-SmashPig',
     howToExport: howToExport('Settlement details'),
-    marks: [['Gross Credit (GC)', 'Net Credit (NC)']],
+    markers: [['Gross Credit (GC)', 'Net Credit (NC)']],
     columns: {
       ...COLUMNS,
       id: ['Psp Reference'],
@@ -40,7 +40,7 @@ export const ADYEN: readonly Layout[] = [
     name: "Adyen's payment accounting report",
     source: 'https://docs.adyen.com/reporting/invoice-reconciliation/payment-accounting-report',
     howToExport: howToExport('Payment accounting'),
-    marks: [
+    markers: [
       ['Record Type', 'Captured (PC)'],
       ['Psp Reference', 'Main Amount'],
     ],

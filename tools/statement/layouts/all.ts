@@ -18,7 +18,7 @@ export const LAYOUTS: readonly Layout[] = [
     name: "Mollie's transactions or settlement",
     source: 'marcin-wosinek/fair-event-plugins',
     howToExport: MOLLIE_EXPORT,
-    marks: [
+    markers: [
       ['Settlement reference', 'Uitbetalingsreferentie', 'Consumer BIC'],
       ['Payment method', 'Betaalmethode'],
       ['Status'],
@@ -41,7 +41,7 @@ export const LAYOUTS: readonly Layout[] = [
     name: "Mollie's balance report",
     source: 'headers and rows in the tests of a public importer',
     howToExport: MOLLIE_EXPORT,
-    marks: [['Transaction reference'], ['Settlement amount'], ['Consumer name']],
+    markers: [['Transaction reference'], ['Settlement amount'], ['Consumer name']],
     columns: {
       id: ['Transaction reference'],
       amount: ['Settlement amount'],
@@ -62,7 +62,7 @@ export const LAYOUTS: readonly Layout[] = [
     name: "Square's transactions",
     source: 'socrtwo/Schola',
     howToExport: 'In the Dashboard, open Transactions > Export, and choose Transactions CSV',
-    marks: [
+    markers: [
       ['Total Collected', 'Gross Sales'],
       ['Payment ID', 'Net Total', 'Net Sales'],
     ],
@@ -89,7 +89,7 @@ export const LAYOUTS: readonly Layout[] = [
     name: "Braintree's transactions",
     source: 'the columns that public importers read, and the statuses in braintree/graphql-api',
     howToExport: 'In the Control Panel, open Transactions, search for the period, and choose Download',
-    marks: [
+    markers: [
       ['Amount Submitted For Settlement', 'Amount Authorized'],
       ['Transaction Type', 'Created Datetime'],
     ],

@@ -25,7 +25,7 @@ export const STATUS: Rule = {
 export const REFERENCES: Names = ['reference', 'merchant reference', 'order id', 'invoice number']
 
 export const ANY_FILE: Layout = {
-  marks: [],
+  markers: [],
   columns: {
     id: ['id', 'transaction id', 'charge id', 'payment id', 'psp reference'],
     key: ['provider key', 'idempotency key'],

@@ -32,7 +32,7 @@ export interface Layout {
   /** How to get a file that has all needed columns. */
   readonly howToExport?: string
   /** Columns that together only this export has. */
-  readonly marks: readonly Names[]
+  readonly markers: readonly Names[]
   /** The export must have the `id` and the `amount`, and the column of its first rule. */
   readonly columns: Readonly<Partial<Record<Role, Names>>>
   /** A row is compared if each rule whose column the file has agrees. */

@@ -85,7 +85,7 @@ export const PAYPAL: readonly Layout[] = [
     name: "PayPal's settlement or transaction detail report",
     source: 'https://developer.paypal.com/docs/reports/sftp-reports/transaction-detail',
     howToExport: 'Download the settlement report as CSV, and leave its columns as they are',
-    marks: [['CH'], COLUMNS.id],
+    markers: [['CH'], COLUMNS.id],
     // The translations keep the order of the columns.
     columns: {
       id: COLUMNS.id,
@@ -114,7 +114,7 @@ export const PAYPAL: readonly Layout[] = [
     ...ACTIVITY,
     name: "PayPal's activity download",
     source: 'BananaAccounting/Universal, OCA/bank-statement-import, nils-werner/beancount-paypal',
-    marks: [COLUMNS.zone, TYPE, STATUS, [...GROSS, ...RECEIPT, ...COLUMNS.id.slice(1)]],
+    markers: [COLUMNS.zone, TYPE, STATUS, [...GROSS, ...RECEIPT, ...COLUMNS.id.slice(1)]],
     rules: [
       { column: TYPE, ...KINDS },
       STATUSES,
@@ -135,7 +135,7 @@ export const PAYPAL: readonly Layout[] = [
     ...ACTIVITY,
     name: "PayPal's monthly statement",
     source: 'OCA/bank-statement-import, Alfystar/ofxstatement-paypal-2',
-    marks: [COLUMNS.zone, [...TYPE, ...DESCRIPTION], GROSS, names('Net, Netto, Neto')],
+    markers: [COLUMNS.zone, [...TYPE, ...DESCRIPTION], GROSS, names('Net, Netto, Neto')],
     rules: [{ column: [...TYPE, ...DESCRIPTION], ...KINDS }, STATUSES],
   },
 ]

@@ -15,7 +15,7 @@ import { randomUUID } from '../../../src/shared/crypto.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../../src/shared/options.ts'
 import { type ControlCommand, obey } from './control.ts'
 import type { ProviderFault, SeededFaults } from './fault.ts'
-import { type Ending, work } from './handle-request.ts'
+import { type Ending, handleRequest } from './handle-request.ts'
 import type { ProviderEffect, ProviderRequest } from './ledger.ts'
 import { type LookUpSettings, look, PROVIDER_LOOK_UPS, type ProviderLookUp } from './look-up.ts'
 import { type Mode, modeOf, PROVIDER_KEYS, type ProviderKeys } from './mode.ts'
@@ -133,9 +133,9 @@ export async function fakeProvider(options: FakeProviderOptions = {}): Promise<F
     url,
     controlUrl: url + controlPath,
     profile: mode.profile,
-    effects: () => [...provider.book.effects],
+    effects: () => [...provider.ledger.effects],
     count: (reference) => provider.count(reference),
-    requests: () => [...provider.book.requests],
+    requests: () => [...provider.ledger.requests],
     held: () => provider.state.held,
     fault: (...faults) => {
       for (const fault of faults) provider.fault(fault)
@@ -147,7 +147,7 @@ export async function fakeProvider(options: FakeProviderOptions = {}): Promise<F
     async waitFor(reached, waiting = {}) {
       refuseUnknownOptions('waitFor', waiting, ['timeoutMs', 'signal'])
       const timeoutMs = integerOption('timeoutMs', waiting.timeoutMs, { min: 1, max: 600_000, default: 10_000 })
-      await provider.watch.until(
+      await provider.waiters.until(
         () => reached(provider.state),
         timeoutMs,
         () => stateSummary(provider),
@@ -171,7 +171,7 @@ async function effect(
   settings: LookUpSettings,
   request: IncomingMessage,
 ): Promise<Ending> {
-  const { book, script, watch } = provider
+  const { ledger, script, waiters } = provider
   const bytes = await read(request)
   const { pathname: path, searchParams: query } = new URL(request.url ?? '/', 'http://provider')
   const isRead = request.method === 'GET'
@@ -180,18 +180,18 @@ async function effect(
   const named = isRead ? query.get('reference') : body?.['reference']
   const reference = typeof named === 'string' ? named : undefined
   const fault = script.take({ on: isRead ? 'lookUp' : 'write', key, reference })
-  const number = book.open({ method: request.method ?? '', path, key, reference, fault: fault?.kind })
-  watch.changed()
+  const number = ledger.open({ method: request.method ?? '', path, key, reference, fault: fault?.kind })
+  waiters.changed()
   const hold = () => provider.hold({ request: number, reference, key })
   const ending = isRead
-    ? await look(book, settings, { path, query, fault, hold })
-    : await work(book, mode, { number, path, key, bytes, body, fault, hold })
-  book.close(
+    ? await look(ledger, settings, { path, query, fault, hold })
+    : await handleRequest(ledger, mode, { number, path, key, bytes, body, fault, hold })
+  ledger.close(
     number,
     ending.kind === 'answer' ? (ending.cut === undefined ? ending.answer.status : 'lost') : ending.kind,
     ending.kind === 'answer' && ending.replayed,
   )
-  watch.changed()
+  waiters.changed()
   return ending
 }
 

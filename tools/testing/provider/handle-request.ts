@@ -1,5 +1,5 @@
 /**
- * Work of a fake provider: handles one request for an effect. Only held requests wait, so two requests never see each
+ * A fake provider handles one request for an effect. Only held requests wait, so two requests never see each
  * other half done.
  *
  * @module
@@ -8,7 +8,7 @@
 import { KEY_FITS } from '../../../src/domain/effect/provider/index.ts'
 import { hash } from '../../../src/shared/crypto.ts'
 import type { MetFault } from './fault.ts'
-import type { Book, KeyRecord, ProviderEffect, StoredAnswer } from './ledger.ts'
+import type { KeyRecord, ProviderEffect, ProviderLedger, StoredAnswer } from './ledger.ts'
 import {
   DECLINED,
   FAILED,
@@ -46,33 +46,33 @@ export type Ending =
     }
 
 /** Carries out a request that wants an effect. */
-export async function work(book: Book, mode: Mode, request: WriteRequest): Promise<Ending> {
+export async function handleRequest(ledger: ProviderLedger, mode: Mode, request: WriteRequest): Promise<Ending> {
   const { fault, key, body } = request
   const early = beforeKeys(fault)
   if (early !== undefined) return early
   const wanted = body === undefined ? undefined : wish(body)
   if (wanted === undefined)
     return refuse(invalid('amount takes a whole number above 0, reference and currency take text'))
-  if (mode.profile.key.in === 'none' || key === undefined) return carryOut(book, mode, request, wanted, undefined)
+  if (mode.profile.key.in === 'none' || key === undefined) return carryOut(ledger, mode, request, wanted, undefined)
 
   const { lengthMax, charset } = mode.profile.key
   if (key.length > lengthMax || !KEY_FITS[charset].test(key)) return refuse(invalid('the key is malformed or too long'))
-  if (fault?.kind === 'keyForgotten') book.keys.delete(key)
+  if (fault?.kind === 'keyForgotten') ledger.keys.delete(key)
   const fingerprint = hash('sha256', Buffer.concat([Buffer.from(`${request.path}\n`), request.bytes]), 'hex')
-  const known = book.key(key, mode.profile.keyLifetimeMs ?? null)
+  const known = ledger.key(key, mode.profile.keyLifetimeMs ?? null)
   if (known !== undefined && known.fingerprint !== fingerprint) return refuse(MISMATCH)
   if (known?.running === true) return refuse(IN_PROGRESS)
   if (known?.answer !== undefined) return { kind: 'answer', answer: known.answer, replayed: true }
   const record: KeyRecord = known ?? {
     fingerprint,
-    firstAt: book.now,
+    firstAt: ledger.now,
     running: true,
     answer: undefined,
     effect: undefined,
   }
   record.running = true
-  book.keys.set(key, record)
-  return carryOut(book, mode, request, wanted, record)
+  ledger.keys.set(key, record)
+  return carryOut(ledger, mode, request, wanted, record)
 }
 
 interface Wish {
@@ -83,7 +83,7 @@ interface Wish {
 }
 
 async function carryOut(
-  book: Book,
+  ledger: ProviderLedger,
   mode: Mode,
   request: WriteRequest,
   wanted: Wish,
@@ -96,7 +96,7 @@ async function carryOut(
   const { amount, currency, reference } = wanted
   const effect =
     record?.effect ??
-    book.apply({
+    ledger.apply({
       path: request.path,
       reference,
       amount,

@@ -1,5 +1,5 @@
 /**
- * Book of a fake provider: its effects, its requests and the keys that it remembers. Its clock stands still until it is
+ * Ledger of a fake provider: its effects, its requests and the keys that it remembers. Its clock stands still until it is
  * advanced.
  *
  * @module
@@ -59,7 +59,7 @@ export interface KeyRecord {
 /** Older requests are forgotten, so that a long soak does not fill the memory. */
 const REQUESTS_MAX = 100_000
 
-export class Book {
+export class ProviderLedger {
   readonly effects: ProviderEffect[] = []
   readonly requests: ProviderRequest[] = []
   readonly keys: Map<string, KeyRecord> = new Map()

@@ -6,7 +6,7 @@
 
 import type { MetFault } from './fault.ts'
 import { answerWith, type Ending, refuse, view } from './handle-request.ts'
-import type { Book, ProviderEffect } from './ledger.ts'
+import type { ProviderEffect, ProviderLedger } from './ledger.ts'
 import { invalid, notFound, RATE_LIMITED, UNAVAILABLE } from './mode.ts'
 
 /** `reference`: `GET /path?reference=R`. `list`: only pages of all effects. `none`: only by the id of an effect. */
@@ -30,7 +30,7 @@ export interface ReadRequest {
 }
 
 /** Answers `GET /path/id`, `GET /path?reference=` and `GET /path?starting_after=&limit=`. */
-export async function look(book: Book, settings: LookUpSettings, request: ReadRequest): Promise<Ending> {
+export async function look(ledger: ProviderLedger, settings: LookUpSettings, request: ReadRequest): Promise<Ending> {
   const { fault, query, path } = request
   if (fault?.kind === 'connectionLost') return { kind: 'lost' }
   if (fault?.kind === 'silentBefore') return { kind: 'silent' }
@@ -38,10 +38,10 @@ export async function look(book: Book, settings: LookUpSettings, request: ReadRe
   if (fault?.kind === 'unavailable') return { ...refuse(UNAVAILABLE), retryAfterSeconds: fault.retryAfterSeconds }
   if (fault?.kind === 'heldBefore') await request.hold()
 
-  const seen = (effect: ProviderEffect) => book.now - effect.at >= settings.lookUpDelayMs
+  const seen = (effect: ProviderEffect) => ledger.now - effect.at >= settings.lookUpDelayMs
   const id = /^(.*)\/(fx_\d+)$/.exec(path)
   if (id !== null) {
-    const effect = book.effect(id[2] ?? '')
+    const effect = ledger.effect(id[2] ?? '')
     return effect !== undefined && effect.path === id[1] && seen(effect)
       ? { kind: 'answer', answer: answerWith(200, view(effect)), replayed: false }
       : refuse(notFound('No such object.'))
@@ -50,7 +50,7 @@ export async function look(book: Book, settings: LookUpSettings, request: ReadRe
   if (reference !== null) {
     if (settings.lookUp !== 'reference') return refuse(invalid('reference is not a filter here'))
     return page(
-      book.withReference(reference).filter((effect) => effect.path === path && seen(effect)),
+      ledger.withReference(reference).filter((effect) => effect.path === path && seen(effect)),
       false,
     )
   }
@@ -59,7 +59,7 @@ export async function look(book: Book, settings: LookUpSettings, request: ReadRe
   if (!Number.isInteger(limit) || limit < 1 || limit > PAGE_MAX) return refuse(invalid('limit takes 1 to 100'))
   const after = Number(/^fx_(\d+)$/.exec(query.get('starting_after') ?? 'fx_0')?.[1] ?? 'NaN')
   if (Number.isNaN(after)) return refuse(invalid('starting_after takes an id'))
-  const rest = book.effects.slice(after).filter((effect) => effect.path === path && seen(effect))
+  const rest = ledger.effects.slice(after).filter((effect) => effect.path === path && seen(effect))
   return page(rest.slice(0, limit), rest.length > limit)
 }
 

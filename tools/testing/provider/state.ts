@@ -5,8 +5,8 @@
  */
 
 import { FaultScript, type ProviderFault, type SeededFaults } from './fault.ts'
-import { Book, type ProviderEffect, type ProviderRequest } from './ledger.ts'
-import { Watch } from './wait-until.ts'
+import { type ProviderEffect, ProviderLedger, type ProviderRequest } from './ledger.ts'
+import { Waiters } from './wait-until.ts'
 
 /** A request that is held open. */
 export interface HeldRequest {
@@ -33,9 +33,9 @@ export interface HeldFilter {
 }
 
 export class Provider {
-  readonly book: Book = new Book()
+  readonly ledger: ProviderLedger = new ProviderLedger()
   readonly script: FaultScript
-  readonly watch: Watch = new Watch()
+  readonly waiters: Waiters = new Waiters()
   readonly #held = new Map<HeldRequest, () => void>()
 
   constructor(seeded: SeededFaults | undefined) {
@@ -43,12 +43,12 @@ export class Provider {
   }
 
   get state(): ProviderState {
-    const { effects, requests, now } = this.book
+    const { effects, requests, now } = this.ledger
     return { effects, requests, held: [...this.#held.keys()], now }
   }
 
   count(reference: string | undefined): number {
-    return reference === undefined ? this.book.effects.length : this.book.withReference(reference).length
+    return reference === undefined ? this.ledger.effects.length : this.ledger.withReference(reference).length
   }
 
   fault(fault: ProviderFault): void {
@@ -57,20 +57,20 @@ export class Provider {
 
   advance(ms: number): void {
     if (!Number.isSafeInteger(ms) || ms < 0) throw new TypeError('advance takes whole milliseconds from 0')
-    this.book.advance(ms)
-    this.watch.changed()
+    this.ledger.advance(ms)
+    this.waiters.changed()
   }
 
   forget(key: string | undefined): void {
-    if (key === undefined) this.book.keys.clear()
-    else this.book.keys.delete(key)
-    this.watch.changed()
+    if (key === undefined) this.ledger.keys.clear()
+    else this.ledger.keys.delete(key)
+    this.waiters.changed()
   }
 
   hold(held: HeldRequest): Promise<void> {
     return new Promise((resolve) => {
       this.#held.set(held, resolve)
-      this.watch.changed()
+      this.waiters.changed()
     })
   }
 
@@ -83,7 +83,7 @@ export class Provider {
       count += 1
       resolve()
     }
-    this.watch.changed()
+    this.waiters.changed()
     return count
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Watch: waits for a condition, and checks it again after every change.
+ * Waits for a condition, and checks it again after every change.
  *
  * @module
  */
@@ -11,7 +11,7 @@ export interface WaitOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export class Watch {
+export class Waiters {
   readonly #waiting = new Set<() => void>()
   /** Grows with every change. */
   version = 0

@@ -14,7 +14,7 @@ import { recordingBroker } from '../../../support/scenes/mongodb-outbox.ts'
 import { QUICK } from '../../../support/scenes/relay.ts'
 import { seededRandom } from '../../../support/seeded-random.ts'
 import { installedServer } from '../../../support/services/installed.ts'
-import { type MongoDeployment, type MongoMember, startMongo } from '../../../support/services/mongodb.ts'
+import { type MongoDeployment, type MongoNode, startMongo } from '../../../support/services/mongodb.ts'
 
 const LONG_MS = 300_000
 const KEYS = ['a', 'b']
@@ -141,7 +141,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('two shards of MongoDB
     if ((await shardOfSteps()) === (await shardOf(JOBS.name, { _id: job.id }))) {
       for (const chunk of await chunksOf(STEPS.name)) await moveAway(STEPS.name, chunk)
     }
-    const slow = deployment.members[(await shardOfSteps()) === 'shard0' ? 0 : 1] as MongoMember
+    const slow = deployment.members[(await shardOfSteps()) === 'shard0' ? 0 : 1] as MongoNode
     await jobs.claim(job, LONG_MS)
     expect(await jobs.steps(job.id)).toEqual([])
 

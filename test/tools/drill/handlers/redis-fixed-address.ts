@@ -1,4 +1,4 @@
-/** A job that knows nothing of the drill's Redis: it logs in at a fixed address, and keeps its lock as the mark. */
+/** A job that knows nothing of the drill's Redis: it logs in at a fixed address, and keeps its lock as the marker. */
 import { Redis } from 'ioredis'
 import type { DrillFile } from '../../../../tools/drill/file/format.ts'
 import { type FakeProvider, fakeProvider } from '../../../../tools/testing/index.ts'

@@ -57,12 +57,12 @@ async function work() {
 if (process.env.WORKER !== undefined) void work()
 
 /** A middleware that keeps its keys in memory, and stores the answer when the response has been sent. */
-const marks = new Map()
+const markers = new Map()
 async function storeOnFinish({ key, body, response }) {
-  if (marks.has(key)) return marks.get(key) ?? [409, { title: 'A request is outstanding for this Idempotency-Key' }]
-  marks.set(key, undefined)
+  if (markers.has(key)) return markers.get(key) ?? [409, { title: 'A request is outstanding for this Idempotency-Key' }]
+  markers.set(key, undefined)
   const answer = [201, await insert(pool, body)]
-  if (!response.destroyed) response.on('finish', () => marks.set(key, answer))
+  if (!response.destroyed) response.on('finish', () => markers.set(key, answer))
   return answer
 }
 

@@ -84,7 +84,7 @@ export function definePay(once: ShopOnce, provider: Payments, leaseMs?: number):
   })
 }
 
-/** @param isPast - The release that made the trouble: refunds and stock counts fail. It polls fast, because scenes wait for it. */
+/** @param isPast - The release that made the problems: refunds and stock counts fail. It polls fast, because scenes wait for it. */
 export async function startApp(shop: Shop, isPast: boolean): Promise<App> {
   const [web, worker] = [shop.open().once, shop.open().once]
   const kinds = defineKinds(worker, shop.provider, isPast)

@@ -1,5 +1,5 @@
 /**
- * Past: plays scenes now, and then moves the times that they have stored to when they should have happened.
+ * Backdate: plays scenes now, and then moves the times that they have stored to when they should have happened.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import type { Shop } from './app.ts'
 const POLL_MS = 10
 const WAIT_MS_MAX = 60_000
 
-export class Past {
+export class Backdating {
   readonly #shop: Shop
   readonly #signal: AbortSignal
   readonly #startsMs: number[] = []

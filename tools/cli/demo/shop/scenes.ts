@@ -1,5 +1,5 @@
 /**
- * Scenes: yesterday's orders and one trouble of each kind, all made by the library.
+ * Scenes: yesterday's orders and one problem of each kind, all made by the library.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { found, stillUnknown } from '../../../../src/domain/effect/options.ts'
 import { engineOf } from '../../../../src/domain/operation/engine.ts'
 import { References } from '../../../../src/http/routes/references.ts'
 import { type App, COUNTED, CUSTOMERS, definePay, orderOf, PAID, type Shop, startApp } from './app.ts'
-import { Past } from './backdate.ts'
+import { Backdating } from './backdate.ts'
 import { localTime, startOfDay } from './local-time.ts'
 import { chargeId, type Order, type Payments } from './provider.ts'
 
@@ -24,7 +24,7 @@ const REMINDERS = 5_100
 const ORDERED_TWICE = { customer: 'tailspin', ...orderOf(1_000) }
 const FEATURED = { customer: 'acme', ...orderOf(1_042) }
 
-/** The names that a visitor needs for the troubles. */
+/** The names that a visitor needs for the problems. */
 export interface Clues {
   /** The order that came three times, crashed, was in doubt and was charged once. The next four lead to it. */
   readonly customer: string
@@ -48,15 +48,15 @@ export interface Clues {
 
 interface Stage extends Shop {
   readonly app: App
-  readonly past: Past
+  readonly past: Backdating
 }
 
 export async function playScenes(shop: Shop, signal: AbortSignal): Promise<{ clues: Clues; csv: string }> {
-  const past = new Past(shop, signal)
+  const past = new Backdating(shop, signal)
   const nowMs = await past.nowMs()
   const todayMs = startOfDay(nowMs)
   const yesterdayMs = startOfDay(todayMs - 1)
-  // Soon after midnight the troubles are younger, so that none of them falls on the statement's day.
+  // Soon after midnight the problems are younger, so that none of them falls on the statement's day.
   const minuteMs = Math.min(MINUTE_MS, (nowMs - todayMs) / OLDEST_MINUTES)
   const ago = (minutes: number) => past.at(nowMs - minutes * minuteMs)
   const app = await startApp(shop, true)

@@ -23,7 +23,7 @@ import { serveConsole } from '../../console-server.ts'
 import type { CliIo } from '../../io.ts'
 import { loadDrivers } from '../drivers.ts'
 import { type App, definePrint, orderOf, type Shop, startApp } from './app.ts'
-import { Past } from './backdate.ts'
+import { Backdating } from './backdate.ts'
 import { Provider } from './provider.ts'
 import { type Clues, customerOf, playScenes } from './scenes.ts'
 
@@ -57,7 +57,7 @@ export async function runShop(databaseUrl: string, isJson: boolean, io: CliIo, c
   const cleanUp = app.worker.define('carts.clean-up', { handler: () => null, retentionMs: 3_600_000 })
   await app.worker.worker({ kinds: [cleanUp] }).start()
   await app.worker.schedule('carts.clean-up', { cron: '* * * * *', kind: cleanUp, payload: null }).start()
-  await new Past(shop, io.signal).until(1, `operation where kind = 'invoices.export' and lease_until > now()`)
+  await new Backdating(shop, io.signal).until(1, `operation where kind = 'invoices.export' and lease_until > now()`)
 
   const warehouse = shop.open().once
   const printer = warehouse.worker({ kinds: [definePrint(warehouse)], stopTimeoutMs: 0 })

@@ -37,7 +37,7 @@ ${run(result, window)}${fix(advice, guideSection(advice.docs))}${replay(result, 
   )
 }
 
-/** The hardest everyday fault is a kill after the last lasting change: the work is done, and the sender does not know. */
+/** The hardest common fault is a kill after the last lasting change: the work is done, and the sender does not know. */
 export function withstoodSection(result: DrillResult, folder: string): Content {
   const passed = result.windows.filter((one) => one.passed && one.run !== undefined && one.window.second === undefined)
   const kills = passed.filter(({ window: { fault, at } }) => fault === 'kill' && at?.side === 'after')

@@ -9,14 +9,14 @@ import { openDatabase, type TestDatabase } from '../../../../support/mongodb.ts'
 import { isolate, retried } from '../../../../support/scenes/mongodb-fail-over.ts'
 import { onceOn } from '../../../../support/scenes/mongodb-shop.ts'
 import { installedServer } from '../../../../support/services/installed.ts'
-import { type MongoDeployment, type MongoMember, startMongo } from '../../../../support/services/mongodb.ts'
+import { type MongoDeployment, type MongoNode, startMongo } from '../../../../support/services/mongodb.ts'
 
 const LONG_MS = 300_000
 
 describe.skipIf(installedServer('mongodb') === undefined)('jobs during a fail-over of MongoDB', () => {
   let deployment: MongoDeployment
   let database: TestDatabase
-  let primary: MongoMember
+  let primary: MongoNode
   beforeAll(async () => {
     deployment = await startMongo('three')
     database = await openDatabase(deployment.url)

@@ -5,7 +5,7 @@ import { present, rowOf } from '../../../../../tools/conformance/store/outbox-se
 import { outboxOn } from '../../../../support/scenes/mongodb-outbox.ts'
 import { until } from '../../../../support/scenes/relay.ts'
 import { installedServer } from '../../../../support/services/installed.ts'
-import { type MongoMember, type MongoShape, startMongo } from '../../../../support/services/mongodb.ts'
+import { type MongoNode, type MongoShape, startMongo } from '../../../../support/services/mongodb.ts'
 
 const TEST_MS = 300_000
 
@@ -65,7 +65,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('the outbox on MongoDB
     const own = await shardOf(counters.find().explain('queryPlanner'))
     let lane = 0
     while ((await shardOf(messages.find({ lane }).explain('queryPlanner'))) === own) lane += 1
-    const other = deployment.members[own === 'shard0' ? 1 : 0] as MongoMember
+    const other = deployment.members[own === 'shard0' ? 1 : 0] as MongoNode
     const [earliest, first, second] = [rowOf('a', { lane }), rowOf('a', { lane }), rowOf('a', { lane })]
     await commit([earliest])
 

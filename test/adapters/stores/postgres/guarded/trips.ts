@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
 import { idempotency } from '../../../../../src/adapters/frameworks/fetch/index.ts'
 import type { Once } from '../../../../../src/index.ts'
-import type { CountingProxy } from '../../../../support/trip-proxy.ts'
+import type { CountingProxy } from '../../../../support/round-trip-proxy.ts'
 
 interface Queries {
   insert(name: string): PromiseLike<unknown>

@@ -13,13 +13,13 @@ export interface Counted {
 export interface CountingProxy {
   readonly url: string
   count(act: () => Promise<unknown>): Promise<Counted>
-  /** The trips that have reached the server since the start or the last `count`. */
+  /** The round trips that have reached the server since the start or the last `count`. */
   trips(): number
   close(): void
 }
 
 /** @param delayMs - Added to each round trip. */
-export async function tripProxy(target: string, delayMs = 0): Promise<CountingProxy> {
+export async function roundTripProxy(target: string, delayMs = 0): Promise<CountingProxy> {
   const url = new URL(target)
   const port = Number(url.port)
   let counted: Counted = { trips: 0, behindIdle: 0 }

@@ -1,7 +1,7 @@
 /**
- * A process that uses the guard on command: one JSON command a line on stdin, one JSON answer a line on stdout.
+ * A process that runs guarded transactions on command: one JSON command a line on stdin, one JSON answer a line on stdout.
  *
- * Environment: DATABASE_URL; PIPELINE=0 for a stock pool; KILL_AT as ../crash/steps.ts has it; SHIFT_MS moves
+ * Environment: DATABASE_URL; PIPELINE=0 for an unmodified pool; KILL_AT as ../crash/steps.ts has it; SHIFT_MS moves
  * Date.now(). An unhandled rejection or exception ends it with code 99.
  */
 import { createInterface } from 'node:readline'
@@ -10,7 +10,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, isOnceError, rejected } from '../../../src/index.ts'
 import { followSteps } from '../crash/steps.ts'
 
-export interface GuardCommand {
+export interface TransactionCommand {
   readonly n: number
   readonly mode:
     | 'gated'
@@ -32,7 +32,7 @@ export interface GuardCommand {
   readonly persistent?: boolean
 }
 
-export interface GuardAnswer {
+export interface TransactionAnswer {
   readonly n: number
   readonly key: string
   readonly caller: number
@@ -65,13 +65,13 @@ function run(): void {
   const steps = followSteps(process.env)
   // Without quiet, a slow run has a further step: the check for a worker or relay.
   const once = createOnce({ store: postgres(pool, { answerTimeoutMs: 3_000, acquireTimeoutMs: 3_000 }), quiet: true })
-  const answer = (line: GuardAnswer): void => void process.stdout.write(`${JSON.stringify(line)}\n`)
+  const answer = (line: TransactionAnswer): void => void process.stdout.write(`${JSON.stringify(line)}\n`)
 
   const order = async (tx: pg.PoolClient, ref: string): Promise<number> => {
     const { rows } = await tx.query('insert into orders (ref) values ($1) returning id', [ref])
     return rows[0].id
   }
-  const attempt = async (command: GuardCommand, key: string): Promise<{ value: unknown; replayed: boolean }> => {
+  const attempt = async (command: TransactionCommand, key: string): Promise<{ value: unknown; replayed: boolean }> => {
     const operation = { scope: ['crash', key], key, payload: { key } }
     const { mode, isolation, wait, stops, timeoutMs } = command
     switch (mode) {
@@ -114,7 +114,7 @@ function run(): void {
         return { value: steps, replayed: false }
     }
   }
-  const call = async (command: GuardCommand, key: string, caller: number): Promise<void> => {
+  const call = async (command: TransactionCommand, key: string, caller: number): Promise<void> => {
     for (;;) {
       try {
         answer({ n: command.n, key, caller, ...(await attempt(command, key)) })
@@ -132,7 +132,7 @@ function run(): void {
   }
   const lines = createInterface({ input: process.stdin })
   lines.on('line', (line) => {
-    const command = JSON.parse(line) as GuardCommand
+    const command = JSON.parse(line) as TransactionCommand
     for (let caller = 0; caller < (command.callers ?? 1); caller++) {
       void (async () => {
         for (const key of command.keys) await call(command, key, caller)

@@ -1,24 +1,27 @@
-/** Starts and commands the processes of ../processes/guard.ts. */
+/** Starts and commands the processes of ../processes/guarded-transaction.ts. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
-import type { GuardAnswer, GuardCommand } from '../processes/guard.ts'
+import type { TransactionAnswer, TransactionCommand } from '../processes/guarded-transaction.ts'
 import { programOf } from '../processes/program.ts'
 
-export interface GuardChild {
+export interface TransactionChild {
   readonly process: ChildProcess
   /** Resolves with all answers to the command: one for each caller and key. */
-  ask(command: Omit<GuardCommand, 'n'>): Promise<readonly GuardAnswer[]>
+  ask(command: Omit<TransactionCommand, 'n'>): Promise<readonly TransactionAnswer[]>
   /** Sends a command whose answers come to `onAnswer`. */
-  send(command: Omit<GuardCommand, 'n'>, onAnswer: (answer: GuardAnswer) => void): void
+  send(command: Omit<TransactionCommand, 'n'>, onAnswer: (answer: TransactionAnswer) => void): void
   /** Resolves when the process has gone, with how it ended and its stderr. */
   readonly gone: Promise<{ readonly code: number | null; readonly signal: string | null; readonly stderr: string }>
   stop(): Promise<void>
 }
 
-const SCRIPT = await programOf('guard.ts')
+const SCRIPT = await programOf('guarded-transaction.ts')
 
 /** Resolves when the process has a connection. */
-export async function startGuardChild(url: string, env: Readonly<Record<string, string>> = {}): Promise<GuardChild> {
+export async function startTransactionChild(
+  url: string,
+  env: Readonly<Record<string, string>> = {},
+): Promise<TransactionChild> {
   const child = spawn(process.execPath, [SCRIPT], {
     env: { ...process.env, DATABASE_URL: url, ...env },
     stdio: ['pipe', 'pipe', 'pipe'],
@@ -31,17 +34,17 @@ export async function startGuardChild(url: string, env: Readonly<Record<string, 
   const gone = new Promise<{ code: number | null; signal: string | null; stderr: string }>((resolve) => {
     child.once('exit', (code, signal) => resolve({ code, signal, stderr }))
   })
-  const waiting = new Map<number, (answer: GuardAnswer) => void>()
+  const waiting = new Map<number, (answer: TransactionAnswer) => void>()
   let commands = 0
   await new Promise<void>((resolve, reject) => {
     void gone.then(() => reject(new Error(`the child did not start: ${stderr}`)))
     createInterface({ input: child.stdout }).on('line', (line) => {
       if (line === 'ready') return resolve()
-      const answer = JSON.parse(line) as GuardAnswer
+      const answer = JSON.parse(line) as TransactionAnswer
       waiting.get(answer.n)?.(answer)
     })
   })
-  const send = (command: Omit<GuardCommand, 'n'>, onAnswer: (answer: GuardAnswer) => void): void => {
+  const send = (command: Omit<TransactionCommand, 'n'>, onAnswer: (answer: TransactionAnswer) => void): void => {
     commands += 1
     waiting.set(commands, onAnswer)
     child.stdin.write(`${JSON.stringify({ ...command, n: commands })}\n`)
@@ -53,7 +56,7 @@ export async function startGuardChild(url: string, env: Readonly<Record<string, 
     ask(command) {
       const expected = command.keys.length * (command.callers ?? 1)
       return new Promise((resolve, reject) => {
-        const answers: GuardAnswer[] = []
+        const answers: TransactionAnswer[] = []
         void gone.then(({ code, signal }) => reject(new Error(`the child ended (${code ?? signal}): ${stderr}`)))
         send(command, (answer) => {
           answers.push(answer)
