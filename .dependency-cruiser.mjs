@@ -6,7 +6,7 @@
  *   console/       (the page: imports only types from the layers, and nobody imports it)
  *
  * Adapters take the user's live objects and import no vendor; only the CLI has a runtime dependency, so that
- * importing any other door reaches no node_modules. scripts/check/folders.ts refuses circles of folders within a layer.
+ * importing any other entry point reaches no node_modules. scripts/check/folders.ts refuses circles of folders within a layer.
  */
 
 const SOURCE = '^(src|tools)/'
@@ -69,12 +69,12 @@ export default {
     {
       name: 'client-uses-web-apis-only',
       severity: 'error',
-      comment: 'only the door client/file is for Node.js',
+      comment: 'only the entry point client/file is for Node.js',
       from: { path: '^src/client/', pathNot: '^src/client/storages/file\\.ts$' },
       to: { dependencyTypes: ['core'] },
     },
     {
-      name: 'client-does-not-reach-its-node-door',
+      name: 'client-does-not-reach-its-node-entry-point',
       severity: 'error',
       comment: 'a browser cannot load it',
       from: { path: '^src/client/', pathNot: '^src/client/storages/file\\.ts$' },

@@ -59,9 +59,9 @@ export async function guardSuite({ say, pairs = 15, only }: SuiteOptions): Promi
     await measure('guard-default-1', () => guardedInsert(once), 1, { limit: 0.82, p50Limit: 1.25 })
     await measure('guard-optimistic', () => guardedInsert(once, OPTIMISTIC), 64, { cpuLimit: 1.25 })
     await measure('guard-statement', () => statementInsert(once), 64, { cpuLimit: 0.8 })
-    const stock = database.pool()
-    const onStock = core.createOnce({ store: stores.postgres(stock) })
-    await measure('guard-stock-pool', () => guardedInsert(onStock), 64, {}, stock)
+    const unmodified = database.pool()
+    const onUnmodified = core.createOnce({ store: stores.postgres(unmodified) })
+    await measure('guard-stock-pool', () => guardedInsert(onUnmodified), 64, {}, unmodified)
     return { ...aboutDatabase(database), results }
   } finally {
     await database.stop()

@@ -10,20 +10,20 @@ import type { AddressInfo } from 'node:net'
 import express from 'express'
 import { fastify } from 'fastify'
 import pg from 'pg'
-import type * as ExpressDoor from '../src/adapters/frameworks/express/index.ts'
-import type * as FastifyDoor from '../src/adapters/frameworks/fastify/index.ts'
-import type * as HonoDoor from '../src/adapters/frameworks/hono/index.ts'
-import type * as WebhooksDoor from '../src/adapters/webhooks/index.ts'
+import type * as ExpressModule from '../src/adapters/frameworks/express/index.ts'
+import type * as FastifyModule from '../src/adapters/frameworks/fastify/index.ts'
+import type * as HonoModule from '../src/adapters/frameworks/hono/index.ts'
+import type * as WebhooksModule from '../src/adapters/webhooks/index.ts'
 import type { HandlerContext } from '../src/http/exchange.ts'
 import { getRequestListener, Hono } from '../test/support/http/vendors.ts'
 import { addOtherGuards } from './compare/guards.ts'
 import { bareTransaction, orderInsert } from './database.ts'
 import { core, DIST, stores } from './subject.ts'
 
-const honoDoor = (await import(new URL('frameworks/hono/index.js', DIST).href)) as typeof HonoDoor
-const fastifyDoor = (await import(new URL('frameworks/fastify/index.js', DIST).href)) as typeof FastifyDoor
-const expressDoor = (await import(new URL('frameworks/express/index.js', DIST).href)) as typeof ExpressDoor
-const { stripe } = (await import(new URL('webhooks/index.js', DIST).href)) as typeof WebhooksDoor
+const honoModule = (await import(new URL('frameworks/hono/index.js', DIST).href)) as typeof HonoModule
+const fastifyModule = (await import(new URL('frameworks/fastify/index.js', DIST).href)) as typeof FastifyModule
+const expressModule = (await import(new URL('frameworks/express/index.js', DIST).href)) as typeof ExpressModule
+const { stripe } = (await import(new URL('webhooks/index.js', DIST).href)) as typeof WebhooksModule
 
 /** How long the handler of the hot key works, milliseconds. */
 const HOT_MS = 300
@@ -53,13 +53,13 @@ const hot = async ({ tx }: Context) => {
 
 const scope = () => 'acme'
 const app = new Hono()
-app.post('/guarded', honoDoor.idempotency(once, { scope }), async (c) => {
+app.post('/guarded', honoModule.idempotency(once, { scope }), async (c) => {
   await c.req.json()
-  return c.json(await insert(honoDoor.onceOf(once, c)), 201)
+  return c.json(await insert(honoModule.onceOf(once, c)), 201)
 })
-app.post('/first', honoDoor.idempotency(once, { scope, gate: 'first-statement' }), async (c) => {
+app.post('/first', honoModule.idempotency(once, { scope, gate: 'first-statement' }), async (c) => {
   await c.req.json()
-  return c.json(await insert(honoDoor.onceOf(once, c)), 201)
+  return c.json(await insert(honoModule.onceOf(once, c)), 201)
 })
 app.post('/bare', async (c) => {
   await c.req.json()
@@ -67,7 +67,7 @@ app.post('/bare', async (c) => {
 })
 app.post(
   '/webhook',
-  honoDoor.webhook(once, { from: stripe({ secrets: 'whsec_bench' }) }, async (_event, { tx }) => {
+  honoModule.webhook(once, { from: stripe({ secrets: 'whsec_bench' }) }, async (_event, { tx }) => {
     await tx.query(orderInsert('c-7'))
   }),
 )
@@ -80,35 +80,37 @@ app.post('/select', async (c) => {
   await c.req.json()
   return c.json(await select(), 201)
 })
-app.post('/hot', honoDoor.idempotency(once, { scope, whenInProgress: 'wait', waitMs: 30_000 }), async (c) =>
-  c.json(await hot(honoDoor.onceOf(once, c)), 201),
+app.post('/hot', honoModule.idempotency(once, { scope, whenInProgress: 'wait', waitMs: 30_000 }), async (c) =>
+  c.json(await hot(honoModule.onceOf(once, c)), 201),
 )
 app.post(
   '/large',
-  honoDoor.idempotency(once, { scope, writes: 'none' }),
+  honoModule.idempotency(once, { scope, writes: 'none' }),
   async () => new Response(LARGE, { status: 201 }),
 )
 const honoServer = http.createServer(getRequestListener(app.fetch)).listen(0, '127.0.0.1')
 
 // The route of the README: its options, and a pool with pg's defaults.
-const stockPool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] })
-const stockOnce = core.createOnce({ store: stores.postgres(stockPool) })
+const unmodifiedPool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] })
+const unmodifiedOnce = core.createOnce({ store: stores.postgres(unmodifiedPool) })
 const expressServer = express()
   .use(express.json())
-  .post('/guarded', expressDoor.idempotency(stockOnce, { scope, whenInProgress: 'wait' }), async (req, res) => {
-    res.status(201).json(await insert(expressDoor.onceOf(stockOnce, req)))
+  .post('/guarded', expressModule.idempotency(unmodifiedOnce, { scope, whenInProgress: 'wait' }), async (req, res) => {
+    res.status(201).json(await insert(expressModule.onceOf(unmodifiedOnce, req)))
   })
   .post('/bare', async (_req, res) => {
-    res.status(201).json(await bare(stockPool))
+    res.status(201).json(await bare(unmodifiedPool))
   })
   .listen(0, '127.0.0.1')
 
 const other = fastify()
-other.post('/guarded', { ...fastifyDoor.idempotency(once, { scope }) }, async (request, reply) =>
-  reply.code(201).send(await insert(fastifyDoor.onceOf(once, request))),
+other.post('/guarded', { ...fastifyModule.idempotency(once, { scope }) }, async (request, reply) =>
+  reply.code(201).send(await insert(fastifyModule.onceOf(once, request))),
 )
-other.post('/first', { ...fastifyDoor.idempotency(once, { scope, gate: 'first-statement' }) }, async (request, reply) =>
-  reply.code(201).send(await insert(fastifyDoor.onceOf(once, request))),
+other.post(
+  '/first',
+  { ...fastifyModule.idempotency(once, { scope, gate: 'first-statement' }) },
+  async (request, reply) => reply.code(201).send(await insert(fastifyModule.onceOf(once, request))),
 )
 other.post('/bare', async (_request, reply) => reply.code(201).send(await bare()))
 const redisUrl = process.env['REDIS_URL']

@@ -6,14 +6,14 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import type * as FetchDoor from '../src/adapters/frameworks/fetch/index.ts'
+import type * as FetchModule from '../src/adapters/frameworks/fetch/index.ts'
 import type * as Testing from '../tools/testing/index.ts'
 import { median, quartiles } from './paired.ts'
 import { type Result, type Say, valueResult } from './report.ts'
 import { growth } from './statistics.ts'
 import { core, DIST } from './subject.ts'
 
-const door = (await import(new URL('frameworks/fetch/index.js', DIST).href)) as typeof FetchDoor
+const entryPoint = (await import(new URL('frameworks/fetch/index.js', DIST).href)) as typeof FetchModule
 const { memory } = (await import(new URL('testing/index.js', DIST).href)) as typeof Testing
 
 /** Above 256 KiB bodies are compared as they are, which is one hash. */
@@ -114,7 +114,7 @@ export async function fuzzGrowth(say: Say): Promise<Result> {
 async function timeOf({ key, headers = {}, body = '{}', target = '/orders' }: Sent): Promise<number> {
   const once = core.createOnce({ store: memory() })
   const options = { scope: () => 'acme', operation: 'POST /orders', onError: () => {} }
-  const route = door.idempotency(once, options, () => new Response('made'))
+  const route = entryPoint.idempotency(once, options, () => new Response('made'))
   const samples: number[] = []
   for (let at = 0; at < SAMPLES; at++) {
     const request = new Request(`http://bench${target}`, {

@@ -9,14 +9,14 @@
  * @module
  */
 
-import type * as FetchDoor from '../src/adapters/frameworks/fetch/index.ts'
+import type * as FetchModule from '../src/adapters/frameworks/fetch/index.ts'
 import type * as Testing from '../tools/testing/index.ts'
 import { median } from './paired.ts'
 import { type Result, type Say, valueResult } from './report.ts'
 import { welch } from './statistics.ts'
 import { core, DIST } from './subject.ts'
 
-const door = (await import(new URL('frameworks/fetch/index.js', DIST).href)) as typeof FetchDoor
+const entryPoint = (await import(new URL('frameworks/fetch/index.js', DIST).href)) as typeof FetchModule
 const { memory } = (await import(new URL('testing/index.js', DIST).href)) as typeof Testing
 
 const ROUNDS = 30_000
@@ -92,7 +92,11 @@ export async function mismatchTiming(say: Say): Promise<Result> {
 
 /** Times of refusals in milliseconds, for each kind of difference. */
 async function sampled(once: ReturnType<typeof core.createOnce>): Promise<ReadonlyMap<string, readonly number[]>> {
-  const route = door.idempotency(once, { scope: () => 'acme', operation: 'POST /orders' }, () => new Response('made'))
+  const route = entryPoint.idempotency(
+    once,
+    { scope: () => 'acme', operation: 'POST /orders' },
+    () => new Response('made'),
+  )
   const call = (key: string, body: string, type = 'application/json') =>
     route(
       new Request(URL_OF_ROUTE, { method: 'POST', body, headers: { 'idempotency-key': key, 'content-type': type } }),

@@ -17,7 +17,7 @@ import type { SuiteOptions, SuiteResult } from './suite.ts'
 export const OLD_SNAPSHOT = 'relay-old-snapshot'
 const DELETED_ROWS = 1_000_000
 const SAMPLES = 60
-/** The first messages connect, prepare, and let the floor rise. */
+/** The first messages connect, prepare, and let the low-water mark rise. */
 const WARM_UP = 15
 const RATIO_MAX = 2
 

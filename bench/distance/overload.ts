@@ -10,10 +10,10 @@ import { insertOrder, type Measure, newOperation, readStock, type Shop } from '.
 
 /** The time for which the handler and each payment wait for another service. */
 const SERVICE_MS = 200
-const PATIENCE_MS = 3_000
+const WAIT_LIMIT_MS = 3_000
 const LOAD_FACTOR = 3
 /** The first callers of a rush find a short queue, so they are not counted. */
-const BUILD_UP_MS = 2 * PATIENCE_MS
+const BUILD_UP_MS = 2 * WAIT_LIMIT_MS
 const COUNTED_MS = 8_000
 /** Enough to keep every connection busy, and too few for a long queue. */
 const STEADY_CALLERS = 18
@@ -53,7 +53,7 @@ async function rush(call: Call, perSecond: number): Promise<number[]> {
   const length = Math.round((perSecond * (BUILD_UP_MS + COUNTED_MS)) / 1_000)
   const callers = Array.from({ length }, async (_, n) => {
     await sleep((1_000 * n) / perSecond)
-    return (await call(PATIENCE_MS)) === 'served' ? [performance.now()] : []
+    return (await call(WAIT_LIMIT_MS)) === 'served' ? [performance.now()] : []
   })
   return (await Promise.all(callers)).flat()
 }

@@ -9,14 +9,14 @@ import { once as event } from 'node:events'
 import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import express, { type RequestHandler } from 'express'
-import type * as ExpressDoor from '../../src/adapters/frameworks/express/index.ts'
+import type * as ExpressModule from '../../src/adapters/frameworks/express/index.ts'
 import type { Once } from '../../src/index.ts'
 import { DIST } from '../subject.ts'
 
-const { idempotency } = (await import(new URL('frameworks/express/index.js', DIST).href)) as typeof ExpressDoor
+const { idempotency } = (await import(new URL('frameworks/express/index.js', DIST).href)) as typeof ExpressModule
 
-/** Sends a request, and closes its socket after `patienceMs`. Any status but 201 and 503 is an error. */
-export type Call = (patienceMs?: number) => Promise<'served' | 'refused' | 'left'>
+/** Sends a request, and closes its socket after `waitLimitMs`. Any status but 201 and 503 is an error. */
+export type Call = (waitLimitMs?: number) => Promise<'served' | 'refused' | 'left'>
 
 export type AddRoute = (work: (response: http.ServerResponse) => Promise<void>) => Call
 
@@ -38,7 +38,7 @@ export async function startRoutes<Tx>(once: Once<Tx>): Promise<Routes> {
       app.post(path, ...guards, (_request, response, next) => {
         work(response).then(() => response.status(201).json({}), next)
       })
-      return (patienceMs = 30_000) => post(`http://127.0.0.1:${port}${path}`, AbortSignal.timeout(patienceMs))
+      return (waitLimitMs = 30_000) => post(`http://127.0.0.1:${port}${path}`, AbortSignal.timeout(waitLimitMs))
     }
   return {
     guarded: behind(idempotency(once, { scope: () => randomUUID() })),

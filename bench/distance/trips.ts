@@ -10,7 +10,7 @@ import { median } from '../paired.ts'
 import type { AddRoute } from './routes.ts'
 import { insertOrder, type Measure, newOperation, type Queryable, readStock, type Shop } from './shop.ts'
 
-/** @param countFromHere - Leaves the earlier trips of the request out. */
+/** @param countFromHere - Leaves the earlier round trips of the request out. */
 type Work = (on: Queryable, startJob: () => Promise<unknown>, countFromHere: () => void) => Promise<void>
 
 const WARM_UP_ROUNDS = 3

@@ -5,7 +5,7 @@
  */
 
 import { type ClientSession, type Collection, type Db, MongoClient } from 'mongodb'
-import type * as Door from '../../src/adapters/stores/mongodb/index.ts'
+import type * as MongoModule from '../../src/adapters/stores/mongodb/index.ts'
 import type { Once } from '../../src/once/released-type.ts'
 import { startMongo } from '../../test/support/services/mongodb.ts'
 import { type CpuMeter, programCpu } from '../cpu.ts'
@@ -13,7 +13,9 @@ import { core, DIST } from '../subject.ts'
 import type { SuiteResult } from '../suite.ts'
 
 /** `effectively-once/mongodb` */
-export const door: typeof Door = (await import(new URL('stores/mongodb/index.js', DIST).href)) as typeof Door
+export const entryPoint: typeof MongoModule = (await import(
+  new URL('stores/mongodb/index.js', DIST).href
+)) as typeof MongoModule
 
 /** The figures are about work, not about a starved cache. */
 const CACHE = { setParameter: 1, wiredTigerEngineRuntimeConfig: 'cache_size=2G' }
@@ -60,14 +62,14 @@ export async function withMongo(
 
 /** The package on a migrated database with the collection `orders`. */
 export async function shopOn(db: Db): Promise<Shop> {
-  const once = core.createOnce({ store: door.mongodb(db, { answerTimeoutMs: 60_000 }) })
+  const once = core.createOnce({ store: entryPoint.mongodb(db, { answerTimeoutMs: 60_000 }) })
   await once.migrate()
   return { db, once, orders: await db.createCollection('orders') }
 }
 
 export interface Shop {
   readonly db: Db
-  readonly once: Once<Door.MongoTx<Db>>
+  readonly once: Once<MongoModule.MongoTx<Db>>
   readonly orders: Collection
 }
 

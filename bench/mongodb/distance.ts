@@ -13,7 +13,7 @@ import { median, quartiles } from '../paired.ts'
 import { type Result, valueResult } from '../report.ts'
 import { core } from '../subject.ts'
 import type { SuiteOptions, SuiteResult } from '../suite.ts'
-import { door, withMongo } from './database.ts'
+import { entryPoint, withMongo } from './database.ts'
 
 /** The store learns in a route's first requests which collections it changes. */
 const WARM_UP_ROUNDS = 3
@@ -34,18 +34,18 @@ const ROUTES = [
 export function distanceSuite({ say, only, pairs = 11 }: SuiteOptions): Promise<SuiteResult> {
   return withMongo('one', async ({ url }) => {
     await mongoose.connect(url, { dbName: 'shop', monitorCommands: true })
-    const once = core.createOnce({ store: door.mongodb(door.joinMongoose(mongoose)), quiet: true })
+    const once = core.createOnce({ store: entryPoint.mongodb(entryPoint.joinMongoose(mongoose)), quiet: true })
     const routes = await startRoutes(once)
     try {
       await Promise.all([once.migrate(), Order.init(), Counter.create({ _id: 'orders', n: 0 })])
       await Stock.insertMany(PRODUCTS.map((_id) => ({ _id, sold: 0 })))
       const payment = once.define('pay', { handler() {} })
       const startJob = () => payment.start({ scope: 'shop', key: randomUUID(), payload: null })
-      const trips = tripsOf(mongoose.connection.getClient())
+      const roundTrips = roundTripsOf(mongoose.connection.getClient())
       const results: Result[] = []
       for (const { work, ...goal } of ROUTES.filter(({ name }) => (only ?? name) === name)) {
-        const samples = await count(trips, routes.guarded, pairs, () => work(startJob))
-        const baseline = median(await count(trips, routes.bare, pairs, () => work(insert)))
+        const samples = await count(roundTrips, routes.guarded, pairs, () => work(startJob))
+        const baseline = median(await count(roundTrips, routes.bare, pairs, () => work(insert)))
         const spread = { value: median(samples), quartiles: quartiles(samples), pairs }
         results.push(valueResult({ ...goal, ...spread, baseline, unit: 'trips', direction: 'lower' }, say))
       }
@@ -76,7 +76,7 @@ async function checkout(startJob: () => Promise<unknown>): Promise<void> {
 }
 
 /** The longest chain of commands so far in which each left after the answer to the one before. */
-function tripsOf(client: mongoose.mongo.MongoClient): () => number {
+function roundTripsOf(client: mongoose.mongo.MongoClient): () => number {
   const places = new Map<number, number>()
   let longest = 0
   const answered = ({ requestId }: { readonly requestId: number }) => {
@@ -89,7 +89,7 @@ function tripsOf(client: mongoose.mongo.MongoClient): () => number {
 }
 
 async function count(
-  trips: () => number,
+  roundTrips: () => number,
   addRoute: AddRoute,
   rounds: number,
   work: () => Promise<void>,
@@ -97,11 +97,11 @@ async function count(
   const samples: number[] = []
   let before = 0
   const call = addRoute((response) => {
-    response.once('finish', () => samples.push(trips() - before))
+    response.once('finish', () => samples.push(roundTrips() - before))
     return work()
   })
   for (let round = 0; round < WARM_UP_ROUNDS + rounds; round++) {
-    before = trips()
+    before = roundTrips()
     if ((await call()) !== 'served') throw new Error('a single caller was not served')
     await sleep(PAUSE_MS)
   }

@@ -9,9 +9,9 @@ import { basename } from 'node:path'
 import { rolldown } from 'rolldown'
 import type { EntryPoint } from './entry-points.ts'
 
-export async function writeCommonJs(doors: readonly EntryPoint[], folder: string): Promise<void> {
+export async function writeCommonJs(entryPoints: readonly EntryPoint[], folder: string): Promise<void> {
   const build = await rolldown({
-    input: Object.fromEntries(doors.map(({ module }) => [module.replace(/^\.\/dist\/|\.js$/g, ''), module])),
+    input: Object.fromEntries(entryPoints.map(({ module }) => [module.replace(/^\.\/dist\/|\.js$/g, ''), module])),
     external: (id) => !/^[./]/.test(id) || id.endsWith('.cjs'),
     makeAbsoluteExternalsRelative: false,
     platform: 'node',

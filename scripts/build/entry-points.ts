@@ -1,4 +1,4 @@
-/** The doors of the package: its entry points as package.json `exports` lists them. */
+/** The entry points of the package, as package.json `exports` lists them. */
 import { existsSync, readFileSync } from 'node:fs'
 
 export interface EntryPoint {

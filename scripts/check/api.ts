@@ -1,7 +1,7 @@
 /**
- * API report: all exports of the doors, as text in api/entry-points.api.md, reviewed like code.
+ * API report: all exports of the entry points, as text in api/entry-points.api.md, reviewed like code.
  *
- * Each door is a namespace that lists its names. A type stands there once, however many doors show it. `npm run api` writes
+ * Each entry point is a namespace that lists its names. A type stands there once, however many entry points show it. `npm run api` writes
  * the report; with `--check` a difference is an error. Needs a build.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -20,10 +20,10 @@ const problems = entryPoints()
   .filter(({ types }) => !existsSync(types))
   .map(({ specifier, types }) => `${specifier}: ${types} is not built`)
 
-/** `postgresDoor`, because the door exports `postgres`. */
+/** `postgresDoor`, because the entry point exports `postgres`. */
 const nameOf = (label: string): string =>
   `${label.replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase())}Door`
-const entry = resolve(work, 'doors.d.ts')
+const entry = resolve(work, 'entry-points.d.ts')
 writeFileSync(
   entry,
   entryPoints()

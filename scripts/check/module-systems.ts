@@ -178,11 +178,11 @@ require('webpack')(options, (error, stats) => {
 
 /** Takes these functions by `require`, while `createOnce` and `postgres` stay imported. */
 function withRequired(source: string): string {
-  const doors = { idempotency: '/node', guardedPool: '/postgres', currentOutbox: '' }
+  const entryPoints = { idempotency: '/node', guardedPool: '/postgres', currentOutbox: '' }
   let text = `import { createRequire } from 'node:module'\n${source}`
-  for (const [name, door] of Object.entries(doors)) {
+  for (const [name, entryPoint] of Object.entries(entryPoints)) {
     if (!text.includes(`${name}(`)) throw new Error(`the application does not call ${name}`)
-    text = text.replace(`${name}(`, `createRequire(import.meta.url)('effectively-once${door}').${name}(`)
+    text = text.replace(`${name}(`, `createRequire(import.meta.url)('effectively-once${entryPoint}').${name}(`)
   }
   return text
 }

@@ -1,6 +1,6 @@
 /**
  * Package check, on the tarball that would be published: its contents, publint, attw, and an installation into an empty
- * folder where every door is imported and type-checked and the command runs. Needs a build; needs no network.
+ * folder where every entry point is imported and type-checked and the command runs. Needs a build; needs no network.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -84,7 +84,7 @@ function deadLinks(files: readonly string[]): readonly string[] {
 const OLDEST_COMPILER = resolve(ON_DEMAND.modules, 'node_modules/typescript/bin/tsc')
 const inCi = process.env['CI'] === 'true'
 
-/** With `declaration`, the compiler must be able to name these types through a door. */
+/** With `declaration`, the compiler must be able to name these types through an entry point. */
 const INFERRED = `
 import { createOnce, type OnceOptions } from 'effectively-once'
 export const once = createOnce({} as OnceOptions<string>)
@@ -92,10 +92,10 @@ export const { admin, consumer, inbox, listen } = once
 export const kind = once.define('pay', { handler: (op) => op.id })
 `
 
-/** Types of every door under strict settings without skipLibCheck, in each resolution, from ES modules and CommonJS. */
+/** Types of every entry point under strict settings without skipLibCheck, in each resolution, from ES modules and CommonJS. */
 function checkTypes(consumer: string): void {
-  const imports = entryPoints().map(({ specifier }, index) => `import * as door${index} from '${specifier}'`)
-  const names = entryPoints().map((_, index) => `door${index}`)
+  const imports = entryPoints().map(({ specifier }, index) => `import * as entryPoint${index} from '${specifier}'`)
+  const names = entryPoints().map((_, index) => `entryPoint${index}`)
   const source = `${imports.join('\n')}\nexport const all: unknown = [${names.join(', ')}]\n${INFERRED}`
   for (const file of ['consumer.ts', 'consumer.cts']) writeFileSync(join(consumer, file), source)
   for (const [module, moduleResolution, ...files] of [
@@ -129,7 +129,7 @@ function checkTypes(consumer: string): void {
   const others = inCi
     ? `, also with TypeScript ${run(OLDEST_COMPILER, ['--version']).replace('Version', '').trim()}`
     : ''
-  console.log(`the types of every door compile for nodenext, node16, commonjs and bundlers${others}`)
+  console.log(`the types of every entry point compile for nodenext, node16, commonjs and bundlers${others}`)
 }
 
 /** The page needs no database, so the pool never connects. */
@@ -158,7 +158,7 @@ try {
   const dependencies = Object.keys(
     (JSON.parse(readFileSync('package.json', 'utf8')) as { dependencies?: Record<string, string> }).dependencies ?? {},
   ).map((name) => pack(`./node_modules/${name}`, folder))
-  // Applications that use the NestJS door already have these.
+  // Applications that use the NestJS entry point already have these.
   dependencies.push(...['rxjs', 'tslib'].map((name) => pack(`./node_modules/${name}`, folder)))
   run('npm', ['install', '--offline', '--no-audit', '--no-fund', tarball, ...dependencies], consumer)
   const [command = ''] = Object.keys(manifest().bin)
@@ -166,7 +166,7 @@ try {
   if (!help.includes('migrate')) throw new Error(`${command} --help does not list its commands:\n${help}`)
   checkTypes(consumer)
 
-  // Only the command may need a dependency: every door is imported where there is no other package at all.
+  // Only the command may need a dependency: every entry point is imported where there is no other package at all.
   const modules = join(consumer, 'node_modules')
   renameSync(join(modules, 'effectively-once'), join(folder, 'alone'))
   rmSync(modules, { recursive: true })
@@ -176,7 +176,9 @@ try {
   const imports = alone.map(({ specifier }) => `await import('${specifier}')`).join('\n')
   run(process.execPath, ['--input-type=module', '-e', imports], consumer)
   run(process.execPath, ['--input-type=module', '-e', SERVES_PAGE], consumer)
-  console.log(`installed alone: ${alone.length} doors import, the console serves its page, ${command} --help answers`)
+  console.log(
+    `installed alone: ${alone.length} entry points import, the console serves its page, ${command} --help answers`,
+  )
 } catch (error) {
   console.error(error instanceof Error ? error.message : error)
   process.exitCode = 1

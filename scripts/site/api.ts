@@ -88,8 +88,8 @@ export async function writeApiReference(out: string): Promise<void> {
 /** TypeDoc names an entry point after its source file. */
 function nameAsImported(_: Context, module: DeclarationReflection): void {
   if (!module.kindOf(ReflectionKind.Module)) return
-  const door = entryPoints().find(({ source }) => source.replace(/(\/index)?\.ts$/, '') === module.name)
-  if (door !== undefined) module.name = door.specifier
+  const entryPoint = entryPoints().find(({ source }) => source.replace(/(\/index)?\.ts$/, '') === module.name)
+  if (entryPoint !== undefined) module.name = entryPoint.specifier
 }
 
 /** A plugin adds the types that exports refer to, after the exports are read. They must not look importable. */
