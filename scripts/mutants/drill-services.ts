@@ -3,7 +3,7 @@ import { inFile, type Mutant } from './mutant.ts'
 
 export const drillServiceMutants: readonly Mutant[] = [
   ...inFile('tools/drill/resources/redis-locks.ts', {
-    'drill-expires-the-mark-of-finished-work': [
+    'drill-expires-the-marker-of-finished-work': [
       '> leftMs + ageMs',
       '> leftMs',
       'test/tools/drill/protocol-steps.test.ts',

@@ -11,7 +11,7 @@ import { jobPrefetchCases } from '../../tools/conformance/store/job-prefetch.cas
 import { type Case, drawCase, drawRush } from '../support/any-order/case.ts'
 import { PATHS } from '../support/any-order/paths.ts'
 import { type Played, play } from '../support/any-order/play.ts'
-import { claimJobsAhead } from '../support/any-order/prefetch.ts'
+import { prefetchJobs } from '../support/any-order/prefetch.ts'
 import { shrink } from '../support/any-order/shrink.ts'
 import { SLEEP_PATHS, SleepingRows } from '../support/any-order/sleeping.ts'
 import { migratedDatabase } from '../support/database.ts'
@@ -109,7 +109,7 @@ describe(`any order of answers (SEED=${SEED})`, () => {
   test('the simulated store claims jobs ahead as the contract says', async () => {
     const open = async () => {
       const opened = await memoryHarness.open()
-      claimJobsAhead(opened.store)
+      prefetchJobs(opened.store)
       return opened
     }
     for (const one of jobPrefetchCases) await one.run({ ...memoryHarness, open }, expect.unreachable)

@@ -141,7 +141,7 @@ async function storedIn(db: Db): Promise<Stored> {
     counters: await all<Stored['counters'][number]>(db, 'counter', { n: { $gt: 0 } }),
     projected,
     notes: await all<Stored['notes'][number]>(db, 'notes', {}, { seq: 1 }),
-    lostPrefetched: undefined,
+    lostAhead: undefined,
     outcomes: finished.map(({ _id: id, scope, state, outcome, job, expiresAt }) => ({
       id,
       scope,

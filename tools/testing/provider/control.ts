@@ -43,16 +43,16 @@ export async function obey(provider: Provider, command: ControlCommand): Promise
     case 'count':
       return provider.count(command.reference)
     case 'state': {
-      const { watch } = provider
+      const { waiters } = provider
       const waitMs = Math.min(Math.max(1, command.waitMs), LONG_POLL_MS)
-      await watch
+      await waiters
         .until(
-          () => watch.version !== command.seen,
+          () => waiters.version !== command.seen,
           waitMs,
           () => '',
         )
         .catch(() => {})
-      return { version: watch.version, state: provider.state }
+      return { version: waiters.version, state: provider.state }
     }
   }
 }

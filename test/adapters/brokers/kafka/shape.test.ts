@@ -152,7 +152,7 @@ describe('Kafka offsets', () => {
     const partition = started(false)
     partition.fetched(['4', '9'].map((offset) => ({ offset, value: null, timestamp: '0' })))
     partition.pass(23)
-    partition.backlog.removeFirst()
+    partition.buffer.removeFirst()
     partition.deliver(4)
     partition.acknowledge(4)
     expect(partition.due).toBe(9)
