@@ -7,7 +7,7 @@
 import type pg from 'pg'
 import { statements } from '../src/adapters/stores/postgres/retention/batch.sql.ts'
 import { PURGE_BEGIN } from '../src/adapters/stores/postgres/retention/batch.ts'
-import { PACE } from '../src/admin/purge/automatic-purge.ts'
+import { BATCH_LIMITS } from '../src/admin/purge/automatic-purge.ts'
 import { startDatabase } from './database.ts'
 import { type Result, valueResult } from './report.ts'
 import { core, stores } from './subject.ts'
@@ -35,7 +35,7 @@ export async function purgeSuite({ say, messages: usual = 200_000 }: SuiteOption
         )
       record('purge-buffers', await buffersOfBatch(pool), 'buffers', 'lower')
       const beganMs = performance.now()
-      const { records } = await once.admin.purge(PACE)
+      const { records } = await once.admin.purge(BATCH_LIMITS)
       record('purge-rate', Math.round((1_000 * records) / (performance.now() - beganMs)), 'rows/s', 'higher')
     }
     return { durable: database.durable, versions: { postgres: database.version }, results }
@@ -59,7 +59,7 @@ async function insert(pool: pg.Pool, rows: number, expiresIn: string): Promise<v
 async function buffersOfBatch(pool: pg.Pool): Promise<number> {
   const { text, values } = statements('"effectively_once"').operations({
     graceMs: 0,
-    limit: PACE.batchRows,
+    limit: BATCH_LIMITS.batchRows,
     after: null,
   })
   const client = await pool.connect()

@@ -1,5 +1,5 @@
 /**
- * Upkeep: the code of `once.admin`, as one module that is loaded at its first use.
+ * Admin methods: the code of `once.admin`, as one module that is loaded lazily.
  *
  * @module
  */

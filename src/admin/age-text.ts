@@ -1,5 +1,5 @@
 /**
- * Age: a span of time in words for operators.
+ * Age text: a span of time in words for operators.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Places: the file and line at which listed work has last failed.
+ * Failure locations: the file and line at which listed work has last failed.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Advice: the next steps for an unfinished operation. `list` prints the same ones with placeholders.
+ * Operation advice: the next steps for an unfinished operation. `list` prints the same ones with placeholders.
  *
  * @module
  */

@@ -26,7 +26,7 @@ import { ENCODINGS, FEATURES, JOB_CONTROLS, keyFor, type Stored, WAITS } from '.
 const HOUR_MS = 3_600_000
 const VACUUM_EVERY = 20
 const ROUNDS_MAX = 6
-/** Enough for a worker to begin claiming ahead. */
+/** Enough for a worker to begin prefetching. */
 const SHORT_JOBS = 25
 
 const cases = fc.record({
@@ -166,7 +166,7 @@ if (sized(false, true)) {
       const encryption = isEncrypted ? { current: card, keys: { [card]: keyOf(1) } } : undefined
       const ann = new Customer('ann', card, { store: place.store, encryption, hasSecrets: true })
       const { admin } = ann.once
-      const { worker, held, unblock } = await holdingAhead(ann, place)
+      const { worker, held, unblock } = await holdingPrefetched(ann, place)
       const erasing = () => admin.erase({ scope: ann.scope }, ACT)
 
       expect((await erasing()).left).toMatchObject([{ id: held, reason: 'processing' }])
@@ -233,8 +233,8 @@ async function checkAll(open: (drawn: Case) => Promise<Place>, numRuns: number):
   expect(seen / numRuns, 'the search sees the marker').toBeGreaterThan(0.8)
 }
 
-/** A worker whose only slot is blocked by a job of others, and which has claimed a job of the customer ahead. */
-async function holdingAhead({ once, kinds, scope, data }: Customer, { store: { jobs } }: Place) {
+/** A worker whose only slot is blocked by a job of others, and which has prefetched a job of the customer. */
+async function holdingPrefetched({ once, kinds, scope, data }: Customer, { store: { jobs } }: Place) {
   const claims = vi.spyOn(jobs, 'claimDue')
   let unblock: (() => void) | undefined
   const other = once.define('other', {
@@ -251,9 +251,11 @@ async function holdingAhead({ once, kinds, scope, data }: Customer, { store: { j
   onTestFinished(() => worker.stop())
   await worker.start()
   await eventually('the slot is held', () => unblock !== undefined)
-  const ahead = claims.mock.settledResults.flatMap(({ type, value }) => (type === 'fulfilled' && value.ahead) || [])
-  const held = ahead.find(({ kind }) => kind === 'pay')?.id
-  expect(held, 'the job is claimed ahead').toBeDefined()
+  const prefetched = claims.mock.settledResults.flatMap(
+    ({ type, value }) => (type === 'fulfilled' && value.ahead) || [],
+  )
+  const held = prefetched.find(({ kind }) => kind === 'pay')?.id
+  expect(held, 'the job is prefetched').toBeDefined()
   return { worker, held: held as string, unblock: unblock as () => void }
 }
 

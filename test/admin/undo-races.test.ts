@@ -71,7 +71,7 @@ test.each(['whole', 'call'] as const)('I1: of an undo and a retry at once, at mo
       () => undefined,
     )
     // Each round trip lets the retry get one statement further.
-    for (let trips = 0; trips < round; trips++) await pool.query('select')
+    for (let roundTrips = 0; roundTrips < round; roundTrips++) await pool.query('select')
     const answer = await once.admin.undo({ resolve: order[part] }, ANN)
     expect([answer, await got]).not.toEqual(['undone', 'wrong'])
     await once.admin.resolve(order[part], found('right'), ANN)

@@ -13,7 +13,7 @@ import { checkAct } from '../act.ts'
 import { LISTED_MAX, type ListedCall, WHY_LISTED, withOrders } from '../inspection/unaccounted-calls.ts'
 import { accountWithoutVersion } from '../repair/account-for-calls.ts'
 import { withinScope } from '../within-scope.ts'
-import { batchLimitsOf, PACE_OPTIONS, type PacedReport, type PaceOptions, runPaced } from './batch-loop.ts'
+import { BATCH_LIMIT_OPTIONS, batchLimitsOf, type PacedReport, type PaceOptions, runInBatches } from './batch-loop.ts'
 import { closeAll, type RefusedOfKind } from './close-refused.ts'
 
 /** A call must meet every condition. */
@@ -43,16 +43,16 @@ export async function accountForAll<Tx>(
   options: AccountOptions,
 ): Promise<AccountReport> {
   checkAct(options)
-  refuseUnknownOptions(WHERE, options, ['actor', 'reason', ...PACE_OPTIONS])
+  refuseUnknownOptions(WHERE, options, ['actor', 'reason', ...BATCH_LIMIT_OPTIONS])
   if (typeof filter === 'object' && filter !== null && 'refused' in filter)
     return await closeAll(engine.store, filter, batchLimitsOf(WHERE, options), options)
-  const [takes, pace] = [selectionOf(filter), batchLimitsOf(WHERE, options)]
+  const [takes, limits] = [selectionOf(filter), batchLimitsOf(WHERE, options)]
   const listed = await engine.store.jobs.unaccounted(LISTED_MAX)
   // The store closes all calls with a key, and an application may give one key to an e-mail and to a charge.
   const otherKeys = new Set(listed.filter((call) => !takes(call)).map(({ providerKey }) => providerKey))
   const [matching, isAlone] = [listed.filter(takes), (call: UnaccountedEffect) => !otherKeys.has(call.providerKey)]
   const by = { actor: options.actor, reason: options.reason }
-  const report = await runPaced<UnaccountedEffect>(pace, {
+  const report = await runInBatches<UnaccountedEffect>(limits, {
     async *pages() {
       yield matching.filter(isAlone)
     },
@@ -64,7 +64,7 @@ export async function accountForAll<Tx>(
     },
   })
   const lines = [
-    pace.dryRun ? `Listed calls that match: ${report.total}.` : `Accounted for: ${report.done} of ${report.total}.`,
+    limits.dryRun ? `Listed calls that match: ${report.total}.` : `Accounted for: ${report.done} of ${report.total}.`,
     'Nothing is sent to the provider, so any refund is up to you.',
     ...(matching.every(isAlone)
       ? []

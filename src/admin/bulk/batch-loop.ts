@@ -1,5 +1,5 @@
 /**
- * The loop of an act on many items: it counts them, and then acts on them in paced batches until it is stopped.
+ * The loop of an act on many items: it counts them, and then acts on them in rate-limited batches until it is stopped.
  *
  * It holds one page at a time and remembers no item. So `pages` leaves out the items that an earlier run has handled, and `act`
  * refuses those that another run handles at the same time.
@@ -51,7 +51,7 @@ export interface BulkWork<Item> {
 
 export type BatchLimits = PaceOptions & { readonly dryRun: boolean; readonly limit: number; readonly perSecond: number }
 
-export const PACE_OPTIONS: readonly string[] = ['dryRun', 'limit', 'perSecond', 'onProgress', 'signal']
+export const BATCH_LIMIT_OPTIONS: readonly string[] = ['dryRun', 'limit', 'perSecond', 'onProgress', 'signal']
 const SAMPLE_MAX = 10
 const BATCH_MAX = 100
 const BATCHES_PER_SECOND = 10
@@ -68,8 +68,8 @@ export function batchLimitsOf(where: string, options: PaceOptions): BatchLimits 
 }
 
 /** An error of `work` ends the loop. The batches before it stay done, as the last call of `onProgress` has reported. */
-export async function runPaced<Item>(pace: BatchLimits, work: BulkWork<Item>): Promise<PacedReport<Item>> {
-  const { dryRun, limit, perSecond, onProgress, signal } = pace
+export async function runInBatches<Item>(limits: BatchLimits, work: BulkWork<Item>): Promise<PacedReport<Item>> {
+  const { dryRun, limit, perSecond, onProgress, signal } = limits
   const progress = { total: 0, done: 0, refused: {} as Record<string, number> }
   const sample: Item[] = []
   const end = (stopped: boolean) => ({ ...progress, sample, stopped })

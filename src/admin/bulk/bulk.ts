@@ -19,7 +19,7 @@ import { cancel } from '../repair/cancel.ts'
 import { discardMessages, sendBack } from '../repair/quarantine.ts'
 import { redrive } from '../repair/redrive.ts'
 import { rerunOfMany } from '../repair/rerun.ts'
-import { batchLimitsOf, PACE_OPTIONS, type PacedReport, type PaceOptions, runPaced } from './batch-loop.ts'
+import { BATCH_LIMIT_OPTIONS, batchLimitsOf, type PacedReport, type PaceOptions, runInBatches } from './batch-loop.ts'
 import { type BulkAct, type BulkFilter, causeOf, REFUSED_CAUSES, selectionOf, WHERE } from './filter.ts'
 import { bulkNotice } from './progress-text.ts'
 import { type BulkItem, itemOf, parkedPages, type Row, readRows } from './rows.ts'
@@ -67,10 +67,10 @@ export async function bulk<Tx>(
   const flag = act === 'discard' ? ['final'] : shelves[0] === 'inboxQuarantine' ? ['override'] : []
   if (act === 'cancel') flag.push('resend')
   if (act === 'redrive' && filter.of === 'operations') flag.push('acceptChanged')
-  refuseUnknownOptions(`${WHERE} ${act}`, options, ['actor', 'reason', ...PACE_OPTIONS, ...flag])
+  refuseUnknownOptions(`${WHERE} ${act}`, options, ['actor', 'reason', ...BATCH_LIMIT_OPTIONS, ...flag])
   for (const name of ['final', 'override', 'resend', 'acceptChanged'] as const)
     flagOf(`${WHERE} ${name}`, options[name])
-  const pace = batchLimitsOf(WHERE, options)
+  const limits = batchLimitsOf(WHERE, options)
   const { store } = engine
   const part = await store.bulk?.()
   const isRefused = act === 'redrive' && filter.of === 'operations' && REFUSED_CAUSES.includes(filter.cause ?? '')
@@ -111,7 +111,7 @@ export async function bulk<Tx>(
   }
 
   const name = filter.of === 'operations' ? act : `${act}Messages`
-  const report = await runPaced(pace, {
+  const report = await runInBatches(limits, {
     pages,
     done: DONE,
     async act(batch) {
@@ -133,7 +133,7 @@ export async function bulk<Tx>(
     canUndo,
     resend: options.resend,
     acceptChanged: options.acceptChanged,
-    dryRun: pace.dryRun,
+    dryRun: limits.dryRun,
   })
   return { ...counts, newestMs, ...(places && { places }), message }
 }

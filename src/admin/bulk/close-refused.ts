@@ -12,7 +12,7 @@ import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { LISTED_MAX } from '../inspection/unaccounted-calls.ts'
 import { CANCEL_IS_FINAL } from '../repair/notices.ts'
 import { withinScope } from '../within-scope.ts'
-import { type BatchLimits, type PacedReport, runPaced } from './batch-loop.ts'
+import { type BatchLimits, type PacedReport, runInBatches } from './batch-loop.ts'
 
 /** Takes refused jobs instead of calls. Their listed calls stay. */
 export interface RefusedOfKind {
@@ -27,7 +27,7 @@ export interface RefusedOfKind {
 export async function closeAll(
   { jobs }: Store<unknown>,
   filter: RefusedOfKind,
-  pace: BatchLimits,
+  limits: BatchLimits,
   act: Act,
 ): Promise<PacedReport<never> & { readonly message: string }> {
   const where = 'once.admin.accountForAll'
@@ -36,7 +36,7 @@ export async function closeAll(
     throw new TypeError(`${where} refused takes a kind of job, got ${describe(filter.refused)}`)
   const isInScope = withinScope(filter.scope)
   const listed = (await jobs.refused?.page(LISTED_MAX)) ?? []
-  const report = await runPaced<RefusedRow>(pace, {
+  const report = await runInBatches<RefusedRow>(limits, {
     async *pages() {
       yield listed.filter((job) => job.kind === filter.refused && isInScope(job.scope) && filter.only?.(job) !== false)
     },
@@ -48,7 +48,7 @@ export async function closeAll(
     },
   })
   const lines = [
-    pace.dryRun ? `Refused jobs that match: ${report.total}.` : `Closed: ${report.done} of ${report.total}.`,
+    limits.dryRun ? `Refused jobs that match: ${report.total}.` : `Closed: ${report.done} of ${report.total}.`,
     `A closed job cannot run again. ${CANCEL_IS_FINAL}`,
     ...(listed.length < LISTED_MAX ? [] : [`Only the oldest ${LISTED_MAX} refused jobs were read.`]),
   ]

@@ -59,9 +59,9 @@ export async function compare(
   const settings = settingsOf(options)
   const { effects, signal, onDifference, onProgress } = settings
   const store = await callStoreOf(engine, WHERE)
-  const tally = new VerdictCounts()
+  const counts = new VerdictCounts()
   const pause = async () => {
-    onProgress?.({ calls: tally.calls, rows: tally.rows, differences: tally.total })
+    onProgress?.({ calls: counts.calls, rows: counts.rows, differences: counts.total })
     // Rows from memory never let a timer or a signal of the process run.
     await nextTurn()
     signal?.throwIfAborted()
@@ -72,12 +72,12 @@ export async function compare(
   for await (const { page, isFar } of readCalls(store, {
     ...settings,
     rings,
-    onUnreadable: () => tally.unreadable++,
+    onUnreadable: () => counts.unreadable++,
   })) {
     for (const call of page) if (!isFar || ++farCalls <= FAR_CALLS_MAX || calls.hasReference(call)) calls.add(call)
     if (calls.size > CALLS_MAX)
       throw new TypeError(`${WHERE} takes at most ${CALLS_MAX} calls; choose a shorter period`)
-    tally.calls += page.filter(({ zone }) => zone !== 'outside').length
+    counts.calls += page.filter(({ zone }) => zone !== 'outside').length
     await pause()
   }
   calls.complete()
@@ -88,22 +88,22 @@ export async function compare(
   const file = rows as Partial<FileRows>
   file.useStoredIds?.(storedIdsOf(calls))
   for await (const row of rows) {
-    const line = row?.line ?? tally.rows + 1
+    const line = row?.line ?? counts.rows + 1
     checkRow(row, line)
-    tally.rows += 1
-    const difference = tally.add(matching.ofRow(row, line))
+    counts.rows += 1
+    const difference = counts.add(matching.ofRow(row, line))
     if (difference !== undefined) await onDifference?.(difference)
-    if (tally.rows % PROGRESS_EVERY === 0) await pause()
+    if (counts.rows % PROGRESS_EVERY === 0) await pause()
   }
   const { mayLackRows = false, unchecked = [] } = file.omissions?.() ?? {}
   matching.mayLackRows = mayLackRows
   for (let call = 0; call < calls.size; call++) {
-    const difference = tally.add(matching.ofCall(call))
+    const difference = counts.add(matching.ofCall(call))
     if (difference !== undefined) await onDifference?.(difference)
     if (call % PROGRESS_EVERY === 0) await pause()
   }
   await pause()
-  return tally.report(known.length > 0, matching.remarks(), [...unchecked, ...matching.unchecked()])
+  return counts.report(known.length > 0, matching.remarks(), [...unchecked, ...matching.unchecked()])
 }
 
 export async function effectNames({ store }: Engine<unknown>): Promise<readonly string[] | undefined> {

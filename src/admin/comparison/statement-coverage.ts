@@ -1,5 +1,5 @@
 /**
- * Coverage: decides from the rows whether a statement could list a call. The period is only a person's claim about the file,
+ * Statement coverage: decides from the rows whether a statement could list a call. The period is only a person's claim about the file,
  * which may have been cut in another zone, exported too early, or dated by a later settlement.
  *
  * @module

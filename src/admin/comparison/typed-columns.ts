@@ -1,5 +1,5 @@
 /**
- * Columns: numbers for each of millions of calls, and an index of them. Objects or entries of a `Map` would need several
+ * Typed columns: numbers for each of millions of calls, and an index of them. Objects or entries of a `Map` would need several
  * times the memory.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Tally: counts the verdicts of a comparison, and makes its report.
+ * Verdict counts: the totals of a comparison, and the report that is made from them.
  *
  * @module
  */

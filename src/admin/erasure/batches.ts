@@ -1,5 +1,5 @@
 /**
- * Erasing: the batches of one call of `erase`, and its report.
+ * Erase batches: the batches of one call of `erase`, and its report.
  *
  * @module
  */

@@ -1,7 +1,7 @@
 /**
- * Key: the records that belong to one scope and key. Besides the operation itself, these are the later runs of a `latest` job, the
- * permit of an expired key, the jobs that a request has accepted, and a webhook's records under the parts that the route adds to
- * its scope.
+ * Erasure by key: the records that belong to one scope and key. Besides the operation itself, these are the later runs of a `latest`
+ * job, the permit of an expired key, the jobs that a request has accepted, and a webhook's records under the parts that the route
+ * adds to its scope.
  *
  * Two customers may use the same key. So a record in a longer scope is only erased if it is the one webhook event with this id.
  *
@@ -23,7 +23,7 @@ const PARKED = 'parked'
 const ROUTE = /^[A-Z]+ \//
 
 export async function eraseKey(
-  erasing: EraseBatches,
+  batches: EraseBatches,
   search: EraseSearch,
   parts: readonly string[],
   key: string,
@@ -34,7 +34,7 @@ export async function eraseKey(
   const newestId = await search.newestRun(id)
   const own = new Map<string, StoredOperation>()
   for (const [first, last] of [runIdsOf(id), ...[permitIdOf(id), newestId ?? id].map((one) => [one, one])]) {
-    for await (const found of erasing.found({ scopeStart: scope, first, last })) {
+    for await (const found of batches.found({ scopeStart: scope, first, last })) {
       if (found.id === newestId || isOfKey(found.id, id)) own.set(found.id, found)
     }
   }
@@ -42,69 +42,69 @@ export async function eraseKey(
   const needsLonger = isWebhook || own.size === 0
   if (needsLonger || newestId !== undefined) {
     const scopeStart = JSON.stringify(isWebhook ? parts.slice(0, routeEnd) : parts).slice(0, -1)
-    for await (const found of erasing.found({ scopeStart })) {
+    for await (const found of batches.found({ scopeStart })) {
       if (found.scope !== scope) {
         const its = partsOf(found)
         const isNamed = needsLonger && parts.every((part) => its.includes(part))
         if (isNamed && isOfKey(found.id, identify(its, key).id)) longer.push(found)
       } else if (found.mayBeOldRun && found.hasData && !own.has(found.id)) {
-        if (found.kind === own.get(newestId ?? '')?.kind) erasing.leave(leftOperation(found.id, 'unmatched'))
+        if (found.kind === own.get(newestId ?? '')?.kind) batches.leave(leftOperation(found.id, 'unmatched'))
       }
     }
   }
   const events = isWebhook ? longer.filter((found) => senderOf(found).slice(routeEnd).every(isSender)) : []
   const senders = new Set([...own.values(), ...events].map((found) => JSON.stringify(senderOf(found))))
-  for (const found of own.values()) await erasing.operation(found)
+  for (const found of own.values()) await batches.operation(found)
   for (const found of longer) {
     const isMeant = events.includes(found) && (senders.size === 1 || JSON.stringify(senderOf(found)) === scope)
-    if (isMeant) await erasing.operation(found)
-    else if (!found.isErased) erasing.leave(leftOperation(found.id, 'ambiguous'))
+    if (isMeant) await batches.operation(found)
+    else if (!found.isErased) batches.leave(leftOperation(found.id, 'ambiguous'))
   }
-  if (!isWebhook) await eraseAccepted(erasing, parts, id, new Set(longer.map((found) => found.id)))
+  if (!isWebhook) await eraseAccepted(batches, parts, id, new Set(longer.map((found) => found.id)))
 }
 
 /** The scope of a request is its tenant and its route, or only the tenant with `uniqueWithin: 'tenant'`. */
 async function eraseAccepted(
-  erasing: EraseBatches,
+  batches: EraseBatches,
   parts: readonly string[],
   id: string,
   longerIds: ReadonlySet<string>,
 ): Promise<void> {
   const scopeStart = `${JSON.stringify(parts.slice(0, Math.max(1, parts.length - 1))).slice(0, -1)},`
-  for await (const job of erasing.found({ scopeStart, withContent: true })) {
+  for await (const job of batches.found({ scopeStart, withContent: true })) {
     const its = partsOf(job)
     if (!isAcceptedJob(its.at(-1))) continue
     const requestId = readRequestId(job.digests)
-    if (requestId === id) await erasing.operation(job)
-    else if (longerIds.has(requestId ?? '')) erasing.leave(leftOperation(job.id, 'ambiguous'))
+    if (requestId === id) await batches.operation(job)
+    else if (longerIds.has(requestId ?? '')) batches.leave(leftOperation(job.id, 'ambiguous'))
     else if (
       requestId === undefined &&
       job.hasData &&
       its.slice(0, -1).every((part, at) => part === (parts[at] ?? part))
     ) {
-      erasing.leave(leftOperation(job.id, 'unmatched'))
+      batches.leave(leftOperation(job.id, 'unmatched'))
     }
   }
 }
 
 /** The jobs that the requests to one route have accepted. Their scope lacks the route, so only the request's record names it. */
-export async function eraseAcceptedBy(erasing: EraseBatches, parts: readonly string[]): Promise<void> {
+export async function eraseAcceptedBy(batches: EraseBatches, parts: readonly string[]): Promise<void> {
   if (parts.length < 2) return
   const scope = JSON.stringify(parts)
   const scopeStart = `${JSON.stringify(parts.slice(0, -1)).slice(0, -1)},`
-  for await (const job of erasing.found({ scopeStart, withContent: true })) {
+  for await (const job of batches.found({ scopeStart, withContent: true })) {
     const its = partsOf(job)
     if (job.scope === scope || its.length > parts.length || !isAcceptedJob(its.at(-1))) continue
-    const request = await recordOf(erasing, readRequestId(job.digests))
-    if (request?.scope === scope) await erasing.operation(job)
+    const request = await recordOf(batches, readRequestId(job.digests))
+    if (request?.scope === scope) await batches.operation(job)
     else if (request === undefined && job.hasData && ROUTE.test(parts.at(-1) ?? '')) {
-      erasing.leave(leftOperation(job.id, 'unmatched'))
+      batches.leave(leftOperation(job.id, 'unmatched'))
     }
   }
 }
 
-async function recordOf(erasing: EraseBatches, id = ''): Promise<StoredOperation | undefined> {
-  if (id !== '') for await (const found of erasing.found({ scopeStart: '', first: id, last: id })) return found
+async function recordOf(batches: EraseBatches, id = ''): Promise<StoredOperation | undefined> {
+  if (id !== '') for await (const found of batches.found({ scopeStart: '', first: id, last: id })) return found
   return undefined
 }
 

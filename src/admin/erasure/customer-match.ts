@@ -1,5 +1,5 @@
 /**
- * Match: whether a stored message, or data that was made from one, belongs to a customer.
+ * Customer match: whether a stored message, or data that was made from one, belongs to a customer.
  *
  * Messages have no scope, so the operator says where they name one.
  *
@@ -63,7 +63,7 @@ export function checkMatches(given: MessageMatch | readonly MessageMatch[]): rea
     for (const name of members) {
       const value: unknown = Reflect.get(match, name)
       const isNumber = name === 'value' && (typeof value === 'bigint' || Number.isSafeInteger(value))
-      refuseFileMarks(`messages.${name}`, value)
+      refuseBomOrLineBreak(`messages.${name}`, value)
       if (isNumber || (typeof value === 'string' && value !== '')) continue
       throw new TypeError(`once.admin.erase: messages.${name} takes text that is not empty, got ${describe(value)}`)
     }
@@ -72,7 +72,7 @@ export function checkMatches(given: MessageMatch | readonly MessageMatch[]): rea
 }
 
 /** Such an id would match nothing, and the report would call that complete. @throws {TypeError} */
-export function refuseFileMarks(name: string, value: unknown): void {
+export function refuseBomOrLineBreak(name: string, value: unknown): void {
   if (typeof value !== 'string' || !/^\uFEFF|[\r\n]$/.test(value)) return
   throw new TypeError(`once.admin.erase: ${name} begins with a byte order mark or ends with a line break; remove it`)
 }

@@ -16,7 +16,7 @@ import { audit } from '../audit/audit.ts'
 import { checkId } from '../reference.ts'
 import { EraseBatches, type EraseReport } from './batches.ts'
 import { eraseAcceptedBy, eraseKey, isSender } from './by-key.ts'
-import { checkMatches, Matcher, type MessageMatch, refuseFileMarks } from './customer-match.ts'
+import { checkMatches, Matcher, type MessageMatch, refuseBomOrLineBreak } from './customer-match.ts'
 import { AUDIT_ID, leftAudit, leftMessage, leftOperation, leftResent, leftStream } from './not-erased.ts'
 import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 
@@ -56,22 +56,22 @@ export async function erase<Tx>(
     throw new TypeError('a partitioned store cannot erase by key')
   const { search } = eraser
   if (id !== undefined && search === undefined) throw new TypeError('this store cannot erase by id')
-  const erasing = new EraseBatches(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)
-  if (id === AUDIT_ID) await eraseAudit(erasing)
-  else if (id !== undefined) await eraseId(erasing, id)
-  else if (parts !== undefined && key === undefined) await eraseScope(erasing, parts)
+  const batches = new EraseBatches(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)
+  if (id === AUDIT_ID) await eraseAudit(batches)
+  else if (id !== undefined) await eraseId(batches, id)
+  else if (parts !== undefined && key === undefined) await eraseScope(batches, parts)
   else if (parts !== undefined && key !== undefined) {
-    if (search === undefined) await erasing.operations(JSON.stringify(parts), identify(parts, key).id)
-    else await eraseKey(erasing, search, parts, key)
+    if (search === undefined) await batches.operations(JSON.stringify(parts), identify(parts, key).id)
+    else await eraseKey(batches, search, parts, key)
   }
-  if (matches !== undefined) await eraseMessages(erasing, engine, new Matcher(matches, engine))
-  await erasing.forgetActs()
-  for await (const error of erasing.auditedErrors()) {
+  if (matches !== undefined) await eraseMessages(batches, engine, new Matcher(matches, engine))
+  await batches.forgetActs()
+  for await (const error of batches.auditedErrors()) {
     if (!mayBeSelected(error, id, parts, matches !== undefined)) continue
-    erasing.leave(leftAudit())
+    batches.leave(leftAudit())
     break
   }
-  return erasing.report
+  return batches.report
 }
 
 function checked(reference: EraseReference): {
@@ -89,31 +89,31 @@ function checked(reference: EraseReference): {
   const parts = scopeParts(scope)
   // A variable that happens to be undefined must not turn one operation into a whole tenant.
   if ('key' in reference) identify(parts, key as string)
-  for (const part of parts) refuseFileMarks('scope', part)
-  refuseFileMarks('key', key)
+  for (const part of parts) refuseBomOrLineBreak('scope', part)
+  refuseBomOrLineBreak('key', key)
   return { parts, matches }
 }
 
 /** A stream without its position would start again from the beginning, so the operator ends each one by its id. */
-async function eraseScope(erasing: EraseBatches, parts: readonly string[]): Promise<void> {
+async function eraseScope(batches: EraseBatches, parts: readonly string[]): Promise<void> {
   const scope = JSON.stringify(parts)
-  await erasing.operations(scope)
-  await eraseAcceptedBy(erasing, parts)
-  for await (const stream of erasing.streams({ scopeStart: STREAMS + scope.slice(1, -1) })) {
-    if (stream.scope !== OWN_STREAM) erasing.leave(leftStream(stream.id))
+  await batches.operations(scope)
+  await eraseAcceptedBy(batches, parts)
+  for await (const stream of batches.streams({ scopeStart: STREAMS + scope.slice(1, -1) })) {
+    if (stream.scope !== OWN_STREAM) batches.leave(leftStream(stream.id))
   }
 }
 
-async function eraseId(erasing: EraseBatches, id: string): Promise<void> {
-  for await (const found of erasing.found({ scopeStart: '', first: id, last: id })) await erasing.operation(found)
-  for await (const stream of erasing.streams({ scopeStart: STREAMS, first: id, last: id })) {
-    if (stream.scope !== OWN_STREAM) await erasing.stream(id)
+async function eraseId(batches: EraseBatches, id: string): Promise<void> {
+  for await (const found of batches.found({ scopeStart: '', first: id, last: id })) await batches.operation(found)
+  for await (const stream of batches.streams({ scopeStart: STREAMS, first: id, last: id })) {
+    if (stream.scope !== OWN_STREAM) await batches.stream(id)
   }
 }
 
 /** Looks first, so that a role which does not own the table is refused only if there are texts. */
-async function eraseAudit(erasing: EraseBatches): Promise<void> {
-  for await (const _ of erasing.auditedErrors()) return await erasing.eraseAuditedErrors()
+async function eraseAudit(batches: EraseBatches): Promise<void> {
+  for await (const _ of batches.auditedErrors()) return await batches.eraseAuditedErrors()
 }
 
 /** A message has left nothing to compare, and a purged operation has no scope. */
@@ -133,28 +133,28 @@ function mayBeSelected(
   )
 }
 
-async function eraseMessages<Tx>(erasing: EraseBatches, { store }: Engine<Tx>, matcher: Matcher<Tx>): Promise<void> {
+async function eraseMessages<Tx>(batches: EraseBatches, { store }: Engine<Tx>, matcher: Matcher<Tx>): Promise<void> {
   // `resend` moves events against the order of the places, so they can pass the search.
   const lastResend = async () => store.history && (await audit(store, { act: 'history.resend', limit: 1 }))[0]
   const before = await lastResend()
   for (const place of PLACES) {
     const isFinished = place === 'history' || place === 'discarded' || place === 'results'
-    for await (const messages of erasing.messages(place)) {
+    for await (const messages of batches.messages(place)) {
       const found: StoredMessage[] = []
       for (const message of messages) {
         const match = matcher.ofMessage(message)
-        if (typeof match === 'string') erasing.leave(leftMessage(place, message, match))
+        if (typeof match === 'string') batches.leave(leftMessage(place, message, match))
         else if (match && isFinished && !(message.of === 'result' && message.waits)) found.push(message)
-        else if (match) erasing.leave(leftMessage(place, message))
+        else if (match) batches.leave(leftMessage(place, message))
       }
-      if (isFinished) await erasing.eraseMessages(place, found)
+      if (isFinished) await batches.eraseMessages(place, found)
     }
   }
   const resent = await lastResend()
-  if (resent !== undefined && resent.id !== before?.id) erasing.leave(leftResent(resent.subject))
-  for await (const job of erasing.found({ scopeStart: LISTENER_JOBS, withContent: true })) {
+  if (resent !== undefined && resent.id !== before?.id) batches.leave(leftResent(resent.subject))
+  for await (const job of batches.found({ scopeStart: LISTENER_JOBS, withContent: true })) {
     const match = matcher.ofJob(job)
-    if (match === 'unmatched') erasing.leave(leftOperation(job.id, match))
-    else if (match) await erasing.operation(job)
+    if (match === 'unmatched') batches.leave(leftOperation(job.id, match))
+    else if (match) await batches.operation(job)
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Left: the things that keep their data, and the next step for each.
+ * Not erased: the things that keep their data, and the next step for each.
  *
  * @module
  */

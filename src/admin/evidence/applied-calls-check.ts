@@ -1,5 +1,6 @@
 /**
- * Done calls: "not applied" for a whole operation tells its callers that a new key is safe, and runs no compensation. Pure. (I11)
+ * Applied calls check: "not applied" for a whole operation tells its callers that a new key is safe, and runs no compensation. Pure.
+ * (I11)
  *
  * @module
  */
@@ -11,7 +12,7 @@ import { isCompensating } from '../../domain/job/step/rejection-row.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 import type { Objection } from './call-evidence.ts'
 
-export function objectionsOfDoneCalls(job: JobRecord, steps: readonly StepRecord[]): Objection[] {
+export function objectionsOfAppliedCalls(job: JobRecord, steps: readonly StepRecord[]): Objection[] {
   const names = steps.filter((step) => step.state === 'done' && mustNotStay(step)).map(({ name }) => shellWord(name))
   if (names.length === 0) return []
   const advice =

@@ -1,5 +1,5 @@
 /**
- * Checked: sends a proof to the store only if the evidence allows it. (I11)
+ * Checked proof: sends a proof to the store only if the evidence allows it. (I11)
  *
  * The store gets the version that was read before the evidence, so an attempt or a webhook in between refuses the write, and the
  * proof is weighed again.

@@ -1,5 +1,5 @@
 /**
- * Same id: whether another effect of the same name already has the `id` of a result, as when a person copies the wrong charge.
+ * Duplicate id check: whether another effect of the same name already has the `id` of a result, as when a person copies the wrong charge.
  *
  * No index covers results, and encrypted ones are opened here, so the search has bounds. It says what lay beyond them.
  *

@@ -14,7 +14,7 @@ import { encodeOutcome, OUTCOME_VERSION } from '../../domain/operation/outcome.t
 import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { peek } from '../peek-operation.ts'
 import { checkReference, effectOf, idOf, type ResolveReference } from '../reference.ts'
-import { objectionsOfDoneCalls } from './applied-calls-check.ts'
+import { objectionsOfAppliedCalls } from './applied-calls-check.ts'
 import { type CallEvidence, callEvidence, type Objection, objectionsTo } from './call-evidence.ts'
 import { compareId } from './duplicate-id-check.ts'
 import { compareFields } from './result-fields-check.ts'
@@ -135,7 +135,7 @@ export async function weigh<Tx>(
 ): Promise<Omit<Evidence, 'version'>> {
   const { id, job, steps, call, isFormerKey, allSteps = [] } = subject
   const calls = steps.flatMap((step) => callEvidence(step) ?? [])
-  const ofDone = job !== undefined && proof?.state === 'notApplied' ? objectionsOfDoneCalls(job, allSteps) : []
+  const ofDone = job !== undefined && proof?.state === 'notApplied' ? objectionsOfAppliedCalls(job, allSteps) : []
   if (proof === undefined || steps.length === 0) return { id, calls, objections: ofDone, notCompared: [] }
   const compared =
     call !== undefined && proof.state === 'done'

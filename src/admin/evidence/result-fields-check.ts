@@ -1,5 +1,5 @@
 /**
- * Same fields: whether a person's result has the fields that the handler is used to. Without `status`, a handler may take a paid
+ * Result fields check: whether a person's result has the fields that the handler is used to. Without `status`, a handler may take a paid
  * order for an unpaid one, and store a rejection.
  *
  * @module

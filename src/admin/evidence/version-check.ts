@@ -1,5 +1,5 @@
 /**
- * Version: an act that names the version which the operator saw is refused if the operation has changed.
+ * Version check: an act that names the version which the operator saw is refused if the operation has changed.
  *
  * @module
  */

@@ -91,9 +91,9 @@ function shared(consumers: readonly Report[]): Finding[] {
   const found = new Map<string, Finding>()
   for (const reader of readers) {
     for (const place of reader.places) {
-      const rivals = readers.filter((other) => sharedPlaces(reader, other).includes(place))
-      const name = `${[...new Set([reader, ...rivals].map((one) => one.name))].sort().join(' and ')} on ${place}`
-      if (rivals.length > 0) found.set(name, { of: 'inbox', state: 'queue-shared', name, ...reader.from })
+      const competitors = readers.filter((other) => sharedPlaces(reader, other).includes(place))
+      const name = `${[...new Set([reader, ...competitors].map((one) => one.name))].sort().join(' and ')} on ${place}`
+      if (competitors.length > 0) found.set(name, { of: 'inbox', state: 'queue-shared', name, ...reader.from })
     }
   }
   return [...found.values()]
@@ -104,7 +104,7 @@ function placesOfOlder({ queue }: Report): readonly string[] {
   return queue?.consumers === undefined || queue.lag !== undefined ? [] : [queue.name]
 }
 
-/** Each member of a group may report the same loss, so the counts are not added up. */
+/** Each consumer of a group may report the same loss, so the counts are not added up. */
 function skipped(rows: readonly ProcessRow[]): Finding[] {
   const largest = new Map<string, Finding>()
   for (const { part, name, counts, from } of reportsOf(rows)) {

@@ -1,5 +1,5 @@
 /**
- * Listed calls: the unaccounted calls, with what names their order.
+ * Unaccounted calls: the list of these calls, with the fields that name their order.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Known: the kinds, listeners and consumers that have left a trace. Nothing registers them, so a real one may be missing.
+ * Known names: the kinds, listeners and consumers that have left a trace. Nothing registers them, so a real one may be missing.
  *
  * @module
  */

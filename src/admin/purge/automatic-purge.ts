@@ -1,5 +1,5 @@
 /**
- * Round: the purge that runs by itself, in one process at a time.
+ * Automatic purge: it runs by itself, in rounds, and in one process at a time.
  *
  * A process takes its turn by advancing one line of progress. The others wait until that line is five minutes old. The owner
  * advances it again for each minute of work, and ends its round if it was overtaken. The turn only saves work: purges
@@ -19,7 +19,7 @@ import { removeDue } from './purge.ts'
 
 const EVERY_MS = 300_000
 /** One connection, which the application gets back between batches. At most 10,000 rows a second. */
-export const PACE = { batchRows: 500, restMs: 50, timeMs: 60_000 } as const
+export const BATCH_LIMITS = { batchRows: 500, restMs: 50, timeMs: 60_000 } as const
 /** A process that lacks a right leaves the turns to the others. */
 const REFUSED_REST_MS = 3_600_000
 /** The running parts report a short outage. */
@@ -70,7 +70,7 @@ async function round(engine: Engine<unknown>, { historyMs, signal }: Rounds): Pr
   const take = (from: number) => advance(engine, line, { number: from }, async () => ({ position: '1' }))
   for (let from = number; !signal.aborted; from++) {
     if (hasTurns && (await take(from)) !== 'advanced') break
-    if ((await removeDue(engine, { ...PACE, historyMs, signal })).complete) break
+    if ((await removeDue(engine, { ...BATCH_LIMITS, historyMs, signal })).complete) break
   }
   return EVERY_MS
 }

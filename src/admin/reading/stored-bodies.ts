@@ -1,5 +1,5 @@
 /**
- * Copies: every stored body of one message id, decrypted, in one form for outbox and inbox.
+ * Stored bodies: every stored body of one message id, decrypted, in one form for outbox and inbox.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Account: a person has undone or accepted listed calls, and takes them off the list. (I16, I17)
+ * Account for calls: a person has undone or accepted listed calls, and takes them off the list. (I16, I17)
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Other id: whether a proof names another charge than the stored result of its call (I11).
+ * Conflicting id: whether a proof names another charge than the stored result of its call (I11).
  *
  * A store compares only hashes of the ids. A result of 0.3.0 has no hash, and the hashes of two encryption keys cannot be compared.
  * So the ids themselves are compared here, where the keys are known.

@@ -1,5 +1,5 @@
 /**
- * Move: `once.admin.adopt` for a database that replaces the original, and `resetCopy` for one that runs in addition to it.
+ * Database move: `once.admin.adopt` for a database that replaces the original, and `resetCopy` for one that runs in addition to it.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Retire: ends the reports about a schedule that was removed on purpose.
+ * Retire a schedule: ends the reports about a schedule that was removed on purpose.
  *
  * It only drops the times from the position. A schedule that runs again stores them, and continues where it was.
  *

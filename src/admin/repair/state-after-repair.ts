@@ -1,5 +1,5 @@
 /**
- * Explain: reads the state after an act for its notice. Without `onNotice` a successful act reads nothing more.
+ * State after a repair: reads the state after an act for its notice. Without `onNotice` a successful act reads nothing more.
  *
  * @module
  */

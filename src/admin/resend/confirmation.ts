@@ -1,5 +1,5 @@
 /**
- * Resending: the options, the confirmation and the words that events of the history and dead letters share.
+ * Confirmation of a resend: the options, the confirmation and the words that events of the history and dead letters share.
  *
  * @module
  */
@@ -11,10 +11,10 @@ import { duration } from '../../shared/duration.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct, flagOf } from '../act.ts'
 import {
+  BATCH_LIMIT_OPTIONS,
   type BatchLimits,
   type BulkProgress,
   batchLimitsOf,
-  PACE_OPTIONS,
   type PaceOptions,
 } from '../bulk/batch-loop.ts'
 
@@ -31,7 +31,7 @@ export interface ResendReport extends BulkProgress {
 }
 
 export interface Resending {
-  readonly pace: BatchLimits
+  readonly limits: BatchLimits
   /** Undefined if it is not known. */
   readonly retentionMs: number | undefined
   /** @param createdAtMs - Undefined if it is not known. */
@@ -49,12 +49,12 @@ const REFUSED: Readonly<Record<string, string>> = {
 
 export async function resendingOf(where: string, engine: Engine<unknown>, options: ResendOptions): Promise<Resending> {
   checkAct(options)
-  refuseUnknownOptions(where, options, ['actor', 'reason', 'override', ...PACE_OPTIONS])
-  const pace = batchLimitsOf(where, options)
+  refuseUnknownOptions(where, options, ['actor', 'reason', 'override', ...BATCH_LIMIT_OPTIONS])
+  const limits = batchLimitsOf(where, options)
   const override = flagOf(`${where} override`, options.override)
   const retentionMs = override ? Number.POSITIVE_INFINITY : await shortestRetentionMs(engine)
   const isYoung = (atMs: number) => (engine.store.nowMs?.() ?? Date.now()) - atMs < (retentionMs ?? -Infinity)
-  return { pace, retentionMs, needsOverride: (atMs) => !override && (atMs === undefined || !isYoung(atMs)) }
+  return { limits, retentionMs, needsOverride: (atMs) => !override && (atMs === undefined || !isYoung(atMs)) }
 }
 
 /** The stored marks cannot say it: a consumer whose marks have all expired has left no trace. */

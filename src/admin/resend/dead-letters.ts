@@ -9,7 +9,7 @@ import { normalisedId } from '../../domain/inbox/message/identity.ts'
 import { madeAtMs } from '../../domain/inbox/message/time.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import { runPaced } from '../bulk/batch-loop.ts'
+import { runInBatches } from '../bulk/batch-loop.ts'
 import { UUID } from '../reference.ts'
 import { type ResendOptions, type ResendReport, refusalsOf, resendingOf } from './confirmation.ts'
 import { pagesOf, questionOf } from './published.ts'
@@ -65,9 +65,9 @@ export async function resendDeadLetters(
     const isWithheld = resending.retentionMs === undefined && letters.count > 0
     // A message that dies again joins the end of the queue, so the count at the start ends the run.
     const pages = () => turns(isWithheld ? 0 : letters.count)
-    const { sample: _, ...report } = await runPaced(resending.pace, { pages, act, done: ['resent'] })
+    const { sample: _, ...report } = await runInBatches(resending.limits, { pages, act, done: ['resent'] })
     const refused = isWithheld ? { needsOverride: letters.count } : report.refused
-    const unseen = resending.pace.dryRun && report.total > 0 ? [UNSEEN] : []
+    const unseen = resending.limits.dryRun && report.total > 0 ? [UNSEEN] : []
     return { ...report, refused, notices: [...refusalsOf(resending, { refused }), ...unseen] }
   } finally {
     await letters.close()

@@ -7,7 +7,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import { runPaced } from '../bulk/batch-loop.ts'
+import { runInBatches } from '../bulk/batch-loop.ts'
 import { type ResendOptions, type ResendReport, refusalsOf, resendingOf } from './confirmation.ts'
 import {
   FILTER_NAMES,
@@ -78,7 +78,7 @@ export async function resend(
   }
 
   const pages = () => (toMs === undefined ? counted() : sent(toMs))
-  const report = await runPaced(resending.pace, { pages, act, done: ['resent'] })
+  const report = await runInBatches(resending.limits, { pages, act, done: ['resent'] })
   const isWithheld = refused['needsOverride'] !== undefined
   for (const [answer, count] of Object.entries(report.refused)) refuse(answer, count)
   const notices = [...refusalsOf(resending, { refused }), ...(report.done > 0 ? [NEXT] : [])]

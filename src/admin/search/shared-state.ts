@@ -1,5 +1,5 @@
 /**
- * Search: the state that the reads of one question share.
+ * Shared state of a search: the state that the reads of one question share.
  *
  * @module
  */

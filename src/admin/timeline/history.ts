@@ -43,27 +43,29 @@ const PROOFS: Readonly<Record<string, string>> = {
   rejected: 'is rejected',
 }
 
-export function historyEntries(member: LinkedOperation): TimelineEntry[] {
-  const { history, job, noun } = member
-  const acts = new Set(member.audit.slice(-HISTORY_MAX))
+export function historyEntries(operation: LinkedOperation): TimelineEntry[] {
+  const { history, job, noun } = operation
+  const acts = new Set(operation.audit.slice(-HISTORY_MAX))
   const entries = history.slice(-HISTORY_MAX).map((happened) => {
     const { atMs, event } = happened
     const act = [...acts].find(
       (one) => AUDITED[event]?.test(one.act) === true && Math.abs((one.atMs ?? atMs) - atMs) < SAME_ACT_MS,
     )
-    if (act === undefined) return entryOf(member, ...told(member, happened), { atMs, ...failureOf(happened) })
+    if (act === undefined) return entryOf(operation, ...told(operation, happened), { atMs, ...failureOf(happened) })
     acts.delete(act)
-    const [code, text] = told(member, happened, act)
-    return entryOf(member, code, `${text}. ${by(act)}`, { atMs, part: 'act' })
+    const [code, text] = told(operation, happened, act)
+    return entryOf(operation, code, `${text}. ${by(act)}`, { atMs, part: 'act' })
   })
   for (const act of acts) {
-    const effect = act.subject.slice(member.id.length + 1)
+    const effect = act.subject.slice(operation.id.length + 1)
     const subject = effect === '' ? noun : `the call ${effect}`
     const text = `about ${subject}: ${actSentence(act).replace(/\.$/, '')}`
-    entries.push(entryOf(member, 'audited', text, { atMs: act.atMs, part: 'act' }))
+    entries.push(entryOf(operation, 'audited', text, { atMs: act.atMs, part: 'act' }))
   }
   if (job?.state === 'processing' && job.fence > 0n && job.leaseLeftMs === null && !wasGivenBack(history, job.fence)) {
-    entries.push(entryOf(member, 'crashed', `the process that ran ${noun} has crashed or stalled: its lease is over`))
+    entries.push(
+      entryOf(operation, 'crashed', `the process that ran ${noun} has crashed or stalled: its lease is over`),
+    )
   }
   return entries
 }

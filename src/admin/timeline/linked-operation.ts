@@ -1,5 +1,5 @@
 /**
- * Member: everything that a timeline reads of one operation.
+ * Linked operation: everything that a timeline reads of one operation.
  *
  * @module
  */
@@ -124,7 +124,7 @@ function linksOf(lineage: Lineage): Pick<LinkedOperation, 'links' | 'omitted'> {
   return { links: [...links.values()].sort((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0)), omitted }
 }
 
-/** An entry about the member itself, unless `more` says otherwise. */
+/** An entry about the operation itself, unless `more` says otherwise. */
 export function entryOf(
   { id, part, name }: LinkedOperation,
   event: string,

@@ -1,5 +1,5 @@
 /**
- * Chain: the operations and messages that belong together, by the links of ../../domain/transaction/links.ts.
+ * Linked records: the operations and messages that belong together, by the links of ../../domain/transaction/links.ts.
  *
  * @module
  */
@@ -13,17 +13,17 @@ import type { Entries } from './entry.ts'
 import { type LinkedOperation, readLinkedOperation } from './linked-operation.ts'
 import { type MessageEntries, messageEntries } from './message-entries.ts'
 
-export type ChainReference = { readonly id: string } | { readonly messageId: string }
+export type RecordReference = { readonly id: string } | { readonly messageId: string }
 
-/** How many starters are followed back from the named member. */
+/** How many starters are followed back from the named operation. */
 export const STARTERS_MAX = 10
-/** Read from the first starter on. The named member and its starters come on top. */
+/** Read from the first starter on. The named operation and its starters come on top. */
 export const OPERATIONS_MAX = 25
 export const MESSAGES_MAX = 40
 
 export class LinkedRecords {
   /** Starters come before their jobs. */
-  readonly members: Map<string, LinkedOperation> = new Map()
+  readonly operations: Map<string, LinkedOperation> = new Map()
   readonly messageIds: Set<string> = new Set()
   readonly messages: MessageEntries[] = []
   /** A limit has left something out. */
@@ -36,7 +36,7 @@ export class LinkedRecords {
   }
 
   /** Returns the first starter. */
-  async gather(named: ChainReference): Promise<ChainReference> {
+  async gather(named: RecordReference): Promise<RecordReference> {
     const path = [named]
     let first = named
     for (let starter = await this.#starterOf(named); starter !== undefined; starter = await this.#starterOf(first)) {
@@ -55,40 +55,40 @@ export class LinkedRecords {
     return this.#read.has(id) && this.#read.get(id) === undefined
   }
 
-  async #member(id: string): Promise<LinkedOperation | undefined> {
+  async #operation(id: string): Promise<LinkedOperation | undefined> {
     if (!this.#read.has(id)) this.#read.set(id, await readLinkedOperation(this.#engine, id))
     return this.#read.get(id)
   }
 
   /** With `whenExists: 'latest'`, a link has the id of the key, and the starter's own run has another. */
   async #job(id: string, startedBy: string | undefined): Promise<LinkedOperation | undefined> {
-    const member = await this.#member(id)
-    if (startedBy === undefined || member?.lineage.startedBy === startedBy) return member
+    const operation = await this.#operation(id)
+    if (startedBy === undefined || operation?.lineage.startedBy === startedBy) return operation
     const run = await (await this.#engine.store.inspector?.())?.linking?.(startedBy, ...runIdsOf(id))
-    return run === undefined ? undefined : await this.#member(run)
+    return run === undefined ? undefined : await this.#operation(run)
   }
 
-  async #starterOf(reference: ChainReference): Promise<ChainReference | undefined> {
+  async #starterOf(reference: RecordReference): Promise<RecordReference | undefined> {
     if ('messageId' in reference) {
       const { messageId } = reference
       if (!UUID.test(messageId)) return undefined
       const bound = (digit: string) =>
         messageId.slice(0, SHARED_ID_CHARS) + messageId.slice(SHARED_ID_CHARS).replace(/\w/g, digit)
       const id = await (await this.#engine.store.inspector?.())?.linking?.(messageId, bound('0'), bound('f'))
-      return id !== undefined && (await this.#member(id)) !== undefined ? { id } : undefined
+      return id !== undefined && (await this.#operation(id)) !== undefined ? { id } : undefined
     }
-    const { startedBy } = (await this.#member(reference.id))?.lineage ?? {}
+    const { startedBy } = (await this.#operation(reference.id))?.lineage ?? {}
     if (startedBy === undefined) return undefined
     if (!UUID.test(startedBy)) return { messageId: JSON.parse(startedBy) as string }
     // The starter may have expired, and its key may now name other work.
-    const starter = await this.#member(startedBy)
+    const starter = await this.#operation(startedBy)
     if (starter === undefined) return undefined
     const mayBeOwn = starter.omitted > 0 || starter.links.some(({ id }) => isRunOf(reference.id, id))
     return mayBeOwn ? { id: startedBy } : undefined
   }
 
   #withinLimits(level: readonly Linked[]): readonly Linked[] {
-    const jobs = level.filter((one) => 'id' in one).slice(0, Math.max(0, OPERATIONS_MAX - this.members.size))
+    const jobs = level.filter((one) => 'id' in one).slice(0, Math.max(0, OPERATIONS_MAX - this.operations.size))
     const events = level.filter((one) => 'messageId' in one).slice(0, Math.max(0, MESSAGES_MAX - this.messageIds.size))
     this.isCut ||= jobs.length + events.length < level.length
     return [...jobs, ...events]
@@ -98,13 +98,13 @@ export class LinkedRecords {
   async #add(level: readonly Linked[]): Promise<readonly Linked[]> {
     const next: Linked[] = []
     const jobs = level.flatMap((one) =>
-      'id' in one && (one.startedBy !== undefined || !this.members.has(one.id)) ? one : [],
+      'id' in one && (one.startedBy !== undefined || !this.operations.has(one.id)) ? one : [],
     )
-    for (const member of await Promise.all(jobs.map(({ id, startedBy }) => this.#job(id, startedBy)))) {
-      if (member === undefined || this.members.has(member.id)) continue
-      this.members.set(member.id, member)
-      for (const { part, id } of member.links)
-        next.push(part === 'job' ? { id, startedBy: member.id } : { messageId: id })
+    for (const operation of await Promise.all(jobs.map(({ id, startedBy }) => this.#job(id, startedBy)))) {
+      if (operation === undefined || this.operations.has(operation.id)) continue
+      this.operations.set(operation.id, operation)
+      for (const { part, id } of operation.links)
+        next.push(part === 'job' ? { id, startedBy: operation.id } : { messageId: id })
     }
     const ids = level.flatMap((one) => ('messageId' in one && !this.messageIds.has(one.messageId) ? one.messageId : []))
     if (ids.length === 0) return next
@@ -116,7 +116,7 @@ export class LinkedRecords {
 }
 
 /** With `startedBy`, a job belongs to the chain only if it names this starter. */
-type Linked = ChainReference & { readonly startedBy?: string }
+type Linked = RecordReference & { readonly startedBy?: string }
 
 /** A mark stores no links, but the job of a listener has the message's id as its key. */
 function listenerJobs({ entries }: Entries): readonly Linked[] {

@@ -1,5 +1,5 @@
 /**
- * Next: what happens to one operation from now on, and when.
+ * Next step: what happens to one operation from now on, and when.
  *
  * @module
  */
@@ -34,15 +34,15 @@ type Next = readonly [event: string, advice: Advice, more?: Partial<TimelineEntr
 /** A placeholder, unless the name means the same in every shell. */
 const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
 
-export function nextOf(member: LinkedOperation, pauses: readonly Pause[]): TimelineEntry[] {
-  const { job } = member
+export function nextOf(operation: LinkedOperation, pauses: readonly Pause[]): TimelineEntry[] {
+  const { job } = operation
   const cancelled: Next[] = isCancelled(job) ? [['compensates', CANCELLED_STEP]] : []
   return [
     ...cancelled,
-    ...(job === undefined ? accountStep(member) : steps(member, job, pauses)),
-    ...undoStep(member),
+    ...(job === undefined ? accountStep(operation) : steps(operation, job, pauses)),
+    ...undoStep(operation),
   ].map(([event, [text, ...commands], more]) =>
-    entryOf(member, event, text, { ...more, ...(commands.length > 0 && { commands }) }),
+    entryOf(operation, event, text, { ...more, ...(commands.length > 0 && { commands }) }),
   )
 }
 

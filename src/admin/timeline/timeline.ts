@@ -1,5 +1,5 @@
 /**
- * Timeline: one story of a request, its jobs and its events, whichever of them is named.
+ * Timeline: one history of a request, its jobs and its events, whichever of them is named.
  *
  * @module
  */
@@ -14,9 +14,9 @@ import { findId, isName } from '../reference.ts'
 import type { Hit } from '../search/query.ts'
 import type { Entries } from './entry.ts'
 import { HISTORY_MAX } from './history.ts'
-import { type ChainReference, LinkedRecords, MESSAGES_MAX, OPERATIONS_MAX, STARTERS_MAX } from './linked-records.ts'
+import { LinkedRecords, MESSAGES_MAX, OPERATIONS_MAX, type RecordReference, STARTERS_MAX } from './linked-records.ts'
 import { nextOf } from './next-step.ts'
-import { type Placed, storyOf } from './operation-entries.ts'
+import { operationEntries, type Placed } from './operation-entries.ts'
 
 /** The id of an operation or its `op_` reference, or the id of a message. */
 export type TimelineReference = { readonly id: string } | { readonly messageId: string }
@@ -40,33 +40,33 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
       unrecorded: [`The store "${name}" finds no operation by its id, and keeps no links.`],
     }
   }
-  const chain = new LinkedRecords(engine)
-  const first = await chain.gather(named)
-  const members = [...chain.members.values()]
-  const repeats = await repeatEntries(engine, [...chain.members.keys(), ...chain.messageIds])
+  const records = new LinkedRecords(engine)
+  const first = await records.gather(named)
+  const operations = [...records.operations.values()]
+  const repeats = await repeatEntries(engine, [...records.operations.keys(), ...records.messageIds])
   // Counts outlast their operation, whose id would then pass for a message's.
-  const counts = repeats.entries.filter(({ part, id }) => part === 'delivery' || chain.members.has(id))
-  const others = [...chain.messages, { ...repeats, entries: counts }]
-  const story = members.flatMap((member) => storyOf(member, chain))
+  const counts = repeats.entries.filter(({ part, id }) => part === 'delivery' || records.operations.has(id))
+  const others = [...records.messages, { ...repeats, entries: counts }]
+  const placed = operations.flatMap((operation) => operationEntries(operation, records))
   const hasLinks = (await engine.store.inspector?.())?.lineage !== undefined
   const gaps = hasLinks
-    ? gapsOf(chain, first)
+    ? gapsOf(records, first)
     : [`The store "${name}" keeps no links between operations, jobs and events.`]
-  const pauses = members.some(({ job }) => job?.kind) ? await pausesIn(engine.store) : []
-  const entries = sorted(story, others)
+  const pauses = operations.some(({ job }) => job?.kind) ? await pausesIn(engine.store) : []
+  const entries = sorted(placed, others)
   const namedId = 'messageId' in named ? normalisedId(named.messageId) : undefined
-  const message = chain.messages.flatMap(({ hits = [] }) => hits).find(({ id }) => id === namedId)
+  const message = records.messages.flatMap(({ hits = [] }) => hits).find(({ id }) => id === namedId)
   return {
     ...(message && { message }),
     entries,
-    next: [...members.flatMap((member) => nextOf(member, pauses)), ...others.flatMap(({ next }) => next)],
+    next: [...operations.flatMap((operation) => nextOf(operation, pauses)), ...others.flatMap(({ next }) => next)],
     unrecorded: [
       ...new Set([...(entries.length === 0 ? [] : gaps), ...others.flatMap(({ unrecorded }) => unrecorded)]),
     ],
   }
 }
 
-async function checked({ store }: Engine<unknown>, reference: TimelineReference): Promise<ChainReference | undefined> {
+async function checked({ store }: Engine<unknown>, reference: TimelineReference): Promise<RecordReference | undefined> {
   if (typeof reference !== 'object' || reference === null || 'id' in reference === 'messageId' in reference) {
     throw new TypeError(`${WHO} takes { id } or { messageId }, got ${describe(reference)}`)
   }
@@ -77,22 +77,22 @@ async function checked({ store }: Engine<unknown>, reference: TimelineReference)
 }
 
 /** An entry without a time follows the last one of its operation or message. */
-function sorted(story: Placed[], others: readonly Entries[]): Entries['entries'] {
-  const lastMs = new Map(story.map(([placeMs, { id }]) => [id, placeMs]))
-  const added = new Set(story.flatMap(([, { part, id }]) => (part === 'event' ? id : [])))
+function sorted(placed: Placed[], others: readonly Entries[]): Entries['entries'] {
+  const lastMs = new Map(placed.map(([placeMs, { id }]) => [id, placeMs]))
+  const added = new Set(placed.flatMap(([, { part, id }]) => (part === 'event' ? id : [])))
   for (const entry of others.flatMap(({ entries }) => entries)) {
     if (entry.event === 'added' && added.has(entry.id)) continue
     const placeMs = entry.atMs ?? lastMs.get(entry.id) ?? 0
     lastMs.set(entry.id, Math.max(placeMs, lastMs.get(entry.id) ?? 0))
-    story.push([placeMs, entry])
+    placed.push([placeMs, entry])
   }
-  return story.sort(([one], [other]) => one - other).map(([, entry]) => entry)
+  return placed.sort(([one], [other]) => one - other).map(([, entry]) => entry)
 }
 
-function gapsOf({ members, messageIds, isCut }: LinkedRecords, first: ChainReference): string[] {
-  const all = [...members.values()]
-  const root = 'id' in first ? members.get(first.id) : undefined
-  const omitted = all.reduce((sum, member) => sum + member.omitted, 0)
+function gapsOf({ operations, messageIds, isCut }: LinkedRecords, first: RecordReference): string[] {
+  const all = [...operations.values()]
+  const root = 'id' in first ? operations.get(first.id) : undefined
+  const omitted = all.reduce((sum, operation) => sum + operation.omitted, 0)
   const { startedBy } = root?.lineage ?? {}
   const gaps = {
     'No operation is linked to this message. It came from elsewhere, its id was given by the application, its operation has expired, or an earlier release added it.':

@@ -264,8 +264,8 @@ export function evidenceCases(open: () => Place): void {
           await admin.undo({ resolve: order.charge }, { ...ACT, ifVersion: version })
       }
       // Each round trip lets the others get one statement further.
-      const after = async (trips: number, act: () => Promise<unknown>) => {
-        for (let trip = 0; trip < trips; trip++) await place.store.jobs.find(order.id)
+      const after = async (roundTrips: number, act: () => Promise<unknown>) => {
+        for (let roundTrip = 0; roundTrip < roundTrips; roundTrip++) await place.store.jobs.find(order.id)
         await act()
       }
       const webhook = () => admin.resolve(order.charge, real, { actor: 'provider', reason: 'webhook' })

@@ -104,9 +104,9 @@ function timelineCases(open: () => Store<unknown>, options = {}): void {
     await vi.waitFor(async () => expect((await admin.timeline(idOf(payment))).next).toHaveLength(1), UNTIL)
     const after = await admin.timeline({ id: before.entries[0]?.id ?? '' })
     expect(after.entries.filter(({ event }) => event === 'added').map(({ id }) => id)).toEqual(events)
-    for (const member of [idOf(payment), idOf(mailing), ...events.map((messageId) => ({ messageId }))]) {
-      const { entries, message } = await admin.timeline(member)
-      expect([entries, message?.id]).toEqual([after.entries, 'messageId' in member ? member.messageId : undefined])
+    for (const linked of [idOf(payment), idOf(mailing), ...events.map((messageId) => ({ messageId }))]) {
+      const { entries, message } = await admin.timeline(linked)
+      expect([entries, message?.id]).toEqual([after.entries, 'messageId' in linked ? linked.messageId : undefined])
     }
     expect(await store.jobs.find(idOf(mailing).id)).toBeDefined()
   })
