@@ -282,10 +282,10 @@ class Scanner {
     return word
   }
 
-  /** Skips white space; steps over `mark` and answers true if it comes next. */
-  #takes(mark: number): boolean {
+  /** Skips white space; steps over `expected` and answers true if it comes next. */
+  #takes(expected: number): boolean {
     this.#skipBlank()
-    if (this.#text.charCodeAt(this.#at) !== mark) return false
+    if (this.#text.charCodeAt(this.#at) !== expected) return false
     this.#at++
     return true
   }

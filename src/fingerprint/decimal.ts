@@ -22,8 +22,8 @@ export function canonicalNumber(token: string): string | 'number-range' | 'numbe
 /** One spelling per decimal value: sign, digits without zeros at either end, exponent of the last digit. */
 function exactDecimal(token: string): string {
   const start = token.startsWith('-') ? 1 : 0
-  const mark = token.search(/[eE]/)
-  const mantissaEnd = mark === -1 ? token.length : mark
+  const exponentAt = token.search(/[eE]/)
+  const mantissaEnd = exponentAt === -1 ? token.length : exponentAt
   const point = token.indexOf('.')
   const whole = token.slice(start, point === -1 ? mantissaEnd : point)
   const fraction = point === -1 ? '' : token.slice(point + 1, mantissaEnd)

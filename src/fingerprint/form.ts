@@ -15,8 +15,8 @@ export function formPairs(encoded: Uint8Array): FormPair[] {
   const pairs: FormPair[] = []
   let start = 0
   while (start < bytes.length) {
-    const mark = bytes.indexOf(AMPERSAND, start)
-    const end = mark === -1 ? bytes.length : mark
+    const separatorAt = bytes.indexOf(AMPERSAND, start)
+    const end = separatorAt === -1 ? bytes.length : separatorAt
     if (end > start) pairs.push(pair(bytes.subarray(start, end)))
     start = end + 1
   }
@@ -35,9 +35,9 @@ const PLUS = 0x2b
 const SPACE = 0x20
 
 function pair(bytes: Buffer): FormPair {
-  const mark = bytes.indexOf(EQUALS)
-  if (mark === -1) return [decoded(bytes), Buffer.alloc(0)]
-  return [decoded(bytes.subarray(0, mark)), decoded(bytes.subarray(mark + 1))]
+  const separatorAt = bytes.indexOf(EQUALS)
+  if (separatorAt === -1) return [decoded(bytes), Buffer.alloc(0)]
+  return [decoded(bytes.subarray(0, separatorAt)), decoded(bytes.subarray(separatorAt + 1))]
 }
 
 function decoded(bytes: Buffer): Buffer {

@@ -19,11 +19,11 @@ export function parseMediaType(field: string): MediaType | undefined {
   const parameters = new Map<string, string>()
   for (const piece of rest) {
     if (trimmed(piece) === '') continue
-    const mark = piece.indexOf('=')
-    if (mark === -1) return undefined
-    const spelling = trimmed(piece.slice(0, mark))
+    const equalsAt = piece.indexOf('=')
+    if (equalsAt === -1) return undefined
+    const spelling = trimmed(piece.slice(0, equalsAt))
     const name = spelling.toLowerCase()
-    const value = parameterValue(trimmed(piece.slice(mark + 1)))
+    const value = parameterValue(trimmed(piece.slice(equalsAt + 1)))
     if (!isToken(spelling) || value === undefined || parameters.has(name)) return undefined
     parameters.set(name, name === 'charset' ? value.toLowerCase() : value)
   }

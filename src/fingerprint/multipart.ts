@@ -43,8 +43,8 @@ const LINE_END = Buffer.from('\r\n')
 const BLANK_LINE = Buffer.from('\r\n\r\n')
 const CLOSE = Buffer.from('--')
 
-function startsWith(bytes: Buffer, at: number, mark: Buffer): boolean {
-  return bytes.subarray(at, at + mark.length).equals(mark)
+function startsWith(bytes: Buffer, at: number, prefix: Buffer): boolean {
+  return bytes.subarray(at, at + prefix.length).equals(prefix)
 }
 
 function parsePart(part: Buffer): MultipartPart | undefined {

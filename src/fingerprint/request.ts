@@ -278,9 +278,9 @@ const ORIGIN = /^[A-Za-z][A-Za-z0-9+.-]*:\/\/[^/?#]*/
 
 export function pathAndQuery(target: string): [path: string, query: string] {
   const local = target.replace(ORIGIN, '')
-  const mark = local.indexOf('?')
-  const path = mark === -1 ? local : local.slice(0, mark)
-  return [path === '' ? '/' : path, mark === -1 ? '' : local.slice(mark + 1)]
+  const queryAt = local.indexOf('?')
+  const path = queryAt === -1 ? local : local.slice(0, queryAt)
+  return [path === '' ? '/' : path, queryAt === -1 ? '' : local.slice(queryAt + 1)]
 }
 
 function sha256(content: string | Uint8Array): Buffer {

@@ -96,16 +96,16 @@ function keyed(print: Fingerprint, key: KeyObject): Uint8Array {
   return createHmac('sha256', key).update(LABEL_STORED).update(print.value).digest()
 }
 
-interface Ring {
+interface SecretRing {
   readonly currentId: string
   readonly current: KeyObject
   /** A Map: no key id from a row can reach a prototype. (T10) */
   readonly keys: ReadonlyMap<string, KeyObject>
 }
 
-const rings = new WeakMap<FingerprintSecrets, Ring>()
+const rings = new WeakMap<FingerprintSecrets, SecretRing>()
 
-export function ringOf(secrets: FingerprintSecrets): Ring {
+export function ringOf(secrets: FingerprintSecrets): SecretRing {
   const known = rings.get(secrets)
   if (known !== undefined) return known
   const ring = ringFrom(secrets)
@@ -113,7 +113,7 @@ export function ringOf(secrets: FingerprintSecrets): Ring {
   return ring
 }
 
-function ringFrom(secrets: FingerprintSecrets): Ring {
+function ringFrom(secrets: FingerprintSecrets): SecretRing {
   const read = readKeys('secrets', secrets, { bytesMin: SECRET_BYTES_MIN })
   const keys = new Map([...read].map(([id, bytes]) => [id, createSecretKey(bytes)]))
   return { currentId: secrets.current, current: keys.get(secrets.current) as KeyObject, keys }

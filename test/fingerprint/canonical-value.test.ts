@@ -65,7 +65,7 @@ describe('values that JSON leaves out or converts', () => {
     expect(canonicalJson(foreign)).toBe('{"a":{},"b":[1,{"a":"1970-01-01T00:00:00.000Z"}]}')
   })
 
-  test('an accepted value has the same text after a trip through JSON', () => {
+  test('an accepted value has the same text after a round trip through JSON', () => {
     fc.assert(
       fc.property(fc.anything({ withDate: true, withNullPrototype: true, stringUnit: 'binary' }), (value) => {
         let text: string

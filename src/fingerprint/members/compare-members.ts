@@ -1,5 +1,5 @@
 /**
- * Members: decides about a payload whose fingerprint is not the stored one, and names the members that differ.
+ * Comparing members: decides about a payload whose fingerprint is not the stored one, and names the members that differ.
  *
  * With `ignoreMembers` the fingerprint is that of the payload without those members. The digests always cover the whole
  * payload, so a record can still be compared after the option was set, changed or removed.

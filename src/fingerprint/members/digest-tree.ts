@@ -1,5 +1,5 @@
 /**
- * Tree: a digest for each member of a payload, and the paths at which another payload differs from it.
+ * Digest tree: a digest for each member of a payload, and the paths at which another payload differs from it.
  *
  * Every byte of the payload is under exactly one digest. Beyond the limits an object or list gets one digest as a whole, so a
  * difference inside it is named less exactly, and never missed.

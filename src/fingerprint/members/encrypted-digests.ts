@@ -1,5 +1,5 @@
 /**
- * Sealed digests: the stored form of a tree (./digest-tree.ts), readable only with the fingerprint secret.
+ * Encrypted digests: the stored form of a tree (./digest-tree.ts), readable only with the fingerprint secret.
  *
  * Each record has keys of its own, derived from the secret and a random nonce, so equal values in two records cannot be
  * matched. The tree is encrypted because it has the names of the members. It is bound to the record's fingerprint, because a
