@@ -1,4 +1,4 @@
-/** Mutants of the rule that healthy rows hide no trouble. */
+/** Mutants of the rule that healthy rows hide no problem. */
 import { inFile, type Mutant } from './mutant.ts'
 
 const HEALTHY = 'test/domain/standstill/healthy-rows.test.ts'

@@ -163,10 +163,10 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
   const { store, followUp, ring, registry } = engine
   const { events } = engine.reporter
   if (ring !== undefined) rememberKeyRing(engine, ring)
-  const unstarted = new NeverStarted(engine.reporter)
-  const wakes = new WorkerWakeups(store.outbox.bell)
+  const neverStarted = new NeverStarted(engine.reporter)
+  const wakeups = new WorkerWakeups(store.outbox.bell)
   purgeWhileRunning(engine, options.purge)
-  const admin = createAdmin(engine, wakes)
+  const admin = createAdmin(engine, wakeups)
   const consumerHost = {
     store: store.inbox,
     engine,
@@ -199,26 +199,28 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
         ? called(events, 'run', 'run', given, (call) => runLeased(engine, operation, handler, given, call))
         : runLeased(engine, operation, handler, given),
     // The types that a schema gives to payloads and bodies end here.
-    define: (name, kindOptions) => defineKind(engine, wakes, name, kindOptions as never),
-    worker: (workerOptions) => unstarted.follow(createWorker(engine, wakes, workerOptions, registry), followUp.jobs),
+    define: (name, kindOptions) => defineKind(engine, wakeups, name, kindOptions as never),
+    worker: (workerOptions) =>
+      neverStarted.follow(createWorker(engine, wakeups, workerOptions, registry), followUp.jobs),
     schedule: (name, scheduleOptions) =>
-      unstarted.follow(createScheduler(engine, name, scheduleOptions), `schedule "${name}"`),
+      neverStarted.follow(createScheduler(engine, name, scheduleOptions), `schedule "${name}"`),
     chunk: async (chunkOptions, work) => await (await chunks.get()).runUsersChunk(engine, chunkOptions, work),
     checkpoint: async (stream) => await (await chunks.get()).readCheckpoint(engine, stream),
     stop: (stopOptions) => stopRuns(engine, stopOptions),
-    ...createLifecycle(engine, [unstarted, followUp.jobs, followUp.outbox, wakes]),
+    ...createLifecycle(engine, [neverStarted, followUp.jobs, followUp.outbox, wakeups]),
     relay(relayOptions) {
       refuseWithDebezium(engine.outboxLimits, 'once.relay')
       const routing = async () => (await import('../domain/listener/routing.ts')).relayRouting(engine)
       const relay = createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, routing, registry)
-      return unstarted.follow(relay, followUp.outbox)
+      return neverStarted.follow(relay, followUp.outbox)
     },
     listen: (listeners, given) =>
       inBackground(
-        async () => await unstarted.after((await listening.get()).listen(engine, wakes, listeners as never, given)),
+        async () =>
+          await neverStarted.after((await listening.get()).listen(engine, wakeups, listeners as never, given)),
       ),
     consumer: (consumerOptions) =>
-      unstarted.follow(
+      neverStarted.follow(
         createConsumer(consumerOptions as never, consumerHost, registry),
         `consumer "${consumerOptions.name}"`,
       ),
@@ -226,11 +228,11 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
     wake: () => store.outbox.bell.ring(),
     migrate: (migrateOptions) => {
       engine.tables.checked ||= migrateOptions?.dryRun !== true
-      return unstarted.after(store.migrate(migrateOptions))
+      return neverStarted.after(store.migrate(migrateOptions))
     },
     check: () => {
       engine.tables.checked = true
-      return unstarted.after(store.check().then(() => engine.outboxLimits.capture?.check()))
+      return neverStarted.after(store.check().then(() => engine.outboxLimits.capture?.check()))
     },
     subscribe(listener) {
       if (typeof listener !== 'function')

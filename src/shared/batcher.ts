@@ -1,5 +1,5 @@
 /**
- * Group: concurrent callers share one statement of many rows, and one commit.
+ * Batcher: concurrent callers share one statement of many rows, and one commit.
  *
  * While statements are in flight, the next callers gather. A single caller never waits. Rows are sorted by key, and a
  * key appears only once in a statement. If the server refuses a statement, its rows are halved until the bad one fails

@@ -1,5 +1,5 @@
 /**
- * Changed libraries: warns that a library does not behave as its adapter expects (../adapters/README.md).
+ * Changed library warning: warns that a library does not behave as its adapter expects (../adapters/README.md).
  *
  * An adapter has no reporter, and usually checks its library before `createOnce` is called. So the warning goes to the latest
  * instance, or waits for the first.

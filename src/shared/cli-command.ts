@@ -1,5 +1,5 @@
 /**
- * Command: the package's command line, as warnings name it in their next step.
+ * CLI command: the package's command line, as warnings name it in their next step.
  *
  * @module
  */

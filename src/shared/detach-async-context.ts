@@ -1,6 +1,6 @@
 /**
- * Detached: a loop or timer that serves many requests must not keep the async context of the one that started it. That holds for
- * every AsyncLocalStorage, also for the application's tenant, logger or trace.
+ * Detaching the async context: a loop or timer that serves many requests must not keep the async context of the one that started it.
+ * That holds for every AsyncLocalStorage, also for the application's tenant, logger or trace.
  *
  * @module
  */

@@ -30,7 +30,7 @@ export function withoutData(message: string): string {
   return message.replace(QUOTED, (quoted) => (LIKE_DATA.test(quoted) ? '(hidden)' : quoted))
 }
 
-/** Marks an error whose message is this package's alone and quotes nothing: it is stored too. */
+/** Tags an error whose message is this package's alone and quotes nothing: it is stored too. */
 export function inOwnWords<E extends Error>(error: E): E {
   return Object.defineProperty(error, OWN_WORDS, { value: true })
 }
@@ -65,7 +65,7 @@ export function describeError(error: unknown): string {
   return stored([nameOfError(error), ...about.map((named) => named.join(' '))].join(', ') + atPlace(error))
 }
 
-/** Text that every store accepts: bounded, without NUL, the mark before an error's details, and half characters. */
+/** Text that every store accepts: bounded, without NUL, the separator before an error's details, and half characters. */
 export function stored(text: string): string {
   return text.replaceAll('\0', '').replaceAll('\x1e', '').slice(0, CHARS_MAX).toWellFormed()
 }

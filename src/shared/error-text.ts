@@ -1,5 +1,5 @@
 /**
- * Cause: an error as text for a log. It has the words of the database or the network if those cannot quote data, and the
+ * Error text: an error as text for a log. It has the words of the database or the network if those cannot quote data, and the
  * status and code of a provider's answer. Any other message may quote a payload, so only the error's name and place appear.
  *
  * @module

@@ -16,12 +16,12 @@ const STRING_OR_LONG = /"|\d{16,}/g
 const DIGITS_MAX = 10_000
 
 /** Prefix of an integer that was turned into a string. The author of a text cannot know it. */
-let mark: string | undefined
+let prefix: string | undefined
 
 /** @throws {SyntaxError} as JSON.parse; {RangeError} for an integer of more than 10,000 digits. */
 export function parseExactly(text: string): unknown {
-  const marked = LONG.test(text) ? markRounded(text) : undefined
-  return marked === undefined ? JSON.parse(text) : JSON.parse(marked, unmark)
+  const prefixed = LONG.test(text) ? prefixRounded(text) : undefined
+  return prefixed === undefined ? JSON.parse(text) : JSON.parse(prefixed, unmark)
 }
 
 /** Whether it is a BigInt that `parseExactly` gives back. Any other would come back as a number. */
@@ -44,13 +44,13 @@ export function stringifyExactly(value: unknown): string {
 
 /** Whether JSON.parse would round an integer in this text. */
 export function losesDigits(text: string): boolean {
-  return LONG.test(text) && markRounded(text) !== undefined
+  return LONG.test(text) && prefixRounded(text) !== undefined
 }
 
 /** Turns the integers that JSON.parse would round into marked strings. Returns undefined if the text has none. */
-function markRounded(text: string): string | undefined {
-  mark ??= `${randomUUID()} `
-  let marked = ''
+function prefixRounded(text: string): string | undefined {
+  prefix ??= `${randomUUID()} `
+  let prefixed = ''
   let done = 0
   STRING_OR_LONG.lastIndex = 0
   for (let found = STRING_OR_LONG.exec(text); found !== null; found = STRING_OR_LONG.exec(text)) {
@@ -62,10 +62,10 @@ function markRounded(text: string): string | undefined {
     const end = found.index + digits.length
     const start = text[found.index - 1] === '-' ? found.index - 1 : found.index
     if (!isInteger(text, start, end) || !isRounded(digits)) continue
-    marked += `${text.slice(done, start)}"${mark}${text.slice(start, end)}"`
+    prefixed += `${text.slice(done, start)}"${prefix}${text.slice(start, end)}"`
     done = end
   }
-  return done === 0 ? undefined : marked + text.slice(done)
+  return done === 0 ? undefined : prefixed + text.slice(done)
 }
 
 /** Whether it is a whole number as JSON writes it, and not a part of a longer one. */
@@ -81,7 +81,7 @@ function isRounded(digits: string): boolean {
 }
 
 function unmark(_name: string, value: unknown): unknown {
-  return typeof value === 'string' && value.startsWith(mark ?? ' ') ? BigInt(value.slice(mark?.length)) : value
+  return typeof value === 'string' && value.startsWith(prefix ?? ' ') ? BigInt(value.slice(prefix?.length)) : value
 }
 
 /** Where the string ends that begins at `start`: at the first quote after an even number of backslashes. */

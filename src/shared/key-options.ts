@@ -1,5 +1,5 @@
 /**
- * Keys: checks the options `encryption` and `secrets` of `createOnce`, which both hold keys by id.
+ * Key options: checks the options `encryption` and `secrets` of `createOnce`, which both hold keys by id.
  *
  * @module
  */

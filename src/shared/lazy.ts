@@ -1,5 +1,5 @@
 /**
- * First use: code that a first transaction does not need is loaded on demand, so that importing the core is cheap.
+ * Lazy: code that a first transaction does not need is loaded on demand, so that importing the core is cheap.
  *
  * Arguments are checked before that, by code that is already loaded.
  *

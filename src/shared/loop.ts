@@ -15,7 +15,7 @@ import { Wake } from './wakeable-sleep.ts'
 type LoopState = 'idle' | 'running' | 'stopping' | 'stopped'
 
 export class Loop {
-  /** Rung by `stop`. */
+  /** Notified by `stop`. */
   readonly wake: Wake = new Wake()
   readonly #name: string
   readonly #abort = new AbortController()

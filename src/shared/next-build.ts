@@ -1,5 +1,5 @@
 /**
- * Build: `next build` loads the module of each route, usually without the secrets and the database of production.
+ * Next.js build: `next build` loads the module of each route, usually without the secrets and the database of production.
  *
  * @module
  */

@@ -50,7 +50,7 @@ const OF_BROKERS = [
 const inOnError = /* @__PURE__ */ new AsyncLocalStorage<true>()
 const originals = /* @__PURE__ */ new WeakMap<object, unknown>()
 
-/** Marks an error of this package that takes the place of the application's. A `cause` would be printed with it. */
+/** Tags an error of this package that takes the place of the application's. A `cause` would be printed with it. */
 export function standingFor<E extends Error>(original: unknown, error: E): E {
   originals.set(error, original)
   return error

@@ -1,5 +1,5 @@
 /**
- * Poll: how long an idle lane waits before it reads without a ring of the bell.
+ * Poll interval: how long an idle lane waits before it reads without a notification.
  *
  * @module
  */

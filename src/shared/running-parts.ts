@@ -1,5 +1,6 @@
 /**
- * Registry: the parts of one `createOnce` that are running, for `once.close`, `once.health` and the timers of upkeep.
+ * Running parts: the registry of the parts of one `createOnce` that are running, for `once.close`, `once.health` and the maintenance
+ * timers.
  *
  * It holds a part only from its `start` to the end of its `stop`, so a stopped part can be collected.
  *

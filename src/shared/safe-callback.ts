@@ -1,5 +1,5 @@
 /**
- * Listener: calls a callback of the application, whose errors must not stop the caller.
+ * Safe callback: calls a callback of the application, whose errors must not stop the caller.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Misfit: the words for a value that a schema has refused. The libraries' own messages quote values, and the path of an issue
+ * Schema issues: the words for a value that a schema has refused. The libraries' own messages quote values, and the path of an issue
  * may hold data too: the key of a record, or an unknown key. So only the names that the schema declares are shown.
  *
  * @module

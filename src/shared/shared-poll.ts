@@ -37,7 +37,7 @@ export class SharedPoll<Subject> {
   }
 
   /** The `ms` of the first sleeper counts for all. The answer is still on its way, so that the loop can report a silent store. */
-  async sleep(wake: Wake, ms: number, subject: Subject): Promise<'rung' | { readonly isDue: Promise<boolean> }> {
+  async sleep(wake: Wake, ms: number, subject: Subject): Promise<'notified' | { readonly isDue: Promise<boolean> }> {
     const nowMs = performance.now()
     if (this.#round === undefined || this.#round.due !== undefined || this.#round.sleepers.size === 0) {
       // The question comes before the claim, so its time is taken from the pause.
@@ -48,7 +48,7 @@ export class SharedPoll<Subject> {
     // The upper bound is for a test whose fake timers have set the clock back.
     if (await wake.sleep(Math.min(2 * ms, Math.max(0, round.endMs - nowMs)))) {
       round.sleepers.delete(wake)
-      return 'rung'
+      return 'notified'
     }
     round.due ??= this.#dueAmong([...round.sleepers.values()])
     return { isDue: round.due.then((due) => due.includes(subject)) }

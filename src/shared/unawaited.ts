@@ -1,5 +1,5 @@
 /**
- * Forgotten answers: a failing statement that the work has not awaited must not crash the process. For a duplicate all
+ * Unawaited statements: a failing statement that the work has not awaited must not crash the process. For a duplicate all
  * statements of the work fail, and that is expected.
  *
  * The rejection handler is attached only at the failure, after the error has got its stack: V8 extends a stack through

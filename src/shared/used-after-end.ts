@@ -1,5 +1,5 @@
 /**
- * Used late: the error for a handle or an outbox whose transaction has ended. The usual cause is a forgotten `await`.
+ * Used after the end: the error for a handle or an outbox whose transaction has ended. The usual cause is a forgotten `await`.
  *
  * @module
  */

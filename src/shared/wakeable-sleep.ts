@@ -1,5 +1,5 @@
 /**
- * Wake: lets other code end the sleep of a loop. A ring that arrives while the loop works is not lost.
+ * Wakeable sleep: lets other code end the sleep of a loop. A notification that arrives while the loop works is not lost.
  *
  * @module
  */
@@ -7,28 +7,28 @@
 import { after } from './timer.ts'
 
 export class Wake {
-  #rung = false
+  #isNotified = false
   #sleeper: (() => void) | undefined
 
   /** Ends the sleep, or the next one at once. */
   notify(): void {
-    this.#rung = true
+    this.#isNotified = true
     this.#sleeper?.()
   }
 
-  /** Sleeps until rung, at most `ms`. @returns whether it was rung. */
+  /** Sleeps until `notify` is called, at most `ms`. @returns whether it was notified. */
   sleep(ms: number): Promise<boolean> {
-    if (this.#rung) {
-      this.#rung = false
+    if (this.#isNotified) {
+      this.#isNotified = false
       return Promise.resolve(true)
     }
     return new Promise((resolve) => {
       const end = () => {
         cancel()
         this.#sleeper = undefined
-        const rung = this.#rung
-        this.#rung = false
-        resolve(rung)
+        const wasNotified = this.#isNotified
+        this.#isNotified = false
+        resolve(wasNotified)
       }
       const cancel = after(ms, end)
       this.#sleeper = end

@@ -1,5 +1,5 @@
 /**
- * Troubles: decides when a failure that repeats is reported. The first occurrence is reported, later ones are counted and
+ * Warning throttle: decides when a failure that repeats is reported. The first occurrence is reported, later ones are counted and
  * summed up after a minute, after ten minutes, and then every hour.
  *
  * @module
@@ -9,8 +9,8 @@ import { detached } from './detach-async-context.ts'
 import type { WarningFacts } from './logger.ts'
 
 const SUMMARY_MINUTES = [1, 10, 60] as const
-/** Troubles of one code that are followed separately. Further ones share one count. */
-const TROUBLES_MAX = 10
+/** Failures of one code that are followed separately. Further ones share one count. */
+const FAILURES_MAX = 10
 /** Recoveries that are reported between two summaries, so that a flapping connection does not fill the log. */
 const RECOVERIES_MAX = 2
 const OTHERS = '\0'
@@ -20,19 +20,19 @@ export type Say = (code: string, message: string, count?: number, facts?: Warnin
 
 export class WarningThrottle {
   readonly #say: Say
-  readonly #byCode: Map<string, Map<string, Trouble>> = new Map()
+  readonly #byCode: Map<string, Map<string, RepeatedFailure>> = new Map()
 
   constructor(say: Say) {
     this.#say = say
   }
 
   occurred(code: string, about: string, message: string, afterMs: number, facts?: WarningFacts): void {
-    const troubles = this.#byCode.get(code) ?? new Map<string, Trouble>()
-    this.#byCode.set(code, troubles)
-    const name = troubles.has(about) || makeRoom(troubles) ? about : OTHERS
-    const trouble = troubles.get(name) ?? new Trouble(code, this.#say)
-    troubles.set(name, trouble)
-    trouble.occurred(
+    const failures = this.#byCode.get(code) ?? new Map<string, RepeatedFailure>()
+    this.#byCode.set(code, failures)
+    const name = failures.has(about) || makeRoom(failures) ? about : OTHERS
+    const failure = failures.get(name) ?? new RepeatedFailure(code, this.#say)
+    failures.set(name, failure)
+    failure.occurred(
       name === OTHERS ? `${message} (further warnings "${code}" are counted together)` : message,
       afterMs,
       facts,
@@ -45,19 +45,19 @@ export class WarningThrottle {
 
   /** Drops the planned reports and summaries. */
   end(): void {
-    for (const troubles of this.#byCode.values()) for (const trouble of troubles.values()) trouble.end()
+    for (const failures of this.#byCode.values()) for (const failure of failures.values()) failure.end()
     this.#byCode.clear()
   }
 }
 
-function makeRoom(troubles: Map<string, Trouble>): boolean {
-  if (troubles.size < TROUBLES_MAX) return true
-  for (const [about, trouble] of troubles) if (trouble.isIdle) troubles.delete(about)
-  return troubles.size < TROUBLES_MAX
+function makeRoom(failures: Map<string, RepeatedFailure>): boolean {
+  if (failures.size < FAILURES_MAX) return true
+  for (const [about, failure] of failures) if (failure.isIdle) failures.delete(about)
+  return failures.size < FAILURES_MAX
 }
 
 /** Its timers never keep the process alive. */
-class Trouble {
+class RepeatedFailure {
   readonly #code: string
   readonly #say: Say
   #message = ''

@@ -1,5 +1,5 @@
 /**
- * Overlaid: an object with some members replaced. The others stay those of the original, whose class may have private ones.
+ * With overrides: an object with some members replaced. The others stay those of the original, whose class may have private ones.
  *
  * @module
  */

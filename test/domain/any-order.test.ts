@@ -88,7 +88,7 @@ describe(`any order of answers (SEED=${SEED})`, () => {
     }
   }, 3_600_000)
 
-  test('the same holds in a rush, with claims ahead, batches, startMany, cancels and compensation', async () => {
+  test('the same holds in a rush, with prefetching, batches, startMany, cancels and compensation', async () => {
     await reaches(PATHS, TELLING_RUSHES, RUSHES, async (seed, reach) => {
       for (const path of (await keepsPromises(drawRush(seed))).history.reached) reach(path)
     })
@@ -106,7 +106,7 @@ describe(`any order of answers (SEED=${SEED})`, () => {
     })
   }, 3_600_000)
 
-  test('the simulated store claims jobs ahead as the contract says', async () => {
+  test('the simulated store prefetches jobs as the contract says', async () => {
     const open = async () => {
       const opened = await memoryHarness.open()
       prefetchJobs(opened.store)

@@ -29,16 +29,16 @@ afterEach(async () => {
 
 /** Lets the next `times` calls of a method fail. */
 function failing<T extends object, K extends keyof T & string>(part: T, method: K, times: number): { left: number } {
-  const trouble = { left: times }
+  const failures = { left: times }
   const done = (part[method] as (...given: unknown[]) => unknown).bind(part)
   Object.assign(part, {
     [method]: async (...given: unknown[]) => {
-      if (trouble.left === 0) return await done(...given)
-      trouble.left -= 1
+      if (failures.left === 0) return await done(...given)
+      failures.left -= 1
       throw new OnceError('STORE_UNAVAILABLE', 'the store is away')
     },
   })
-  return trouble
+  return failures
 }
 
 test('a failed look is repeated soon, then less and less often, and never later than the next poll', () => {
@@ -57,7 +57,7 @@ test('a relay that could not ask for its lanes takes them when the store answers
   const broker = memoryBroker()
   const queue = broker.queue('all', { topics: ['#'] })
   // The first call is that of start(), which waits for nothing.
-  const trouble = failing(store.outbox, 'lanes', 3)
+  const failures = failing(store.outbox, 'lanes', 3)
   const relay = once.relay({ broker, pollMs: NEVER_MS })
   ending.push(() => relay.stop())
   await relay.start()
@@ -65,7 +65,7 @@ test('a relay that could not ask for its lanes takes them when the store answers
     outbox.add({ topic: 't', payload: 1 }),
   )
   await eventually('it is published', () => queue.length === 1)
-  expect(trouble.left).toBe(0)
+  expect(failures.left).toBe(0)
 })
 
 test('parked messages that were found and not sent, because the connection had ended, are looked for again', async () => {
@@ -107,9 +107,9 @@ test('a worker asks a store that was away for long as often as it polls', async 
   const kind = once.define('looks', { handler: () => 1 })
   const worker = once.worker({ kinds: [kind], pollMs: OFTEN_MS, onEvent: (event) => events.push(event) })
   ending.push(() => worker.stop())
-  const trouble = failing(store.jobs, 'claimDue', MANY)
+  const failures = failing(store.jobs, 'claimDue', MANY)
   await worker.start()
-  await eventually('it has met the outage to its end', () => trouble.left === 0)
+  await eventually('it has met the outage to its end', () => failures.left === 0)
   const pauses = events.flatMap((event) => (event.event === 'storeUnavailable' ? [event.retryInMs] : []))
   expect(pauses).toHaveLength(MANY)
   expect(Math.max(...pauses)).toBeLessThanOrEqual(OFTEN_MS)
@@ -128,9 +128,9 @@ test('a scheduler asks a store that was away for long as often as it polls', asy
     onEvent: (event) => events.push(event),
   })
   ending.push(() => schedule.stop())
-  const trouble = failing(store.progress, 'read', MANY)
+  const failures = failing(store.progress, 'read', MANY)
   await schedule.start()
-  await eventually('it has met the outage to its end', () => trouble.left === 0)
+  await eventually('it has met the outage to its end', () => failures.left === 0)
   const pauses = events.flatMap((event) => (event.event === 'storeUnavailable' ? [event.retryInMs] : []))
   expect(pauses).toHaveLength(MANY)
   expect(Math.max(...pauses)).toBeLessThanOrEqual(OFTEN_MS)
@@ -141,10 +141,10 @@ test('a consumer asks a store that was away for long as often as it polls, and t
   const consumer = once.consumer(applied.options({ pollMs: OFTEN_MS }))
   ending.push(() => consumer.stop())
   await consumer.start()
-  const trouble = failing(store.inbox, 'lookup', MANY)
+  const failures = failing(store.inbox, 'lookup', MANY)
   failing(store.inbox, 'claimDue', 1)
   await eventually('it is applied', () => applied.ids.length === 1)
-  expect(trouble.left).toBe(0)
+  expect(failures.left).toBe(0)
 })
 
 test('a drain does not take a look that failed for one that found nothing', async () => {

@@ -1,4 +1,4 @@
-/** Workers and listeners claim ahead on the pools that users have: guarded ones, small ones, and PGlite. */
+/** Workers and listeners prefetch on the pools that users have: guarded ones, small ones, and PGlite. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -12,7 +12,7 @@ import { migratedPglite } from '../support/migrated-pglite.ts'
 const NUMBERS = Array.from({ length: 80 }, (_, index) => index)
 /** Its first attempt fails after its write. */
 const FAILING = 30
-/** Its handler stops the worker or the listener. More than 20 handlers have ended before it, so it is claimed ahead. */
+/** Its handler stops the worker or the listener. More than 20 handlers have ended before it, so it is prefetched. */
 const STOPPING = 50
 /** The held clock renews no lease. */
 const PATIENT = { leaseMs: 600_000, backoff: { minMs: 1, maxMs: 1 } }
@@ -92,7 +92,7 @@ describe.each([
     }
   }
 
-  test(`each job commits once across a stop, and jobs are ${sparesOne ? '' : 'not '}claimed ahead`, async () => {
+  test(`each job commits once across a stop, and jobs are ${sparesOne ? '' : 'not '}prefetched`, async () => {
     const { store, name, once, handle, runTwice } = shop()
     const claims = vi.spyOn(store.jobs, 'claimDue')
     const kind = once.define(name, {
@@ -110,7 +110,7 @@ describe.each([
   })
 
   test.each(['handle', 'handleBatch'])(
-    'I8, I9: %s applies events that are claimed ahead once and in order',
+    'I8, I9: %s applies events that are prefetched once and in order',
     async (how) => {
       const { store, name, once, handle, runTwice } = shop()
       const claims = vi.spyOn(store.inbox, 'claimDue')

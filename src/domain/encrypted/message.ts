@@ -37,7 +37,7 @@ export function decryptedMessage<Row extends Content>(row: Row, ring: KeyRing): 
   }
 }
 
-/** @throws {OnceError} SECRET_MISSING if one of the rows is still encrypted. None of them may then be sent or set aside. */
+/** @throws {OnceError} SECRET_MISSING if one of the rows is still encrypted. None of them may then be sent, parked or quarantined. */
 export function refuseLocked(rows: readonly Content[]): void {
   const row = rows.find(isLocked)
   if (row !== undefined) throw keyMissing(row.payload, `Message ${row.id} of the outbox`)

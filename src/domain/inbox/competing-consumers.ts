@@ -1,5 +1,5 @@
 /**
- * Rivals: consumers that read the same queue under another name. Of two rivals, the one that starts later warns.
+ * Competing consumers: consumers that read the same queue under another name. Of two competitors, the one that starts later warns.
  * ../../admin/inspection/process-findings.ts lists them.
  *
  * @module
@@ -32,14 +32,14 @@ export async function competitorsOf(
   depth: () => Promise<Depth>,
   store: Store<unknown> | undefined,
 ): Promise<{ readonly name: string; readonly place: string }[]> {
-  const rivals = candidates.flatMap(({ name, broker, places = [] }) =>
+  const competitors = candidates.flatMap(({ name, broker, places = [] }) =>
     sharedPlaces(own, { name, broker, places }).map((place) => ({ name, place })),
   )
-  if (rivals.length === 0) return []
+  if (competitors.length === 0) return []
   const counted = await depth().catch((): Depth => ({}))
   const rows = store === undefined ? [] : await rowsOfOthers(store)
   const others = rows.filter(({ parts }) => parts.some(({ part, name }) => part === 'consumer' && name === own.name))
-  return hasOnlyOwn(counted.consumers, others.length + 1) ? [] : rivals
+  return hasOnlyOwn(counted.consumers, others.length + 1) ? [] : competitors
 }
 
 async function rowsOfOthers(store: Store<unknown>): Promise<ProcessRow[]> {

@@ -1,5 +1,5 @@
 /**
- * Takeovers: notices a record of a log that kills its process. A log never says "redelivered", so one stream for each
+ * Log crash detection: notices a record of a log that kills its process. A log never says "redelivered", so one stream for each
  * consumer and part keeps the position at which its last owner began. (I15)
  *
  * Suspects run one by one, so a part is only suspected if two owners in a row began at one position, and the first of
@@ -22,7 +22,7 @@ export interface Takeover {
   readonly isSuspected: boolean
 }
 
-/** Shorter than the session of a log's member, which waits for the answer. */
+/** Shorter than the session of a log's consumer, which waits for the answer. */
 const ANSWER_MS = 5_000
 const STOPPED: Takeover = { format: 1, position: null, isSuspected: false }
 

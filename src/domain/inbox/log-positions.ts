@@ -10,7 +10,7 @@ import { isOnceError } from '../../shared/errors.ts'
 import { resultOfError } from '../operation/call-event.ts'
 import type { Engine } from '../operation/engine.ts'
 import { readCheckpoint, runChunk } from '../progress/chunk.ts'
-import { isTrouble } from './apply/attempt.ts'
+import { isStoreUnavailable } from './apply/attempt.ts'
 import { markId } from './message/identity.ts'
 
 interface Reached {
@@ -29,7 +29,7 @@ const streamOf = (kind: 'start' | 'reached', name: string) => ({
 export function logPositions<Tx>(engine: Engine<Tx>, refused: (error: unknown) => void): LogPositions {
   const unlessPassing = (error: unknown): undefined => {
     // A missing right has this code too.
-    const isOutage = isTrouble(error) && !isOnceError(error, 'SCHEMA_MISSING')
+    const isOutage = isStoreUnavailable(error) && !isOnceError(error, 'SCHEMA_MISSING')
     if (isOutage || resultOfError(error) === 'busy') throw error
     refused(error)
   }

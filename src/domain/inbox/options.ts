@@ -260,7 +260,7 @@ export interface ConsumerHost<Tx> {
   readonly horizons?: Horizons | undefined
   /** The store's time. Default: the process clock. */
   readonly nowMs?: (() => number) | undefined
-  /** Called after a commit that left outbox rows: rings the relay's bell. */
+  /** Called after a commit that left outbox rows: notifies the relays. */
   readonly afterCommit?: ((rows: readonly OutboxRow[]) => void) | undefined
 }
 

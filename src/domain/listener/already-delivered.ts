@@ -1,5 +1,5 @@
 /**
- * Served: messages that the listeners have got and that the relay will send again, because the broker has returned them.
+ * Already delivered: messages that the listeners have got and that the relay will send again, because the broker has returned them.
  *
  * A mark would recognise the repeat too, but there is none for a quarantined message or with `alreadyDone`, and it may be
  * purged before a queue is bound.
@@ -10,7 +10,7 @@
 import type { NewWaiting } from '../../contracts/store/inbox/inbox-store.ts'
 
 /** Further messages are left to their marks. */
-const SERVED_MAX = 100_000
+const DELIVERED_MAX = 100_000
 
 export class AlreadyDelivered {
   /** Fingerprints by message id, because an id may be used again with other content. */
@@ -23,7 +23,7 @@ export class AlreadyDelivered {
   }
 
   add([row]: readonly NewWaiting[]): void {
-    if (row === undefined || this.#fingerprints.size >= SERVED_MAX) return
+    if (row === undefined || this.#fingerprints.size >= DELIVERED_MAX) return
     this.#fingerprints.set(row.mark.messageId, row.mark.fingerprint)
   }
 

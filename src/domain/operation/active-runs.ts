@@ -1,5 +1,5 @@
 /**
- * Runs: the calls of `once.run` that are under way, and whether another handler may begin.
+ * Active runs: the calls of `once.run` that are under way, and whether another handler may begin.
  *
  * A run counts from its call on: while it claims, it has no lease by which it could be found, and its handler must
  * not begin after `stop()`.

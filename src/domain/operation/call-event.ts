@@ -1,5 +1,5 @@
 /**
- * Call: the one event of a call with a key, such as `once.transaction` or a request. It exists only while the stream is heard.
+ * Call event: the one event of a call with a key, such as `once.transaction` or a request. It exists only while the stream is heard.
  *
  * The entry points begin it, not the flows, so a flow that serves another part is not counted twice.
  *
@@ -44,7 +44,7 @@ const RESULTS: Readonly<Record<string, OperationResult>> = {
 
 const ofWork = /* @__PURE__ */ processWide('errors of works', () => new WeakSet<object>())
 
-/** Marks an error that left the user's work. Its code may be about another key, such as that of a job which the work starts. */
+/** Tags an error that left the user's work. Its code may be about another key, such as that of a job which the work starts. */
 export function fromWork(error: unknown): unknown {
   if (isOnceError(error)) ofWork.add(error)
   return error

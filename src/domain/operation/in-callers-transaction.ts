@@ -1,5 +1,5 @@
 /**
- * Inner: claims, outcomes and messages in a transaction that the caller already has.
+ * Claims, outcomes and messages in a transaction that the caller already has.
  *
  * The caller owns BEGIN and COMMIT, so the caller also owns an answer to COMMIT that never came:
  * `verifyCommit(claim)` decides it. Rejections are not offered here: they need a rollback in between.

@@ -1,5 +1,5 @@
 /**
- * Done outcome: the result of work that cannot be rolled back, which may be too large to store.
+ * Irreversible outcome: the result of work that cannot be rolled back, which may be too large to store.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import { type EncodedOutcome, encodeOutcome, OUTCOME_VERSION } from './outcome.t
 const TOLD_BYTES_MAX = 67_108_864
 
 /** The result of something that cannot be undone any more. */
-export interface DoneOutcome {
+export interface IrreversibleOutcome {
   readonly stored: EncodedOutcome
   /** For the first caller: complete, even if it is too large to be stored. */
   readonly told: EncodedOutcome
@@ -24,7 +24,7 @@ export interface DoneOutcome {
  *
  * @throws {OnceError} OUTCOME_NOT_REPRESENTABLE.
  */
-export function encodeDone(value: unknown, bytesMax: number): DoneOutcome {
+export function encodeDone(value: unknown, bytesMax: number): IrreversibleOutcome {
   const kept = encodeWithin(value, bytesMax)
   if (kept !== undefined) return { stored: kept, told: kept }
   const stored = { outcome: null, outcomeVersion: NO_RESULT }

@@ -1,5 +1,5 @@
 /**
- * Unrecorded: the transaction of a route without a key. It has no question and no record, so a repeat runs again.
+ * Keyless transaction: the transaction of a route without a key. It has no question and no record, so a repeat runs again.
  *
  * @module
  */
@@ -38,7 +38,7 @@ export async function runKeyless<Tx>(
   // Without the gate nothing is locked or looked up; the identity only satisfies the contract.
   const attempt = newAttempt({ scope: 'unrecorded', key: randomUUID(), payload: null, partition })
   const options = { gated: false, isolation, idleTimeoutMs: serverLimitMs(timeoutMs), route, watchCaller }
-  const guard: TransactionHooks<Tx, OperationVerdict, undefined> = {
+  const hooks: TransactionHooks<Tx, OperationVerdict, undefined> = {
     open: () => openOperation(engine.store.operations, attempt, options),
     work,
     record: (commits) => (commits === true ? undefined : DISCARD),
@@ -46,7 +46,7 @@ export async function runKeyless<Tx>(
     isRefusal: () => false,
     report: (end) => end,
   }
-  const end = await runGuarded(engine.flow, guard, { eager: false, timeoutMs, workKind: 'route' })
+  const end = await runGuarded(engine.flow, hooks, { eager: false, timeoutMs, workKind: 'route' })
   if (end.kind === 'committed' || end.kind === 'discarded') return
   if (end.kind === 'unresolved') throw new OnceError('COMMIT_UNRESOLVED', 'The database did not confirm the commit')
   if ('error' in end && (end.error !== undefined || end.kind === 'failed')) throw fromWork(end.error)

@@ -1,5 +1,5 @@
 /**
- * Wanted: a leased operation as its caller names it, and its first stored form.
+ * Requested job: a leased operation as its caller names it, and its first stored form.
  *
  * @module
  */
@@ -26,8 +26,8 @@ export interface RequestedJob {
 }
 
 /** The stored form of an operation that is claimed or enqueued for the first time. */
-export function newJob<Tx>(engine: Engine<Tx>, wanted: RequestedJob, version: number): NewJob {
-  const { attempt, kind, payload, digests, retentionMs, trace = storedTrace(engine.reporter.events) } = wanted
+export function newJob<Tx>(engine: Engine<Tx>, requested: RequestedJob, version: number): NewJob {
+  const { attempt, kind, payload, digests, retentionMs, trace = storedTrace(engine.reporter.events) } = requested
   const { id, scope, token } = attempt
   const asked = digests ? { ...attempt.fingerprint, members: undefined } : attempt.fingerprint
   const stored = storedFingerprint(asked, engine.secrets)

@@ -1,5 +1,5 @@
 /**
- * Transaction: decides when an operation is tried, waits, is replayed or gives up.
+ * Retry loop: decides when an operation is tried, waits, is replayed or gives up.
  *
  * Each try is one guarded transaction: ./attempt.ts has its question and its record, and ../transaction/flow.ts runs it.
  *

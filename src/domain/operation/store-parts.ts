@@ -1,5 +1,5 @@
 /**
- * Store parts: the flows see a whole store. A missing part has a stand-in, in which upkeep finds nothing, and whose other
+ * Store parts: the flows see a whole store. A missing part has a stand-in, in which maintenance finds nothing, and whose other
  * methods fail with one sentence. Entry points call `requirePart` first, so that users get it at the start.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Caller: the data that an operation of a route or of `once.run` stores while it is unfinished, so that an operator can
+ * Stored caller: the data that an operation of a route or of `once.run` stores while it is unfinished, so that an operator can
  * recognise it and a job can finish it. It is JSON in the column of a job's payload, which every outcome erases.
  *
  * @module

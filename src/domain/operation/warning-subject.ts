@@ -1,5 +1,5 @@
 /**
- * Subject: the job or operation that a warning is about.
+ * Warning subject: the job or operation that a warning is about.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Ending: the result of a work, as it will be stored.
+ * Work result: the result of a work, as it will be stored.
  *
  * Works of users return a value or `rejected(...)`. Flows of ours (HTTP) return an ending, which can also hold bytes
  * that are kept with the outcome for a time of their own.

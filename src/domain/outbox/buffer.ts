@@ -12,7 +12,7 @@ import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import { usedLate } from '../../shared/used-after-end.ts'
 import { type Message, toRow } from './message.ts'
 import type { OutboxLimits } from './options.ts'
-import { traced } from './trace-headers.ts'
+import { withTraceHeaders } from './trace-headers.ts'
 
 /** Adds messages to a transaction. */
 export interface Outbox {
@@ -84,7 +84,7 @@ export class OutboxBuffer {
       rows.push(row)
     }
     const trace = this.#limits.events?.tracer?.carrier()
-    for (const row of rows) this.#rows.push(trace === undefined ? row : traced(row, trace))
+    for (const row of rows) this.#rows.push(trace === undefined ? row : withTraceHeaders(row, trace))
     this.#bytes = bytes
     if (rows.length > 0) this.#limits.capture?.added()
     return rows.map((row) => row.id)

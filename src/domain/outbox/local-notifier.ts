@@ -1,5 +1,5 @@
 /**
- * Bell: wakes the relays of this process after a commit. It only shortens the wait for the next poll. A store that can
+ * Local notifier: wakes the relays of this process after a commit. It only shortens the wait for the next poll. A store that can
  * notify other processes wraps it.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Traced: adds the active trace context to the headers of a row.
+ * Trace headers: adds the active trace context to the headers of a row.
  *
  * A broker would quarantine a message that these headers push over its limit, and the limit is not known here. So a message that may
  * be near one goes without them.
@@ -17,7 +17,7 @@ export const TRACED_PAYLOAD_BYTES_MAX = 163_840
 export const TRACED_HEADERS_BYTES_MAX = 2_048
 
 /** A `traceparent` or `tracestate` of the user stays. */
-export function traced(row: OutboxRow, trace: TraceHeaders): OutboxRow {
+export function withTraceHeaders(row: OutboxRow, trace: TraceHeaders): OutboxRow {
   if (Buffer.byteLength(row.payload) > TRACED_PAYLOAD_BYTES_MAX) return row
   if (row.headers === '{}') return { ...row, headers: JSON.stringify(trace) }
   if (Buffer.byteLength(row.headers) > TRACED_HEADERS_BYTES_MAX) return row

@@ -1,5 +1,5 @@
 /**
- * Parts: the routes and loops of this process for its row, with their counts since the previous row.
+ * The routes and loops of this process for its row, with their counts since the previous row.
  *
  * @module
  */
@@ -18,7 +18,7 @@ interface RouteTotals {
   readonly refused: Readonly<Record<string, number>>
 }
 
-export interface PartsHost {
+export interface RoutesAndLoopsHost {
   readonly reporter: Reporter
   readonly registry: Registry
   readonly routeCounts: ReadonlyMap<string, RouteTotals>
@@ -33,12 +33,12 @@ const QUEUES_MAX = 20
 const DEPTH_MS = 5_000
 const LISTENER = 'listener:'
 
-export class Parts {
-  readonly #host: PartsHost
+export class RoutesAndLoops {
+  readonly #host: RoutesAndLoopsHost
   /** The totals of each route in the previous row. */
   readonly #before: Map<string, Record<string, number>> = new Map()
 
-  constructor(host: PartsHost) {
+  constructor(host: RoutesAndLoopsHost) {
     this.#host = host
   }
 

@@ -1,5 +1,5 @@
 /**
- * Sharing: whether two consumers take each other's messages. Pure.
+ * Shared queues: whether two consumers take each other's messages. Pure.
  *
  * Two brokers may have queues of the same name. The clients of RabbitMQ and Kafka do not show their cluster or virtual host, but
  * these brokers count the consumers of a queue.

@@ -55,7 +55,7 @@ export class AtMostOnceRows {
   readonly #publisher: Publisher
   readonly #wake: Wake
   /** Read and not deleted yet, by seq. */
-  readonly #ahead = new Map<number, PendingRow>()
+  readonly #readAhead = new Map<number, PendingRow>()
   #bytes = 0
   #flights = 0
   #confirmed = 0
@@ -73,23 +73,23 @@ export class AtMostOnceRows {
   }
 
   get isEmpty(): boolean {
-    return this.#ahead.size === 0 && this.#flights === 0
+    return this.#readAhead.size === 0 && this.#flights === 0
   }
 
   /** Whether the lane may read more rows. */
   get hasRoom(): boolean {
-    return this.#ahead.size < this.#settings.batchMax && this.#bytes < this.#settings.bytesMax
+    return this.#readAhead.size < this.#settings.batchMax && this.#bytes < this.#settings.bytesMax
   }
 
   /** When `send` has something to do. */
   get dueAt(): number {
-    if (this.#ahead.size === 0) return Number.POSITIVE_INFINITY
+    if (this.#readAhead.size === 0) return Number.POSITIVE_INFINITY
     return this.#flights < this.#settings.windowMax ? 0 : this.#answeredAt + STALLED_MS
   }
 
   /** `others` and the rows here: a read must leave them out. */
   heldWith(others: number[]): number[] {
-    return this.#ahead.size === 0 ? others : [...others, ...this.#ahead.keys()]
+    return this.#readAhead.size === 0 ? others : [...others, ...this.#readAhead.keys()]
   }
 
   /** Keeps the rows that are sent at most once. @returns the others, and those that the lane has to quarantine. */
@@ -99,8 +99,8 @@ export class AtMostOnceRows {
     for (const row of rows) {
       if (!isAtMostOnce(row)) others.push(row)
       else if (this.#isRefused(row)) others.push({ ...row, unreadable: NOT_AT_MOST_ONCE })
-      else if (!this.#ahead.has(row.seq)) {
-        this.#ahead.set(row.seq, row)
+      else if (!this.#readAhead.has(row.seq)) {
+        this.#readAhead.set(row.seq, row)
         this.#bytes += row.payload.length
       }
     }
@@ -109,11 +109,11 @@ export class AtMostOnceRows {
 
   /** If the delete fails, the rows stay here and it is tried again. Does not wait for the broker's answers. */
   async send(): Promise<void> {
-    const rows = [...this.#ahead.values()]
+    const rows = [...this.#readAhead.values()]
     const isStalled = this.#flights >= this.#settings.windowMax
     const at = performance.now()
     if (!this.#own.answered(await deleteRows(this.#settings, this.#own.lease, rows), at)) return
-    this.#ahead.clear()
+    this.#readAhead.clear()
     this.#bytes = 0
     if (!isStalled) this.#answeredAt = performance.now()
     for (const row of rows) {

@@ -1,5 +1,5 @@
 /**
- * Pace: how many unconfirmed messages a topic or an ordering key may have. Instants are monotonic milliseconds.
+ * Flow control: how many unconfirmed messages a topic or an ordering key may have. Instants are monotonic milliseconds.
  *
  * Each is a line that must end in time. `publishTimeoutMs` begins with `publish`, because the lane's lease has to cover it. But SQS
  * takes ten messages of a key at a time, and any broker can be slow, so the end of a long line would time out although every
@@ -22,7 +22,7 @@ const SHARE = 0.5
 /** Unconfirmed messages that each answer allows a topic. */
 const GROWTH = 8
 /** A topic is stalled after this many of its usual round trips without an answer, within these bounds. */
-const STALL = { trips: 4, minMs: 100, maxMs: 1_000 }
+const STALL = { roundTrips: 4, minMs: 100, maxMs: 1_000 }
 /** With more topics or keys, those without a message in flight are forgotten. */
 const LINES_MAX = 10_000
 
@@ -42,7 +42,7 @@ interface Topic extends Line {
   answersBefore: number
   /** The last answer, or the start of this run. */
   activeAt: number
-  patienceMs: number
+  waitLimitMs: number
 }
 
 type Landed = Pick<InFlightMessage, 'topic' | 'orderingKey' | 'placeInKey' | 'placeInTopic' | 'sentAt' | 'bytes'>
@@ -62,7 +62,7 @@ export class FlowControl {
   roomOfTopic(name: string, now: number): number {
     const topic = this.#topics.get(name)
     if (topic === undefined) return this.#burstMax
-    const answers = now < topic.activeAt + topic.patienceMs ? Math.max(topic.answers, topic.answersBefore) : 0
+    const answers = now < topic.activeAt + topic.waitLimitMs ? Math.max(topic.answers, topic.answersBefore) : 0
     return Math.min(topic.flightsMax, Math.max(this.#burstMax, GROWTH * answers)) - topic.flights
   }
 
@@ -80,7 +80,7 @@ export class FlowControl {
   /** When the topic counts as stalled unless an answer comes. Infinity if it has no message in flight. */
   stallAt(name: string): number {
     const topic = this.#topics.get(name)
-    return topic === undefined || topic.flights === 0 ? Number.POSITIVE_INFINITY : topic.activeAt + topic.patienceMs
+    return topic === undefined || topic.flights === 0 ? Number.POSITIVE_INFINITY : topic.activeAt + topic.waitLimitMs
   }
 
   /** @returns The message's place in the line, from 1. */
@@ -88,7 +88,7 @@ export class FlowControl {
     const topic = this.#topics.get(name) ?? add(this.#topics, name, newTopic())
     topic.flights += 1
     if (topic.flights > 1) return topic.flights
-    topic.answersBefore = now < topic.activeAt + topic.patienceMs ? topic.answers : 0
+    topic.answersBefore = now < topic.activeAt + topic.waitLimitMs ? topic.answers : 0
     topic.answers = 0
     topic.activeAt = now
     return 1
@@ -116,7 +116,7 @@ export class FlowControl {
     }
     topic.answers += 1
     topic.activeAt = now
-    topic.patienceMs = Math.min(STALL.maxMs, Math.max(STALL.minMs, STALL.trips * tookMs))
+    topic.waitLimitMs = Math.min(STALL.maxMs, Math.max(STALL.minMs, STALL.roundTrips * tookMs))
   }
 
   #leave(line: Line, place: number, bytes: number, tookMs: number | undefined): void {
@@ -129,7 +129,7 @@ export class FlowControl {
 
 function newTopic(): Topic {
   const flightsMax = Number.POSITIVE_INFINITY
-  return { flights: 0, flightsMax, answers: 0, answersBefore: 0, activeAt: 0, patienceMs: STALL.minMs }
+  return { flights: 0, flightsMax, answers: 0, answersBefore: 0, activeAt: 0, waitLimitMs: STALL.minMs }
 }
 
 function add<One extends Line>(lines: Map<string, One>, name: string, line: One): One {

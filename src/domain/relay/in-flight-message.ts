@@ -1,5 +1,5 @@
 /**
- * Flight: a message between its send and the broker's answer.
+ * In-flight message: a message between its send and the broker's answer.
  *
  * @module
  */
@@ -22,7 +22,7 @@ export interface InFlightMessage {
   readonly placeInTopic: number
   /** Monotonic milliseconds. */
   readonly sentAt: number
-  /** Sent alone, now or before, because connections ended: if this one ends too, the message is set aside. */
+  /** Sent alone, now or before, because connections ended: if this one ends too, the message is parked or quarantined. */
   readonly suspect: boolean
 }
 

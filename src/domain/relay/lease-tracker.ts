@@ -1,5 +1,5 @@
 /**
- * Own lease: this relay's view of its ownership of a lane.
+ * Lease tracker: this relay's view of its ownership of a lane.
  *
  * The deadline uses the monotonic clock, from before the renewing statement was sent. The store counts from a later
  * instant, so it never gives the lane away before this deadline.
@@ -80,7 +80,7 @@ export class LeaseTracker {
   /** Pauses after a failed statement. After the deadline the lane counts as lost. */
   async failed(error: unknown): Promise<void> {
     this.#failures += 1
-    this.#settings.trouble?.connections.databaseFailed(error)
+    this.#settings.warnings?.connections.databaseFailed(error)
     if (this.#failures === 1) {
       const reason = isOnceError(error) ? error.code : error instanceof Error ? error.name : 'unknown'
       this.#settings.emit({ event: 'storeUnavailable', reason, cause: causeOf(error) })

@@ -1,18 +1,18 @@
 /**
- * Floor: the seq from which a lane reads. While an old snapshot keeps deleted rows, a read from the lowest seq would pass all
+ * Low-water mark: the seq from which a lane reads. While an old snapshot keeps deleted rows, a read from the lowest seq would pass all
  * of them each time.
  *
- * A row below the floor would be sent late and out of order (I8). A row enters the outbox in three ways, and none ends there:
+ * A row below the low-water mark would be sent late and out of order (I8). A row enters the outbox in three ways, and none ends there:
  *
  * 1. A writer commits it. Numbers are drawn in rising order, so after a row was read, every lower number has been drawn. The
  *    store then names the open writers. After these have ended, the numbers up to that row are *closed*. A later read shows
- *    the lowest row that is left, and the floor rises to that row, but not beyond the closed numbers.
- * 2. This owner returns it from the parked rows, and drops the floor first.
+ *    the lowest row that is left, and the low-water mark rises to that row, but not beyond the closed numbers.
+ * 2. This owner returns it from the parked rows, and drops the low-water mark first.
  * 3. An operator redrives it, or a fail-over makes the store draw numbers again. Both end the store's *era*. Each read from
- *    a floor also returns the era, and is repeated without a floor if that has changed.
+ *    a low-water mark also returns the era, and is repeated without a low-water mark if that has changed.
  *
- * The floor belongs to one ownership. A full read each minute finds rows that were inserted by hand, or after a `setval`
- * to a lower number, and the floor then starts again.
+ * The store contract calls it `floor`. It belongs to one ownership. A full read each minute finds rows that were inserted by hand, or
+ * after a `setval` to a lower number, and the low-water mark then starts again.
  *
  * @module
  */
@@ -27,7 +27,7 @@ import type {
 } from '../../contracts/store/outbox/outbox-store.ts'
 
 export const FULL_READ_MS = 60_000
-/** The store is asked for its writers only if the floor can rise by this much. */
+/** The store is asked for its writers only if the low-water mark can rise by this much. */
 export const RISE_MIN = 500
 /** Pause between two such questions. It doubles with each failure, because a role may lack the right to ask. */
 const LOOK = { minMs: 200, maxMs: 600_000 }
@@ -37,7 +37,7 @@ const LOOK_REST = 20
 export class LowWaterMark {
   readonly #store: OutboxStore
   readonly #lease: LaneLease
-  /** 0: no floor. */
+  /** 0: no low-water mark. */
   #seq = 0
   #fullReadAt = 0
   #era: string | undefined
@@ -55,7 +55,7 @@ export class LowWaterMark {
     this.#lease = lease
   }
 
-  /** The numbers from the floor to the highest row that was read. A read passes no more dead rows than that. */
+  /** The numbers from the low-water mark to the highest row that was read. A read passes no more dead rows than that. */
   get span(): number {
     return this.#highest - this.#seq
   }
@@ -64,7 +64,7 @@ export class LowWaterMark {
     return this.#highest - this.#closed >= RISE_MIN && now >= this.#lookAt && this.#store.writers !== undefined
   }
 
-  /** Asks for the open writers. No read may be on its way. Never rejects: the lane also works without a floor. */
+  /** Asks for the open writers. No read may be on its way. Never rejects: the lane also works without a low-water mark. */
   async look(): Promise<void> {
     const startedAt = performance.now()
     try {
@@ -79,7 +79,7 @@ export class LowWaterMark {
     }
   }
 
-  /** Call before parked rows return. The next read is a full one, and finds the floor again. */
+  /** Call before parked rows return. The next read is a full one, and finds the low-water mark again. */
   drop(): void {
     this.#seq = 0
   }
@@ -94,9 +94,9 @@ export class LowWaterMark {
 
   async read(reading: NextRead): Promise<ReadResult> {
     const { inFlight, limit, bytesMax, pastTopics } = reading
-    const floor = this.#current()
-    const result = await this.#store.read(this.#lease.lane, inFlight, limit, bytesMax, pastTopics, floor)
-    return this.#accept(result, reading, floor) ? result : await this.read(reading)
+    const lowWaterMark = this.#current()
+    const result = await this.#store.read(this.#lease.lane, inFlight, limit, bytesMax, pastTopics, lowWaterMark)
+    return this.#accept(result, reading, lowWaterMark) ? result : await this.read(reading)
   }
 
   /** @param settleAndRead - Calls the store's method of that name. */
@@ -104,9 +104,9 @@ export class LowWaterMark {
     settleAndRead: (reading: NextRead) => Promise<ReadResult & { readonly kind: LaneStep }>,
     reading: NextRead,
   ): Promise<ReadResult & { readonly kind: LaneStep }> {
-    const floor = this.#current()
-    const result = await settleAndRead({ ...reading, floor })
-    if (result.kind === 'lost' || this.#accept(result, reading, floor)) return result
+    const lowWaterMark = this.#current()
+    const result = await settleAndRead({ ...reading, floor: lowWaterMark })
+    if (result.kind === 'lost' || this.#accept(result, reading, lowWaterMark)) return result
     return { ...(await this.read(reading)), kind: result.kind }
   }
 
@@ -114,18 +114,22 @@ export class LowWaterMark {
     return this.#seq === 0 || performance.now() >= this.#fullReadAt ? undefined : this.#seq
   }
 
-  /** Raises the floor after a read. @returns false if the read may have missed a row. */
-  #accept({ rows, more, era }: ReadResult, { inFlight, pastTopics }: NextRead, floor: number | undefined): boolean {
-    if (floor !== undefined && era !== this.#era) {
+  /** Raises the low-water mark after a read. @returns false if the read may have missed a row. */
+  #accept(
+    { rows, more, era }: ReadResult,
+    { inFlight, pastTopics }: NextRead,
+    lowWaterMark: number | undefined,
+  ): boolean {
+    if (lowWaterMark !== undefined && era !== this.#era) {
       this.forget()
       return false
     }
-    // Only a full read finds such a row. If the sequence was set back, the next rows would be below the floor too.
+    // Only a full read finds such a row. If the sequence was set back, the next rows would be below the low-water mark too.
     if ((rows[0]?.seq ?? Infinity) < this.#seq) this.forget()
     this.#highest = Math.max(this.#highest, rows.at(-1)?.seq ?? 0)
     const showsLowest = pastTopics === undefined && (rows.length > 0 || more !== true)
     if (!showsLowest || this.#closed === 0) return true
-    if (floor === undefined) this.#fullReadAt = performance.now() + FULL_READ_MS
+    if (lowWaterMark === undefined) this.#fullReadAt = performance.now() + FULL_READ_MS
     const unread = Math.min(rows[0]?.seq ?? Infinity, this.#closed + 1)
     // A row in memory may be dropped from there, and must then be read again.
     this.#seq = inFlight.reduce((lowest, seq) => Math.min(lowest, seq), unread)

@@ -1,5 +1,5 @@
 /**
- * Pending: reads a lane's rows into the window, and deletes ("settles") those that the broker confirmed.
+ * Read and settle: reads a lane's rows into the window, and deletes ("settles") those that the broker confirmed.
  *
  * @module
  */
@@ -20,15 +20,15 @@ const SETTLE_MAX = 5_000
 const SETTLE_DELAY_MS = 50
 
 export class PendingRows {
-  /** Polls since the last row or ring. */
+  /** Polls since the last row or notification. */
   idlePolls = 0
   readonly #settings: RelaySettings
   readonly #own: LeaseTracker
   readonly #window: Window
-  readonly #floor: LowWaterMark
+  readonly #lowWaterMark: LowWaterMark
   readonly #atMostOnce: AtMostOnceRows
   readonly #readLimit: ReadLimit
-  readonly #passing: TopicExclusion
+  readonly #exclusion: TopicExclusion
   /** The last read may have been slow, so the next one is timed by itself. */
   #readsSlowly = false
 
@@ -36,23 +36,23 @@ export class PendingRows {
     settings: RelaySettings,
     own: LeaseTracker,
     window: Window,
-    floor: LowWaterMark,
+    lowWaterMark: LowWaterMark,
     atMostOnce: AtMostOnceRows,
   ) {
     this.#settings = settings
     this.#own = own
     this.#window = window
-    this.#floor = floor
+    this.#lowWaterMark = lowWaterMark
     this.#atMostOnce = atMostOnce
     this.#readLimit = new ReadLimit(settings.batchMax)
-    this.#passing = new TopicExclusion(window)
+    this.#exclusion = new TopicExclusion(window)
   }
 
   get shouldRead(): boolean {
-    const { mayHaveMore, ahead, flights, bytes } = this.#window
-    if (!mayHaveMore || !this.#passing.mayRead || !this.#atMostOnce.hasRoom) return false
-    if (this.#own.aloneLeft > 0) return ahead === 0 && flights === 0
-    return ahead < this.#settings.batchMax && bytes < this.#settings.bytesMax
+    const { mayHaveMore, readAhead, flights, bytes } = this.#window
+    if (!mayHaveMore || !this.#exclusion.mayRead || !this.#atMostOnce.hasRoom) return false
+    if (this.#own.aloneLeft > 0) return readAhead === 0 && flights === 0
+    return readAhead < this.#settings.batchMax && bytes < this.#settings.bytesMax
   }
 
   get shouldSettleAndRead(): boolean {
@@ -75,10 +75,10 @@ export class PendingRows {
     const { emit } = this.#settings
     const started = performance.now()
     const reading = this.#beginRead()
-    const result = await this.#floor.read(reading)
+    const result = await this.#lowWaterMark.read(reading)
     const ms = Math.round(performance.now() - started)
     const isPlain = reading.pastTopics === undefined
-    if (isPlain && this.#readLimit.took(ms, this.#floor.span))
+    if (isPlain && this.#readLimit.took(ms, this.#lowWaterMark.span))
       emit({ event: 'slowRead', lane: this.#own.lease.lane, ms })
     this.#readsSlowly = false
     this.#take(result, reading)
@@ -86,11 +86,11 @@ export class PendingRows {
   }
 
   #beginRead(): NextRead {
-    // Cleared before the read, so that a ring during the read is not lost.
+    // Cleared before the read, so that a notification during the read is not lost.
     this.#window.mayHaveMore = false
     const room = Math.max(1, this.#settings.bytesMax - this.#window.bytes)
     const inFlight = this.#atMostOnce.heldWith(this.#window.held())
-    const pastTopics = this.#passing.topics
+    const pastTopics = this.#exclusion.topics
     // Other topics wait while a page is parked, so it does not grow.
     const mayBeParked = pastTopics === undefined && this.#window.heldUpTopics.length > 0
     return { inFlight, limit: mayBeParked ? this.#settings.batchMax : this.#readLimit.rows, bytesMax: room, pastTopics }
@@ -98,7 +98,7 @@ export class PendingRows {
 
   #take({ rows, durable, more }: ReadResult, { limit, pastTopics }: NextRead): void {
     const isCut = rows.length >= limit || more === true
-    if (this.#passing.hasRead(pastTopics !== undefined, isCut)) this.#window.mayHaveMore = true
+    if (this.#exclusion.hasRead(pastTopics !== undefined, isCut)) this.#window.mayHaveMore = true
     if (rows.length === 0) return
     refuseLocked(rows)
     this.idlePolls = 0
@@ -121,7 +121,7 @@ export class PendingRows {
     const batch = this.#window.toSettle(SETTLE_MAX)
     const at = performance.now()
     const reading = this.#beginRead()
-    const result = await this.#floor.readAfter(
+    const result = await this.#lowWaterMark.readAfter(
       (next) => store.settleAndRead(this.#own.lease, leaseMs, batch, { history, progress: true }, next),
       reading,
     )

@@ -1,5 +1,5 @@
 /**
- * Read limit: how many rows a read asks for. A read scans the dead rows above its floor that an old snapshot keeps, so a
+ * Read limit: how many rows a read asks for. A read scans the dead rows above its low-water mark that an old snapshot keeps, so a
  * higher limit spreads that cost. A single slow read is not reported, because a busy machine causes those too.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Verdicts: whether a message that was not confirmed is sent again, parked or quarantined. It collects the rows that
+ * Retry decision: whether a message that was not confirmed is sent again, parked or quarantined. It collects the rows that
  * ./parking.ts then moves in the store.
  *
  * @module
@@ -20,7 +20,7 @@ import type { StoppedKeys } from './stopped-keys.ts'
 import type { UnresponsiveTopics } from './unresponsive-topics.ts'
 
 /** Rows that must be moved, by kind of move. */
-export interface Aside {
+export interface RowMoves {
   readonly park: Parking[]
   readonly quarantine: Quarantining[]
   readonly behind: number[]
@@ -36,18 +36,18 @@ const ERROR_CHARS_MAX = 500
 export class Verdicts {
   readonly #settings: RelaySettings
   readonly #stopped: StoppedKeys
-  readonly #silent: UnresponsiveTopics
-  #aside: Aside = { park: [], quarantine: [], behind: [], sentParked: [] }
+  readonly #unresponsive: UnresponsiveTopics
+  #moves: RowMoves = { park: [], quarantine: [], behind: [], sentParked: [] }
   /** Messages that were alone on a connection when it ended, until they are confirmed. */
   readonly #suspects: Set<number> = new Set()
   #isDisconnected = false
   /** Highest position that was confirmed since the connection was made. */
   #confirmedPosition = -1
 
-  constructor(settings: RelaySettings, stopped: StoppedKeys, silent: UnresponsiveTopics) {
+  constructor(settings: RelaySettings, stopped: StoppedKeys, unresponsive: UnresponsiveTopics) {
     this.#settings = settings
     this.#stopped = stopped
-    this.#silent = silent
+    this.#unresponsive = unresponsive
   }
 
   /** From the first message that the connection lost until `reconnected`. */
@@ -55,8 +55,8 @@ export class Verdicts {
     return this.#isDisconnected
   }
 
-  get hasAside(): boolean {
-    const { park, quarantine, behind, sentParked } = this.#aside
+  get hasMoves(): boolean {
+    const { park, quarantine, behind, sentParked } = this.#moves
     return park.length + quarantine.length + behind.length + sentParked.length > 0
   }
 
@@ -65,17 +65,17 @@ export class Verdicts {
   }
 
   confirmed(flight: InFlightMessage): void {
-    this.#silent.confirmed(flight.topic)
+    this.#unresponsive.confirmed(flight.topic)
     if (flight.suspect) this.#suspects.delete(flight.seq)
     if (flight.position > this.#confirmedPosition) this.#confirmedPosition = flight.position
-    if (flight.attempts !== undefined) this.#aside.sentParked.push(flight)
+    if (flight.attempts !== undefined) this.#moves.sentParked.push(flight)
   }
 
   /** `unsent`: the row is read again. */
   failed(flight: InFlightMessage, { kind, reason }: Failure, now: number, hasTimedOut: boolean): Landing {
     // If later messages were confirmed, the connection works. One dead queue must not hold up the whole lane (B45).
     const isOvertaken = hasTimedOut && flight.position < this.#confirmedPosition
-    const isSilent = hasTimedOut && this.#silent.waited(flight.topic, isOvertaken, now)
+    const isSilent = hasTimedOut && this.#unresponsive.waited(flight.topic, isOvertaken, now)
     switch (kind) {
       case 'returned':
       case 'refused':
@@ -93,41 +93,41 @@ export class Verdicts {
   /** A row that can never be sent. */
   quarantine(flight: InFlightMessage, reason: QuarantineReason, error: string): Landing {
     const stopsKey = this.#settings.stopsKey(flight.topic)
-    this.#aside.quarantine.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), stopsKey })
+    this.#moves.quarantine.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), stopsKey })
     if (stopsKey) this.#stopped.stop(flight)
     return { event: 'quarantined', reason, cause: error }
   }
 
   /** A row of a stopped key. */
   parkBehind(row: PendingRow): void {
-    this.#aside.behind.push(row.seq)
+    this.#moves.behind.push(row.seq)
     this.#stopped.parksBehind(row)
   }
 
   /** A row that is not sent, because the queue of its topic does not answer. */
   postpone(row: Pick<PendingRow, 'seq' | 'orderingKey'>, delayMs: number): void {
     const error = 'its queue does not confirm'
-    this.#aside.park.push({ seq: row.seq, reason: 'unconfirmed', error, delayMs, counts: false })
+    this.#moves.park.push({ seq: row.seq, reason: 'unconfirmed', error, delayMs, counts: false })
     this.#stopped.stop(row)
   }
 
-  takeAside(): Aside {
-    const aside = this.#aside
-    this.#aside = { park: [], quarantine: [], behind: [], sentParked: [] }
-    return aside
+  takeMoves(): RowMoves {
+    const moves = this.#moves
+    this.#moves = { park: [], quarantine: [], behind: [], sentParked: [] }
+    return moves
   }
 
   /** The statement failed: the rows are moved with a later one. */
-  giveBack(aside: Aside): void {
-    this.#aside.park.unshift(...aside.park)
-    this.#aside.quarantine.unshift(...aside.quarantine)
-    this.#aside.behind.unshift(...aside.behind)
-    this.#aside.sentParked.unshift(...aside.sentParked)
+  giveBack(moves: RowMoves): void {
+    this.#moves.park.unshift(...moves.park)
+    this.#moves.quarantine.unshift(...moves.quarantine)
+    this.#moves.behind.unshift(...moves.behind)
+    this.#moves.sentParked.unshift(...moves.sentParked)
   }
 
   reconnected(): void {
     this.#isDisconnected = false
-    this.#silent.reconnected()
+    this.#unresponsive.reconnected()
     this.#confirmedPosition = -1
   }
 
@@ -135,7 +135,7 @@ export class Verdicts {
     const counts = reason !== 'unconfirmed' || flight.suspect
     const attempt = (flight.attempts ?? 0) + (counts ? 1 : 0)
     const delayMs = backoffMs(Math.max(1, attempt), this.#settings.backoff)
-    this.#aside.park.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), delayMs, counts })
+    this.#moves.park.push({ seq: flight.seq, reason, error: error.slice(0, ERROR_CHARS_MAX), delayMs, counts })
     this.#stopped.stop(flight)
     return { event: 'waiting', reason, cause: error, attempt, delayMs }
   }

@@ -28,7 +28,7 @@ interface SenderParts {
   readonly own: LeaseTracker
   readonly window: Window
   readonly outage: Outage
-  /** Rung if an answer may have made a step of the lane due. */
+  /** Notified if an answer may have made a step of the lane due. */
   readonly wake: Wake
 }
 
@@ -76,7 +76,7 @@ export class Sender {
       return this.#report(flight, window.quarantine(flight, reason, message))
     }
     publisher.publish(message, (result) => {
-      if (result.kind === 'disconnected') this.#settings.trouble?.unsent(result)
+      if (result.kind === 'disconnected') this.#settings.warnings?.unsent(result)
       if (!own.isLost) this.#report(flight, window.answer(flight, result, followOf(result)))
     })
   }
@@ -99,7 +99,7 @@ export class Sender {
     const { batchMax, windowMax, strictOrder } = this.#settings
     outage.confirmed()
     const hasRoom = flights === windowMax - batchMax || awaitsAnswer || strictOrder
-    if (flights === 0 || confirmed === batchMax || verdicts.hasAside || hasRoom) wake.notify()
+    if (flights === 0 || confirmed === batchMax || verdicts.hasMoves || hasRoom) wake.notify()
   }
 
   /** The store counts the row before it is sent, so a row that crashes its relay is found and no other is blamed (I15, SC38). */

@@ -1,5 +1,5 @@
 /**
- * Passing: which reads leave out the topics that do not answer.
+ * Topic exclusion: which reads leave out the topics that do not answer.
  *
  * Their rows are read to be skipped or parked, which takes as long as their backlog is. Every second read therefore passes
  * them, so a row of another topic waits for one page of that backlog at most.
@@ -9,7 +9,7 @@
 
 import type { Window } from './window.ts'
 
-/** With this many stopped keys and skipped rows in memory, only passing reads go on. With twice as many, none do. */
+/** With this many stopped keys and skipped rows in memory, only reads that exclude topics go on. With twice as many, none do. */
 const WAITING_MAX = 100_000
 
 type Backlog = Pick<Window, 'waiting' | 'heldUpTopics'>

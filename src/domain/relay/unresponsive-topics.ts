@@ -1,6 +1,6 @@
 /**
- * Silent topics: one whose queue does not confirm would fill the window, and nothing else would leave. Its messages are set
- * aside without being sent, however many they are; one at a time is sent to see whether the queue answers again.
+ * Unresponsive topics: one whose queue does not confirm would fill the window, and nothing else would leave. Its messages are
+ * parked without being sent, however many they are; one at a time is sent to see whether the queue answers again.
  *
  * @module
  */

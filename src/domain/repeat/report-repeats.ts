@@ -1,5 +1,5 @@
 /**
- * Repeats: the flows report each repeat here. ./counter.ts is loaded after the first one, and no caller waits for that.
+ * Reporting repeats: the flows report each repeat here. ./counter.ts is loaded after the first one, and no caller waits for that.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Entries: the repeats of operations and messages, in the words of a timeline.
+ * Timeline entries: the repeats of operations and messages, in the words of a timeline.
  *
  * @module
  */

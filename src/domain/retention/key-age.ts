@@ -1,5 +1,5 @@
 /**
- * Age: when a key was made, and whether its record may be gone by now.
+ * Key age: when a key was made, and whether its record may be gone by now.
  *
  * The process clock measures the age, because a question to the database would slow down every call. The other end is a
  * sender's clock in any case.

@@ -1,5 +1,5 @@
 /**
- * Pace: what the schedules of one `createOnce` share, so that thousands of them leave the pool to other work.
+ * Concurrency limit: what the schedules of one `createOnce` share, so that thousands of them leave the pool to other work.
  *
  * They check the store once and use it in turns. The more of them there are, the less often each one looks while no tick of it is
  * due. Every look shows the database's clock, so all of them still notice soon that it has jumped, or that an outage is over.
@@ -20,28 +20,28 @@ const SPACING_MS = 200
 /** The clocks of the database and of the process may move apart by this much between two looks. */
 const JUMP_MS = 1_000
 
-type PacedStore = Pick<Store<unknown>, 'check'> & { readonly progress: Pick<Store<unknown>['progress'], 'read'> }
+type LimitedStore = Pick<Store<unknown>, 'check'> & { readonly progress: Pick<Store<unknown>['progress'], 'read'> }
 
 interface Waiter {
   resolve(hasTurn: boolean): void
   reject(error: unknown): void
 }
 
-const paces = new WeakMap<object, ConcurrencyLimit>()
+const limits = new WeakMap<object, ConcurrencyLimit>()
 
-export function concurrencyLimitOf(engine: { readonly store: PacedStore }): ConcurrencyLimit {
-  const pace = paces.get(engine) ?? new ConcurrencyLimit(engine.store)
-  paces.set(engine, pace)
-  return pace
+export function concurrencyLimitOf(engine: { readonly store: LimitedStore }): ConcurrencyLimit {
+  const limit = limits.get(engine) ?? new ConcurrencyLimit(engine.store)
+  limits.set(engine, limit)
+  return limit
 }
 
 /** A schedule is known by the `Wake` of its loop. */
 export class ConcurrencyLimit {
-  readonly #store: PacedStore
+  readonly #store: LimitedStore
   readonly #running = new Set<Wake>()
   readonly #failing = new Set<Wake>()
   readonly #waiters = new Map<Wake, Waiter>()
-  readonly #giveWay = new YieldWhenBusy(this.#waiters)
+  readonly #yieldWhenBusy = new YieldWhenBusy(this.#waiters)
   #turns = 0
   /** Turns in a row that have found the store unavailable. */
   #unavailable = 0
@@ -49,7 +49,7 @@ export class ConcurrencyLimit {
   /** The database's clock minus that of the process lies in this range. */
   #offset: { readonly minMs: number; readonly maxMs: number } | undefined
 
-  constructor(store: PacedStore) {
+  constructor(store: LimitedStore) {
     this.#store = store
   }
 
@@ -91,7 +91,7 @@ export class ConcurrencyLimit {
       if (this.#unavailable > TURNS_MAX) this.#failWaiters(error)
       throw error
     } finally {
-      const resting = this.#giveWay.rest()
+      const resting = this.#yieldWhenBusy.rest()
       if (resting === undefined) this.#passOn()
       else void resting.then(() => this.#passOn())
     }
@@ -146,7 +146,7 @@ export class ConcurrencyLimit {
   }
 
   #wait(schedule: Wake, spareMs: number): Promise<boolean> {
-    this.#giveWay.joining(spareMs)
+    this.#yieldWhenBusy.joining(spareMs)
     return new Promise((resolve, reject) => this.#waiters.set(schedule, { resolve, reject }))
   }
 }

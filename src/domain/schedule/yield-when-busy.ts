@@ -1,5 +1,5 @@
 /**
- * Give way: a long line of schedules rests while the process has other work, because thousands of ticks that are due together
+ * Yield when busy: a long line of schedules rests while the process has other work, because thousands of ticks that are due together
  * would take half of its time. The event loop shows that work during the rest, so an idle process loses little.
  *
  * @module
@@ -17,7 +17,7 @@ const STEPS_MAX = 10
 /** The process has other work if its event loop is active for this share of a step. */
 const BUSY_SHARE = 0.1
 /** Rests end after this time at the latest, milliseconds. */
-const PATIENCE_MAX_MS = 60_000
+const WAIT_MAX_MS = 60_000
 
 export class YieldWhenBusy {
   readonly #line: { readonly size: number }
@@ -38,7 +38,7 @@ export class YieldWhenBusy {
     const nowMs = performance.now()
     if (this.#line.size === 0) {
       this.#restAtMs = nowMs + MOVE_MS
-      this.#hurryAtMs = nowMs + PATIENCE_MAX_MS
+      this.#hurryAtMs = nowMs + WAIT_MAX_MS
     }
     this.#hurryAtMs = Math.min(this.#hurryAtMs, nowMs + spareMs / 2)
   }

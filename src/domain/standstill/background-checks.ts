@@ -1,5 +1,5 @@
 /**
- * Unasked: whether this process may check the database in the background, to find something to warn about.
+ * Background checks: whether this process may check the database in the background, to find something to warn about.
  *
  * @module
  */
@@ -9,7 +9,7 @@ import { processWide } from '../../shared/process-wide.ts'
 
 const program = /* @__PURE__ */ processWide('program', () => ({ isCommand: false }))
 
-/** A command imports the application for its `once`, and starts none of its parts. `relay` takes the mark back. */
+/** A command imports the application for its `once`, and starts none of its parts. `relay` clears the flag. */
 export function declareAsCommand(isCommand = true): void {
   program.isCommand = isCommand
 }

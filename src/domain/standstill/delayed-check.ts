@@ -1,5 +1,5 @@
 /**
- * Follow-up: a process that adds jobs or events checks later that some process takes them (./unclaimed-work.ts).
+ * Delayed check: a process that adds jobs or events checks later that some process takes them (./unclaimed-work.ts).
  *
  * Adding only sets a flag. A process that has started its own worker or relay never asks, because that part reports.
  *
@@ -59,8 +59,8 @@ export class DelayedCheck {
   async #check(): Promise<void> {
     if (!this.#isNeeded()) return
     try {
-      const { REPORT_UNTAKEN } = await import('./unclaimed-work.ts')
-      if (await REPORT_UNTAKEN[this.#queue](this.#store, this.#reporter)) return
+      const { REPORT_UNCLAIMED } = await import('./unclaimed-work.ts')
+      if (await REPORT_UNCLAIMED[this.#queue](this.#store, this.#reporter)) return
     } catch {
       // The pool may have ended, or this role may only add. Callers get the errors of an outage themselves.
     }

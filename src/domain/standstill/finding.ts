@@ -1,5 +1,5 @@
 /**
- * Finding: trouble that no unfinished row shows.
+ * Finding: a problem that no unfinished row shows.
  *
  * @module
  */

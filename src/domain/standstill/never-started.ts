@@ -1,5 +1,5 @@
 /**
- * Unstarted: notices a worker, relay, consumer or schedule that the program creates and never uses.
+ * Never started: notices a worker, relay, consumer or schedule that the program creates and never uses.
  *
  * A worker or relay may exist only for a later `drain`, so it is reported only if work waits for it (./delayed-check.ts).
  *

@@ -1,5 +1,5 @@
 /**
- * Untaken: warns about jobs and events that no process takes. A cheap question comes first, because the inspector reads
+ * Unclaimed work: warns about jobs and events that no process takes. A cheap question comes first, because the inspector reads
  * every unfinished row.
  *
  * @module
@@ -14,17 +14,17 @@ import { unheldKinds } from './pauses.ts'
 import { standstills } from './standstills.ts'
 
 /** A worker or relay with the default `pollMs` takes new work sooner. */
-const UNTAKEN_MS = 2_500
+const UNCLAIMED_MS = 2_500
 const BUSY: readonly StandstillState[] = ['job-hangs', 'call-hangs', 'hangs-after-call']
 
 /** Resolves to true if it has warned. */
 type Report = (store: Store<unknown>, reporter: Reporter) => Promise<boolean>
 
-export const REPORT_UNTAKEN: Readonly<Record<'jobs' | 'outbox', Report>> = {
+export const REPORT_UNCLAIMED: Readonly<Record<'jobs' | 'outbox', Report>> = {
   async jobs(store, reporter) {
-    const due = await unheldKinds(store, await store.jobs.overdue(), UNTAKEN_MS)
-    if (due.every(({ overdueMs }) => overdueMs < UNTAKEN_MS)) return false
-    const groups = (await standstills(store, { of: 'operations', stillMs: UNTAKEN_MS })).standstills
+    const due = await unheldKinds(store, await store.jobs.overdue(), UNCLAIMED_MS)
+    if (due.every(({ overdueMs }) => overdueMs < UNCLAIMED_MS)) return false
+    const groups = (await standstills(store, { of: 'operations', stillMs: UNCLAIMED_MS })).standstills
     const kind = groups.find(({ state }) => state === 'no-worker')?.name
     const isBusy = groups.some(({ state }) => BUSY.includes(state))
     if (kind === undefined || isBusy) return false
@@ -34,7 +34,7 @@ export const REPORT_UNTAKEN: Readonly<Record<'jobs' | 'outbox', Report>> = {
   },
   async outbox(store, reporter) {
     if ((await store.outbox.pending()).relayAlive) return false
-    const groups = (await standstills(store, { of: 'outbox', stillMs: UNTAKEN_MS })).standstills
+    const groups = (await standstills(store, { of: 'outbox', stillMs: UNCLAIMED_MS })).standstills
     const topic = groups.find(({ state }) => state === 'no-relay')?.name
     if (topic === undefined) return false
     const next = `Call once.listen or once.relay({ broker }).start(); if another process does, read its log. ${LIST} shows them`

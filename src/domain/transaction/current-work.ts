@@ -1,5 +1,5 @@
 /**
- * Running: the user's function that runs in this async context, and the calls that are refused inside it.
+ * Current work: the user's function that runs in this async context, and the calls that are refused inside it.
  *
  * @module
  */

@@ -24,7 +24,7 @@ export type End<Verdict, Record> =
   | { readonly kind: 'exists' }
   /** The lease was lost. */
   | { readonly kind: 'fenced' }
-  /** The guard chose to roll back a work that had returned. */
+  /** The hooks chose to roll back a work that had returned. */
   | { readonly kind: 'discarded' }
   /** Deadlock or serialization failure. `error` is undefined if it happened at the commit. */
   | { readonly kind: 'conflict'; readonly error: unknown }

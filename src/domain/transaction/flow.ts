@@ -78,7 +78,7 @@ export interface StopSource {
   ignore(listener: (reason: Error) => void): void
 }
 
-/** Runs one transaction. The connection has been released when `guard.report` is called. */
+/** Runs one transaction. The connection has been released when `hooks.report` is called. */
 export function runGuarded<Tx, V extends AnyVerdict, R, Result, T extends GuardedTransaction<Tx, V, R>>(
   host: FlowHost,
   hooks: TransactionHooks<Tx, V, R, Result, T>,

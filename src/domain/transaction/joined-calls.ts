@@ -1,5 +1,5 @@
 /**
- * Joined: calls that take no `tx`, such as `kind.start`, and work in the transaction around their caller.
+ * Joined calls: calls that take no `tx`, such as `kind.start`, and work in the transaction around their caller.
  *
  * They run one after the other, because they share a connection. The work does not commit before they have ended, so a call
  * that is not awaited still commits with it.

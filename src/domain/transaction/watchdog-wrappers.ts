@@ -1,5 +1,5 @@
 /**
- * Watching: watches for one promise, for a loop and for a queue. A transaction needs none of them.
+ * Watchdog wrappers: watches for one promise, for a loop and for a queue. A transaction needs none of them.
  *
  * @module
  */

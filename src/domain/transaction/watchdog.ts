@@ -1,5 +1,5 @@
 /**
- * Watch: notices work that hangs, long before its time limit ends it.
+ * Watchdog: notices work that hangs, long before its time limit ends it.
  *
  * All watches share one timer, which does not keep the process alive. They count its ticks instead of reading the clock: a
  * process that was blocked or paused must not blame the provider or the database.

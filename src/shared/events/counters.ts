@@ -1,5 +1,5 @@
 /**
- * Tally: plain counters for the row of this process (../../domain/process). A permanent subscriber would make every call build an
+ * Plain counters for the row of this process (../../domain/process). A permanent subscriber would make every call build an
  * event.
  *
  * @module
@@ -16,7 +16,7 @@ export interface Tallied {
 /** Of each part. Further names are not counted until a row has been written. */
 const NAMES_MAX = 1_000
 
-export class Tally {
+export class Counters {
   readonly parts: Map<TalliedPart, Map<string, Tallied>> = new Map()
   /** When each code was last reported, by `performance.now()`. */
   readonly warnings: Map<string, number> = new Map()

@@ -64,11 +64,11 @@ export interface EventsOfPart {
   readonly connection: 'lost'
   readonly lane: 'takenOver'
 
-  // Upkeep
+  // Maintenance
   readonly purge: 'removed'
   readonly act: 'done' | 'refused' | 'failed'
 
-  // Trouble
+  // Warnings
   readonly warning: 'raised' | 'recovered'
 }
 

@@ -7,7 +7,7 @@
 import { ErrorChannel } from '../on-error.ts'
 import { callSafely } from '../safe-callback.ts'
 import { Activity } from './activity.ts'
-import { Tally } from './counters.ts'
+import { Counters } from './counters.ts'
 import type { EventFacts, EventName, OnceEvent, Part } from './event.ts'
 import type { Carrier, Span, Tracer } from './tracer.ts'
 
@@ -27,7 +27,7 @@ export class EventStream {
   readonly #channel: Channel = process.getBuiltinModule('node:diagnostics_channel').channel('effectively-once')
   /** `identify` of createOnce. Facts get an `identity` only if this is set. */
   readonly identifies: boolean
-  readonly tally: Tally = new Tally()
+  readonly tally: Counters = new Counters()
   /** Events hold no errors, but every part that has the stream also needs this. */
   readonly errors: ErrorChannel
   tracer: Tracer | undefined

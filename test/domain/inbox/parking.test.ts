@@ -9,7 +9,7 @@ import { openScene, type Scene, STORES } from '../../support/scenes/inbox.ts'
 
 const ACT = { actor: 'ops@example.com', reason: 'the handler is mended' }
 
-describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness) => {
+describe.each(Object.entries(STORES))('waiting and quarantined messages on %s', (name, harness) => {
   let scene: Scene
   beforeEach(async () => {
     scene = await openScene(harness)
@@ -166,7 +166,7 @@ describe.each(Object.entries(STORES))('messages set aside on %s', (name, harness
     await scene.inbox.hasten('billing')
     await scene.consume({ handlers: { b: () => {} } })
     await eventually(
-      'it is set aside',
+      'it waits for a handler',
       async () => (await scene.inbox.listWaiting({ limit: 1 }))[0]?.reason === 'no-handler',
     )
     expect(await scene.inbox.listWaiting({ limit: 1 })).toMatchObject([{ attempts: 1, claimed: false }])

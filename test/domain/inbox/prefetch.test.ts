@@ -13,12 +13,12 @@ function listener(settings: Partial<PrefetchSettings> = {}, release = async (_cl
     after: (_: number, act: () => void) => timers.push(act),
     isSuspended: () => false,
   }
-  const ahead = new Prefetch({ concurrency: 2, attemptsMax: 10, batch: undefined, ...settings }, queue, host)
+  const prefetch = new Prefetch({ concurrency: 2, attemptsMax: 10, batch: undefined, ...settings }, queue, host)
   const add = (id: string, bytes = 1, key = id) => {
     const claim = { id, owner: 'me', attempts: 1, uncounted: true }
     queue.add({ mark: { id }, key, claim, message: { bytes: { length: bytes } } } as Envelope)
   }
-  return { queue, timers, ahead, add }
+  return { queue, timers, prefetch, add }
 }
 
 test.each([
@@ -30,41 +30,41 @@ test.each([
   ['batches are slow', { batch: { max: 50 } }, 60, 20, 100],
   ['batches take no time', { batch: { max: 50 } }, 0, 20, 200],
 ])('the size of a claim is bounded in time and number: %s', (_, settings, ms, count, limit) => {
-  const { ahead } = listener(settings)
-  ahead.ended(ms * count, count)
-  expect(ahead.request(0)?.limit).toBe(limit)
+  const { prefetch } = listener(settings)
+  prefetch.ended(ms * count, count)
+  expect(prefetch.request(0)?.limit).toBe(limit)
 })
 
-test('nothing is claimed ahead while large bodies are held', () => {
-  const { ahead, add } = listener()
-  ahead.ended(0, 20)
+test('nothing is prefetched while large bodies are held', () => {
+  const { prefetch, add } = listener()
+  prefetch.ended(0, 20)
   add('a', 8 * 1_048_576)
-  expect(ahead.request(0)).toBeUndefined()
+  expect(prefetch.request(0)).toBeUndefined()
 })
 
 test('messages that have not started go back, also behind their key, and a release that fails is repeated', async () => {
   const released: string[][] = []
-  const { queue, timers, ahead, add } = listener({}, async (claims) => {
+  const { queue, timers, prefetch, add } = listener({}, async (claims) => {
     if (released.push(claims.map(({ id }) => id)) === 1) throw new Error('down')
   })
   for (const id of ['a1', 'a2', 'b1', 'c1']) add(id, 1, id[0])
   queue.take(1)
   queue.take(1)
-  ahead.watch('me')
+  prefetch.watch('me')
   for (const act of timers) await Promise.resolve(act()).then(() => {})
   expect(released).toEqual([1, 2].map(() => ['a2', 'c1']))
-  expect([queue.claims().map(({ id }) => id), queue.queued, ahead.returning.size]).toEqual([['a1', 'b1'], 0, 0])
+  expect([queue.claims().map(({ id }) => id), queue.queued, prefetch.returning.size]).toEqual([['a1', 'b1'], 0, 0])
 })
 
 test('the rest of a key leaves the free slot to other keys, and stays only while its key moves', () => {
-  const { queue, timers, ahead, add } = listener()
+  const { queue, timers, prefetch, add } = listener()
   for (const id of ['a1', 'a2', 'a3']) add(id, 1, 'a')
-  ahead.watch('me', 3)
+  prefetch.watch('me', 3)
   queue.settle(queue.take(1))
   queue.take(1)
   queue.take(1)
   timers.shift()?.()
-  expect([ahead.claimCount, queue.queued]).toEqual([1, 1])
+  expect([prefetch.claimCount, queue.queued]).toEqual([1, 1])
   timers.shift()?.()
   expect([queue.queued, timers]).toEqual([0, []])
 })

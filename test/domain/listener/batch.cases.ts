@@ -112,7 +112,7 @@ export function batchTests(harness: StoreHarness): void {
   })
 
   test.each(['go back without an attempt', 'go back at a stop, before the running one has ended'])(
-    'events that were claimed ahead and do not start %s',
+    'events that were prefetched and do not start %s',
     async (how) => {
       const shop = await shopOn(harness, [])
       const message = { topic: 'placed', payload: Buffer.from('1'), headers: {}, contentType: 'application/json' }

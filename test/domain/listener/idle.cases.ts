@@ -52,7 +52,7 @@ export function idleTests(harness: StoreHarness): void {
     await eventually('both have run', () => ran.toSorted().join() === 'b,e')
   })
 
-  test('the workers of idle listeners ask one question, and find a job for which no bell rings', async () => {
+  test('the workers of idle listeners ask one question, and find a job for which no notification comes', async () => {
     const { opened, store, ran, kinds } = await idleOn(harness)
     const other = createOnce({ store, quiet: true }).define('c', { handler() {} })
     await other.start({ scope: 'shop', key: 'later', payload: null }, { delayMs: 3_600_000 })

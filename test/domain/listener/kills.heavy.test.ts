@@ -107,7 +107,7 @@ test.for([
       await eventually('the sessions end', async () => (await pool.query(sessions)).rowCount === 0)
       await advance(pool, 600_000)
     }
-    // The first start is not counted if the event was claimed ahead, which depends on the speed of `handle`.
+    // The first start is not counted if the event was prefetched, which depends on the speed of `handle`.
     expect(kind === 'handle' ? [2, 3] : [3]).toContain(kills)
     expect((await once.admin.quarantined()).inbox).toMatchObject([
       { orderingKey: String(60 % keys), reason: 'exhausted' },

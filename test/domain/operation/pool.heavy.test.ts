@@ -1,4 +1,4 @@
-/** How the guard uses its pool, and how it reacts if the pool or a connection fails. */
+/** How a guarded transaction uses its pool, and how it reacts if the pool or a connection fails. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
@@ -168,7 +168,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
 
   test.concurrent.each([
     ['alone', 'select pg_sleep(600)', undefined],
-    ['led', 'select pg_sleep(600 * $1)', [1]],
+    ['prefixed', 'select pg_sleep(600 * $1)', [1]],
   ])(
     'timeoutMs: a statement that never ends (%s) is ended once, by the server too, and frees the key',
     async (how, text, values) => {
@@ -317,11 +317,11 @@ test('TOO_BUSY: callers above transactionsMax wait in order and fail after acqui
 test('TOO_BUSY: a pool that gives up earlier than we do bounds the wait in front of it too', async () => {
   const pool = new pg.Pool({ connectionString: db.url, max: 2, connectionTimeoutMillis: 300 })
   const once = createOnce({ store: postgres(pool) })
-  const holding = once.transaction({ scope, key: 'patience-1', payload: null }, async () => {
+  const holding = once.transaction({ scope, key: 'wait-limit-1', payload: null }, async () => {
     await expect(queued).rejects.toThrow('All 1 transactions (transactionsMax) were busy for 300 ms (acquireTimeoutMs)')
     return 1
   })
-  const queued = once.transaction({ scope, key: 'patience-2', payload: null }, () => 1)
+  const queued = once.transaction({ scope, key: 'wait-limit-2', payload: null }, () => 1)
   expect((await holding).value).toBe(1)
   await pool.end()
 })

@@ -22,23 +22,23 @@ type Work = (context: WorkContext<pg.PoolClient>, ref: string) => unknown
 const PLAIN = "insert into orders (ref) values ('plain')"
 
 /** Answers that are not awaited, each with the moment in which it came. */
-let forgotten: { readonly answer: Promise<unknown>; readonly came: Promise<void> }[] = []
+let unawaited: { readonly answer: Promise<unknown>; readonly came: Promise<void> }[] = []
 function forget(answer: Promise<unknown>): Promise<void> {
   const came = settled(answer)
-  forgotten.push({ answer, came })
+  unawaited.push({ answer, came })
   return came
 }
 
-/** Collects unhandled rejections until it is asked for them; by then every forgotten answer has come. */
+/** Collects unhandled rejections until it is asked for them; by then every unawaited answer has come. */
 function watch(): () => Promise<{ readonly unhandled: unknown[]; readonly refused: number }> {
   const unhandled: unknown[] = []
   const note = (error: unknown) => unhandled.push(error)
   process.on('unhandledRejection', note)
-  forgotten = []
+  unawaited = []
   return async () => {
-    await Promise.all(forgotten.map(({ came }) => came))
+    await Promise.all(unawaited.map(({ came }) => came))
     process.off('unhandledRejection', note)
-    const ended = await Promise.allSettled(forgotten.map(({ answer }) => answer))
+    const ended = await Promise.allSettled(unawaited.map(({ answer }) => answer))
     return { unhandled, refused: ended.filter(({ status }) => status === 'rejected').length }
   }
 }
@@ -79,7 +79,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     const { unhandled, refused } = await seen()
     expect(unhandled).toEqual([])
     // Half of them are the repeat's.
-    expect(refused).toBe(forgotten.length / 2)
+    expect(refused).toBe(unawaited.length / 2)
   })
 
   test('I9: calls that a handler does not await do not crash the process when its message comes again', async () => {
@@ -110,7 +110,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
     expect(await db.count(id)).toBe(1)
     const { unhandled, refused } = await seen()
     expect(unhandled).toEqual([])
-    expect(refused).toBe(forgotten.length / 2)
+    expect(refused).toBe(unawaited.length / 2)
   })
 
   type Case = [name: string, before: string[], text: string, values: number[] | undefined]

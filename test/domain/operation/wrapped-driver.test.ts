@@ -131,17 +131,17 @@ describe.each(POOLS)('%s pool', (name, config) => {
     for (const [index, statement] of statements.entries()) {
       // A copy, because pg 8.11 leaves the pool's callback in the object.
       const alone = await pool.query({ ...statement })
-      const led: pg.QueryResult[] = []
+      const prefixed: pg.QueryResult[] = []
       await once.transaction({ scope, key: key(`values-${index}`), payload: null }, async ({ tx }) => {
-        led.push(await tx.query(statement))
+        prefixed.push(await tx.query(statement))
       })
-      expect(led[0]?.rows).toEqual(alone.rows)
-      expect(led[0]?.fields).toEqual(alone.fields)
+      expect(prefixed[0]?.rows).toEqual(alone.rows)
+      expect(prefixed[0]?.fields).toEqual(alone.fields)
     }
     await pool.end()
   })
 
-  test('I3: parsers that the application has given to its pool do not affect the rows that the guard reads', async () => {
+  test('I3: parsers that the application has given to its pool do not affect the rows that the store reads', async () => {
     const types = { getTypeParser: () => (text: string) => text } as unknown as pg.CustomTypesConfig
     for (const options of ['-c bytea_output=hex', '-c bytea_output=escape']) {
       const once = db.once({ ...config, types, options })

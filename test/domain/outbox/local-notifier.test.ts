@@ -1,4 +1,4 @@
-/** The bell between processes, and its listening connection. */
+/** Notifications between processes, and their listen connection. */
 import pg from 'pg'
 import { expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
@@ -15,23 +15,23 @@ test('B34: a listening connection that is killed, twice, is made again and hears
     return { pool, store: postgres(pool) }
   }
   const here = open()
-  // Another store stands for another process: it has a bell of its own.
+  // Another store stands for another process: it has a notifier of its own.
   const there = open()
   await createOnce({ store: here.store }).migrate()
   const states: BellState[] = []
   const kinds = () => states.map(({ kind }) => kind).join(' ')
-  let rings = 0
+  let notifications = 0
   const listener = here.store.outbox.bell.listen(
     () => {
-      rings += 1
+      notifications += 1
     },
     (state) => states.push(state),
   )
   const heard = async () => {
-    const before = rings
-    await eventually('a ring of another process is heard', () => {
+    const before = notifications
+    await eventually('a notification of another process is heard', () => {
       there.store.outbox.bell.ring()
-      return rings > before
+      return notifications > before
     })
   }
   try {
@@ -68,7 +68,7 @@ test('B34: no transaction of the application notifies: commits would stand in li
     await writer.query('begin')
     await once.in(writer).outbox.add({ topic: 'order.created.v1', payload: 1 })
     await writer.query('commit')
-    await eventually('the bell of this process is heard', () => {
+    await eventually('the notifier of this process is heard', () => {
       store.outbox.bell.ring()
       return senders.length > 0
     })

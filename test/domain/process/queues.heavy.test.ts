@@ -1,4 +1,7 @@
-/** The troubles and counts of queues, from a consumer's row to `list`, the console and the gauges. ../standstill/every-state.heavy.test.ts has their alerts. */
+/**
+ * The problems and counts of queues, from a consumer's row to `list`, the console and the gauges.
+ * ../standstill/every-state.heavy.test.ts has their alerts.
+ */
 import amqp from 'amqplib'
 import pg from 'pg'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'

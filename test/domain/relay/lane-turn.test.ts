@@ -51,7 +51,7 @@ async function stepsTaken({ deaths = 0, leaseUsed = 0, renewalUses = 0 }): Promi
 
 test('a turn tries the steps that keep a promise before those that send or read', () => {
   expect(Lane.TURN.map(({ name }) => name)).toEqual([
-    'set aside',
+    'park or quarantine',
     'renew',
     'settle before the next claim',
     'pause',

@@ -1,4 +1,4 @@
-/** The floor beside the code of earlier releases, prepared transactions and a server that has lost commits. */
+/** The low-water mark beside the code of earlier releases, prepared transactions and a server that has lost commits. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -14,7 +14,7 @@ import { ACT, type Bench, openBench, SCHEMA, sink, until } from '../../support/s
 const LATE = { topic: 'late', payload: 'late' }
 const SEQUENCE = `${SCHEMA}.outbox_seq_seq`
 const ORDER = { topic: 'order', payload: 0 }
-const operation = () => ({ scope: 'floor', key: randomUUID(), payload: null })
+const operation = () => ({ scope: 'low-water-mark', key: randomUUID(), payload: null })
 
 describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit) => {
   let release: Release
@@ -28,7 +28,7 @@ describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit)
   afterEach(() => bench.reset())
   afterAll(() => bench.close())
 
-  test('B37, I8: its open writer holds the floor', async () => {
+  test('B37, I8: its open writer holds the low-water mark', async () => {
     const lane = await lowWaterMarkSceneOf(bench.store.outbox, () => bench.commit(ORDER))
     const tx = await bench.pool.connect()
     onTestFinished(() => tx.release(true))
@@ -56,10 +56,10 @@ describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit)
         as 'begin perform pg_sleep(random() ^ 8); return new; end';
       create trigger stall before insert on ${SCHEMA}.outbox for each row execute function stall()`)
     const { outbox } = bench.store
-    const floors = new Set<number | undefined>()
+    const lowWaterMarks = new Set<number | undefined>()
     const watched = withOverrides(outbox, {
       read(...given) {
-        floors.add(given[5])
+        lowWaterMarks.add(given[5])
         return outbox.read(...given)
       },
     })
@@ -67,7 +67,7 @@ describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit)
     await bench.relay({ broker, leaseMs: 60_000 }, watched)
     const write = async (once: Once<pg.PoolClient>, key: number) => {
       const sent: string[] = []
-      for (let n = 0; n < 40 || floors.size < 5; n++) {
+      for (let n = 0; n < 40 || lowWaterMarks.size < 5; n++) {
         const message = { topic: 'order', orderingKey: `k${key}`, payload: [key, n] }
         const options = n % 2 === 0 ? {} : { optimistic: true }
         await once.transaction(operation(), (context) => context.outbox.add(message), options)
@@ -82,7 +82,7 @@ describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit)
   }, 600_000)
 })
 
-test('I8: a prepared transaction holds the floor, and another server ends it', async () => {
+test('I8: a prepared transaction holds the low-water mark, and another server ends it', async () => {
   const server = await startPostgres({ forgetful: true, settings: { max_prepared_transactions: '2' } })
   const pool = new pg.Pool({ connectionString: server.url }).on('error', () => {})
   onTestFinished(() => pool.end().then(() => server.stop()))

@@ -1,4 +1,4 @@
-/** The floor rises above published rows, and never above a row that can still come. */
+/** The low-water mark rises above published rows, and never above a row that can still come. */
 import { randomBytes } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
@@ -39,23 +39,26 @@ async function expectAtTop(lane: LowWaterMarkScene): Promise<void> {
   expect(floor).toBe(last + 1)
 }
 
-test('B103: an old snapshot and an old writer of another table do not hold the floor', async () => {
+test('B103: an old snapshot and an old writer of another table do not hold the low-water mark', async () => {
   const old = await begin('begin isolation level repeatable read; select pg_current_xact_id()')
   await expectAtTop(await openLane())
   await old.query('rollback')
 })
 
-test.for(['commit', 'release before; commit'])('B37, I8: an open writer holds the floor until its %s', async (end) => {
-  const lane = await openLane()
-  const tx = await begin('begin; savepoint before')
-  await bench.once.in(tx).outbox.add(LATE)
-  await lane.climb()
-  await tx.query(end)
-  expect(await lane.payloads()).toEqual(['"late"'])
-  await expectAtTop(lane)
-})
+test.for(['commit', 'release before; commit'])(
+  'B37, I8: an open writer holds the low-water mark until its %s',
+  async (end) => {
+    const lane = await openLane()
+    const tx = await begin('begin; savepoint before')
+    await bench.once.in(tx).outbox.add(LATE)
+    await lane.climb()
+    await tx.query(end)
+    expect(await lane.payloads()).toEqual(['"late"'])
+    await expectAtTop(lane)
+  },
+)
 
-test('B37, I8: a writer that has drawn its number and has no transaction id yet holds the floor', async () => {
+test('B37, I8: a writer that has drawn its number and has no transaction id yet holds the low-water mark', async () => {
   const lane = await openLane()
   // A sequence gives its caller an id whenever it writes to the log, which the first number after a checkpoint does.
   await commit()
@@ -76,7 +79,7 @@ test('B37, I8: a writer that has drawn its number and has no transaction id yet 
   expect(await lane.payloads()).toEqual(['"late"'])
 })
 
-test('the floor rises although some writer is always open', async () => {
+test('the low-water mark rises although some writer is always open', async () => {
   const lane = await openLane()
   const writers = [await begin(), await begin()]
   let turn = 0
@@ -91,7 +94,7 @@ test('the floor rises although some writer is always open', async () => {
   expect(floor).toBe(last)
 })
 
-test('I8: a row that is read and not settled stays above the floor', async () => {
+test('I8: a row that is read and not settled stays above the low-water mark', async () => {
   const lane = await openLane()
   await expectAtTop(lane)
   await bench.commit([LATE, { topic: 'other', payload: 1 }])
@@ -102,7 +105,7 @@ test('I8: a row that is read and not settled stays above the floor', async () =>
   expect(await lane.payloads()).toEqual(['"late"', '1'])
 })
 
-test('I8: a row that is too large to be read with a settlement stays above the floor', async () => {
+test('I8: a row that is too large to be read with a settlement stays above the low-water mark', async () => {
   const lane = await openLane(postgres(bench.pool).outbox)
   await expectAtTop(lane)
   await bench.commit({ topic: 'large', payload: 'x'.repeat(20_000) })
@@ -129,7 +132,7 @@ test.for(['read', 'readAfterSettling'] as const)('I8: the next %s has a row that
   await expectAtTop(lane)
 })
 
-test('I8: a sequence that begins again ends the floor', async () => {
+test('I8: a sequence that begins again ends the low-water mark', async () => {
   const lane = await openLane()
   await expectAtTop(lane)
   await bench.pool.query(`alter sequence ${SEQUENCE} restart`)
@@ -137,14 +140,14 @@ test('I8: a sequence that begins again ends the floor', async () => {
   expect(await lane.payloads()).toEqual(['"late"'])
 })
 
-test('a sequence with a cache allows no floor', async () => {
+test('a sequence with a cache allows no low-water mark', async () => {
   await bench.pool.query(`alter sequence ${SEQUENCE} cache 10`)
   const { floor } = await (await openLane()).climb()
   await bench.pool.query(`alter sequence ${SEQUENCE} cache 1`)
   expect(floor).toBeUndefined()
 })
 
-test('a row that was inserted by hand below the floor is read after a minute', async () => {
+test('a row that was inserted by hand below the low-water mark is read after a minute', async () => {
   const lane = await openLane()
   const now = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
   await expectAtTop(lane)
@@ -155,7 +158,7 @@ test('a row that was inserted by hand below the floor is read after a minute', a
   expect(await lane.payloads()).toEqual(['"late"'])
 })
 
-test('I8: after a setval to a lower number, the next full read ends the floor, so later rows do not wait too', async () => {
+test('I8: after a setval to a lower number, the next full read ends the low-water mark, so later rows do not wait too', async () => {
   const lane = await openLane()
   const now = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
   await expectAtTop(lane)
@@ -168,7 +171,7 @@ test('I8: after a setval to a lower number, the next full read ends the floor, s
   expect(await lane.payloads()).toEqual([JSON.stringify(LATE.payload)])
 })
 
-test('a role without a right on the audit reads without a floor', async () => {
+test('a role without a right on the audit reads without a low-water mark', async () => {
   const role = `relay_${randomBytes(6).toString('hex')}`
   await bench.pool.query(`create role ${role}; grant usage on schema ${SCHEMA} to ${role};
     grant all on ${SCHEMA}.outbox, ${SCHEMA}.outbox_lane to ${role}`)
@@ -178,7 +181,7 @@ test('a role without a right on the audit reads without a floor', async () => {
   expect(await bench.pending()).toBe(0)
 })
 
-test('a wrapper that passes on neither floor nor era loses no row', async () => {
+test('a wrapper that passes on neither `floor` nor `era` loses no row', async () => {
   const { outbox } = bench.store
   const lane = await openLane(
     withOverrides(outbox, {
@@ -190,22 +193,22 @@ test('a wrapper that passes on neither floor nor era loses no row', async () => 
   expect(await lane.payloads()).toEqual(['"late"'])
 })
 
-test('SC28, I8: followers that return from below the floor are published before later rows of their key', async () => {
+test('SC28, I8: followers that return from below the low-water mark are published before later rows of their key', async () => {
   const { broker, bodies } = await sink(['order'])
   const { outbox } = bench.store
-  const floors: number[] = []
+  const lowWaterMarks: number[] = []
   let readsBeforeReturn = -1
   const watched = withOverrides(outbox, {
     read(...given) {
-      floors.push(given[5] ?? 0)
+      lowWaterMarks.push(given[5] ?? 0)
       return outbox.read(...given)
     },
     settleAndRead(...given) {
-      floors.push(given[4].floor ?? 0)
+      lowWaterMarks.push(given[4].floor ?? 0)
       return outbox.settleAndRead(...given)
     },
     settleParked(...given) {
-      readsBeforeReturn = floors.length
+      readsBeforeReturn = lowWaterMarks.length
       return outbox.settleParked(...given)
     },
   })
@@ -213,16 +216,16 @@ test('SC28, I8: followers that return from below the floor are published before 
   await bench.commit(['late', 'order'].map((topic) => ({ topic, orderingKey: 'a', payload: `first ${topic}` })))
   await until('both are parked', async () => (await bench.parked()) === 2)
   const follower = await bench.number(`select max(seq) from ${SCHEMA}.outbox_parked`)
-  await until('the floor is above them', async () => {
+  await until('the low-water mark is above them', async () => {
     await bench.pool.query(`select setval('${SEQUENCE}', nextval('${SEQUENCE}') + ${RISE_MIN})`)
     await commit()
-    return floors.some((floor) => floor > follower)
+    return lowWaterMarks.some((seq) => seq > follower)
   })
   broker.queue('late', { topics: ['late'] })
   await until('the follower has returned', async () => (await bench.parked()) === 0)
   await bench.commit({ topic: 'order', orderingKey: 'a', payload: 'second' })
   await until('the last one has arrived', () => bodies().includes('"second"'))
   expect(bodies().filter((body) => body !== '0')).toEqual(['"first order"', '"second"'])
-  // The order alone can be luck: a read while the parked row is on its way lowers the floor too.
-  expect(floors[readsBeforeReturn]).toBe(0)
+  // The order alone can be luck: a read while the parked row is on its way lowers the low-water mark too.
+  expect(lowWaterMarks[readsBeforeReturn]).toBe(0)
 })

@@ -9,7 +9,7 @@ beforeAll(async () => {
 })
 afterAll(() => bench.close())
 
-test('B45, I12: a message that ends every connection is set aside, and later ones are published', async () => {
+test('B45, I12: a message that ends every connection is quarantined, and later ones are published', async () => {
   const { broker, ids } = await sink()
   let ends = true
   const ending: Broker = {

@@ -151,18 +151,21 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
     await to.close()
   })
 
-  test('B66, R23, SC34: with the database cut off between confirm and mark, the same bytes are sent again and applied once', async () => {
+  test('B66, R23, SC34: with the database cut off between confirm and settle, the same bytes are sent again and applied once', async () => {
     const to = await rabbit(['#'])
     const proxy = await tcpProxy({ target: { port: Number(new URL(bench.url).port) } })
-    const led = new pg.Pool({ connectionString: proxy.through(bench.url), max: 6, connectionTimeoutMillis: 1_000 })
-    led.on('error', () => {})
+    const proxied = new pg.Pool({ connectionString: proxy.through(bench.url), max: 6, connectionTimeoutMillis: 1_000 })
+    proxied.on('error', () => {})
     // Matches both the statement's text and its name.
     const cut = proxy.cutAt((packet) => packet.includes('settle'))
     void cut.met.then(() => {
       proxy.refuse()
       proxy.cut()
     })
-    const relay = await bench.relay({ broker: to.broker, leaseMs: 1_500, publishTimeoutMs: 400 }, postgres(led).outbox)
+    const relay = await bench.relay(
+      { broker: to.broker, leaseMs: 1_500, publishTimeoutMs: 400 },
+      postgres(proxied).outbox,
+    )
     const ids = await bench.commit(
       Array.from({ length: 10 }, (_, n) => ({
         topic: 'order.created.v1',
@@ -203,7 +206,7 @@ describe.skipIf(amqpUrl === null)('relay to RabbitMQ', () => {
     const { rows } = await bench.pool.query('select id from applied')
     expect(new Set(rows.map(({ id }) => String(id)))).toEqual(new Set(ids))
     expect(rows).toHaveLength(ids.length)
-    await led.end()
+    await proxied.end()
     await proxy.close()
     await to.close()
   })

@@ -156,10 +156,10 @@ test('B45: a new owner sends only a few of the parked rows of a silent queue', a
 })
 
 test('each answer gives a topic more room, which it loses after a pause', () => {
-  const pace = new FlowControl(8, 10_000)
+  const flowControl = new FlowControl(8, 10_000)
   const flight = { topic: 't', orderingKey: null, bytes: 100, placeInKey: 0, placeInTopic: 8, sentAt: 1_000 }
-  for (let count = 0; count < 8; count += 1) pace.sentOfTopic('t', 1_000)
-  expect(pace.roomOfTopic('t', 1_000)).toBe(0)
-  for (let count = 0; count < 8; count += 1) pace.landed(flight, 1_005, true)
-  expect([pace.roomOfTopic('t', 1_010), pace.roomOfTopic('t', 2_000)]).toEqual([64, 8])
+  for (let count = 0; count < 8; count += 1) flowControl.sentOfTopic('t', 1_000)
+  expect(flowControl.roomOfTopic('t', 1_000)).toBe(0)
+  for (let count = 0; count < 8; count += 1) flowControl.landed(flight, 1_005, true)
+  expect([flowControl.roomOfTopic('t', 1_010), flowControl.roomOfTopic('t', 2_000)]).toEqual([64, 8])
 })

@@ -1,4 +1,4 @@
-/** Relay, consumers and listeners report their trouble. The tests wait for real limits, so they run at the same time. */
+/** Relay, consumers and listeners report their failures. The tests wait for real limits, so they run at the same time. */
 import { once as event } from 'node:events'
 import pg from 'pg'
 import { describe, type TestContext, test } from 'vitest'

@@ -32,7 +32,7 @@ const level = (of: StandstillPlace, gauge: string, value: number, alert: string)
 })
 const DUE = age('operations', 'due', 'OnceJobsWait')
 const PENDING = age('outbox', 'pending', 'OnceEventsWait')
-const ASIDE = age('outbox', 'parked', 'OnceEventsWait')
+const PARKED = age('outbox', 'parked', 'OnceEventsWait')
 const WAITING = age('inbox', 'waiting', 'OnceMessagesWait')
 const HANGING: Watched = { of: 'operations', gauge: 'hanging_oldest_seconds', alert: 'OnceHandlerHangs' }
 
@@ -54,9 +54,9 @@ const STATES: Readonly<Record<StandstillState | FindingState, Watched>> = {
   'no-relay': PENDING,
   'relay-stalled': PENDING,
   'other-cluster': PENDING,
-  'no-queue': ASIDE,
-  'broker-refuses': ASIDE,
-  unconfirmed: ASIDE,
+  'no-queue': PARKED,
+  'broker-refuses': PARKED,
+  unconfirmed: PARKED,
   'no-consumer': WAITING,
   'no-handler': WAITING,
   'handler-fails': WAITING,

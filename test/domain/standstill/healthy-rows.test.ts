@@ -9,7 +9,7 @@ import { memoryHarness } from '../../support/harnesses/memory.ts'
 import { postgresHarness } from '../../support/harnesses/postgres.ts'
 import { hanging, onPostgres, UNTIL } from '../../support/scenes/list.ts'
 import { sized } from '../../support/sized.ts'
-import { causeTroubles, job, TROUBLES } from './warnings.ts'
+import { causeProblems, job, PROBLEMS } from './warnings.ts'
 
 const HOUR_MS = 3_600_000
 
@@ -39,7 +39,7 @@ describe.each(Object.entries(await sized(inQuickRun, inHeavyRun)()))('in %s', (_
     return { once, store: opened.store, look }
   }
 
-  test('delayed jobs and harmless requests hide no trouble, and cut nothing', async (context) => {
+  test('delayed jobs and harmless requests hide no problem, and cut nothing', async (context) => {
     const { once, look } = await open()
     const remind = once.define('remind', { leaseMs: HOUR_MS, handler: () => never })
     await remind.startMany(Array.from({ length: 1_001 }, job), { delayMs: HOUR_MS / 2 })
@@ -47,11 +47,11 @@ describe.each(Object.entries(await sized(inQuickRun, inHeavyRun)()))('in %s', (_
       const refused = once.run(job(), (op) => op.memo('price', () => 1).then(() => Promise.reject(new Error('no'))))
       await expect(refused).rejects.toThrow()
     }
-    await causeTroubles(once)
+    await causeProblems(once)
     const running = remind.run(job())
     onTestFinished(async () => void (await running))
     const never: Promise<void> = hanging(context)
-    const found = [...TROUBLES, 'job-hangs remind'].sort()
+    const found = [...PROBLEMS, 'job-hangs remind'].sort()
     await vi.waitFor(async () => expect(await look('operations')).toEqual({ found }), UNTIL)
 
     const groups = (await causes(once.admin, { of: 'operations' })).causes.filter(({ count }) => count === 1)
@@ -63,8 +63,8 @@ describe.each(Object.entries(await sized(inQuickRun, inHeavyRun)()))('in %s', (_
   test('the backlog of one kind, consumer or lane hides no other', async () => {
     const { once, store, look } = await open({ outbox: { lanes: 2 } })
     await once.define('mail', { handler() {} }).startMany(Array.from({ length: 5 }, job))
-    await causeTroubles(once)
-    expect((await look('operations')).found).toEqual([...TROUBLES, 'no-worker mail'])
+    await causeProblems(once)
+    expect((await look('operations')).found).toEqual([...PROBLEMS, 'no-worker mail'])
 
     const consumers = ['a', 'a', 'a', 'a', 'a', 'b']
     await store.inbox.wait(consumers.map((consumer) => waitingOf(markOf('a', { consumer }), { reason: 'no-handler' })))

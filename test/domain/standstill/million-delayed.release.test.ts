@@ -1,4 +1,4 @@
-/** The console and the gauges find trouble behind a million delayed jobs, and read few of those. */
+/** The console and the gauges find problems behind a million delayed jobs, and read few of those. */
 import pg from 'pg'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
@@ -12,7 +12,7 @@ import { causes } from '../../../tools/console/reads/causes.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { freshDatabase, sharedMongo } from '../../support/mongodb.ts'
 import { sceneOn, UNTIL } from '../../support/scenes/list.ts'
-import { causeTroubles, job, TROUBLES } from './warnings.ts'
+import { causeProblems, job, PROBLEMS } from './warnings.ts'
 
 const JOBS_COUNT = 1_000_000
 /** MongoDB takes minutes to store a million. Any number above `READ_MAX` reveals a scan. */
@@ -22,11 +22,11 @@ const LONG = { timeout: 900_000 }
 
 const remind = (once: Once<unknown>) => once.define('remind', { handler() {} }).start(job(), { delayMs: 604_800_000 })
 
-async function troublesAreSeen(once: Once<unknown>): Promise<void> {
+async function problemsAreSeen(once: Once<unknown>): Promise<void> {
   await vi.waitFor(
     async () => {
       const { standstills, unchecked } = await attention(once.admin)
-      expect([...standstills.map(({ state, name = '-' }) => `${state} ${name}`).sort(), ...unchecked]).toEqual(TROUBLES)
+      expect([...standstills.map(({ state, name = '-' }) => `${state} ${name}`).sort(), ...unchecked]).toEqual(PROBLEMS)
     },
     { ...UNTIL, interval: 1_000 },
   )
@@ -51,7 +51,7 @@ test('on PostgreSQL', LONG, async () => {
   await pool.query(`alter table effectively_once.operation set (autovacuum_enabled = off);
     insert into effectively_once.operation (id, ${same})
     select lpad(n::text, 32, '0')::uuid, ${same} from effectively_once.operation, generate_series(1, ${JOBS_COUNT}) n`)
-  await causeTroubles(shop)
+  await causeProblems(shop)
   const rowsRead = async () => {
     await pool.query('select pg_stat_force_next_flush()')
     const sum = "select seq_tup_read + idx_tup_fetch as read from pg_stat_user_tables where relname = 'operation'"
@@ -64,7 +64,7 @@ test('on PostgreSQL', LONG, async () => {
   expect((await rowsRead()) - atFirst).toBeLessThan(READ_MAX)
   await pool.query('analyze effectively_once.operation')
   const before = await rowsRead()
-  await troublesAreSeen(once)
+  await problemsAreSeen(once)
   expect((await rowsRead()) - before).toBeLessThan(READ_MAX)
 })
 
@@ -80,9 +80,9 @@ test.skipIf(sharedMongo === undefined)('on MongoDB', LONG, async () => {
     { $merge: { into: JOBS.name, whenMatched: 'fail' } },
   ]
   await db.collection(JOBS.name).aggregate(copies).toArray()
-  await causeTroubles(once)
+  await causeProblems(once)
   const isWide = { $or: [{ keysExamined: { $gt: READ_MAX } }, { docsExamined: { $gt: READ_MAX } }] }
   await db.command({ profile: 1, filter: isWide })
-  await troublesAreSeen(once)
+  await problemsAreSeen(once)
   expect(await db.collection('system.profile').distinct('command')).toEqual([])
 })

@@ -3,7 +3,7 @@ import { once as emitted } from 'node:events'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { afterAll, beforeAll, test, vi } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { REPORT_UNTAKEN } from '../../../src/domain/standstill/unclaimed-work.ts'
+import { REPORT_UNCLAIMED } from '../../../src/domain/standstill/unclaimed-work.ts'
 import { Reporter } from '../../../src/shared/reporter.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -32,7 +32,7 @@ test.concurrent('jobs and events are reported if no process takes them, but not 
   const never: Promise<void> = hanging(t)
   await other.store.outbox.acquire(0, crypto.randomUUID(), 3_600_000)
   await eventually('a busy worker', () => worker.health().running === 1)
-  for (const report of Object.values(REPORT_UNTAKEN)) t.expect(await report(other.store, new Reporter())).toBe(false)
+  for (const report of Object.values(REPORT_UNCLAIMED)) t.expect(await report(other.store, new Reporter())).toBe(false)
 })
 
 test.concurrent('a command names a silent server while it still waits', async (t) => {

@@ -1,4 +1,4 @@
-/** Three troubles that healthy rows must not hide. */
+/** Three problems that healthy rows must not hide. */
 import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
 import type { Once } from '../../../src/index.ts'
@@ -7,7 +7,7 @@ const DAY_MS = 86_400_000
 const fail = () => Promise.reject(new RangeError('private'))
 
 /** State and kind, sorted. */
-export const TROUBLES: readonly string[] = ['job-fails pay', 'needs-caller -', 'no-worker label']
+export const PROBLEMS: readonly string[] = ['job-fails pay', 'needs-caller -', 'no-worker label']
 
 export const job = (): { scope: string; key: string; payload: null } => ({
   scope: 'shop',
@@ -15,7 +15,7 @@ export const job = (): { scope: string; key: string; payload: null } => ({
   payload: null,
 })
 
-export async function causeTroubles(once: Once<unknown>): Promise<void> {
+export async function causeProblems(once: Once<unknown>): Promise<void> {
   await once.define('label', { handler() {} }).start(job())
   const pay = once.define('pay', { handler: fail, backoff: { minMs: DAY_MS, maxMs: DAY_MS } })
   await expect(pay.run(job())).rejects.toThrow()

@@ -19,7 +19,7 @@ afterAll(async () => {
 
 describe('in memory', () => joinedClaims(memory()))
 
-test('a job that is started in outside() survives the rollback, and both doors export the same function', async () => {
+test('a job that is started in outside() survives the rollback, and both entry points export the same function', async () => {
   const { once, pay, job, payments } = shopOn(store)
   const failing = once.transaction(fresh(), async () => {
     await pay.start(job('joined'))

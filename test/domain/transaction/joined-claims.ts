@@ -194,12 +194,12 @@ export function joinedClaims<Tx>(store: Store<Tx>): void {
 
   test('workers are woken after the commit, when they can see the job', async () => {
     const { once, job } = shopOn(store)
-    let rings = 0
-    const kind = defineKind(engineOf<Tx>('test', once), { notify: () => rings++, notifySoon() {} }, 'wake', {
+    let notifications = 0
+    const kind = defineKind(engineOf<Tx>('test', once), { notify: () => notifications++, notifySoon() {} }, 'wake', {
       handler() {},
     })
-    const { value } = await once.transaction(fresh(), () => kind.start(job('a')).then(() => rings))
-    expect([value, rings]).toEqual([0, 1])
+    const { value } = await once.transaction(fresh(), () => kind.start(job('a')).then(() => notifications))
+    expect([value, notifications]).toEqual([0, 1])
   })
 
   const REFUSALS: Record<string, (shop: Shop<Tx>, start: () => Promise<unknown>) => Promise<unknown>> = {

@@ -32,11 +32,11 @@ test('watches keep working after a fake clock is discarded', () => {
 test('an unchanged outage of the broker is summed up, and one line ends its two causes', () => {
   const lines: string[] = []
   const reporters = reportersOf(new Reporter({ onEvent: ({ message }) => lines.push(message) }), undefined)
-  const trouble = new ConnectionWarnings(reporters, RELAY, { advise: (reason) => `Mend the ${reason}` })
-  trouble.brokerFailed('fails', 'login')
-  trouble.brokerFailed('fails', 'alarm')
+  const warnings = new ConnectionWarnings(reporters, RELAY, { advise: (reason) => `Mend the ${reason}` })
+  warnings.brokerFailed('fails', 'login')
+  warnings.brokerFailed('fails', 'alarm')
   vi.advanceTimersByTime(70_000)
-  trouble.brokerWorks()
+  warnings.brokerWorks()
   vi.advanceTimersByTime(3_600_000)
   expect(lines).toEqual(
     [/login/, /alarm/, /in 1 min.*alarm/, /broker again/].map((line): unknown => expect.stringMatching(line)),

@@ -1,5 +1,5 @@
 /**
- * Work: calls a consumer's handler with its context.
+ * Handler call: calls a consumer's handler with its context.
  *
  * @module
  */

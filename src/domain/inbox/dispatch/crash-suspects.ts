@@ -1,5 +1,5 @@
 /**
- * Suspects: runs the messages that may have crashed a process, one by one. Each has its attempt counted before it runs. (I15)
+ * Crash suspects: runs the messages that may have crashed a process, one by one. Each has its attempt counted before it runs. (I15)
  *
  * @module
  */
@@ -24,7 +24,7 @@ interface SuspectHost<Tx> {
   readonly storeFailed: (error: unknown) => void
 }
 
-export class Suspects<Tx> {
+export class CrashSuspects<Tx> {
   /** A poll has seen due rows whose owner vanished. */
   inStore = false
   readonly #queue: LocalQueue

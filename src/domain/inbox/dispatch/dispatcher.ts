@@ -25,7 +25,7 @@ import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
 import type { Outlet } from './acks.ts'
 import { runBatch } from './batch.ts'
-import { Suspects } from './crash-suspects.ts'
+import { CrashSuspects } from './crash-suspects.ts'
 import { InvalidDeliveries } from './invalid-deliveries.ts'
 import { LocalQueue } from './local-queue.ts'
 import { type DispatchState, next } from './next-work.ts'
@@ -59,7 +59,7 @@ export class Dispatcher<Tx> {
   readonly #fallback: Fallback<Tx>
   readonly #replies: Replies | undefined
   readonly #events: MessageEvents
-  readonly #suspects: Suspects<Tx>
+  readonly #suspects: CrashSuspects<Tx>
   readonly #refusals: InvalidDeliveries<Tx>
   readonly #queue = new LocalQueue()
   readonly #timers = new Timers(() => this.schedule())
@@ -103,7 +103,7 @@ export class Dispatcher<Tx> {
       after,
       storeFailed: host.storeFailed,
     })
-    this.#suspects = new Suspects(this.#queue, this.#fallback, {
+    this.#suspects = new CrashSuspects(this.#queue, this.#fallback, {
       mayStart: () => this.#mayStart(),
       claim: (envelope) => this.#fallback.claim(envelope, this.holder.owner, settings.leaseMs),
       claimStored: async () => (await this.holder.claimSuspect().catch(host.storeFailed)) ?? undefined,
@@ -127,12 +127,13 @@ export class Dispatcher<Tx> {
     this.#isScheduled = true
     soon(() => {
       this.#isScheduled = false
-      const { ahead } = this.holder
-      const wasStocked = Boolean(ahead?.isStocked)
+      const { prefetch } = this.holder
+      const hadEnough = Boolean(prefetch?.hasEnough)
       const { waitingForKey } = this.#queue
       this.#dispatch()
       // The next claim runs beside the batches that have just started. Messages that now wait for their key leave room too.
-      if ((wasStocked || this.#queue.waitingForKey > waitingForKey) && ahead?.wantsMore === true) this.#host.pollSoon()
+      if ((hadEnough || this.#queue.waitingForKey > waitingForKey) && prefetch?.wantsMore === true)
+        this.#host.pollSoon()
       if (this.#running === 0) this.flush()
     })
   }
@@ -211,13 +212,13 @@ export class Dispatcher<Tx> {
 
   /** @param count - The messages whose handler runs in the slot. */
   #occupySlot(work: Promise<void>, count = 0): void {
-    const ahead = count > 0 ? this.holder.ahead : undefined
-    const startedMs = ahead === undefined ? 0 : performance.now()
+    const prefetch = count > 0 ? this.holder.prefetch : undefined
+    const startedMs = prefetch === undefined ? 0 : performance.now()
     this.#running += 1
     const free = () => {
       this.#running -= 1
-      ahead?.ended(performance.now() - startedMs, count)
-      if (ahead?.wantsMore === true) this.#host.pollSoon()
+      prefetch?.ended(performance.now() - startedMs, count)
+      if (prefetch?.wantsMore === true) this.#host.pollSoon()
       this.schedule()
     }
     // Not `finally`, which makes three more promises for each message.
@@ -243,14 +244,15 @@ export class Dispatcher<Tx> {
       const { waitingForKey } = this.#queue
       this.#acknowledge(this.#queue.settle(done))
       const hasSuccessor = this.#queue.waitingForKey < waitingForKey
-      this.holder.ahead?.settled(first, {
+      this.holder.prefetch?.settled(first, {
         waits: dispositionOf(first) === WAITING,
         hasSuccessor,
         running: this.#running,
       })
     }
     // The next waiting row of its key may run now. A listener looks when the slot is free.
-    if (this.holder.ahead === undefined && done.some((envelope) => envelope.claim !== undefined)) this.#host.pollSoon()
+    if (this.holder.prefetch === undefined && done.some((envelope) => envelope.claim !== undefined))
+      this.#host.pollSoon()
     if (unfinished.length > 0) this.#keep(unfinished, dispositionOf)
   }
 
@@ -275,7 +277,7 @@ export class Dispatcher<Tx> {
     for (const envelope of unfinished) {
       const disposition = dispositionOf(envelope)
       if (disposition?.kind === 'again' && !keys.has(envelope.key)) pausing.set(envelope, disposition)
-      if (disposition?.kind === 'trouble') storeError = disposition.error
+      if (disposition?.kind === 'unavailable') storeError = disposition.error
       if (envelope.key !== undefined) keys.add(envelope.key)
     }
     this.#queue.putBack(unfinished.filter((envelope) => !pausing.has(envelope)))
@@ -300,7 +302,8 @@ export class Dispatcher<Tx> {
   /** `lastSettledMs` is monotonic time, and undefined before the first message. */
   load(): { running: number; queued: number; isIdle: boolean; settled: number; lastSettledMs: number | undefined } {
     const queued = this.#queue.size + this.#refusals.size
-    const isIdle = this.#running === 0 && queued === 0 && !this.#suspects.inStore && !this.holder.ahead?.returning.size
+    const isIdle =
+      this.#running === 0 && queued === 0 && !this.#suspects.inStore && !this.holder.prefetch?.returning.size
     return { running: this.#running, queued, isIdle, settled: this.#settled, lastSettledMs: this.#lastSettledMs }
   }
 
@@ -332,7 +335,7 @@ export class Dispatcher<Tx> {
     const claimsOf = (envelopes: readonly Envelope[]) => envelopes.flatMap(({ claim }) => claim ?? [])
     const notStarted = claimsOf(this.clear())
     // Other processes can take the claims of a listener while its running work ends.
-    const returned = this.#running > 0 ? this.holder.ahead?.giveBack(notStarted.splice(0)) : undefined
+    const returned = this.#running > 0 ? this.holder.prefetch?.giveBack(notStarted.splice(0)) : undefined
     if ((await bounded(this.#runningEnds(), graceMs)).kind === 'timeout') {
       this.#attempts.stop()
       await bounded(this.#runningEnds(), ABORT_BOUND_MS)

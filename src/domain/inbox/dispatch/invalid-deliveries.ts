@@ -1,5 +1,5 @@
 /**
- * Refusals: deliveries that can never be handled, on their way to quarantine. A write uses one slot, and its pause none, so
+ * Invalid deliveries: deliveries that can never be handled, on their way to quarantine. A write uses one slot, and its pause none, so
  * deliveries that the store rejects cannot block good messages.
  *
  * @module
@@ -55,7 +55,7 @@ export class InvalidDeliveries<Tx> {
       if (disposition.kind === 'done' || disposition.kind === 'returned')
         this.#host.finish(refusal.delivery, disposition)
       else this.#waiting.push(refusal)
-      if (disposition.kind === 'trouble') this.#host.storeFailed(disposition.error)
+      if (disposition.kind === 'unavailable') this.#host.storeFailed(disposition.error)
       if (disposition.kind === 'again') pauseMs = disposition.afterMs
     }
     this.#host.after(pauseMs, () => {

@@ -1,5 +1,5 @@
 /**
- * Next: decides which work a consumer starts now. A pure function; the dispatcher calls it until it says to wait.
+ * Next work: decides which work a consumer starts now. A pure function; the dispatcher calls it until it says to wait.
  *
  * @module
  */

@@ -1,6 +1,6 @@
 /**
- * Arrivals: deliveries whose id is in a body that `decode` is still working on. Without an id they cannot wait in the store, so they
- * stay unacknowledged, and later deliveries wait after them to keep the order. (I8)
+ * Pending decodes: deliveries whose id is in a body that `decode` is still working on. Without an id they cannot wait in the store,
+ * so they stay unacknowledged, and later deliveries wait after them to keep the order. (I8)
  *
  * @module
  */
@@ -25,7 +25,7 @@ export interface DecodeHost {
   readonly notDecoded: (delivery: Delivery, error: unknown) => void
 }
 
-interface Arrival {
+interface PendingDecode {
   examined: Examined | undefined
 }
 
@@ -37,7 +37,7 @@ export class PendingDecodes {
   readonly #settings: DecodeSettings
   readonly #host: DecodeHost
   /** In the order of delivery. */
-  readonly #line: Map<Delivery, Arrival> = new Map()
+  readonly #line: Map<Delivery, PendingDecode> = new Map()
 
   constructor(settings: DecodeSettings, host: DecodeHost) {
     this.#settings = settings
@@ -52,9 +52,9 @@ export class PendingDecodes {
     const examined = examine(delivery, this.#settings)
     const isKnown = !isDecoding(examined)
     if (isKnown && this.#line.size === 0) return this.#host.add(examined)
-    const arrival = { examined: isKnown ? examined : undefined }
-    this.#line.set(delivery, arrival)
-    if (!isKnown) void this.#decode(delivery, examined, arrival)
+    const pending = { examined: isKnown ? examined : undefined }
+    this.#line.set(delivery, pending)
+    if (!isKnown) void this.#decode(delivery, examined, pending)
   }
 
   /** Returns the deliveries that it did not hold. */
@@ -64,12 +64,12 @@ export class PendingDecodes {
     return others
   }
 
-  async #decode(delivery: Delivery, first: Examined, arrival: Arrival): Promise<void> {
+  async #decode(delivery: Delivery, first: Examined, pending: PendingDecode): Promise<void> {
     const { signal } = this.#host
-    const isWanted = () => !signal.aborted && this.#line.get(delivery) === arrival
+    const isWanted = () => !signal.aborted && this.#line.get(delivery) === pending
     for (let examined = first, round = 1; ; round += 1) {
       try {
-        arrival.examined = await decoded(examined, this.#settings, signal)
+        pending.examined = await decoded(examined, this.#settings, signal)
         return this.#handOn()
       } catch (error) {
         if (isWanted()) this.#host.notDecoded(delivery, error)

@@ -2,7 +2,7 @@
  * Poller: a consumer's background work on the store. It claims waiting rows when they are due, renews the claims, and
  * purges old marks. It holds no messages.
  *
- * A claim is committed before its message runs, and counted unless it is made ahead (I15). It lasts until its owner settles it,
+ * A claim is committed before its message runs, and counted unless it is a prefetch (I15). It lasts until its owner settles it,
  * gives it back, or stops renewing it for longer than the lease (B77).
  *
  * @module
@@ -121,7 +121,7 @@ export class Poller {
     const { consumer, pollMs } = this.#settings
     do {
       const end = await shared.sleep(this.#host.loop.wake, withJitter(pollMs), consumer)
-      if (end === 'rung') return
+      if (end === 'notified') return
       this.#sharedLook = end.isDue
       const isDue = await end.isDue
       this.#sharedLook = undefined

@@ -1,8 +1,25 @@
 /**
- * Ahead: how many waiting rows a listener claims before a slot is free, and their way back if they do not start soon.
+ * Prefetch: how many waiting rows a listener claims before a slot is free, and their way back if they do not start soon.
  *
  * Such a claim counts no attempt, so a crash costs its row none. The row then returns as a suspect, and from there on each
  * attempt is counted. (I15)
+ *
+ * No field holds the prefetcher's state. It follows from the measured times and from the local queue:
+ *
+ * | State | While | The next claim |
+ * | --- | --- | --- |
+ * | measuring | fewer than `SAMPLES_MIN` messages have ended | is for the free slots |
+ * | off | messages are too slow to gain from it, or `attemptsMax` is 1 | is for the free slots |
+ * | filling | at most half of `#size()` is in line | also takes the work of the next `PREFETCH_MS` |
+ * | filled (`hasEnough`) | more than half of `#size()` is in line | prefetches nothing, because it would be a small one |
+ * | resting | a claim without batches has just found nothing, and messages are in line | is not hurried by `wantsMore` |
+ *
+ * The rest ends after `PREFETCH_MS`, or when the last message of a key leaves the queue. Even while `#size()` is 0, a claim may
+ * take whole batches, or further rows of a busy key (./busy-keys.ts). In every state, `BYTES_MAX` bounds the prefetched bodies.
+ *
+ * A prefetched row is *in line* until it starts. It is given back if it has not started after `STALE_MS`, and the prefetcher then
+ * measures again. Without batches, it is also given back if an earlier message of its key must wait. It is `returning` until the
+ * store has released it.
  *
  * @module
  */
@@ -13,13 +30,13 @@ import type { Envelope } from '../message/envelope.ts'
 import { BusyKeys } from './busy-keys.ts'
 import type { LocalQueue } from './local-queue.ts'
 
-/** Work for this long is claimed ahead, milliseconds. */
-const AHEAD_MS = 100
+/** Work for this long is prefetched, milliseconds. */
+const PREFETCH_MS = 100
 /** A message that has not started after this time goes back, so that another process can take it. */
 export const STALE_MS = 250
-/** Most messages that are claimed ahead. With batches it is one more batch for each slot. */
+/** Most messages that are prefetched. With batches it is one more batch for each slot. */
 const COUNT_MAX = 200
-/** Nothing is claimed ahead while the claimed bodies have this size. One claim takes half of it, and at least one row. */
+/** Nothing is prefetched while the claimed bodies have this size. One claim takes half of it, and at least one row. */
 const BYTES_MAX = 4_194_304
 /** Messages that must end before their times are trusted. */
 const SAMPLES_MIN = 20
@@ -84,9 +101,9 @@ export class Prefetch {
 
   /** Whether to claim now. While a key only passes from one message to the next, few claims look for other keys. */
   get wantsMore(): boolean {
-    if (this.isStocked) return false
+    if (this.hasEnough) return false
     const sinceMs = this.#foundNothingMs
-    return sinceMs === undefined || this.#queue.queued === 0 || performance.now() - sinceMs > AHEAD_MS
+    return sinceMs === undefined || this.#queue.queued === 0 || performance.now() - sinceMs > PREFETCH_MS
   }
 
   /** The claims that have or need a slot. The messages of one key share theirs. */
@@ -95,7 +112,7 @@ export class Prefetch {
   }
 
   /** So many messages are in line that a claim now would be a small one. */
-  get isStocked(): boolean {
+  get hasEnough(): boolean {
     const size = this.#size()
     return size > 0 && this.#queue.queued - this.#queue.waitingForKey > size / 2
   }
@@ -110,7 +127,7 @@ export class Prefetch {
     const perSlot = batch?.max ?? 1
     const forSlots = (concurrency - running) * perSlot - (this.#queue.queued - this.#queue.waitingForKey)
     const room = size + Math.min(forSlots, concurrency * perSlot - this.claimCount)
-    if (room <= 0 || this.isStocked || (!this.#isSupported && this.#queue.claimCount >= concurrency)) return undefined
+    if (room <= 0 || this.hasEnough || (!this.#isSupported && this.#queue.claimCount >= concurrency)) return undefined
     const perKey = batch?.max ?? this.#busyKeys.perKey
     // Each claim has an owner of its own, so a release that is repeated cannot end a later claim of its row.
     return { owner: randomUUID(), limit: Math.max(room, 1 + extra), bytesMax: BYTES_MAX / 2, perKey }
@@ -151,7 +168,7 @@ export class Prefetch {
     // With one attempt, an event must not start again after a crash.
     if (this.#samples < SAMPLES_MIN || attemptsMax === 1) return 0
     const countMax = batch === undefined ? COUNT_MAX : concurrency * batch.max
-    const size = Math.min(countMax, Math.floor((AHEAD_MS * concurrency) / this.#messageMs))
+    const size = Math.min(countMax, Math.floor((PREFETCH_MS * concurrency) / this.#messageMs))
     return size < Math.min(countMax, 2 * concurrency) ? 0 : size
   }
 }

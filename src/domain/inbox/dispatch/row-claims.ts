@@ -1,5 +1,5 @@
 /**
- * Holder: the claims of one consumer on waiting rows. It decides what the poller asks for, puts the claimed rows into the
+ * Row claims: the claims of one consumer on waiting rows. It decides what the poller asks for, puts the claimed rows into the
  * local queue, and gives back those that will not run here.
  *
  * @module
@@ -15,7 +15,7 @@ import type { ClaimHolder, PollerHost } from './poller.ts'
 import { Prefetch, type PrefetchHost } from './prefetch.ts'
 
 /** The dispatcher. */
-interface HolderHost extends Omit<PrefetchHost, 'release'> {
+interface RowClaimsHost extends Omit<PrefetchHost, 'release'> {
   readonly readable: NonNullable<PollerHost['readable']>
   /** The slots in use; undefined while no row may be claimed. */
   readonly running: () => number | undefined
@@ -26,17 +26,17 @@ interface HolderHost extends Omit<PrefetchHost, 'release'> {
 export class RowClaims<Tx> implements ClaimHolder {
   readonly owner: string = randomUUID()
   /** Only a listener has it. */
-  readonly ahead: Prefetch | undefined
+  readonly prefetch: Prefetch | undefined
   readonly #settings: ConsumerSettings<Tx>
   readonly #store: ConsumerHost<Tx>['store']
   readonly #queue: LocalQueue
-  readonly #host: HolderHost
+  readonly #host: RowClaimsHost
 
   constructor(
     settings: ConsumerSettings<Tx>,
     { store, traits }: ConsumerHost<Tx>,
     queue: LocalQueue,
-    host: HolderHost,
+    host: RowClaimsHost,
   ) {
     this.#settings = settings
     this.#store = store
@@ -44,17 +44,17 @@ export class RowClaims<Tx> implements ClaimHolder {
     this.#host = host
     // On a store that asks first, each row of a claim costs its own requests, so only batches gain from it.
     if (settings.expectsBacklog === true && (settings.batch !== undefined || traits?.asksFirst !== true)) {
-      this.ahead = new Prefetch(settings, queue, { ...host, release: (claims) => store.release(claims, 0) })
+      this.prefetch = new Prefetch(settings, queue, { ...host, release: (claims) => store.release(claims, 0) })
     }
   }
 
   nextClaim(): ClaimDueOptions | undefined {
     const running = this.#host.running()
     if (running === undefined) return undefined
-    const limit = Math.max(0, this.#settings.concurrency - (this.ahead ?? this.#queue).claimCount)
-    const ahead = this.ahead?.request(running)
+    const limit = Math.max(0, this.#settings.concurrency - (this.prefetch ?? this.#queue).claimCount)
+    const ahead = this.prefetch?.request(running)
     if (limit === 0 && ahead === undefined) return undefined
-    return { ...this.#filter(), limit, ...(this.ahead && { checks: true, ahead }) }
+    return { ...this.#filter(), limit, ...(this.prefetch && { checks: true, ahead }) }
   }
 
   emptyClaim(): ClaimDueOptions {
@@ -65,8 +65,8 @@ export class RowClaims<Tx> implements ClaimHolder {
     const heldUntilMs = askedAtMs + this.#settings.leaseMs / 2
     for (const row of claimed) this.#queue.add(envelopeOfClaimed(row, this.#settings, heldUntilMs))
     const claim = claimed[0]?.claim
-    if (claim?.uncounted === true) this.ahead?.watch(claim.owner, claimed.length)
-    if (claim === undefined) this.ahead?.foundNothing()
+    if (claim?.uncounted === true) this.prefetch?.watch(claim.owner, claimed.length)
+    if (claim === undefined) this.prefetch?.foundNothing()
     this.#host.claimed(suspects)
   }
 
@@ -87,8 +87,8 @@ export class RowClaims<Tx> implements ClaimHolder {
 
   /** The last try at a stop. It includes the claims that were on their way back. @throws The errors of the store. */
   async release(claims: readonly WaitingClaim[]): Promise<void> {
-    const all = [...claims, ...(this.ahead?.returning ?? [])]
-    this.ahead?.returning.clear()
+    const all = [...claims, ...(this.prefetch?.returning ?? [])]
+    this.prefetch?.returning.clear()
     if (all.length > 0) await this.#store.release(all, 0)
   }
 

@@ -8,14 +8,14 @@
  * - `done`: its outcome is committed. Settle it.
  * - `returned`: it goes back to the host of an inbox, which delivers it again.
  * - `again`: try it again after a pause. With `reclaim` its claim is gone, and it needs a new one.
- * - `trouble`: the store is unavailable. Keep it, unacknowledged.
+ * - `unavailable`: the store is unavailable. Keep it, unacknowledged.
  * - `stopped`: the consumer has aborted it. Give it back.
  */
 export type Disposition =
   | Finished
   | { readonly kind: 'stopped' }
   | { readonly kind: 'again'; readonly afterMs: number; readonly reclaim?: boolean }
-  | { readonly kind: 'trouble'; readonly error: unknown }
+  | { readonly kind: 'unavailable'; readonly error: unknown }
 
 /** The message leaves the dispatcher. */
 export type Finished =

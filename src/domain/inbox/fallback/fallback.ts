@@ -22,7 +22,7 @@ import { describeError, isOwnError } from '../../../shared/error-name.ts'
 import { sourceOf } from '../../../shared/error-source.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { originalOf } from '../../../shared/on-error.ts'
-import { type AttemptResult, isTrouble } from '../apply/attempt.ts'
+import { type AttemptResult, isStoreUnavailable } from '../apply/attempt.ts'
 import type { Replies } from '../apply/replies.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
 import { afterFailure, afterVerdict, type Decision, type RetryLimits, type WaitDecision } from './decide.ts'
@@ -109,7 +109,7 @@ export class Fallback<Tx> {
       for (const envelope of envelopes) {
         into.set(
           envelope,
-          isTrouble(error) ? { kind: 'trouble', error } : await this.settle(envelope, refused('behind')),
+          isStoreUnavailable(error) ? { kind: 'unavailable', error } : await this.settle(envelope, refused('behind')),
         )
       }
     }
@@ -132,7 +132,8 @@ export class Fallback<Tx> {
       for (const refusal of refusals) this.#events.refused(refusal)
       return refusals.map((refusal) => [refusal, QUARANTINED])
     } catch (error) {
-      if (isTrouble(error) || refusals.length === 1) return refusals.map((one) => [one, this.#storeFailed(error)])
+      if (isStoreUnavailable(error) || refusals.length === 1)
+        return refusals.map((one) => [one, this.#storeFailed(error)])
       const dispositions: [Refusal, Disposition][] = []
       for (const refusal of refusals) dispositions.push(...(await this.refuse([refusal])))
       return dispositions
@@ -190,10 +191,10 @@ export class Fallback<Tx> {
         if (envelope.losses > LOSSES_MAX) return await this.#failed(envelope, result.error)
         // The next connection shows whether the store is down. After a freeze, those of the pool may only be stale.
         if (this.#settings.whenFailed !== undefined) return { kind: 'again', afterMs: 0 }
-        return { kind: 'trouble', error: result.error }
+        return { kind: 'unavailable', error: result.error }
       case 'fenced':
         return this.#fenced(envelope)
-      case 'trouble':
+      case 'unavailable':
       case 'unfit':
         return await this.#failedFor(envelope, result.error)
       case 'stopped':
@@ -214,7 +215,7 @@ export class Fallback<Tx> {
 
   /** If the store is available and rejects one message, only that message is delayed. */
   #storeFailed(error: unknown, envelope?: Envelope): Disposition {
-    if (isTrouble(error) && !isPartitionThrottled(error)) return { kind: 'trouble', error }
+    if (isStoreUnavailable(error) && !isPartitionThrottled(error)) return { kind: 'unavailable', error }
     if (envelope !== undefined) this.#events.error(envelope, error)
     if (this.#settings.whenFailed !== undefined) return { kind: 'returned', error }
     return { kind: 'again', afterMs: Math.min(REJECTED_PAUSE_MS_MAX, this.#settings.backoff.maxMs) }

@@ -96,7 +96,7 @@ export class MessageStream implements Observer {
     if (disposition?.kind === 'done') {
       this.emit(disposition.outcome, envelope, disposition.outcome === 'waiting' ? 'behind' : undefined)
     } else if ('error' in result) this.emit('failed', envelope, reasonOf(result.error))
-    else if (disposition?.kind === 'trouble') this.emit('failed', envelope, reasonOf(disposition.error))
+    else if (disposition?.kind === 'unavailable') this.emit('failed', envelope, reasonOf(disposition.error))
     else if ('verdicts' in result) this.emit('busy', envelope)
     else this.emit('failed', envelope, result.kind)
   }

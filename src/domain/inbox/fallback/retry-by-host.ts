@@ -1,5 +1,5 @@
 /**
- * Returned: the rules of an inbox with `whenFailed: 'throw'`, whose host retries a message in place of the waiting table.
+ * Retry by the host: the rules of an inbox with `whenFailed: 'throw'`, whose host retries a message in place of the waiting table.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Outage: whether a rejection of `decode` is about its schema registry and not about the body.
+ * Schema registry outage: whether a rejection of `decode` is about its schema registry and not about the body.
  *
  * A wrong answer loses no message: it waits for an operator's fix, or goes to quarantine with its bytes after `attemptsMax`.
  *

@@ -1,5 +1,5 @@
 /**
- * Unreadable: claimed rows that cannot be decrypted never reach a handler.
+ * Undecryptable rows: claimed rows that cannot be decrypted never reach a handler.
  *
  * A row whose key is missing goes back without a counted attempt, for a process that has the key. A damaged one is quarantined.
  *

@@ -1,5 +1,5 @@
 /**
- * Receipts: the outlet of one call. It keeps the outcome of each message, and fails the rest of a key after a failure. (I8)
+ * Message results: the outlet of one call. It keeps the outcome of each message, and fails the rest of a key after a failure. (I8)
  *
  * @module
  */
@@ -11,7 +11,7 @@ import type { Finished } from '../fallback/disposition.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
 import type { FailedReceipt, Receipt } from './options.ts'
 
-export class Receipts implements Outlet {
+export class MessageResults implements Outlet {
   readonly #messages: readonly (Envelope | Refusal)[]
   readonly #drop: (deliveries: readonly Delivery[]) => void
   readonly #receipts = new Map<Delivery | undefined, Receipt | FailedReceipt>()

@@ -1,5 +1,5 @@
 /**
- * Call: a consumer that lives for one call of an inbox. It has the same dispatcher and poller, but an outage ends it
+ * One-call consumer: a consumer that lives for one call of an inbox. It has the same dispatcher and poller, but an outage ends it
  * instead of pausing it, and all its timers and queries end before it returns.
  *
  * @module
@@ -15,21 +15,21 @@ import type { ConsumerHost } from '../options.ts'
 import type { ConsumerSettings } from '../settings.ts'
 import { readableRows } from '../store-checks.ts'
 import type { ConsumerWarnings } from '../warnings.ts'
-import { Receipts } from './message-results.ts'
+import { MessageResults } from './message-results.ts'
 import type { FailedReceipt, Receipt } from './options.ts'
 
 /** The parts that all calls of one inbox share. */
 export interface CallHost<Tx> {
   readonly settings: ConsumerSettings<Tx>
   readonly host: ConsumerHost<Tx>
-  readonly trouble: ConsumerWarnings
+  readonly warnings: ConsumerWarnings
   readonly emit: (event: ConsumerReport) => void
 }
 
 export class OneCallConsumer<Tx> {
   readonly #shared: CallHost<Tx>
   readonly #messages: readonly (Envelope | Refusal)[]
-  readonly #receipts: Receipts
+  readonly #receipts: MessageResults
   readonly #dispatcher: Dispatcher<Tx>
   readonly #poller: Poller
   readonly #ending = new AbortController()
@@ -39,11 +39,11 @@ export class OneCallConsumer<Tx> {
   readonly #tried = new Set<string>()
 
   constructor(shared: CallHost<Tx>, messages: readonly (Envelope | Refusal)[] = []) {
-    const { settings, host, trouble, emit } = shared
+    const { settings, host, warnings, emit } = shared
     this.#shared = shared
     this.#messages = messages
-    this.#receipts = new Receipts(messages, (deliveries) => this.#dispatcher.lose(deliveries))
-    const onlyReadable = readableRows(host.store, trouble)
+    this.#receipts = new MessageResults(messages, (deliveries) => this.#dispatcher.lose(deliveries))
+    const onlyReadable = readableRows(host.store, warnings)
     const readable: typeof onlyReadable = (rows) => {
       for (const { claim } of rows) this.#tried.add(`${claim.id} ${claim.attempts}`)
       return onlyReadable(rows)
@@ -153,7 +153,7 @@ export class OneCallConsumer<Tx> {
     let seen: readonly Envelope[] | undefined
     return setInterval(() => {
       const oldest = this.#dispatcher.oldestAttempt
-      if (oldest !== undefined && oldest === seen) this.#shared.trouble.handlerIsSlow(oldest)
+      if (oldest !== undefined && oldest === seen) this.#shared.warnings.handlerIsSlow(oldest)
       seen = oldest
     }, this.#shared.settings.warnAfterMs)
   }

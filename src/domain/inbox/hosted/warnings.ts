@@ -1,5 +1,5 @@
 /**
- * Trouble: the warnings that an inbox has and a consumer has not.
+ * The warnings that an inbox has and a consumer has not.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Content: the part of a message that a repeated id must have too, as a fingerprint and as members.
+ * Content fingerprint: the part of a message that a repeated id must have too, as a fingerprint and as members.
  *
  * It is type and body. Not the topic, which dead-lettering changes, and not the compressed bytes, because gzip writes the time
  * into them. Of a message in an envelope it is type and data, because a repeat may have another envelope.

@@ -1,5 +1,5 @@
 /**
- * Frameworks: the types, the time and the data of a message that another framework has sent. (R38)
+ * Framework envelopes: the types, the time and the data of a message that another framework has sent. (R38)
  *
  * @module
  */

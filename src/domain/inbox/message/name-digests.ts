@@ -1,5 +1,5 @@
 /**
- * Names: digests of a message's headers, ordering key and fields. They are stored with data that outlives the message, so that
+ * Name digests: digests of a message's headers, ordering key and fields. They are stored with data that outlives the message, so that
  * `erase` finds this data by the same matches as the message.
  *
  * A field may be a PIN, which a plain digest would give away (T4). So fields only get digests under a fingerprint secret.

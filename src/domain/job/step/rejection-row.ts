@@ -16,7 +16,7 @@ import {
 } from '../../../contracts/store/job/job-store.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
-import type { DoneOutcome } from '../../operation/irreversible-outcome.ts'
+import type { IrreversibleOutcome } from '../../operation/irreversible-outcome.ts'
 import type { EncodedOutcome } from '../../operation/outcome.ts'
 import { Ending, type KeptResponse } from '../../operation/work-result.ts'
 
@@ -37,13 +37,18 @@ export const COMPENSATING = 'compensating'
 
 /** A rejection that is encoded already, so that the compensation cannot change it. */
 export class Rejection extends Ending {
-  readonly done: DoneOutcome
+  readonly done: IrreversibleOutcome
   /** The names of the works, in the order of their registration. */
   readonly works: readonly string[]
   /** Absent if 0.3.0 stored it. */
   readonly grounds: Grounds | undefined
 
-  constructor(done: DoneOutcome, works: readonly string[], response: KeptResponse | undefined, grounds?: Grounds) {
+  constructor(
+    done: IrreversibleOutcome,
+    works: readonly string[],
+    response: KeptResponse | undefined,
+    grounds?: Grounds,
+  ) {
     super('rejected', undefined, response)
     this.done = done
     this.works = works

@@ -33,7 +33,7 @@ export async function rest(idle: IdlePoll, worker: RestingWorker): Promise<boole
   })
   for (;;) {
     const end = await shared.sleep(wake, idle.next(), kinds)
-    if (end === 'rung') return true
+    if (end === 'notified') return true
     if (await outage.watched(end.isDue)) return false
     outage.answered()
     await worker.answered()
