@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { Excused, JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
+import type { Excused, JobRecord, Lease, Release } from '../../../contracts/store/job/job-store.ts'
 import type { LeaseSettings } from '../settings.ts'
 
 /** Half of the day for which Stripe remembers a key, so that a person has time to redrive. */
@@ -20,6 +20,12 @@ type Count = NonNullable<Release['count']>
 /** The acts that give a fresh budget reset only `failures`, in every release. */
 export function excusedOf(job: JobRecord | undefined): Excused {
   return job === undefined || job.failures === 0 ? NONE : (job.excused ?? NONE)
+}
+
+/** Counts failures and crashes. A worker reads its job after the claim, and a caller before it. */
+export function attemptNumber(job: JobRecord | undefined, { fence }: Lease): number {
+  if (job === undefined) return 1
+  return 1 + job.failures + excusedOf(job).attempts + Math.max(0, job.fence === fence ? job.claims - 1 : job.claims)
 }
 
 /** @param tookMs - The time since `job` was read. */

@@ -6,14 +6,51 @@
 
 import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { isOnceError } from '../../../shared/errors.ts'
-import type { Activity } from '../../../shared/events/activity.ts'
+import { type Activity, during } from '../../../shared/events/activity.ts'
 import { reasonOf } from '../../../shared/events/reason.ts'
+import { carriersOfTrace } from '../../../shared/events/stored-trace.ts'
+import type { Engine } from '../../operation/engine.ts'
 import { LeftToCaller } from '../../operation/stored-caller.ts'
+import type { Attempted, Claimed } from './claimed.ts'
+import { followsEndedLease } from './detect-takeover.ts'
+import { attemptNumber } from './failure-count.ts'
 import { isGivenBack } from './release-without-failure.ts'
 import { Stopping } from './stopping.ts'
 
+/** Runs the attempt of a defined kind as an activity. */
+export async function runAsActivity<Tx>(
+  { store, reporter }: Engine<Tx>,
+  claimed: Claimed,
+  kind: string,
+  run: () => Promise<Attempted>,
+): Promise<Attempted> {
+  const { attempt, job, lease, key } = claimed
+  const facts = {
+    id: lease.id,
+    attempt: attemptNumber(job, lease),
+    ...(reporter.events.identifies && {
+      identity: { key: key || undefined, scope: JSON.parse(attempt.scope) as string[] },
+    }),
+  }
+  if (lease.fence > 1n && (await followsEndedLease(store.jobs, claimed))) {
+    reporter.events.emit('job.takenOver', kind, facts)
+  }
+  const activity = reporter.events.begin('job', kind, facts, carriersOfTrace(job?.trace))
+  try {
+    const ended = await during(activity, run)
+    if (ended.kind === 'completed') activity?.end(ended.record.state === 'rejected' ? 'rejected' : 'succeeded')
+    else if (ended.kind === 'lost') activity?.end('leaseLost')
+    else if (ended.waiting !== undefined) activity?.end('waiting', ended.waiting.facts)
+    else if (activity !== undefined) endUnfinished(activity, ended.state, ended.error)
+    return ended
+  } catch (error) {
+    activity?.end('failed', { reason: 'unreported' })
+    throw error
+  }
+}
+
 /** Ends an attempt that has left the job in `state`, without an outcome. */
-export function endUnfinished(activity: Activity<'job'>, state: JobRecord['state'], error: unknown): void {
+function endUnfinished(activity: Activity<'job'>, state: JobRecord['state'], error: unknown): void {
   const isStopped = isOnceError(error) && error.cause instanceof Stopping
   const reason = isStopped ? 'stopping' : reasonOf(error)
   if (state === 'parked') activity.end('parked', { reason })

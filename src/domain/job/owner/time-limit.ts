@@ -1,0 +1,37 @@
+/**
+ * Time limit: ends the wait for a handler after `timeoutMs`, at a stop, and when the lease is lost.
+ *
+ * @module
+ */
+
+import { withReason } from '../../../shared/error-reason.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import type { HeldLease } from '../../lease/lease.ts'
+
+/** Rejects after `timeoutMs` even if the handler ignores its signal. */
+export function inTime(held: HeldLease, timeoutMs: number, handle: () => unknown): Promise<unknown> {
+  return new Promise((resolve, refuse) => {
+    const timer = setTimeout(() => {
+      held.stop(
+        withReason('timedOut', new OnceError('TOO_BUSY', `The handler ran longer than ${timeoutMs} ms (timeoutMs)`)),
+      )
+    }, timeoutMs)
+    const end = () => {
+      clearTimeout(timer)
+      held.ignore(fail)
+    }
+    const fail = (reason: Error) => {
+      end()
+      refuse(reason)
+    }
+    held.listen(fail)
+    try {
+      Promise.resolve(handle()).then((value) => {
+        end()
+        resolve(value)
+      }, fail)
+    } catch (error) {
+      fail(error as Error)
+    }
+  })
+}
