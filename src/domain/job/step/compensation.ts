@@ -11,8 +11,9 @@ import { AsyncResource } from 'node:async_hooks'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import type { EffectPort } from '../../effect/step-writes.ts'
 import { currentWork, isInside, runStep } from '../../transaction/current-work.ts'
-import { checkName, STEPS_MAX } from './history.ts'
+import { STEPS_MAX } from './history.ts'
 import type { LiveOp } from './op.ts'
+import { checkName } from './step-name.ts'
 
 export class Compensation<Tx> {
   readonly #port: EffectPort

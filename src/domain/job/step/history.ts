@@ -17,13 +17,10 @@ import { nextTurn } from '../../../shared/timer.ts'
 import type { Delivery } from '../../effect/options.ts'
 import { pathOf } from './failure-rows.ts'
 import { REJECTION_POSITION } from './rejection-row.ts'
+import { checkName } from './step-name.ts'
 
 /** Most steps of one handler. Its compensation may have as many again. */
 export const STEPS_MAX: number = REJECTION_POSITION
-/** Longest name of a step, characters. */
-export const STEP_NAME_MAX = 100
-
-const NAME = /^[\w.:/-]+$/
 
 /** A step that the handler has started in this attempt. */
 export interface StartedStep {
@@ -70,6 +67,61 @@ export class StepHistory {
     this.failureRows = failureRows
   }
 
+  /**
+   * The handler starts a step.
+   *
+   * @throws {TypeError} A malformed name, or one that was used before in this attempt.
+   * @throws {OnceError} STEP_CHANGED.
+   */
+  start(name: string, type: StepType): StartedStep {
+    const position = this.#takePosition(name)
+    this.hasBegun ||= type !== 'memo'
+    const stored = this.#match(name, type, position)
+    if (stored !== undefined) this.#unreached?.delete(stored)
+    return { name, position, stored }
+  }
+
+  /**
+   * The handler has returned.
+   *
+   * @param isStrict - A step whose start was refused is left out too.
+   * @throws {OnceError} STEP_CHANGED when it has left out a stored step.
+   */
+  end(isStrict = false): void {
+    for (const [name, step] of this.#byName) {
+      const isLeftOut = !this.#started.has(name) || (isStrict && this.#unreached?.has(step) === true)
+      if (isLeftOut) throw changed(`step "${name}" is stored, but the code ended without it`)
+    }
+  }
+
+  /** Whether the step has to wait for `admit`. */
+  mustAdmit({ stored }: StartedStep): boolean {
+    return this.isShared || (this.isOrdered && stored === undefined && this.unreached !== undefined)
+  }
+
+  /**
+   * Lets a new step begin only after the handler has taken all stored ones. It could be one of them under another name, or
+   * have failed before them: they may be the handler's reaction to that failure.
+   * A call in doubt is repeated only by the delivery that it was made with.
+   *
+   * @throws {OnceError} STEP_CHANGED.
+   */
+  async admit({ name, position, stored }: StartedStep, delivery?: Delivery): Promise<void> {
+    if (stored !== undefined) return refuseOtherDelivery(stored, delivery)
+    // Parallel branches pass their stored steps within this turn of the event loop.
+    await nextTurn()
+    // The steps that were stored before a failure was forgotten only cleaned up after it.
+    const forgottenAt = this.#forgotten.get(name) ?? -1n
+    const skipped = [...(this.#unreached ?? [])].find(({ fence }) => fence > forgottenAt)
+    if (skipped !== undefined) throw this.#skips(name, position, skipped)
+  }
+
+  /** The step does not run, so the compensation may use its name. */
+  halted({ name }: StartedStep): void {
+    this.#halted ??= new Set()
+    this.#halted.add(name)
+  }
+
   get isOfCompensation(): boolean {
     return this.#before !== undefined
   }
@@ -91,13 +143,8 @@ export class StepHistory {
     return (this.#before ?? this).#rows.find((row) => row.name === name)
   }
 
-  /**
-   * The handler starts a step.
-   *
-   * @throws {TypeError} A malformed name, or one that was used before in this attempt.
-   * @throws {OnceError} STEP_CHANGED.
-   */
-  start(name: string, type: StepType): StartedStep {
+  /** Uses up the name, and returns the place of its step. @throws {TypeError} */
+  #takePosition(name: string): number {
     checkName(name, "a step's name")
     const before = this.#before
     if (this.#started.has(name) || (before !== undefined && before.#hasUsed(name)))
@@ -105,7 +152,11 @@ export class StepHistory {
     if (this.#started.size >= STEPS_MAX) throw inOwnWords(new TypeError(`an operation has at most ${STEPS_MAX} steps`))
     const position = this.#started.size + (before === undefined ? 0 : REJECTION_POSITION + 1)
     this.#started.add(name)
-    this.hasBegun ||= type !== 'memo'
+    return position
+  }
+
+  /** The stored step that the code runs again; undefined for a new step. @throws {OnceError} STEP_CHANGED. */
+  #match(name: string, type: StepType, position: number): StepRecord | undefined {
     const stored = this.#byName.get(name)
     if (stored !== undefined && stored.type !== type) {
       throw changed(`step "${name}" is stored as ${stored.type}, but the code runs it as ${type}`)
@@ -117,53 +168,7 @@ export class StepHistory {
     if (this.isOrdered && stored !== undefined && stored.position !== position) {
       throw changed(`step "${name}" is stored at position ${stored.position}, but the code runs it at ${position}`)
     }
-    if (stored !== undefined) this.#unreached?.delete(stored)
-    return { name, position, stored }
-  }
-
-  /** The step does not run, so the compensation may use its name. */
-  halted({ name }: StartedStep): void {
-    this.#halted ??= new Set()
-    this.#halted.add(name)
-  }
-
-  /** Whether the step has to wait for `admit`. */
-  mustAdmit({ stored }: StartedStep): boolean {
-    return this.isShared || (this.isOrdered && stored === undefined && this.unreached !== undefined)
-  }
-
-  /**
-   * Lets a new step begin only after the handler has taken all stored ones. It could be one of them under another name, or
-   * have failed before them: they may be the handler's reaction to that failure.
-   * A call in doubt is repeated only by the delivery that it was made with.
-   *
-   * @throws {OnceError} STEP_CHANGED.
-   */
-  async admit({ name, position, stored }: StartedStep, delivery?: Delivery): Promise<void> {
-    const call = stored !== undefined && isInDoubt(stored.state, stored.effect?.looks) ? stored.effect : undefined
-    if (call !== undefined && call.delivery !== delivery && (delivery === 'keyed' || delivery === 'at-least-once')) {
-      throw changed(`step "${name}" was called with delivery ${call.delivery}, but the code has ${delivery}`)
-    }
-    if (stored !== undefined) return
-    // Parallel branches pass their stored steps within this turn of the event loop.
-    await nextTurn()
-    // The steps that were stored before a failure was forgotten only cleaned up after it.
-    const forgottenAt = this.#forgotten.get(name) ?? -1n
-    const skipped = [...(this.#unreached ?? [])].find(({ fence }) => fence > forgottenAt)
-    if (skipped !== undefined) throw this.#skips(name, position, skipped)
-  }
-
-  /**
-   * The handler has returned.
-   *
-   * @param isStrict - A step whose start was refused is left out too.
-   * @throws {OnceError} STEP_CHANGED when it has left out a stored step.
-   */
-  end(isStrict = false): void {
-    for (const [name, step] of this.#byName) {
-      const isLeftOut = !this.#started.has(name) || (isStrict && this.#unreached?.has(step) === true)
-      if (isLeftOut) throw changed(`step "${name}" is stored, but the code ended without it`)
-    }
+    return stored
   }
 
   #hasUsed(name: string): boolean {
@@ -181,10 +186,11 @@ export class StepHistory {
   }
 }
 
-/** @throws {TypeError} */
-export function checkName(name: string, what: string): void {
-  if (typeof name === 'string' && name.length <= STEP_NAME_MAX && NAME.test(name)) return
-  throw inOwnWords(new TypeError(`${what} takes 1 to ${STEP_NAME_MAX} letters, digits and . : / _ -`))
+function refuseOtherDelivery({ name, state, effect }: StepRecord, delivery: Delivery | undefined): void {
+  const call = isInDoubt(state, effect?.looks) ? effect : undefined
+  if (call !== undefined && call.delivery !== delivery && (delivery === 'keyed' || delivery === 'at-least-once')) {
+    throw changed(`step "${name}" was called with delivery ${call.delivery}, but the code has ${delivery}`)
+  }
 }
 
 function changed(what: string): OnceError {

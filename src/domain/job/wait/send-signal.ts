@@ -15,8 +15,8 @@ import { unsupportedByStore } from '../../../shared/unsupported-by-store.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { joinedOf, type WorkInTransaction } from '../../transaction/current-work.ts'
 import { encryptedResult, stepPlace } from '../encrypted.ts'
-import { checkName } from '../step/history.ts'
 import { decodeSignal, isSignal, isStored, type Sending, type SignalAnswer } from '../step/signal.ts'
+import { checkName } from '../step/step-name.ts'
 
 export async function send<Tx>(engine: Engine<Tx>, sending: Sending, tx?: Tx): Promise<SignalAnswer> {
   const { jobs } = engine.store
