@@ -1,0 +1,110 @@
+/**
+ * Admission: whether a step may begin. It keeps the handler on the path that the operation has taken.
+ *
+ * Every step calls `start`. Only a few must then wait for `admit`, such as a step after a failure, so `mustAdmit` is asked first
+ * and the usual step awaits nothing here.
+ *
+ * @module
+ */
+
+import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
+import { isOnceError, OnceError } from '../../../shared/errors.ts'
+import { nextTurn } from '../../../shared/timer.ts'
+import type { Delivery } from '../../effect/options.ts'
+import type { EffectPort } from '../../effect/step-writes.ts'
+import type { HeldLease } from '../../lease/lease.ts'
+import { refuseNestedStep } from '../../transaction/current-work.ts'
+import { isFailure } from './failure-rows.ts'
+import { StepFailures } from './failures.ts'
+import type { StartedStep, StepHistory } from './history.ts'
+
+export class StepAdmission {
+  readonly failures: StepFailures
+  /** Why a step of this attempt is neither done nor refused, even if the handler caught the error. */
+  suspended: Error | undefined
+  /** Thrown by new steps, after the operation is rejected. */
+  halt: Error | undefined
+  /** The handler has ended. */
+  hasEnded = false
+  /** A wait is open, so no other step may start. */
+  isInWait = false
+  /** The run (./op-run.ts) whose steps must not be nested. */
+  readonly #run: object
+  readonly #held: HeldLease
+  readonly #history: StepHistory
+
+  constructor(run: object, port: EffectPort, history: StepHistory) {
+    this.#run = run
+    this.#held = port.held
+    this.#history = history
+    this.failures = new StepFailures(port, history)
+  }
+
+  start(name: string, type: StepRecord['type']): StartedStep {
+    if (this.hasEnded) throw afterItsEnd()
+    refuseNestedStep(this.#run)
+    if (this.isInWait) this.suspended ??= new BesideWait()
+    this.check()
+    let started: StartedStep
+    try {
+      started = this.#history.start(name, type)
+    } catch (error) {
+      if (this.#history.isShared && isOnceError(error)) this.suspended = error
+      throw error
+    }
+    if (this.halt === undefined || started.stored !== undefined) return started
+    this.#history.halted(started)
+    throw this.halt
+  }
+
+  /** Throws if the attempt must do nothing more. */
+  check(): void {
+    this.#held.check()
+    if (this.#held.stopped !== undefined) throw this.#held.stopped
+    // An operation that is to be given back does nothing more, even if its handler caught the error.
+    if (this.suspended !== undefined) throw this.suspended
+  }
+
+  mustAdmit(started: StartedStep): boolean {
+    return !this.failures.isEmpty || isFailure(started.stored) || this.#history.mustAdmit(started)
+  }
+
+  /** Resolves when the step may go on. Throws its stored failure, if it has one. */
+  async admit(started: StartedStep, delivery?: Delivery): Promise<void> {
+    const history = this.#history
+    const { stored } = started
+    // Parallel branches pass their stored steps first, as they did while the step was running.
+    if (isFailure(stored)) await nextTurn()
+    try {
+      if (history.mustAdmit(started)) await history.admit(started, delivery)
+    } catch (error) {
+      // A handler of its own steps may catch the refusal, and can then take no other path than the stored one. Another
+      // handler must not go on, for example to a second provider.
+      if (history.isShared) this.suspended ??= error as Error
+      else this.failures.refused(started, error)
+      throw this.suspended ?? error
+    }
+    let failure: unknown
+    try {
+      if (isFailure(stored)) failure = this.failures.repeated(started, stored)
+      else if (stored?.state !== 'done' && stored?.state !== 'refused') await this.failures.store()
+    } catch (error) {
+      this.suspended ??= error as Error
+    }
+    if (this.suspended !== undefined) throw this.suspended
+    if (isFailure(stored)) throw failure
+  }
+}
+
+export function afterItsEnd(): OnceError {
+  return new OnceError('LEASE_LOST', 'A step was started after its handler had ended')
+}
+
+/** A replay could not repeat which of them ended first. */
+export class BesideWait extends TypeError {
+  constructor() {
+    super('op.waitFor and op.sleep cannot run beside another step; await each in turn')
+    inOwnWords(this)
+  }
+}
