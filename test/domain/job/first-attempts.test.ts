@@ -1,6 +1,7 @@
 /** Natural mistakes in a first checkout. Each works or names its cure, and the right program beside it gets no warning. */
 import Stripe from 'stripe'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { providers } from '../../../src/domain/effect/provider/index.ts'
 import { createOnce, EffectRefused, type LiveOp, type Warning } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -44,6 +45,22 @@ async function afterBooking(status: string, then: (op: LiveOp<unknown>, intent: 
 
 test.for(['requires_action', 'processing'])('booking an intent that is %s points to op.waitFor', async (status) => {
   expect(await afterBooking(status, () => {})).toMatch(/is not paid.*op\.waitFor.*waits\.md/)
+})
+
+test.for([
+  ['no profile', undefined],
+  ['another provider', 'paypal'],
+  ['a profile of the application', { ...providers.generic, name: 'gateway' }],
+] as const)('booking an open intent is reported also if its call names %s', async ([, provider]) => {
+  const { once, said } = shop()
+  const handler = async (op: LiveOp<unknown>) => {
+    const intent = await op.effect('charge', { request: null, delivery: 'keyed', provider, call: () => OPEN })
+    await op.transaction('book', () => intent.id)
+  }
+  await once.define('pay', { handler }).run(JOB)
+  expect(said('payment-not-final')).toMatch(
+    /a PaymentIntent that is not paid \(requires_action\).*Book only "succeeded"/,
+  )
 })
 
 test('an intent that is paid, looked at, passed on or awaited causes no warning', async () => {

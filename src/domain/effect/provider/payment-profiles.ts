@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { ProviderProfile } from './profile.ts'
+import type { PaymentObject, ProviderProfile } from './profile.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 86_400_000
@@ -17,6 +17,13 @@ const STRIPE_ERRORS = 'https://docs.stripe.com/error-low-level'
 const STRIPE_DECLINES = {
   codes: ['card_error', 'card_declined'],
   except: ['invalid_request_error', 'balance_insufficient'],
+}
+const STRIPE_PAYMENT_INTENT: PaymentObject = {
+  title: 'PaymentIntent',
+  idPrefix: 'pi_',
+  paidStatus: 'succeeded',
+  openStatuses: ['requires_action', 'processing'],
+  statusFields: ['status', 'client_secret', 'next_action', 'amount_received'],
 }
 
 export const stripeV1: ProviderProfile = {
@@ -29,6 +36,7 @@ export const stripeV1: ProviderProfile = {
   replayMarker: { name: 'idempotent-replayed', value: 'true' },
   codesAt: ['error.code', 'error.type', 'error.decline_code'],
   declines: STRIPE_DECLINES,
+  paymentObject: STRIPE_PAYMENT_INTENT,
   refusedIdAt: ['error.payment_intent.id', 'error.setup_intent.id', 'error.charge'],
   rules: [
     { kind: 'inProgress', codes: ['idempotency_key_in_use'] },

@@ -101,6 +101,18 @@ export interface LookUp {
   readonly how: string
 }
 
+/** The provider's object for a payment, which a successful call can return before it is paid. */
+export interface PaymentObject {
+  /** The provider's name for it, for warnings. */
+  readonly title: string
+  readonly idPrefix: string
+  readonly paidStatus: string
+  /** In these states the payment can still succeed or fail. */
+  readonly openStatuses: readonly string[]
+  /** A handler that reads one of these knows that the payment may be open. Copying or returning the object reads them too. */
+  readonly statusFields: readonly string[]
+}
+
 export interface ProviderProfile {
   /** Short name in lower case; stored with each effect. */
   readonly name: string
@@ -143,6 +155,12 @@ export interface ProviderProfile {
   readonly existingIdAt?: string | undefined
   /** Paths of the id of the object that a refusal leaves at the provider. The first that exists is stored with the refusal. */
   readonly refusedIdAt?: readonly string[] | undefined
+  /**
+   * Read only from the built-in profiles (./payment-state.ts).
+   *
+   * @internal
+   */
+  readonly paymentObject?: PaymentObject | undefined
   readonly lookUp: LookUp
   /** Common mistakes with this provider. */
   readonly notes: readonly string[]

@@ -10,7 +10,7 @@
 import type { Excused, JobRecord, Lease, Release } from '../../../contracts/store/job/job-store.ts'
 import type { LeaseSettings } from '../settings.ts'
 
-/** Half of the day for which Stripe remembers a key, so that a person has time to redrive. */
+/** Half of a day, which is a common lifetime of a provider's key, so that a person has time to redrive. */
 export const WAIT_MAX_MS: number = 12 * 3_600_000
 const PAUSES_MAX = 2
 const NONE: Excused = { attempts: 0, waitedMs: null }
