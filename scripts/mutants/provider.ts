@@ -1,22 +1,22 @@
 /** Mutants of waits for a provider, and of its answers beside a proof. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const TROUBLE = 'test/domain/effect/provider-failures.test.ts'
+const FAILURES = 'test/domain/effect/provider-failures.test.ts'
 
 export const providerMutants: readonly Mutant[] = [
   ...inFile('src/domain/job/owner/failure-count.ts', {
-    'outage-parks-job': ['!isWait || waitedMs === null', 'true', TROUBLE, 'a job is listed during an outage'],
+    'outage-parks-job': ['!isWait || waitedMs === null', 'true', FAILURES, 'a job is listed during an outage'],
   }),
   ...inFile('src/domain/effect/store-answer.ts', {
-    'proof-beats-decline': ['failure === undefined ||', 'true ||', TROUBLE, 'yields to a decline'],
+    'proof-beats-decline': ['failure === undefined ||', 'true ||', FAILURES, 'yields to a decline'],
     'search-replaces-another-charge': [
       'isSameKey && this.',
       '!isFound && isSameKey && this.',
-      TROUBLE,
+      FAILURES,
       'reconcile finds',
     ],
   }),
   ...inFile('src/contracts/store/rules/effect-resolution.ts', {
-    'late-answer-beside-a-proof': [' && facts.answeredAttempt !== null', '', TROUBLE, 'count as one extra charge'],
+    'late-answer-beside-a-proof': [' && facts.answeredAttempt !== null', '', FAILURES, 'count as one extra charge'],
   }),
 ]

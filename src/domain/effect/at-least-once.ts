@@ -1,5 +1,5 @@
 /**
- * Repeat: an effect with delivery `at-least-once`. Called until there is an answer, which is then recorded: it may happen
+ * At least once: an effect with delivery `at-least-once`. Called until there is an answer, which is then recorded: it may happen
  * more than once.
  *
  * @module
@@ -27,7 +27,7 @@ export async function repeatEffect<Request, Result>(
 ): Promise<unknown> {
   const { request, requestHash, delivery } = settings
   const { held, resultBytesMax } = port
-  const patience = new RetryPolicy(port, settings.patienceMs)
+  const retryPolicy = new RetryPolicy(port, settings.patienceMs)
   let generation = 0
   /** The provider reported the present key as applied. */
   let applied = false
@@ -43,7 +43,7 @@ export async function repeatEffect<Request, Result>(
     /** @returns whether it is this answer that is stored. */
     const store = async (answer: Pick<NewStep, 'state' | 'result' | 'resultVersion'>): Promise<boolean> =>
       (await writeStep(port, { ...step, ...answer })) === 'stored'
-    patience.count()
+    retryPolicy.count()
     const answer = await attemptCall(port, settings, { idempotencyKey: providerKey, attempt, signal: held.signal })
     held.check()
     const existingId = answer.kind === 'failed' ? answer.failure.existingId : undefined
@@ -72,6 +72,6 @@ export async function repeatEffect<Request, Result>(
       if (generation < held.lease.fence) continue
     }
     await shareRetryAfter(port, failure)
-    await patience.rest(name, answer)
+    await retryPolicy.rest(name, answer)
   }
 }

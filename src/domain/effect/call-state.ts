@@ -1,5 +1,5 @@
 /**
- * Known: an owner's knowledge of its effect, and how each event changes it. Pure: no clock, no I/O.
+ * Call state: an owner's knowledge of its effect, and how each event changes it. Pure: no clock, no I/O.
  *
  * Instants are on this process's monotonic clock. Those of an earlier owner are derived from the ages that the store returns.
  *

@@ -1,5 +1,5 @@
 /**
- * Own key: a key that the application chooses for an effect, such as `invoice:8812`. (R16)
+ * Custom key: a key that the application chooses for an effect, such as `invoice:8812`. (R16)
  *
  * Other systems may send the same key to the provider, so it is never hashed or shortened to make it fit.
  *
@@ -21,7 +21,7 @@ const CHARACTERS: Readonly<Record<KeyCharset, string>> = {
 const MISSING = /(?<![A-Za-z\d])(?:undefined(?![A-Za-z\d])|(?:null|NaN)$)/
 
 /** @throws {TypeError} The provider would refuse or cut the key. The message does not quote it. */
-export function checkedOwnKey(where: string, key: unknown, { name, key: limits }: ProviderProfile): string {
+export function checkedCustomKey(where: string, key: unknown, { name, key: limits }: ProviderProfile): string {
   if (typeof key !== 'string' || key === '') {
     throw new TypeError(`${where} key takes non-empty text, got ${key === '' ? 'an empty one' : describe(key)}`)
   }

@@ -1,5 +1,5 @@
 /**
- * Fetched: a Response of `fetch`, returned by a call as it is.
+ * Fetch response: a Response of `fetch`, returned by a call as it is.
  *
  * `fetch` resolves for every status, even for a declined card; and JSON makes `{}` of its Response. Neither may be
  * taken for a result.

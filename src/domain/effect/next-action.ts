@@ -1,5 +1,5 @@
 /**
- * Decide: the next act for an effect. Pure: no clock, no I/O.
+ * Next action: the next act for an effect. Pure: no clock, no I/O.
  *
  * The one question is doubt: may an earlier attempt have been applied? A crash, a time-out and a 5xx leave doubt; an
  * answer that speaks for the attempt alone does not remove the doubt of an earlier one. Without doubt an effect may be

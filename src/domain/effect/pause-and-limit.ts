@@ -1,5 +1,5 @@
 /**
- * Gate: what an effect asks the control of its kind before a call, and reports to it after one.
+ * Pause and limit: what an effect asks the control of its kind before a call, and reports to it after one.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Reopen: a refused call has parked its operation, and a person has redriven that.
+ * Reopen refused: a refused call has parked its operation, and a person has redriven that.
  *
  * The refusal proves that nothing happened, so the call takes the request of the present code. It needs a new key, because a
  * provider may repeat its answer for the old one.

@@ -1,5 +1,5 @@
 /**
- * Patience: how often and how long one owner tries an effect before it gives the operation back.
+ * Retry policy: how often and how long one owner tries an effect before it gives the operation back.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Record: an effect's steps in the store, as the owner of a lease writes them. Every write compares the fence.
+ * Step writes: an effect's steps in the store, as the owner of a lease writes them. Every write compares the fence.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Answers: how the provider's answer to a call is stored, also if a proof was faster or the lease is over.
+ * Store answer: how the provider's answer to a call is stored, also if a proof was faster or the lease is over.
  *
  * The provider's own answer replaces a proof that came during the call, because only this owner could have built on that proof.
  * So both orders of arrival end alike.

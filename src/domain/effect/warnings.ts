@@ -1,5 +1,5 @@
 /**
- * Trouble: the warnings about calls to providers. docs/reference/warnings.md lists their codes.
+ * Warnings about calls to providers. docs/reference/warnings.md lists their codes.
  *
  * No caller and no `onEvent` of a worker sees a single attempt, so these are always reported.
  *
@@ -13,7 +13,7 @@ import type { Identity } from '../../shared/events/event.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { DENIED } from './outage.ts'
-import { failureWords } from './provider/failure-text.ts'
+import { failureText } from './provider/failure-text.ts'
 import type { Classified, ProviderProfile } from './provider/index.ts'
 
 /** The operation that makes a call. */
@@ -58,7 +58,7 @@ export function reportFailure(
   const first = causes.get(effect.name) ?? code
   failing.set(reporter, causes.set(effect.name, first))
   const about = code === first ? effect.name : `${effect.name} ${code}`
-  const cause = `The call of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
+  const cause = `The call of ${named(caller, effect)} failed: ${failureText(effect.profile, error)}`
   const cure = isOnceError(error) ? '' : `. ${cureOf(failure, error)}`
   const doubt = failure.kind === 'transient' ? '' : '. It may have taken effect, so do not repeat it by hand'
   reporter.trouble('provider-failed', cause + cure + doubt, about, factsOf(caller, effect, error))
@@ -95,7 +95,7 @@ export function reportSlow(caller: Caller, effect: Effect, callback: 'call' | 'r
 }
 
 export function reportReconcile(caller: Caller, effect: Effect, error: unknown): void {
-  const cause = `The reconcile of ${named(caller, effect)} failed: ${failureWords(effect.profile, error)}`
+  const cause = `The reconcile of ${named(caller, effect)} failed: ${failureText(effect.profile, error)}`
   const next = 'Check its code and the provider; the effect stays unknown until reconcile works'
   caller.reporter.trouble('reconcile-failed', `${cause}. ${next}`, effect.name, factsOf(caller, effect, error))
 }

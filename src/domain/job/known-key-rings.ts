@@ -1,5 +1,5 @@
 /**
- * Known rings: the keys of all routes and kinds of this process, for results that come from outside of an operation:
+ * Known key rings: the keys of all routes and kinds of this process, for results that come from outside of an operation:
  * from a webhook or a person. An operation's stored data shows which keys it uses.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Turn: a run of `latest` begins after all older runs of its key have ended, so the newest payload is applied last. (SC52)
+ * Run order: a run of `latest` begins after all older runs of its key have ended, so the newest payload is applied last. (SC52)
  *
  * The end of a job sends no statement to wake its successor. The waiting run is due when the older one is, and the store does
  * not hand it out while that one is held. An operator or a webhook can act at any time, so it also looks at growing intervals.
@@ -13,7 +13,7 @@ import { isCancelled } from '../../contracts/store/rules/cancel.ts'
 import { mayBeLaterRun } from '../../contracts/store/rules/job-runs.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { identify } from '../operation/identity.ts'
-import { cancelOutdated, endOutdated, type OfKind } from './superseded.ts'
+import { cancelSuperseded, endSuperseded, type OfKind } from './superseded.ts'
 
 /** `outdated`: the run itself was ended or cancelled. */
 export type Turn = 'begin' | 'outdated' | RunWait
@@ -74,8 +74,8 @@ async function endOlder<Tx>(
   // Another kind may have taken the key after its first run has expired.
   if (job?.kind !== newer.kind) return undefined
   if (job.leaseLeftMs !== null) return job
-  const outdated = { job, steps: await jobs.steps(id) }
-  await endOutdated(jobs, ofKind, outdated, { by: newer.id, mayFinish: true, ifToken: job.token })
+  const superseded = { job, steps: await jobs.steps(id) }
+  await endSuperseded(jobs, ofKind, superseded, { by: newer.id, mayFinish: true, ifToken: job.token })
   return await find()
 }
 
@@ -86,9 +86,9 @@ async function hasOvertaken<Tx>({ jobs, operations }: Store<Tx>, id: string): Pr
 
 /** An overtaken run must take no new step. Only its compensation may continue. */
 async function giveWay<Tx>(jobs: JobStore<Tx>, ofKind: OfKind, job: JobRecord, by: string): Promise<Turn> {
-  const outdated = { job, steps: await jobs.steps(job.id) }
-  const answer = await endOutdated(jobs, ofKind, outdated, { by, mayFinish: false })
-  if (answer === 'kept') await cancelOutdated(jobs, ofKind, job.id)
+  const superseded = { job, steps: await jobs.steps(job.id) }
+  const answer = await endSuperseded(jobs, ofKind, superseded, { by, mayFinish: false })
+  if (answer === 'kept') await cancelSuperseded(jobs, ofKind, job.id)
   return 'outdated'
 }
 

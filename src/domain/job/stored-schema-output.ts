@@ -1,5 +1,5 @@
 /**
- * First output: the output that a kind's schema gave at `start`, stored beside the input. Without it, a default such as the
+ * Stored schema output: the output that a kind's schema gave at `start`, stored beside the input. Without it, a default such as the
  * current time would change between attempts, and so would the requests of steps.
  *
  * An output need not be JSON, so every list in the stored form begins with a tag.

@@ -1,5 +1,5 @@
 /**
- * Outdated: a job that ends because a newer one is to be done instead of it. (SC52)
+ * Superseded: a job that ends because a newer one is to be done instead of it. (SC52)
  *
  * A process can crash between a step and its `op.onRejected`, so only a replay of the handler proves that a job with steps has no
  * compensation. A cancel causes that replay.
@@ -19,7 +19,7 @@ import { isCompensating, Rejection } from './step/rejection-row.ts'
 
 export type OfKind = Pick<LeaseSettings, 'whenReplaced' | 'retentionMs'>
 
-export interface Outdated {
+export interface Superseded {
   readonly job: JobRecord
   readonly steps: readonly StepRecord[]
 }
@@ -42,36 +42,36 @@ export interface Replacement<Tx> {
  */
 type Fate = 'keep' | 'cancel' | 'replay' | 'end'
 
-function fateOf(outdated: Outdated, { whenReplaced }: OfKind, mayFinish: boolean): Fate {
-  const { job, steps } = outdated
+function fateOf(superseded: Superseded, { whenReplaced }: OfKind, mayFinish: boolean): Fate {
+  const { job, steps } = superseded
   if (isCancelled(job) || isCompensating(steps)) return 'keep'
   const hasDoubt = steps.some(({ state, effect }) => isInDoubt(state, effect?.looks))
   if (whenReplaced === 'end') return hasDoubt ? 'keep' : 'end'
   if (whenReplaced === 'cancel' || job.run?.compensates === true) return 'cancel'
-  if (!hasDoubt && !hasDoneCall(outdated)) return 'replay'
+  if (!hasDoubt && !hasDoneCall(superseded)) return 'replay'
   if (job.state === 'parked') return 'cancel'
-  return hasDoneCall(outdated) && !mayFinish ? 'cancel' : 'keep'
+  return hasDoneCall(superseded) && !mayFinish ? 'cancel' : 'keep'
 }
 
-export async function endOutdated<Tx>(
+export async function endSuperseded<Tx>(
   jobs: JobStore<Tx>,
   ofKind: OfKind,
-  outdated: Outdated,
+  superseded: Superseded,
   { by, mayFinish, ifToken, tx }: Replacement<Tx>,
 ): Promise<EndAnswer> {
-  const { id, scope, fingerprint, state } = outdated.job
-  const fate = fateOf(outdated, ofKind, mayFinish)
+  const { id, scope, fingerprint, state } = superseded.job
+  const fate = fateOf(superseded, ofKind, mayFinish)
   if (fate === 'keep') return 'kept'
-  if (fate === 'cancel') return await cancelOutdated(jobs, ofKind, id, tx)
+  if (fate === 'cancel') return await cancelSuperseded(jobs, ofKind, id, tx)
   const record = { id, scope, fingerprint, ...storedOutcome(replacedEnding(by), ofKind.retentionMs) }
   if (jobs.runs !== undefined) return await jobs.runs.outdate({ record, by, replays: fate === 'replay', ifToken }, tx)
-  const needsCancel = fate === 'replay' && (outdated.steps.length > 0 || state === 'parked')
-  if (needsCancel && jobs.cancel !== undefined) return await cancelOutdated(jobs, ofKind, id, tx)
+  const needsCancel = fate === 'replay' && (superseded.steps.length > 0 || state === 'parked')
+  if (needsCancel && jobs.cancel !== undefined) return await cancelSuperseded(jobs, ofKind, id, tx)
   return (await (tx === undefined ? jobs.end?.(record, by) : jobs.endIn(tx, record, by))) ?? 'kept'
 }
 
 /** A job that cannot be cancelled goes on. */
-export async function cancelOutdated<Tx>(
+export async function cancelSuperseded<Tx>(
   jobs: JobStore<Tx>,
   { retentionMs }: OfKind,
   id: string,
@@ -94,7 +94,7 @@ function replacedEnding(by: string): Ending {
   return new Ending('rejected', { code: 'REPLACED', by })
 }
 
-function hasDoneCall({ steps }: Outdated): boolean {
+function hasDoneCall({ steps }: Superseded): boolean {
   return steps.some(
     ({ state, effect }) => state === 'done' && effect !== undefined && effect.delivery !== 'at-least-once',
   )

@@ -1,5 +1,5 @@
 /**
- * Trouble: the warnings about jobs and operations of `once.run`. docs/reference/warnings.md lists their codes.
+ * Warnings about jobs and operations of `once.run`. docs/reference/warnings.md lists their codes.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Wakes: ends the sleep of the workers that can take a new job. It only shortens the wait for their next poll.
+ * Worker wakeups: ends the sleep of the workers that can take a new job. It only shortens the wait for their next poll.
  *
  * @module
  */
@@ -15,18 +15,18 @@ const COMMIT_MS = 15
 
 export class WorkerWakeups {
   readonly workers: Set<WakeWorker> = new Set()
-  readonly #bell: OutboxBell
+  readonly #notifier: OutboxBell
   readonly #soon = new Set<string>()
 
-  constructor(bell: OutboxBell) {
-    this.#bell = bell
+  constructor(notifier: OutboxBell) {
+    this.#notifier = notifier
   }
 
   /** Other processes hear only of a job that is due, and for which this process has no slot. */
   notify(kind?: string, delayMs = 0): void {
     let hasSlot = false
     for (const wake of this.workers) hasSlot = wake(kind) || hasSlot
-    if (kind !== undefined && delayMs === 0 && !hasSlot) this.#bell.ringJobs?.(kind)
+    if (kind !== undefined && delayMs === 0 && !hasSlot) this.#notifier.ringJobs?.(kind)
   }
 
   /** For a transaction of the application, whose commit we do not see. */

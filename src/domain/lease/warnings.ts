@@ -1,5 +1,5 @@
 /**
- * Trouble: the warning about a write of a lease's owner that failed.
+ * The warning about a write of a lease's owner that failed.
  *
  * @module
  */

@@ -9,7 +9,7 @@
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
 import type { EndAnswer } from '../../contracts/store/job/replace.ts'
 import { kinds } from '../job/kind.ts'
-import { endOutdated, type Outdated } from '../job/superseded.ts'
+import { endSuperseded, type Superseded } from '../job/superseded.ts'
 import type { Engine } from '../operation/engine.ts'
 import { identify, type ScopeInput } from '../operation/identity.ts'
 import { RETENTION_DEFAULT_MS } from '../retention/bounds.ts'
@@ -27,7 +27,7 @@ export async function earlierTick<Tx>(
   engine: Engine<Tx>,
   scope: ScopeInput,
   key: string,
-): Promise<Outdated | undefined> {
+): Promise<Superseded | undefined> {
   const job = await engine.store.jobs.find(identify(scope, key).id)
   return job && { job, steps: await engine.store.jobs.steps(job.id) }
 }
@@ -42,11 +42,11 @@ export async function endEarlier<Tx>(
   engine: Engine<Tx>,
   tx: Tx,
   kind: object,
-  earlier: Outdated,
+  earlier: Superseded,
   by: string,
 ): Promise<EndAnswer> {
   if (earlier.job.state === 'parked') return 'kept'
   // A user's wrapper of a kind has no settings.
   const ofKind = kinds.get(kind)?.settings ?? { retentionMs: RETENTION_DEFAULT_MS }
-  return await endOutdated(engine.store.jobs, ofKind, earlier, { by, mayFinish: false, tx })
+  return await endSuperseded(engine.store.jobs, ofKind, earlier, { by, mayFinish: false, tx })
 }

@@ -1,4 +1,4 @@
-/** What the cases of a troubled provider share. */
+/** The shared setup of the cases with a failing provider. */
 import { type EffectOptions, found } from '../../../src/index.ts'
 import { ACT, type Shop } from '../job/cancel/cancel.cases.ts'
 

@@ -9,7 +9,7 @@ import { twoResultsCases } from './two-results.cases.ts'
 
 const LATER = { backoff: { minMs: 600_000, maxMs: 600_000 } }
 
-export function providerTroubleCases(open: () => Shop): void {
+export function providerFailureCases(open: () => Shop): void {
   describe('an outage', () => outageCases(open))
   describe('a proof', () => proofCases(open))
   describe('a second result of one call', () => twoResultsCases(open))

@@ -9,7 +9,7 @@ import { memory } from '../../../tools/memory/store/index.ts'
 import { keyOf as secretOf } from '../../support/scenes/card.ts'
 import { ACT, Gate, Shop } from '../job/cancel/cancel.cases.ts'
 import { keyOf, listed } from './failure-setup.ts'
-import { providerTroubleCases } from './provider-failures.cases.ts'
+import { providerFailureCases } from './provider-failures.cases.ts'
 import { lateRepeat } from './two-results.cases.ts'
 
 const HOUR_MS = 3_600_000
@@ -17,7 +17,7 @@ const inMemory = () => memory() as Store<unknown>
 const failedFetch = (code: string) => new TypeError('fetch failed', { cause: { code } })
 const answer = (status: number) => new Response('{}', { status }) as never
 
-describe('memory', () => providerTroubleCases(() => new Shop(inMemory())))
+describe('memory', () => providerFailureCases(() => new Shop(inMemory())))
 
 test.for(['keyed', 'at-most-once'] as const)(
   'I11: a late %s response is listed if the proof has a newer encryption key',

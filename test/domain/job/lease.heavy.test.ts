@@ -48,7 +48,7 @@ describe.concurrent('owners that go on', () => {
       leaseMs: LEASE_MS,
     })
     await isHeld(setup, charge)
-    const rival = setup.once()
+    const competitor = setup.once()
     await eventually('the lease has been renewed for several of its lengths', async () => {
       const { rows } = await setup.admin.query(
         `select floor(extract(epoch from lease_until) * 1000 / $1)::text as length
@@ -56,7 +56,7 @@ describe.concurrent('owners that go on', () => {
         [LEASE_MS],
       )
       for (const { length } of rows) leases.add(length)
-      await expect(rival.run(operationOf(charge), () => 'never')).rejects.toMatchObject({
+      await expect(competitor.run(operationOf(charge), () => 'never')).rejects.toMatchObject({
         code: 'OPERATION_IN_PROGRESS',
       })
       return leases.size >= 2
@@ -133,13 +133,13 @@ describe.concurrent('owners that go on', () => {
     await eventually('it has claimed', async () =>
       (await unfinishedRows(setup)).some(({ claims, isLeased }) => isLeased && claims === 1),
     )
-    const heir = await startJobChild(setup)
-    heir.send({ act: 'work', charge }, () => {})
+    const successor = await startJobChild(setup)
+    successor.send({ act: 'work', charge }, () => {})
     await eventually('it is told', () => answers.some(({ error }) => error === 'LEASE_LOST'))
     await eventually('the work is done', async () => (await setup.booked(charge.reference)).length === 1)
     expect(posts(setup, charge)).toHaveLength(1)
     await expectOnce(setup, charge)
-    await Promise.all([blocked.stop(), heir.stop()])
+    await Promise.all([blocked.stop(), successor.stop()])
   }, 60_000)
 
   test('B21, B25, I5: an owner that is cut off has aborted by itself before another owner goes on', async ({
@@ -198,7 +198,7 @@ describe.concurrent('owners that go on', () => {
         startJobChild(setup, { SHIFT_MS: String(shiftMs) }),
         startJobChild(setup, { SHIFT_MS: String(-shiftMs) }),
       ])
-      for (const [owner, rival] of [
+      for (const [owner, competitor] of [
         [ahead, behind],
         [behind, ahead],
       ] as const) {
@@ -206,17 +206,17 @@ describe.concurrent('owners that go on', () => {
         setup.provider.fault({ kind: 'heldBefore', reference: charge.reference })
         const running = owner.ask({ act: 'run', charge })
         await isHeld(setup, charge)
-        // Longer than a lease: the rival asks until the owner has renewed twice.
+        // Longer than a lease: the competitor asks until the owner has renewed twice.
         const fences = new Set<string>()
         await eventually('the lease was renewed', async () => {
-          expect(await rival.ask({ act: 'run', charge })).toMatchObject({ error: 'OPERATION_IN_PROGRESS' })
+          expect(await competitor.ask({ act: 'run', charge })).toMatchObject({ error: 'OPERATION_IN_PROGRESS' })
           const { rows } = await setup.admin.query(
             `select lease_until::text from effectively_once.operation where state = 'processing'`,
           )
           for (const { lease_until } of rows) fences.add(lease_until)
           return fences.size >= 3
         })
-        const waiting = rival.ask({ act: 'run', charge, waits: true })
+        const waiting = competitor.ask({ act: 'run', charge, waits: true })
         setup.provider.release({ reference: charge.reference })
         expect(await running).toMatchObject({ replayed: false })
         expect(await waiting).toMatchObject({ replayed: true })
@@ -234,10 +234,10 @@ describe.concurrent('owners that go on', () => {
       dead.send({ act: 'kind', charge }, () => {})
       await dead.gone
       await endLease(setup.admin, identify(SCOPE, charge.reference).id, 1)
-      const heir = await startJobChild(setup, { SHIFT_MS: String(shiftMs) })
-      expect(await heir.ask({ act: 'kind', charge, waits: true })).toMatchObject({ replayed: false })
+      const successor = await startJobChild(setup, { SHIFT_MS: String(shiftMs) })
+      expect(await successor.ask({ act: 'kind', charge, waits: true })).toMatchObject({ replayed: false })
       await expectOnce(setup, charge)
-      await heir.stop()
+      await successor.stop()
     },
   )
 })

@@ -17,20 +17,20 @@ afterEach(() => {
 /** A store that takes no answers and renews no leases while there is an error for that. */
 function failing() {
   const store = memory()
-  const trouble: { error: Error | undefined } = { error: undefined }
+  const fault: { error: Error | undefined } = { error: undefined }
   for (const act of ['changeEffect', 'renew'] as const) {
     const done = store.jobs[act].bind(store.jobs) as (...given: unknown[]) => Promise<unknown>
     Object.assign(store.jobs, {
       [act]: async (...given: unknown[]) => {
-        if (trouble.error !== undefined) throw trouble.error
+        if (fault.error !== undefined) throw fault.error
         return await done(...given)
       },
     })
   }
-  return { once: createOnce({ store }), trouble }
+  return { once: createOnce({ store }), fault }
 }
 
-function charging({ once, trouble }: ReturnType<typeof failing>, error: Error) {
+function charging({ once, fault }: ReturnType<typeof failing>, error: Error) {
   const operation = { scope: 'outage', key: randomUUID(), payload: null }
   const calls = { made: 0 }
   let call = () => {}
@@ -46,7 +46,7 @@ function charging({ once, trouble }: ReturnType<typeof failing>, error: Error) {
           delivery: 'at-most-once',
           call() {
             calls.made += 1
-            trouble.error = error
+            fault.error = error
             call()
             return { id: 'ch_1' }
           },
@@ -62,7 +62,7 @@ test('I11: an answer is kept as long as the lease lasts, however long the databa
   const running = run().catch((error: unknown) => error)
   await called
   await vi.advanceTimersByTimeAsync(200_000)
-  store.trouble.error = undefined
+  store.fault.error = undefined
   let isOver = false
   void running.finally(() => {
     isOver = true
@@ -79,7 +79,7 @@ test('I11: an answer that its owner cannot store because of a lasting error is s
   const store = failing()
   const { calls, run } = charging(store, new Error('the row of this owner cannot be written'))
   await expect(run()).rejects.toThrow('cannot be written')
-  store.trouble.error = undefined
+  store.fault.error = undefined
   expect(await run()).toMatchObject({ state: 'succeeded', value: { id: 'ch_1' } })
   expect(calls.made).toBe(1)
 })

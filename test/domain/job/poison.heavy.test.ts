@@ -17,14 +17,14 @@ async function play(claimsMax: number, planned: readonly Planned[]) {
   const once = setup.once()
   const kinds = { one: once.define('one', { handler: () => {} }), other: once.define('other', { handler: () => {} }) }
   for (const [kind, key, payload] of planned) await kinds[kind].start({ scope: 'acme', key, payload })
-  const seen = { deaths: 0, wasAhead: false }
+  const seen = { deaths: 0, wasPrefetched: false }
   for (let processes = 0; (await once.admin.unfinished({ states: ['processing'] })).length > 0; processes++) {
     expect(processes).toBeLessThan(PROCESSES_MAX)
     const child = spawn(process.execPath, [PROGRAM, setup.url, String(claimsMax)], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     onTestFinished(() => void child.kill('SIGKILL'))
-    child.stdout.on('data', () => Object.assign(seen, { wasAhead: true }))
+    child.stdout.on('data', () => Object.assign(seen, { wasPrefetched: true }))
     const [, signal] = await event(child, 'close')
     if (signal === 'SIGKILL') seen.deaths += 1
     await setup.advance(LEASE_MS + 1)
@@ -48,14 +48,14 @@ test('I15: the jobs that ran beside a poison job are not parked, in its worker o
   expect(deaths).toBe(3)
 })
 
-test('I15: a poison job among jobs that are claimed ahead is the only one that is parked, after at most one more crash', async () => {
+test('I15: a poison job among prefetched jobs is the only one that is parked, after at most one more crash', async () => {
   const sound = many(60, 'one', 'sound', 0)
-  const { deaths, wasAhead } = await play(2, [
+  const { deaths, wasPrefetched } = await play(2, [
     ...many(60, 'one', 'warm', 0),
     ...sound.slice(0, 5),
     ['one', 'poison', 0],
     ...sound.slice(5),
   ])
-  // A claim ahead counts after all if the job is given back and claimed again.
-  expect(wasAhead ? [2, 3] : [2]).toContain(deaths)
+  // The claim of a prefetched job counts after all if the job is given back and claimed again.
+  expect(wasPrefetched ? [2, 3] : [2]).toContain(deaths)
 })

@@ -1,4 +1,4 @@
-/** A worker with short handlers claims jobs ahead. Until it starts them, they are jobs that wait. */
+/** A worker with short handlers prefetches jobs. Until it starts them, they are jobs that wait. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
@@ -18,7 +18,7 @@ beforeAll(async () => {
 afterAll(() => setup.close())
 
 /**
- * A worker with one slot, which the job `blocker` holds, and the job `next`. Both were claimed ahead. A stall of the machine
+ * A worker with one slot, which the job `blocker` holds, and the job `next`. Both were prefetched. A stall of the machine
  * can keep the worker from that, so it gets several rounds.
  */
 async function blocked(options: Pick<OnceOptions<never>, 'encryption' | 'secrets'> = {}) {
@@ -45,19 +45,21 @@ async function blocked(options: Pick<OnceOptions<never>, 'encryption' | 'secrets
         await kind.start(job)
     })
     await eventually('the slot is held', () => ran.includes('blocker'))
-    const ahead = claims.mock.settledResults.flatMap(({ type, value }) => (type === 'fulfilled' && value.ahead) || [])
+    const prefetched = claims.mock.settledResults.flatMap(
+      ({ type, value }) => (type === 'fulfilled' && value.ahead) || [],
+    )
     const stored = (job: typeof next) => store.jobs.find(identify(job.scope, job.key).id)
     const finish = async () => {
       control.unblock()
       await worker.drain()
     }
-    if ([blocker, next].every(({ scope, key }) => ahead.some(({ id }) => id === identify(scope, key).id))) {
+    if ([blocker, next].every(({ scope, key }) => prefetched.some(({ id }) => id === identify(scope, key).id))) {
       return { once, kind, worker, blocker, next, ran, stored, finish }
     }
     await finish()
     ran.length = 0
   }
-  throw new Error('the worker claimed nothing ahead')
+  throw new Error('the worker prefetched nothing')
 }
 
 test('a job that does not start in time goes back without a trace, and the claim of one that has begun is counted', async () => {
@@ -70,7 +72,7 @@ test('a job that does not start in time goes back without a trace, and the claim
   expect(await once.admin.history({ scope: next.scope, key: next.key })).toEqual([])
 })
 
-test('a job that was claimed ahead does not start after a pause has returned', async () => {
+test('a job that was prefetched does not start after a pause has returned', async () => {
   const { once, kind, next, ran, stored, finish } = await blocked()
   await once.admin.pause({ kind: kind.name }, { actor: 'ada', reason: 'an outage' })
   await finish()
@@ -85,7 +87,7 @@ test('a stop gives back the jobs that have not started', async () => {
 })
 
 test.each(['replace', 'keepTime', 'latest'] as const)(
-  'SC52: %s replaces a job that is claimed ahead',
+  'SC52: %s replaces a job that is prefetched',
   async (whenExists) => {
     const { kind, next, ran, finish } = await blocked()
     expect(await kind.start({ ...next, payload: 'new' }, { whenExists })).toBe('replaced')
@@ -94,7 +96,7 @@ test.each(['replace', 'keepTime', 'latest'] as const)(
   },
 )
 
-test('SC52: a start in a transaction replaces a job that is claimed ahead, also an encrypted one', async () => {
+test('SC52: a start in a transaction replaces a job that is prefetched, also an encrypted one', async () => {
   const { once, kind, next, ran, finish } = await blocked({ encryption: KEYS, secrets: KEYS })
   const operation = { scope: 'acme', key: randomUUID(), payload: null }
   const { value } = await once.transaction(operation, () =>
@@ -104,7 +106,7 @@ test('SC52: a start in a transaction replaces a job that is claimed ahead, also 
   expect([value, ran]).toEqual(['replaced', ['blocker', 'new']])
 })
 
-test('SC52: a job that was claimed ahead and has begun is not replaced, and latest runs after it', async () => {
+test('SC52: a job that was prefetched and has begun is not replaced, and latest runs after it', async () => {
   const { kind, blocker, ran, finish } = await blocked()
   const newer = { ...blocker, payload: 'new' }
   await expect(kind.start(newer, { whenExists: 'replace' })).rejects.toMatchObject({ code: 'IDEMPOTENCY_KEY_REUSED' })
@@ -113,14 +115,14 @@ test('SC52: a job that was claimed ahead and has begun is not replaced, and late
   expect(ran.toSorted()).toEqual(['blocker', 'new', 'old'])
 })
 
-test('a job that is cancelled while it is claimed ahead never starts', async () => {
+test('a job that is cancelled while it is prefetched never starts', async () => {
   const { kind, next, ran, finish } = await blocked()
   expect(await kind.cancel({ scope: next.scope, key: next.key })).toBe('cancelled')
   await finish()
   expect(ran).toEqual(['blocker'])
 })
 
-test('run takes a job that is claimed ahead, and is refused one that has begun', async () => {
+test('run takes a job that is prefetched, and is refused one that has begun', async () => {
   const { kind, blocker, next, ran, finish } = await blocked()
   const refused = expect(kind.run(blocker)).rejects.toMatchObject({ code: 'OPERATION_IN_PROGRESS' })
   expect(await kind.run(next)).toMatchObject({ value: 'old', replayed: false })
@@ -129,7 +131,7 @@ test('run takes a job that is claimed ahead, and is refused one that has begun',
   expect(ran).toEqual(['blocker', 'old'])
 })
 
-test('SC52: a job whose worker fell silent after claiming it ahead may have begun, so it is not replaced', async () => {
+test('SC52: a job whose worker fell silent after prefetching it may have begun, so it is not replaced', async () => {
   const store = postgres(setup.admin)
   const kind = createOnce({ store }).define('silent', { handler: () => {} })
   const job = { scope: 'acme', key: randomUUID(), payload: 'old' }

@@ -10,10 +10,10 @@ let setup: JobSetup
 beforeAll(async () => {
   setup = await openJobs()
   await setup.admin.query(`
-    create table trouble (state text);
+    create table fault (state text);
     create sequence refusals;
     create function refuse() returns trigger language plpgsql as $$
-    declare v_state text := (select state from trouble);
+    declare v_state text := (select state from fault);
     begin
       if v_state is not null then
         perform nextval('refusals');
@@ -41,7 +41,7 @@ test.each([
       delivery: 'at-most-once',
       async call() {
         calls += 1
-        await admin.query('insert into trouble values ($1)', [state])
+        await admin.query('insert into fault values ($1)', [state])
         return { id: 'ch_1' }
       },
     }),
@@ -51,7 +51,7 @@ test.each([
     return rows[0].n > 1
   })
   await Promise.race([refused, running])
-  await admin.query('delete from trouble')
+  await admin.query('delete from fault')
   expect(await running).toMatchObject({ state: 'succeeded', value: { id: 'ch_1' } })
   expect(calls).toBe(1)
 })
@@ -74,7 +74,7 @@ test.each([
           await setup.advance(30_000)
           await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
           await admin.query(`select setval('refusals', 1)`)
-          await admin.query('insert into trouble values ($1)', [state])
+          await admin.query('insert into fault values ($1)', [state])
           return { id: 'ch_1' }
         },
       }),
@@ -85,7 +85,7 @@ test.each([
     const { rows } = await admin.query('select last_value::int as n from refusals')
     return rows[0].n > 4
   })
-  await admin.query('delete from trouble')
+  await admin.query('delete from fault')
   await eventually('the answer has settled it', async () => {
     const outcome = await run().catch(() => undefined)
     return outcome?.state === 'succeeded' && outcome.value.id === 'ch_1'

@@ -23,16 +23,19 @@ function open(name = `k${randomUUID()}`, max = 10, options: PostgresOptions = {}
   const handler = vi.fn(() => {})
   const kind = once.define(name, { handler })
   const worker = once.worker({ kinds: [kind] })
-  const ears = async (channel = '') => {
+  const listenConnections = async (channel = '') => {
     const text = `select from pg_stat_activity where application_name = $1 and state = 'idle' and query ~ $2`
     return (await admin.query(text, [id, `^listen .*${channel}`])).rowCount
   }
   const listen = async () => {
     await worker.start()
-    await eventually('it listens', async () => (await ears('_jobs')) === 1 && worker.health().lastAnswerAgeMs !== null)
+    await eventually(
+      'it listens',
+      async () => (await listenConnections('_jobs')) === 1 && worker.health().lastAnswerAgeMs !== null,
+    )
   }
   const ran = () => eventually('the job runs', () => handler.mock.calls.length > 0)
-  return { pool, store, once, kind, worker, ears, listen, ran }
+  return { pool, store, once, kind, worker, listenConnections, listen, ran }
 }
 
 function withoutPolls(): void {
@@ -122,22 +125,22 @@ test('a start causes no claim of a worker of other kinds', async () => {
   expect(claims).not.toHaveBeenCalled()
 })
 
-test('of eight workers, the seven that keep losing answer few of 100 rings', () => {
-  const workers = Array.from({ length: 8 }, () => ({ rings: new NotificationThrottle(), claims: 0 }))
+test('of eight workers, the seven that keep losing answer few of 100 notifications', () => {
+  const workers = Array.from({ length: 8 }, () => ({ throttle: new NotificationThrottle(), claims: 0 }))
   for (let nowMs = 0; nowMs < 10_000; nowMs += 100) {
-    for (const worker of workers) if (worker.rings.answers('pay', nowMs)) worker.claims += 1
-    workers[0]?.rings.won('pay')
+    for (const worker of workers) if (worker.throttle.answers('pay', nowMs)) worker.claims += 1
+    workers[0]?.throttle.won('pay')
   }
   expect(workers.map(({ claims }) => claims)).toEqual([100, 6, 6, 6, 6, 6, 6, 6])
-  expect(workers[1]?.rings.answers('mail', 10_000)).toBe(true)
+  expect(workers[1]?.throttle.answers('mail', 10_000)).toBe(true)
 })
 
 test('the workers and relays of all stores on a pool share one connection, which does not hold up its end', async () => {
-  const { pool, listen, ears } = open()
+  const { pool, listen, listenConnections } = open()
   await listen()
   const relay = postgres(pool, { schema: 'tenant' }).outbox.bell.listen(() => {})
-  await eventually('the relay listens', async () => (await ears('tenant_outbox')) === 1)
-  expect(await ears()).toBe(1)
+  await eventually('the relay listens', async () => (await listenConnections('tenant_outbox')) === 1)
+  expect(await listenConnections()).toBe(1)
   await pool.end()
   await relay.close()
 })
@@ -154,5 +157,5 @@ test.for([1, 4])('a worker on a pool of %i keeps no connection, and polls', asyn
   await other.worker.start()
   await open(other.kind.name, max).kind.start(job())
   await other.ran()
-  expect(await other.ears()).toBe(0)
+  expect(await other.listenConnections()).toBe(0)
 })

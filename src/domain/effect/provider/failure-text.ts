@@ -1,5 +1,5 @@
 /**
- * Words: a provider's failure as text for a log.
+ * Failure text: a provider's failure as text for a log.
  *
  * Providers quote the API key and the request in their messages. So a message is shown only up to its first word that is
  * not in a fixed vocabulary.
@@ -32,7 +32,7 @@ const VOCABULARY: ReadonlySet<string> = new Set(
 )
 
 /** For example `HTTP 401 invalid_request_error, "Invalid API Key provided ..."`. */
-export function failureWords(profile: ProviderProfile, error: unknown): string {
+export function failureText(profile: ProviderProfile, error: unknown): string {
   if (isOnceError(error)) return withoutRetry(error)
   const answer = answerOf(error)
   if (answer === undefined) return wordsOf(error) ?? causeOf(error)

@@ -1,5 +1,5 @@
 /**
- * Cancel: marks an operation in the store, and aborts its handler if that runs in this process. A later attempt
+ * Cancel: sets an operation's cancel flag in the store, and aborts its handler if that runs in this process. A later attempt
  * compensates (../owner/cancelled-replay.ts).
  *
  * @module

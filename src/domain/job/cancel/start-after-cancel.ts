@@ -1,5 +1,5 @@
 /**
- * Restart: `cancel` and then `start` look like a way to move a timer, but the key stays in use, and the timer is gone.
+ * Start after cancel: `cancel` and then `start` look like a way to move a timer, but the key stays in use, and the timer is gone.
  *
  * A late duplicate of the first start also finds a cancelled job, and is no mistake. So only a start that closely follows the
  * cancel in the same process is reported.

@@ -1,5 +1,5 @@
 /**
- * Trouble: the warnings about jobs that finish the operation of a caller.
+ * Warnings about jobs that finish the operation of a caller.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Settle: claims an operation for its caller and runs the handler, unless there is a record.
+ * Claim and run: claims an operation for its caller and runs the handler, unless there is a record.
  *
  * @module
  */
@@ -18,7 +18,7 @@ import { followsEndedLease } from './detect-takeover.ts'
 import { KindPaused, pausedError } from './pause-and-limit.ts'
 import { Stopping } from './stopping.ts'
 
-export async function settle<Tx>(
+export async function claimAndRun<Tx>(
   engine: Engine<Tx>,
   wanted: RequestedJob,
   handler: (op: LiveOp<Tx>) => unknown,

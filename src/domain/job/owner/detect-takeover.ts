@@ -1,5 +1,5 @@
 /**
- * Taken over: whether a claim follows an ended lease, and not an attempt that gave the operation back.
+ * Detect takeover: whether a claim follows an ended lease, and not an attempt that gave the operation back.
  *
  * @module
  */
@@ -15,7 +15,7 @@ export function wasGivenBack(history: readonly JobEvent[], fence: bigint): boole
 
 /**
  * Never rejects. It reads the history unless all earlier attempts have failed or all have crashed: counts have no order, and
- * leave out the crash of a worker that had claimed the job ahead.
+ * leave out the crash of a worker that had prefetched the job.
  */
 export async function followsEndedLease(
   jobs: Pick<JobStore<unknown>, 'history'>,

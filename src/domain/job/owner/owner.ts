@@ -7,4 +7,4 @@
 export { keeperOf } from '../../lease/lease.ts'
 export { encodeCaller } from '../../operation/stored-caller.ts'
 export { decryptedRecord, encryptedPayload } from '../encrypted.ts'
-export { settle } from './claim-and-run.ts'
+export { claimAndRun } from './claim-and-run.ts'

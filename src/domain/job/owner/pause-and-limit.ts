@@ -1,5 +1,5 @@
 /**
- * Kind gate: the calls of a running job obey the pause of its kind, and pass a provider's `Retry-After` on to its limit.
+ * Pause and limit: the calls of a running job obey the pause of its kind, and pass a provider's `Retry-After` on to its limit.
  *
  * @module
  */

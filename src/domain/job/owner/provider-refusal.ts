@@ -1,5 +1,5 @@
 /**
- * Refusal: whether a provider's refusal that the handler did not catch parks its operation, or lists it. Pure.
+ * Provider refusal: whether a provider's refusal that the handler did not catch parks its operation, or lists it. Pure.
  *
  * @module
  */
@@ -17,7 +17,7 @@ import type { LeaseSettings } from '../settings.ts'
 import type { OpRun } from '../step/op-run.ts'
 import type { Judgement } from './uncompensated-steps.ts'
 
-type Run = Pick<OpRun<unknown>, 'trail' | 'history' | 'uncaught' | 'waits'>
+type Run = Pick<OpRun<unknown>, 'finished' | 'history' | 'uncaught' | 'waits'>
 
 /** A handler that has taken a step in its `catch` has built on the refusal, so that call cannot succeed any more. */
 export function parksHandler(error: EffectRefused, { history }: Run, { whenRefused }: LeaseSettings): boolean {
@@ -33,14 +33,14 @@ export function releaseAfterRefusal(error: EffectRefused, settings: LeaseSetting
 /** The entry for a job that a worker rejects; undefined if it needs no person. */
 export function listingOf(
   { cause, isUndone }: Judgement,
-  { trail, uncaught, waits }: Run,
+  { finished, uncaught, waits }: Run,
   job: JobRecord,
   settings: LeaseSettings,
 ): RefusedListing | undefined {
   if (cause !== 'refused' || isCancelled(job)) return undefined
   const reason = uncaught instanceof EffectRefused ? reasonOf(uncaught, settings) : 'EffectRefused'
   // For a key of the application, a new run would get the first charge again, although that is refunded.
-  const hasSpentKey = trail.ended.some(({ end, hasOwnKey }) => hasOwnKey && end === 'done')
+  const hasSpentKey = finished.ended.some(({ end, hasCustomKey }) => hasCustomKey && end === 'done')
   // The signals of its key would still go to the first run.
   const hasWaited = waits?.hasAwaitedSignal === true
   if (!isUndone || hasSpentKey || hasWaited || settings.finishes === true) return { state: 'half-done', reason }

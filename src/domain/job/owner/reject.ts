@@ -88,8 +88,8 @@ export async function replayAndReject<Tx>(
  * @param isRefusal - It has thrown an EffectRefused. That may leave stored steps out, unless a compensation depends on them.
  */
 export async function reject<Tx>(attempt: Rejecting<Tx>, ending: Ending, isRefusal: boolean): Promise<Ending> {
-  const { history, compensation, trail, uncaught } = attempt.run
-  const grounds = { cause: causeOf(uncaught), late: trail.late() }
+  const { history, compensation, finished, uncaught } = attempt.run
+  const grounds = { cause: causeOf(uncaught), late: finished.late() }
   await windDown(attempt)
   if (!isRefusal || compensation.names.length > 0) history.end()
   return await compensate(attempt, ending, grounds)
@@ -113,20 +113,20 @@ async function windDown<Tx>({ run, inTime }: Rejecting<Tx>): Promise<void> {
 }
 
 async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: Grounds): Promise<Ending> {
-  const { compensation, port, trail } = attempt.run
+  const { compensation, port, finished } = attempt.run
   const works = ending instanceof Rejection ? ending.works : compensation.names
   compensation.decide(works)
-  const accounts = new StepVerdicts(port, grounds, trail.ended, attempt.rows)
+  const verdicts = new StepVerdicts(port, grounds, finished.ended, attempt.rows)
   const isDecided = works.length === 0 || ending instanceof Rejection
   const rejection = isDecided ? ending : await decide(attempt, ending, works, grounds)
-  if (works.length > 0) await runWorks(attempt, works, accounts)
+  if (works.length > 0) await runWorks(attempt, works, verdicts)
   await attempt.run.waits?.settle(grounds.cause === 'handler')
-  const judgement = await accounts.close(attempt.isCancelled)
+  const judgement = await verdicts.close(attempt.isCancelled)
   await attempt.onJudged?.(judgement)
   return rejection
 }
 
-async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], accounts: StepVerdicts): Promise<void> {
+async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], verdicts: StepVerdicts): Promise<void> {
   const { run, rows, inTime } = attempt
   const { compensation } = run
   const own = rows.filter(({ position }) => position > REJECTION_POSITION)
@@ -138,7 +138,7 @@ async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], ac
         await compensation.run(name, later.op)
         await later.idle()
         later.check()
-        await accounts.workFinished(name, later.trail.ended.splice(0))
+        await verdicts.workFinished(name, later.finished.ended.splice(0))
       }
     })
     later.check()

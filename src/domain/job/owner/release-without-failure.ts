@@ -1,5 +1,5 @@
 /**
- * Given back: a handler of this package leaves its job to another worker or to a person, and no failure is counted.
+ * Release without failure: a handler of this package leaves its job to another worker or to a person, and no failure is counted.
  *
  * @module
  */
@@ -8,7 +8,7 @@ import type { Release } from '../../../contracts/store/job/job-store.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 
 /** The handler and its worker may come from two copies of this package. */
-const MARK = Symbol.for('effectively-once.given-back')
+const TAG = Symbol.for('effectively-once.given-back')
 
 export class GivenBack extends Error {
   readonly release: Release
@@ -17,10 +17,10 @@ export class GivenBack extends Error {
     super(message)
     this.name = 'GivenBack'
     this.release = { state, reason, failed: false, dueInMs: state === 'parked' ? null : 0 }
-    Object.defineProperty(inOwnWords(this), MARK, { value: true })
+    Object.defineProperty(inOwnWords(this), TAG, { value: true })
   }
 }
 
 export function isGivenBack(error: unknown): error is GivenBack {
-  return error instanceof Error && MARK in error
+  return error instanceof Error && TAG in error
 }

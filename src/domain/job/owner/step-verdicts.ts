@@ -1,5 +1,5 @@
 /**
- * Accounts: gives the steps of a rejected attempt to ./uncompensated-steps.ts, and stores its verdicts.
+ * Step verdicts: gives the steps of a rejected attempt to ./uncompensated-steps.ts, and stores its verdicts.
  *
  * @module
  */

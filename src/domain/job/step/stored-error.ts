@@ -1,5 +1,5 @@
 /**
- * Thrown: the error of a step as JSON text, and back. A handler decides by fields such as `code` or `cause.code`, so plain
+ * Stored error: the error of a step as JSON text, and back. A handler decides by fields such as `code` or `cause.code`, so plain
  * fields are kept. The class, the stack and objects of other classes are lost.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Waiting: the end of an attempt whose job waits. The handler sees it only as the reason of `op.signal`.
+ * Suspend for wait: the end of an attempt whose job waits. The handler sees it only as the reason of `op.signal`.
  *
  * @module
  */

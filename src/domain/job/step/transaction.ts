@@ -58,7 +58,7 @@ async function runTries<Tx, W>(
   const { name, position } = started
   let result: string | null = null
   let last: GuardedTransaction<Tx, StepVerdict, NewStep> | undefined
-  const guard: TransactionHooks<Tx, StepVerdict, NewStep> = {
+  const hooks: TransactionHooks<Tx, StepVerdict, NewStep> = {
     id: held.lease.id,
     stop: held,
     open: () => openStep(jobs, held.lease, { idleTimeoutMs: serverLimitMs(timeoutMs), hasCaller: !held.isOfWorker }),
@@ -85,7 +85,7 @@ async function runTries<Tx, W>(
   let contention: Contention | undefined
   for (let tries = 1; ; tries++) {
     held.check()
-    const end = await runGuarded(engine.flow, guard, { eager: false, timeoutMs, workKind: 'callback' })
+    const end = await runGuarded(engine.flow, hooks, { eager: false, timeoutMs, workKind: 'callback' })
     if (end.kind === 'committed') return { result, resultVersion: OUTCOME_VERSION }
     if (end.kind === 'exists') return await stored(jobs.steps(held.lease.id), name)
     if (end.kind === 'fenced') held.lose('the store refused a step of this process')

@@ -1,5 +1,5 @@
 /**
- * Send: stores a signal, or finds out what came before it.
+ * Send signal: stores a signal, or finds out what came before it.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Last claim: a job that is parked by one more crash runs alone, so that another job's crash does not park it. (I15)
+ * Crash isolation: a job that is parked by one more crash runs alone, so that another job's crash does not park it. (I15)
  *
  * A crash counts against every job of the process. So the workers of one `once` pause their claims, wait for their running
  * jobs, and then one of them claims that job. Each pause is bounded. Two such jobs never run at the same time.
@@ -10,7 +10,7 @@
 /** Longest pause of other claims before such a job starts, and again after its start, milliseconds. */
 const ALONE_MS = 10_000
 
-export class LastClaim {
+export class CrashIsolation {
   /** Running jobs and claims on their way, of all these workers. */
   busy = 0
   #worker: object | undefined
@@ -48,10 +48,10 @@ export class LastClaim {
   }
 }
 
-const byEngine = /* @__PURE__ */ new WeakMap<object, LastClaim>()
+const byEngine = /* @__PURE__ */ new WeakMap<object, CrashIsolation>()
 
-export function lastClaimOf(engine: object): LastClaim {
-  const shared = byEngine.get(engine) ?? new LastClaim()
+export function crashIsolationOf(engine: object): CrashIsolation {
+  const shared = byEngine.get(engine) ?? new CrashIsolation()
   byEngine.set(engine, shared)
   return shared
 }

@@ -1,5 +1,5 @@
 /**
- * Rest: the sleep of a worker that has been idle for a while. Such workers ask one question for all their kinds.
+ * Idle sleep: the sleep of a worker that has been idle for a while. Such workers ask one question for all their kinds.
  *
  * Each still claims for itself, so it keeps its own slots.
  *
@@ -12,7 +12,7 @@ import type { Wake } from '../../../shared/wakeable-sleep.ts'
 import type { Outage } from '../../standstill/worker-or-schedule-outage.ts'
 import type { IdlePoll } from './poll-interval.ts'
 
-interface RestingWorker {
+interface IdleWorker {
   readonly store: Pick<JobStore<unknown>, 'nextDueInMs'>
   readonly kinds: readonly ClaimableKind[]
   readonly pollMs: number
@@ -23,7 +23,7 @@ interface RestingWorker {
 }
 
 /** Sleeps until a job may be due before the next poll. @returns whether the worker was woken. */
-export async function rest(idle: IdlePoll, worker: RestingWorker): Promise<boolean> {
+export async function idleSleep(idle: IdlePoll, worker: IdleWorker): Promise<boolean> {
   const { store, kinds, pollMs, wake, outage } = worker
   const nextDueInMs = store.nextDueInMs?.bind(store)
   if (nextDueInMs === undefined) return await wake.sleep(idle.next())

@@ -1,5 +1,5 @@
 /**
- * Rings: which notifications of other processes a worker answers with a claim.
+ * Notification throttle: which notifications of other processes a worker answers with a claim.
  *
  * All idle workers hear of a job, and one gets it. So a worker that keeps losing leaves the kind to the winner, until it gets
  * such a job again. Its polls go on, and find the jobs of a winner that is full or gone.
@@ -7,13 +7,13 @@
  * @module
  */
 
-/** More than one, because a poll may take a job just before its ring arrives. */
+/** More than one, because a poll may take a job just before its notification arrives. */
 const LOSSES_MAX = 2
-/** A worker answers one ring in this time for all kinds that it has left to others. */
+/** A worker answers one notification in this time for all kinds that it has left to others. */
 const RETRY_MS = 3_000
 
 export class NotificationThrottle {
-  /** Rings of each kind since its last job. */
+  /** Notifications of each kind since its last job. */
   readonly #losses = new Map<string, number>()
   #retryAtMs = 0
 

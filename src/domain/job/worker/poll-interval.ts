@@ -1,5 +1,5 @@
 /**
- * Poll: how long an idle worker sleeps before it looks by itself.
+ * Poll interval: how long an idle worker sleeps before it looks by itself.
  *
  * It polls often after work, when more is likely, and less often while idle. Jitter keeps workers from polling in step
  * after a common stall (B36). It never sleeps longer than its configured bound: a job that another process has stored

@@ -1,5 +1,5 @@
 /**
- * Unclaimed: finds due jobs that a worker has no handler for, and that no other worker takes.
+ * Unhandled jobs: finds due jobs that a worker has no handler for, and that no other worker takes.
  *
  * Workers do not register, so a busy worker elsewhere is only known by the leases that it holds.
  *

@@ -14,7 +14,7 @@ import { memory } from '../../../../tools/memory/store/index.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
-import { providerTroubleCases } from '../../effect/provider-failures.cases.ts'
+import { providerFailureCases } from '../../effect/provider-failures.cases.ts'
 import { callCases } from './calls.cases.ts'
 import { ACT, CANCELLED, cancelCases, down, Gate, REFUNDED, Shop } from './cancel.cases.ts'
 
@@ -92,13 +92,13 @@ function acrossProcesses(open: () => Shop): void {
 describe('postgres', () => {
   cancelCases(() => new Shop(onServer()))
   callCases(() => new Shop(onServer()))
-  providerTroubleCases(() => new Shop(onServer()))
+  providerFailureCases(() => new Shop(onServer()))
   acrossProcesses(() => new Shop(onServer()))
 })
 describe('a guarded pool, encrypted', () => {
   cancelCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
   callCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
-  providerTroubleCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
+  providerFailureCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
 })
 describe('PGlite', () => {
   const inProcess = pglitePool({ pipeline: false })
@@ -106,7 +106,7 @@ describe('PGlite', () => {
   afterAll(() => inProcess.end())
   cancelCases(() => new Shop(postgres(inProcess) as Store<unknown>))
   callCases(() => new Shop(postgres(inProcess) as Store<unknown>))
-  providerTroubleCases(() => new Shop(postgres(inProcess) as Store<unknown>))
+  providerFailureCases(() => new Shop(postgres(inProcess) as Store<unknown>))
 })
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   let database: TestDatabase
@@ -118,7 +118,7 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   afterAll(() => database.close())
   cancelCases(open)
   callCases(open)
-  providerTroubleCases(open)
+  providerFailureCases(open)
   acrossProcesses(open)
 })
 
@@ -136,7 +136,7 @@ test('the replay of a handler that waits for its signal is aborted, and its comp
 
 test.each(['once.run', 'a route', 'a runner'])(
   'a handler of %s that ignores its signal is left behind, and its compensation gets a live signal',
-  async (door) => {
+  async (caller) => {
     const shop = new Shop(memory())
     const gate = new Gate()
     const handler = (op: LiveOp<unknown>, context: Pick<Op<unknown>, 'signal'> = op) => {
@@ -153,8 +153,8 @@ test.each(['once.run', 'a route', 'a runner'])(
     const runner = workHandler(shop.once, boss, { ...options, key: () => shop.name.key }, (op) => handler(op))
     const headers = { 'idempotency-key': shop.name.key }
     const deliver = (): Promise<unknown> => {
-      if (door === 'once.run') return shop.once.run(shop.job, handler)
-      if (door === 'a runner') return runner([{ id: 'a', name: 'a', data: null, expireInSeconds: 600 }])
+      if (caller === 'once.run') return shop.once.run(shop.job, handler)
+      if (caller === 'a runner') return runner([{ id: 'a', name: 'a', data: null, expireInSeconds: 600 }])
       return route(new Request('http://127.0.0.1/pay', { method: 'POST', headers }))
     }
     await deliver().catch(() => {})
@@ -183,7 +183,7 @@ test.each(['read committed', 'repeatable read'] as const)(
     })
     const running = kind.run(shop.job).catch(() => {})
     await gate.reached
-    // Stands for the last trip of the step: it has passed the fence, and has not committed.
+    // Stands for the last round trip of the step: it has passed the fence, and has not committed.
     const step = await setup.admin.connect()
     onTestFinished(() => step.release(true))
     await step.query('begin')
@@ -231,7 +231,7 @@ test('a cancel at any moment of many jobs leaves no charge without its shipment 
   for (let n = 0; n < 48; n++) {
     const job = { scope: 'race', key: `race-${n}`, payload: null }
     await kind.start(job)
-    for (let trips = 0; trips < n % 16; trips++) await pool.query('select')
+    for (let roundTrips = 0; roundTrips < n % 16; roundTrips++) await pool.query('select')
     const answer = await kind.cancel(job)
     const { state } = await kind.run(job, { whenInProgress: 'wait', waitMs: 60_000 })
     const calls = [...applied.values()].filter((call) => call.startsWith(`${job.key} `))

@@ -226,7 +226,7 @@ export function waitCases(open: () => Shop): void {
     expect(shop.warnings.filter(({ code }) => /job-(failed|parked)/.test(code))).toEqual([])
   })
 
-  test('a waiting job is shown as such, and is no trouble after an earlier failure', async () => {
+  test('a waiting job is shown as such, and is not a problem after an earlier failure', async () => {
     const shop = open()
     const { admin } = shop.once
     const kind = shop.define((op) => (op.fence === 1n ? down() : awaitPayment(op)))
