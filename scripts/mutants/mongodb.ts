@@ -86,7 +86,7 @@ export const mongodbMutants: readonly Mutant[] = [
     ],
   }),
   ...inFile(`${STORE}/transaction/unawaited.ts`, {
-    'mongodb-filter-takes-all-errors': [' || !isOfGuard(thrown)', '', UNAWAITED, 'own errors stay unhandled'],
+    'mongodb-filter-takes-all-errors': [' || !isTransactionError(thrown)', '', UNAWAITED, 'own errors stay unhandled'],
   }),
   ...inFile(`${STORE}/transaction/mongoose-session.ts`, {
     'mongodb-own-rollback-commits': [

@@ -6,7 +6,7 @@ const INDEX = 'test/adapters/stores/postgres-js/index.test.ts'
 const FAILURES = 'test/adapters/stores/postgres-js/failures.heavy.test.ts'
 
 export const postgresJsMutants: readonly Mutant[] = [
-  ...inFile(`${SOURCE}/guard.ts`, {
+  ...inFile(`${SOURCE}/guarded-sql.ts`, {
     'postgres-js-begin-beside-the-work': [
       'if (!this.#isInWork) return version.major',
       'if (true) return version.major',

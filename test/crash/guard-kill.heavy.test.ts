@@ -48,12 +48,12 @@ async function sessionsOf(pid: number | undefined): Promise<number> {
 
 const FORMS = [
   ['gated', 'pipelined', '1'],
-  ['gated', 'stock', '0'],
+  ['gated', 'unmodified', '0'],
   ['optimistic', 'pipelined', '1'],
-  ['optimistic', 'stock', '0'],
+  ['optimistic', 'unmodified', '0'],
   ['statement', 'pipelined', '1'],
   ['rejected', 'pipelined', '1'],
-  ['rejected', 'stock', '0'],
+  ['rejected', 'unmodified', '0'],
 ] as const
 
 /** All that an operation of this form leaves. */
@@ -63,13 +63,13 @@ const wholeOf = (mode: TransactionCommand['mode']): Left => ({
   messages: mode === 'gated' || mode === 'optimistic' ? 1 : 0,
 })
 
-describe.each(FORMS)('%s on a %s pool', (mode: TransactionCommand['mode'], pool, pipeline) => {
+describe.each(FORMS)('%s on the %s pool', (mode: TransactionCommand['mode'], pool, pipeline) => {
   test('I1, I2, I6, R48: dying at each boundary leaves all or nothing, and the retry makes it exactly one', async () => {
     const tracer = await startTransactionChild(db.url, { PIPELINE: pipeline })
     await tracer.ask({ mode, keys: [`trace ${mode} ${pool}`] })
     const [traced] = await tracer.ask({ mode: 'trace', keys: [''] })
     await tracer.stop()
-    // The first is the child's own; the bell for relays may or may not have rung by then.
+    // The first is the child's own; the notification for relays may or may not have been sent by then.
     const all = traced?.value as readonly StepName[]
     const steps = all.slice(1).filter(({ step }) => step !== 'outbox.notify')
     expect(steps.some(({ step }) => /operation\.(record|single)/.test(step))).toBe(true)
@@ -97,7 +97,7 @@ describe.each(FORMS)('%s on a %s pool', (mode: TransactionCommand['mode'], pool,
         for (let death = queue.shift(); death !== undefined; death = queue.shift()) await dieAt(death)
       }),
     )
-    console.log(`${deaths.length} deaths: ${mode} on a ${pool} pool, ${steps.map(({ step }) => step).join(', ')}`)
+    console.log(`${deaths.length} deaths: ${mode} on the ${pool} pool, ${steps.map(({ step }) => step).join(', ')}`)
     // COMMIT is the last thing that is sent: only the death after it commits.
     expect(committed).toEqual([`after ${steps.at(-1)?.step} ${steps.at(-1)?.nth}`])
   }, 120_000)

@@ -43,7 +43,7 @@ const MODES: readonly Mode[] = ['gated', 'optimistic', 'statement']
 /** Long for a statement that is answered, also on a busy machine. */
 const ANSWER_MS = 2_500
 
-/** One call on a pool of its own, led through the proxy. */
+/** One call on a pool of its own, routed through the proxy. */
 interface Faulty {
   readonly proxy: TcpProxy
   run(): Promise<{ value: unknown; replayed: boolean }>
@@ -124,38 +124,38 @@ const waitsForLock = (application: string): Promise<void> =>
     return (await db.admin.query(waiting, [application])).rowCount !== 0
   })
 
-/** Bytes that only the last trip has. */
-const lastTrip = (mode: Mode): string => (mode === 'statement' ? 'operation.single' : 'operation.record')
-const firstTrip = (mode: Mode): string => (mode === 'statement' ? 'operation.single' : 'begin deferrable')
+/** Bytes that only the last round trip has. */
+const lastRoundTrip = (mode: Mode): string => (mode === 'statement' ? 'operation.single' : 'operation.record')
+const firstRoundTrip = (mode: Mode): string => (mode === 'statement' ? 'operation.single' : 'begin deferrable')
 
 describe.concurrent.each(POOLS)('%s pool', (name, config) => {
   describe.each(MODES)('%s', (mode) => {
     const refOf = (what: string): string => `${name} ${mode} ${what}`
 
-    test('B47: the connection is cut before the first trip arrives', async () => {
+    test('B47: the connection is cut before the first round trip arrives', async () => {
       const ref = refOf('before begin')
       const faulty = await through(config, mode, ref)
-      const fault = faulty.proxy.cutAt(firstTrip(mode))
+      const fault = faulty.proxy.cutAt(firstRoundTrip(mode))
       void fault.met.then(() => faulty.proxy.pass())
       await settled(ref, mode, await told(faulty.run()))
       expect(fault.count).toBe(1)
       await faulty.close()
     })
 
-    test('B47: the connection is cut after the first trip has arrived', async () => {
-      const ref = refOf('after trip 1')
+    test('B47: the connection is cut after the first round trip has arrived', async () => {
+      const ref = refOf('after round trip 1')
       const faulty = await through(config, mode, ref)
-      const fault = faulty.proxy.cutAt(firstTrip(mode), { deliver: true })
+      const fault = faulty.proxy.cutAt(firstRoundTrip(mode), { deliver: true })
       void fault.met.then(() => faulty.proxy.pass())
       await settled(ref, mode, await told(faulty.run()))
       expect(fault.count).toBe(1)
       await faulty.close()
     })
 
-    test('B47: the connection is cut before the last trip arrives', async () => {
-      const ref = refOf('before the last trip')
+    test('B47: the connection is cut before the last round trip arrives', async () => {
+      const ref = refOf('before the last round trip')
       const faulty = await through(config, mode, ref)
-      const fault = faulty.proxy.cutAt(lastTrip(mode))
+      const fault = faulty.proxy.cutAt(lastRoundTrip(mode))
       void fault.met.then(() => faulty.proxy.pass())
       await settled(ref, mode, await told(faulty.run()))
       expect(fault.count).toBe(1)
@@ -165,7 +165,7 @@ describe.concurrent.each(POOLS)('%s pool', (name, config) => {
     test('B47, I1: the answer to COMMIT is dropped and the connection reset: the caller gets the outcome', async () => {
       const ref = refOf('answer dropped')
       const faulty = await through(config, mode, ref)
-      const fault = faulty.proxy.swallow(lastTrip(mode))
+      const fault = faulty.proxy.swallow(lastRoundTrip(mode))
       void fault.met.then(() => faulty.proxy.pass())
       const first = await told(faulty.run())
       expect(first).toEqual({ value: expect.any(Number) })
@@ -176,7 +176,7 @@ describe.concurrent.each(POOLS)('%s pool', (name, config) => {
     test('B47, I12: the answer to COMMIT never comes: the caller gets the outcome after answerTimeoutMs', async () => {
       const ref = refOf('answer never')
       const faulty = await through(config, mode, ref)
-      const fault = faulty.proxy.swallow(lastTrip(mode), { cut: false })
+      const fault = faulty.proxy.swallow(lastRoundTrip(mode), { cut: false })
       void fault.met.then(() => faulty.proxy.pass())
       const first = await told(faulty.run())
       expect(first).toEqual({ value: expect.any(Number) })
@@ -187,7 +187,7 @@ describe.concurrent.each(POOLS)('%s pool', (name, config) => {
     test('B47, I1: COMMIT arrives after the client has given up: the verdict is still right', async () => {
       const ref = refOf('late commit')
       const faulty = await through(config, mode, ref)
-      const fault = faulty.proxy.hold(lastTrip(mode))
+      const fault = faulty.proxy.hold(lastRoundTrip(mode))
       const running = told(faulty.run())
       await fault.met
       fault.disarm()
@@ -204,7 +204,7 @@ describe.concurrent.each(POOLS)('%s pool', (name, config) => {
     test('I12: a connection that falls silent in the middle is given up within the bounds, and so is a look-up', async () => {
       const ref = refOf('silence')
       const faulty = await through(config, mode, ref, 2_000)
-      const fault = faulty.proxy.hold(lastTrip(mode))
+      const fault = faulty.proxy.hold(lastRoundTrip(mode))
       void fault.met.then(() => {
         faulty.proxy.silence()
         faulty.proxy.refuse()

@@ -33,8 +33,8 @@ async function open(pid: number | undefined): Promise<number> {
 
 describe.skipIf(process.platform !== 'linux').concurrent.each([
   ['pipelined', '1'],
-  ['stock', '0'],
-])('on a %s pool', (pool, pipeline) => {
+  ['unmodified', '0'],
+])('on the %s pool', (pool, pipeline) => {
   test.each(['gated', 'optimistic'] as const)(
     'I12, B43: %s: an owner that falls silent in its work loses the key after timeoutMs; when it resumes, it gets an error and commits nothing',
     async (mode) => {

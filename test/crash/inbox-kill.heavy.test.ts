@@ -211,8 +211,8 @@ async function dieAt(at: StepName, one: Case): Promise<void> {
 const CASES: readonly (readonly [shape: Shape, pool: string, deliveries: string, one: Case])[] = [
   ['each', 'pipelined', 'first', { shape: 'each', pipeline: '1', redelivered: false }],
   ['batch', 'pipelined', 'first', { shape: 'batch', pipeline: '1', redelivered: false }],
-  ['ordered', 'stock', 'first', { shape: 'ordered', pipeline: '0', redelivered: false }],
-  ['ordered batch', 'stock', 'first', { shape: 'ordered batch', pipeline: '0', redelivered: false }],
+  ['ordered', 'unmodified', 'first', { shape: 'ordered', pipeline: '0', redelivered: false }],
+  ['ordered batch', 'unmodified', 'first', { shape: 'ordered batch', pipeline: '0', redelivered: false }],
   ['ordered', 'pipelined', 'repeated', { shape: 'ordered', pipeline: '1', redelivered: true }],
 ]
 

@@ -8,7 +8,7 @@ import { type WorkInTransaction, workInTransaction } from '../../domain/transact
 import type { PgClient } from '../stores/postgres/connection/driver-types.ts'
 import { joinedClient } from '../stores/postgres/guarded/joined-client.ts'
 import { knownPlainPool } from '../stores/postgres/guarded/plain-pool.ts'
-import { hasObstacle } from '../stores/postgres/operation/unwritable-transaction.ts'
+import { isUnwritable as hasObstacle } from '../stores/postgres/operation/unwritable-transaction.ts'
 import { transactionBehind } from '../stores/postgres/transaction/user-handle.ts'
 import type { LedgerConnection } from './contract.ts'
 

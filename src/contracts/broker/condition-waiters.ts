@@ -1,5 +1,5 @@
 /**
- * Gate: waiters that check their condition again each time the gate is notified.
+ * Waiters that check their condition again at each notification.
  *
  * @module
  */

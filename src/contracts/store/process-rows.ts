@@ -40,7 +40,7 @@ export interface ProcessSample {
   readonly clockAheadMs?: number | undefined
   /** The time that the counts cover. */
   readonly periodMs: number
-  /** At most 100; those in trouble come first. */
+  /** At most 100; those with a problem come first. */
   readonly parts: readonly ProcessPart[]
   readonly partsLeftOut?: number | undefined
   /** For each warning code of the last hour: milliseconds since it was last reported. */

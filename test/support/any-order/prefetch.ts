@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import type { AheadJob, ClaimableKind, JobStore } from '../../../src/contracts/store/job/job-store.ts'
 import { controlName } from '../../../src/contracts/store/rules/job-limits.ts'
-import { AHEAD_BYTES_MAX, whenSettled } from '../../../src/contracts/store/rules/job-prefetch.ts'
+import { PREFETCH_BYTES_MAX as AHEAD_BYTES_MAX, whenSettled } from '../../../src/contracts/store/rules/job-prefetch.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { pauseOf } from '../../../tools/memory/store/controls.ts'
 import type { MemoryTx } from '../../../tools/memory/store/index.ts'

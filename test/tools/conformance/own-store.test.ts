@@ -1,5 +1,5 @@
 /**
- * The suites as the author of a store gets them: through the door for tests, with nothing but an object that has
+ * The suites as the author of a store gets them: through the entry point for tests, with nothing but an object that has
  * the contract's methods. A sound store passes; each wrong variant fails a case.
  */
 import { describe, expect, onTestFinished, test, vi } from 'vitest'

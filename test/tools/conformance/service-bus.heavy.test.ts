@@ -20,7 +20,7 @@ describe.concurrent('with the real client', () => {
       rejects: true,
       // The service counts locked messages as active, so `ready` is not what the suite expects.
       depth: ['deadLetters'],
-      // Without sessions, more than the client's ring of 2_048 holds. A session gives 32 at a time.
+      // Without sessions, more than the client's circular buffer of 2_048 holds. A session gives 32 at a time.
       messagesMax: sessions ? 200 : 2_500,
       // Below the client's own time limit, which would end a stall.
       timeoutMs: 50_000,

@@ -1,4 +1,4 @@
-/** Guards of the rule that a case passes, fails or is skipped by name. */
+/** Checks of the rule that a case passes, fails or is skipped by name. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { brokerClaims } from '../../../tools/conformance/broker/index.ts'
@@ -37,7 +37,7 @@ test.each([
   'await jobs.settleAhead?.([])',
   'if (repairs !== undefined) {',
   'if (opened.store.repairs) {',
-])('the guard finds `%s`', (line) => {
+])('the check finds `%s`', (line) => {
   expect(isQuietExit(line)).toBe(true)
 })
 

@@ -167,7 +167,7 @@ export const optionalCases: readonly Claim[] = [
         await scene.quiet()
         return isKnown
       }
-      const marksOf = async (acknowledged: number, count: number) => {
+      const flagsOf = async (acknowledged: number, count: number) => {
         const { subscription, deliveries, has } = await scene.read(source, 2, onPart)
         await has(2)
         subscription.ack(deliveries.slice(0, acknowledged))
@@ -175,9 +175,9 @@ export const optionalCases: readonly Claim[] = [
         await subscription.close()
         return deliveries.map(({ redelivered }) => redelivered)
       }
-      assert.deepEqual(await marksOf(0, 2), [false, false])
-      assert.deepEqual(await marksOf(2, 4), [true, true, false, false])
-      assert.deepEqual(await marksOf(0, 2), [false, false])
+      assert.deepEqual(await flagsOf(0, 2), [false, false])
+      assert.deepEqual(await flagsOf(2, 4), [true, true, false, false])
+      assert.deepEqual(await flagsOf(0, 2), [false, false])
     },
   },
 ]

@@ -1,5 +1,5 @@
 /**
- * The claims of listeners: `ahead` and `checks`. A store may ignore both, and then skips these cases.
+ * The claims of listeners: prefetching (`ahead`) and `checks`. A store may ignore both, and then skips these cases.
  *
  * @module
  */
@@ -24,7 +24,7 @@ function rowOf(name: string) {
   return waitingOf(markOf('a', { messageId: name }), { delivery, reason: 'behind', attempts: 0, error: undefined })
 }
 
-function claimAhead({ claimDue }: InboxBench, bounds: Bounds = {}): Promise<readonly ClaimedWaiting[]> {
+function prefetch({ claimDue }: InboxBench, bounds: Bounds = {}): Promise<readonly ClaimedWaiting[]> {
   const ahead = { owner: randomUUID(), limit: 100, bytesMax: 1_000_000, perKey: 100, ...bounds }
   return claimDue({ headsOnly: true, ahead })
 }
@@ -37,7 +37,7 @@ function withClaimed(
 ): Promise<void> {
   return withInbox(harness, async (bench) => {
     await bench.inbox.wait(names.map(rowOf))
-    const claimed = await claimAhead(bench, bounds)
+    const claimed = await prefetch(bench, bounds)
     if (claimed[0]?.claim.uncounted !== true) skip('the store ignores the option "ahead" of the inbox')
     await run(bench, claimed)
   })
@@ -74,9 +74,9 @@ export const inboxPrefetchCases: readonly StoreCase[] = [
     run: (harness) =>
       withClaimed(harness, ['a1', 'a2', 'a3', 'a4', 'b1'], { perKey: 3 }, async (bench, claimed) => {
         assert.deepEqual(namesOf(claimed), ['a1', 'a2', 'a3', 'b1'])
-        assert.deepEqual(await claimAhead(bench), [])
+        assert.deepEqual(await prefetch(bench), [])
         assert.deepEqual(await bench.apply(claimed.map(runOf)), ['new', 'new', 'new', 'new'])
-        assert.deepEqual(namesOf(await claimAhead(bench)), ['a4'])
+        assert.deepEqual(namesOf(await prefetch(bench)), ['a4'])
       }),
   },
   {
@@ -95,7 +95,7 @@ export const inboxPrefetchCases: readonly StoreCase[] = [
     run: (harness) =>
       withClaimed(harness, ['a', 'b', 'c'], {}, async (bench, claimed) => {
         await bench.inbox.release([single(claimed.slice(1, 2)).claim], 0)
-        single(await claimAhead(bench))
+        single(await prefetch(bench))
         const open = await bench.hold(claimed.map(runOf))
         assert.equal(await open.commit(undefined, []), 'fenced')
         assert.deepEqual(await attemptsOf(bench), { a: 0, b: 0, c: 0 })
@@ -107,7 +107,7 @@ export const inboxPrefetchCases: readonly StoreCase[] = [
     run: (harness) =>
       withClaimed(harness, ['a1', 'a2', 'b1', 'b2', 'c1', 'c2', 'c3'], { bytesMax: 1 }, async (bench, claimed) => {
         assert.equal(claimed.length, 1)
-        assert.equal((await claimAhead(bench, { limit: 3 })).length, 3)
+        assert.equal((await prefetch(bench, { limit: 3 })).length, 3)
       }),
   },
   {

@@ -117,7 +117,7 @@ export const jobCancelCases: readonly StoreCase[] = [
       await assertFenced(bench, lease, job)
       const stale = { id: job.id, former: lease.token, token: randomUUID(), leaseMs: LEASE_MS, claimsMax: CLAIMS_MAX }
       assert.equal((await jobs.takeOver(stale)).kind, 'busy')
-      // Neither a proof nor a redrive removes the mark, and a newer job does not skip the compensation.
+      // Neither a proof nor a redrive removes the cancel flag, and a newer job does not skip the compensation.
       const paid = { state: 'done', result: '"ch_1"', resultVersion: 1 } as const
       assert.equal(await jobs.resolveEffect({ id: job.id, name: 'charge' }, paid, ACT), 'resolved')
       assert.equal(await jobs.redrive(job.id, ACT), 'redriven')
@@ -174,7 +174,7 @@ export const jobCancelCases: readonly StoreCase[] = [
       const lease = await bench.claim()
       const name = `step-${race}`
       const later = async () => {
-        for (let trips = 0; trips < race; trips++) await bench.jobs.find(lease.id)
+        for (let roundTrips = 0; roundTrips < race; roundTrips++) await bench.jobs.find(lease.id)
         return await bench.cancel(lease.id)
       }
       const [, answer] = await Promise.all([bench.runStep(lease, name), later()])

@@ -1,12 +1,12 @@
 /**
- * The options of a worker's claim: sparing a job's last claim, and claiming ahead. A store may ignore each of them.
+ * The options of a worker's claim: sparing a job's last claim, and prefetching. A store may ignore each of them.
  *
  * @module
  */
 
 import assert from 'node:assert/strict'
 import type { AheadJob, NewJob } from '../../../src/contracts/store/job/job-store.ts'
-import { AHEAD_BYTES_MAX } from '../../../src/contracts/store/rules/job-prefetch.ts'
+import { PREFETCH_BYTES_MAX } from '../../../src/contracts/store/rules/job-prefetch.ts'
 import { skip } from '../skip.ts'
 import {
   again,
@@ -23,7 +23,7 @@ import {
 import type { StoreCase } from './suite.ts'
 
 const KINDS = [{ ...KIND, mayAhead: true }]
-const IGNORES_AHEAD = 'the store ignores the option "ahead" of jobs'
+const IGNORES_PREFETCH = 'the store ignores the option "ahead" of jobs'
 const idsOf = (jobs: readonly { readonly id: string }[] = []) => jobs.map(({ id }) => id)
 
 /** Stores the jobs so that they are due in this order. */
@@ -39,14 +39,14 @@ function settle(jobs: JobBench['jobs'], job: AheadJob, hasBegun: boolean): Promi
   return jobs.settleAhead([{ job, hasBegun }])
 }
 
-/** Runs `check` with the second of two jobs claimed ahead. */
-function withAhead(check: (bench: JobBench, held: AheadJob, job: NewJob) => Promise<void>): StoreCase['run'] {
+/** Runs `check` with the second of two jobs prefetched. */
+function withPrefetched(check: (bench: JobBench, held: AheadJob, job: NewJob) => Promise<void>): StoreCase['run'] {
   return (harness) =>
     withJobs(harness, async (bench) => {
       const job = jobOf()
       await enqueue(bench, jobOf(), job)
       const [held] = (await bench.jobs.claimDue(KINDS, 1, { ahead: 5 })).ahead ?? []
-      await check(bench, held ?? skip(IGNORES_AHEAD), job)
+      await check(bench, held ?? skip(IGNORES_PREFETCH), job)
     })
 }
 
@@ -74,7 +74,7 @@ const cases: readonly StoreCase[] = [
         const { jobs, claim } = bench
         const kinds = [...KINDS, { ...KIND, kind: 'limited' }]
         const [first, second, third, fourth, last] = [jobOf(), jobOf(), jobOf(), jobOf(), jobOf()]
-        const [large, limited] = [jobOf({ payload: `"${'x'.repeat(AHEAD_BYTES_MAX)}"` }), jobOf({ kind: 'limited' })]
+        const [large, limited] = [jobOf({ payload: `"${'x'.repeat(PREFETCH_BYTES_MAX)}"` }), jobOf({ kind: 'limited' })]
         await enqueue(bench, first, second, large, third, limited, fourth)
         const begun = await claim()
         await jobs.release(begun, releaseOf())
@@ -86,15 +86,15 @@ const cases: readonly StoreCase[] = [
           [limited, fourth],
           [begun, last],
         ] as const) {
-          const { claimed, ahead } = await jobs.claimDue(kinds, 1, { ahead: 10 })
-          if (ahead === undefined && counted === first) skip(IGNORES_AHEAD)
-          assert.deepEqual([idsOf(claimed), idsOf(ahead)], [[counted.id], [early.id]])
+          const { claimed, ahead: prefetched } = await jobs.claimDue(kinds, 1, { ahead: 10 })
+          if (prefetched === undefined && counted === first) skip(IGNORES_PREFETCH)
+          assert.deepEqual([idsOf(claimed), idsOf(prefetched)], [[counted.id], [early.id]])
         }
       }),
   },
   {
     name: 'a job that was claimed ahead and is given back has its former place, and no trace of that claim',
-    run: withAhead(async (bench, held) => {
+    run: withPrefetched(async (bench, held) => {
       const { jobs, find, claimDue, happened } = bench
       await enqueue(bench, jobOf())
       assert.deepEqual(await settle(jobs, held, false), ['settled'])
@@ -107,7 +107,7 @@ const cases: readonly StoreCase[] = [
   },
   {
     name: 'a late repeat of giving a job back leaves its next claim ahead alone',
-    run: withAhead(async ({ jobs, find }, held) => {
+    run: withPrefetched(async ({ jobs, find }, held) => {
       await settle(jobs, held, false)
       assert.deepEqual(idsOf((await jobs.claimDue(KINDS, 0, { ahead: 1 })).ahead), [held.id])
       const before = still(await find(held.id))
@@ -117,7 +117,7 @@ const cases: readonly StoreCase[] = [
   },
   {
     name: 'I15: a crash does not count against a job that was only claimed ahead',
-    run: withAhead(async ({ jobs, expire, claimDue, find }, held) => {
+    run: withPrefetched(async ({ jobs, expire, claimDue, find }, held) => {
       assert.deepEqual(await claimDue(), [])
       await expire()
       await jobs.claimDue(KINDS, 2, { ahead: 5 })
@@ -127,7 +127,7 @@ const cases: readonly StoreCase[] = [
   },
   {
     name: 'I15: the claim of a job that was claimed ahead and has begun is counted once, and its lease goes on',
-    run: withAhead(async ({ jobs, find, runStep }, held) => {
+    run: withPrefetched(async ({ jobs, find, runStep }, held) => {
       for (let times = 0; times < 2; times++) await settle(jobs, held, true)
       assert.equal((await find(held.id)).claims, 1)
       assert.equal(await runStep(held.lease, 'write'), 'committed')
@@ -135,7 +135,7 @@ const cases: readonly StoreCase[] = [
   },
   ...([false, true] as const).map((hasBegun) => ({
     name: `SC52: a job that is claimed ahead and has ${hasBegun ? 'begun is not' : 'not begun is'} replaced`,
-    run: withAhead(async ({ jobs, find }, held, job) => {
+    run: withPrefetched(async ({ jobs, find }, held, job) => {
       const [answer] = await Promise.all([
         jobs.replace({ ...again(job), payload: '"newer"' }, 0),
         // A look-up first, so that the replacement usually comes before the worker's word.

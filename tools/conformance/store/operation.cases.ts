@@ -226,7 +226,7 @@ const cases: readonly StoreCase[] = [
         const attempt = attemptOn(randomUUID(), { amount: 1 })
         const first = await openOperation(operations, attempt, OPTIONS)
         assert.equal(await first.ask(), 'claimed')
-        // The verdicts of these rivals depend on traits, and have their own case. They must not disturb the first attempt.
+        // The verdicts of these competing attempts depend on traits, and have their own case. They must not disturb the first attempt.
         for (const amount of [1, 2]) await askOnly(opened, attemptOn(attempt.id, { amount }))
         await opened.write(first.tx, 'order')
         assert.equal(await first.commit(recordOf(attempt), []), 'committed')

@@ -1,5 +1,5 @@
 /**
- * Parked and quarantined rows: a failing message steps aside with its place kept, its key waits, the others go on.
+ * Parked and quarantined rows: a failing message is parked with its place kept, its key waits, the others go on.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * The guard of messages in memory: marks, versions and the end of a claim are written together at the commit.
+ * The hooks of a message's transaction in memory: marks, versions and the end of a claim are written together at the commit.
  *
  * @module
  */
@@ -42,15 +42,15 @@ export function inboxTransaction(
   runs: readonly InboxRun[],
   options: InboxOpenOptions,
 ): InboxTransaction<MemoryTx> {
-  const guard = new MemoryInboxHooks(store, runs, options)
-  const transaction = new MemoryGuardedTransaction(host, guard)
+  const hooks = new MemoryInboxHooks(store, runs, options)
+  const transaction = new MemoryGuardedTransaction(host, hooks)
   return Object.assign(transaction, {
     async ifNewer(consumer: string, entity: string, version: bigint) {
       transaction.statement()
-      return await guard.ifNewer(JSON.stringify([consumer, entity]), version)
+      return await hooks.ifNewer(JSON.stringify([consumer, entity]), version)
     },
     keepResults(results: ReadonlyMap<string, string>) {
-      guard.results = results
+      hooks.results = results
     },
   })
 }

@@ -168,20 +168,20 @@ export class MemoryInbox implements InboxStore<MemoryTx> {
     if (pauseOf(this.database, 'consumer', options.consumer)) return { claimed: [], suspects: false, paused: true }
     const due = this.#due(options)
     const suspects = due.some(({ owner }) => owner !== undefined)
-    const { ahead, leaseMs } = options
+    const { ahead: prefetch, leaseMs } = options
     const free = due.filter(({ owner }) => owner === undefined)
-    const rows = ahead === undefined ? free.slice(0, options.limit) : this.#ahead(free, ahead)
+    const rows = prefetch === undefined ? free.slice(0, options.limit) : this.#prefetch(free, prefetch)
     const claimed = rows
       .sort((a, b) => a.seq - b.seq)
       .map((row) => {
-        const one = this.#claim(row, { owner: ahead?.owner ?? options.owner, leaseMs }, ahead !== undefined)
+        const one = this.#claim(row, { owner: prefetch?.owner ?? options.owner, leaseMs }, prefetch !== undefined)
         if (options.checks !== true) return one
         return { ...one, checked: !this.marks.has(row.mark.id) && !this.isBehind(row.mark, row.delivery.orderingKey) }
       })
     return { claimed, suspects }
   }
 
-  #ahead(free: readonly Waiting[], { limit, bytesMax, perKey }: NonNullable<ClaimDueOptions['ahead']>): Waiting[] {
+  #prefetch(free: readonly Waiting[], { limit, bytesMax, perKey }: NonNullable<ClaimDueOptions['ahead']>): Waiting[] {
     const rows = new Set(free.slice(0, limit))
     for (const { mark, delivery, attempts, seq } of perKey > 1 ? [...rows] : []) {
       if (attempts > 0 || delivery.orderingKey === undefined) continue

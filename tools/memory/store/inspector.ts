@@ -89,9 +89,9 @@ async function operations({ jobs, records }: Tables, nowMs: number, stillMs: num
     if (halfDone.has(job.id)) return [{ ...row, state: 'needs-caller' }]
     for (const { name, state, effect } of steps?.values() ?? []) {
       if (state !== 'intended' || effect === undefined) continue
-      const trouble = callState(job, effect, nowMs, stillMs)
+      const problem = callState(job, effect, nowMs, stillMs)
       const call = { ...first, effect: name, providerKey: effect.providerKey }
-      if (trouble) return [{ ...row, state: trouble, oldestMs: nowMs - effect.firstAttemptAtMs, first: call }]
+      if (problem) return [{ ...row, state: problem, oldestMs: nowMs - effect.firstAttemptAtMs, first: call }]
     }
     if (dueInMs !== undefined && -dueInMs >= stillMs) return [{ ...row, state: 'no-worker', oldestMs: -dueInMs }]
     if (job.ageMs < stillMs) return []

@@ -113,14 +113,14 @@ export class DueClaims {
 
   /** The attempt is counted by the write that claims the row, so it stays counted if the message kills its process. (I15) */
   async #claim(seen: Row, options: Options): Promise<ClaimedWaiting | undefined> {
-    const { ahead, leaseMs } = options
-    const { owner } = ahead ?? options
+    const { ahead: prefetch, leaseMs } = options
+    const { owner } = prefetch ?? options
     const row = await this.#messages.read('waiting', seen.id)
     if (row === undefined || row.leaving !== null || !isUnchanged(seen, row)) return undefined
     const { id, reason, override } = row
     const nowMs = await this.#documents.nowMs()
     const suspect = row.owner !== null
-    const claim = { id, owner, attempts: row.attempts + 1, ...(ahead && { uncounted: true }) }
+    const claim = { id, owner, attempts: row.attempts + 1, ...(prefetch && { uncounted: true }) }
     const attempts = storedAttempts(claim)
     const history = suspect ? withEvent(row.history, nowMs, { attempt: row.attempts, event: 'vanished' }) : row.history
     const members = { owner, attempts, history, shelf: 'claimed', dueAtMs: nowMs + leaseMs } as const

@@ -34,9 +34,9 @@ export class HeldMessages {
     this.#documents = documents
   }
 
-  /** A number that rises with time and with each call, and is above `floor`. */
-  stamp(nowMs: number, floor = 0): number {
-    this.#stamp = Math.max(Math.floor(nowMs) * 1_000, this.#stamp + 1, floor + 1)
+  /** A number that rises with time and with each call, and is above `above`. */
+  stamp(nowMs: number, above = 0): number {
+    this.#stamp = Math.max(Math.floor(nowMs) * 1_000, this.#stamp + 1, above + 1)
     return this.#stamp
   }
 

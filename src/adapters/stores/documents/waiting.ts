@@ -44,7 +44,7 @@ export class WaitingRows {
     const lastSeqs = new Map([...(await this.ends(keys, 'last'))].map(([key, row]) => [key, row.seq]))
     const documents = rows.map((row, index): WaitingDocument & Content => {
       const key = keys[index] ?? null
-      // The last row of the key is the floor, so order does not rest on clocks.
+      // The last row of the key is the lower bound, so order does not rest on clocks.
       const before = key === null ? undefined : lastSeqs.get(key)
       const seq = this.#messages.stamp(row.receivedAtMs, before)
       if (key !== null) lastSeqs.set(key, seq)

@@ -6,7 +6,7 @@
  * - its class, which takes the `TransactionHost` and gets a line in `storeOn` and in `MongoStore`.
  *
  * It reaches MongoDB through `host.database` (./connection/database.ts): `run` for single calls, `transaction` for several.
- * Users' code runs in `openTransaction` with the part's `MongoGuard`, and the `…In` methods use `inCallersTransaction`.
+ * Users' code runs in `openTransaction` with the part's `MongoHooks`, and the `…In` methods use `inCallersTransaction`.
  * Instants are BSON dates from `NOW` (./connection/expressions.ts); the tests move every date to let time pass. Users' text is
  * never the name of a field, and in a pipeline it needs `literal`. Acts of operators call `audit`.
  *

@@ -1,5 +1,5 @@
 /**
- * Place: where the data is, from a path or from one of PGlite's URLs.
+ * Data location: where the data is, from a path or from one of PGlite's URLs.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Handle: the members of PGlite and of node-postgres that are used, declared structurally.
+ * Driver types: the members of PGlite and of node-postgres that are used, declared structurally.
  *
  * @module
  */

@@ -101,15 +101,15 @@ const isSame = (one: Owner | undefined, other: Owner | undefined) => JSON.string
 
 /** Moves the lock away first. If another process has replaced it since the check, that process's lock is put back. */
 function removeStale(lock: string, judged: Owner | undefined): void {
-  const aside = `${lock}.stale.${randomUUID()}`
+  const moved = `${lock}.stale.${randomUUID()}`
   try {
-    renameSync(lock, aside)
+    renameSync(lock, moved)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return
     throw error
   }
-  if (!isSame(ownerOf(aside), judged) && !existsSync(lock)) renameSync(aside, lock)
-  rmSync(aside, { recursive: true, force: true })
+  if (!isSame(ownerOf(moved), judged) && !existsSync(lock)) renameSync(moved, lock)
+  rmSync(moved, { recursive: true, force: true })
 }
 
 function beingWritten(folder: string, lock: string): string | undefined {

@@ -1,5 +1,5 @@
 /**
- * Recognise: finds the version of a `sql` by its members, and refuses one that cannot work.
+ * Detects the version of a `sql` by its members, and refuses one that cannot work.
  *
  * @module
  */

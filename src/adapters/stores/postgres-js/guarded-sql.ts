@@ -1,5 +1,5 @@
 /**
- * Guard: a `sql` as a pool for the PostgreSQL store, and the views of it that the application gets.
+ * The wrapper of postgres.js: a `sql` as a pool for the PostgreSQL store, and the proxies of it that the application gets.
  *
  * Outside a work a query goes on to the driver unchanged. Inside one it travels through the guarded pool, so turns, savepoints
  * and late queries are those of ../postgres/guarded.
@@ -24,7 +24,7 @@ import { modeOf, refusePrepare, Scope, type Viewer } from './nested-transactions
 import { type RealNames, watchNames } from './pg-format.ts'
 import { type Queries, run, settle } from './run.ts'
 import { type Send, View } from './sql-proxy.ts'
-import { watchUnwrapped } from './unguarded-use.ts'
+import { watchUnguardedUse } from './unguarded-use.ts'
 
 /** The server's routines that report an outdated prepared statement. Outside a transaction the driver prepares it again. */
 const OUTDATED: readonly unknown[] = ['FetchPreparedStatement', 'RevalidateCachedQuery', 'transformAssignedExpr']
@@ -50,7 +50,7 @@ export class SqlWrapper implements Source, Viewer {
     const pool = poolOn(this)
     this.#plain = plainPool(pool)
     this.pool = guardedPool(pool)
-    watchUnwrapped(sql, () => noteUse(this.#plain))
+    watchUnguardedUse(sql, () => noteUse(this.#plain))
     this.root = new Proxy(sql, new View(this.#handler, (query) => this.#send(query), this.#rootMembers(), true))
   }
 

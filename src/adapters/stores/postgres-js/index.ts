@@ -38,7 +38,7 @@ export type PostgresJsTx<S> = (S extends { begin(mode: string, callback: (sql: i
  * const once = createOnce({ store: postgresJs(sql) })
  */
 export function guardedSql<S extends PostgresJsSql>(sql: S): S {
-  return guardOf(sql, 'guardedSql').root as never
+  return wrapperOf(sql, 'guardedSql').root as never
 }
 
 /**
@@ -48,19 +48,19 @@ export function guardedSql<S extends PostgresJsSql>(sql: S): S {
  * @throws {TypeError} As `guardedSql`, or an option is unknown or out of range.
  */
 export function postgresJs<S extends PostgresJsSql>(sql: S, options: PostgresOptions = {}): Store<PostgresJsTx<S>> {
-  return postgres(guardOf(sql, 'postgresJs').pool, options) as never
+  return postgres(wrapperOf(sql, 'postgresJs').pool, options) as never
 }
 
 /** Your `sql` for the functions of this package that take a pool, such as `createLedger`. It is guarded. */
 export function poolOf(sql: PostgresJsSql): PgPool & Pick<PgClient, 'query'> {
-  return guardOf(sql, 'poolOf').pool
+  return wrapperOf(sql, 'poolOf').pool
 }
 
 /** By the plain and by the guarded `sql`. */
-const guards = /* @__PURE__ */ processWide('guards of postgres.js', () => new WeakMap<object, SqlWrapper>())
+const wrappers = /* @__PURE__ */ processWide('guards of postgres.js', () => new WeakMap<object, SqlWrapper>())
 
-function guardOf(given: object, call: string): SqlWrapper {
-  const guard = guards.get(given) ?? new SqlWrapper(given as Sql, versionOf(given, call))
-  guards.set(guard.sql, guard).set(guard.root, guard)
-  return guard
+function wrapperOf(given: object, call: string): SqlWrapper {
+  const wrapper = wrappers.get(given) ?? new SqlWrapper(given as Sql, versionOf(given, call))
+  wrappers.set(wrapper.sql, wrapper).set(wrapper.root, wrapper)
+  return wrapper
 }

@@ -1,6 +1,6 @@
 /**
- * Scope: `sql.begin` and `sql.savepoint` inside a work. They send BEGIN, SAVEPOINT and COMMIT as the driver does, but to a lent
- * client, which turns them into savepoints of the work.
+ * Nested transactions: `sql.begin` and `sql.savepoint` inside a work. They send BEGIN, SAVEPOINT and COMMIT as the driver does, but to a
+ * lent client, which turns them into savepoints of the work.
  *
  * As in the driver, a failed query fails its scope even if the callback catches the error. Version 3 would send a query after the
  * end of its transaction; here both versions refuse it.

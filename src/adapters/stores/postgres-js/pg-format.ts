@@ -1,5 +1,5 @@
 /**
- * Own: values and answers of statements in the form of node-postgres. They pass by the application's types and transforms,
+ * Values and answers of statements in the form of node-postgres. They pass by the application's types and transforms,
  * and those that Drizzle sets.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * View: a `sql` whose queries go to a function of ours. Fragments, helpers, types and options are those of the real one.
+ * Proxy: a `sql` whose queries go to a function of ours. Fragments, helpers, types and options are those of the real one.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Unwrapped: notices that a work uses the `sql` that was given to `guardedSql`, whose queries commit by themselves.
+ * Unguarded use: notices that a work uses the `sql` that was given to `guardedSql`, whose queries commit by themselves.
  *
  * That `sql` is a function, so only its queries can report their use. Their class is shared by all objects of the driver.
  *
@@ -12,7 +12,7 @@ import type { Query, Sql } from './driver.ts'
 /** By the handler of a `sql`. The driver's classes of queries are in it too, once they are wrapped. */
 const watched = /* @__PURE__ */ processWide('watched postgres.js', () => new WeakMap<object, () => void>())
 
-export function watchUnwrapped(sql: Sql, used: () => void): void {
+export function watchUnguardedUse(sql: Sql, used: () => void): void {
   const sample = sql.unsafe('')
   watched.set(sample.handler, used)
   // These do not use that handler.

@@ -1,5 +1,5 @@
 /**
- * Watch: lets a caller take a connection of version 3 without sending anything.
+ * Lets a caller take a connection of version 3 without sending anything.
  *
  * The driver's pool reveals a connection only to a query that it has sent. A pooler may give the session away at the answer to
  * that query, so the caller would have to wait a round trip. A connection that we have seen once therefore intercepts it.

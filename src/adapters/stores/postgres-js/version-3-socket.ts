@@ -1,5 +1,5 @@
 /**
- * Socket: version 3 hides its sockets, so a method of their class is replaced during one synchronous call of the driver.
+ * Version 3 hides its sockets, so a method of their class is replaced during one synchronous call of the driver.
  *
  * @module
  */

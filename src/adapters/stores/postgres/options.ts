@@ -44,7 +44,7 @@ export function postgresOptions(pool: object): OptionTable<PostgresOptions, 'env
   return new OptionTable(() => ({
     schema: { default: SCHEMA_DEFAULT, check: schemaName },
     transactionsMax: integer(1, 10_000, Math.max(1, poolMax(pool) - 1)),
-    acquireTimeoutMs: integer(1, 60_000, poolPatienceMs(pool)),
+    acquireTimeoutMs: integer(1, 60_000, poolWaitLimitMs(pool)),
     answerTimeoutMs: integer(100, 300_000, 10_000),
     preparedStatements: boolean(true),
     environment: { default: undefined, check: environmentName },
@@ -57,10 +57,10 @@ export function poolMax(pool: object): number {
 }
 
 /** The pool's own time limit for getting a connection also applies to our queue for the pool. */
-function poolPatienceMs(pool: object): number {
-  const patienceMs = poolOption(pool, 'connectionTimeoutMillis')
-  const isSet = typeof patienceMs === 'number' && Number.isFinite(patienceMs) && patienceMs >= 1
-  return isSet ? Math.min(ACQUIRE_TIMEOUT_MS, Math.ceil(patienceMs)) : ACQUIRE_TIMEOUT_MS
+function poolWaitLimitMs(pool: object): number {
+  const waitLimitMs = poolOption(pool, 'connectionTimeoutMillis')
+  const isSet = typeof waitLimitMs === 'number' && Number.isFinite(waitLimitMs) && waitLimitMs >= 1
+  return isSet ? Math.min(ACQUIRE_TIMEOUT_MS, Math.ceil(waitLimitMs)) : ACQUIRE_TIMEOUT_MS
 }
 
 export function poolOption(pool: object, name: string): unknown {

@@ -1,5 +1,5 @@
 /**
- * Lines: which waiting caller is served next. The lines take turns, so a crowd of customers does not stop the jobs.
+ * Admission queue: which waiting caller is served next. Its lines take turns, so a crowd of customers does not stop the jobs.
  *
  * If requests arrive faster than they end, serving the oldest first makes every one wait until its caller has left. So after
  * time-outs, or if many callers leave, the line serves some new requests first. Otherwise it keeps the order, because passing

@@ -1,5 +1,5 @@
 /**
- * Calls: the effects of one name in a period, for a comparison with a provider's statement. (R51)
+ * Compared calls: the effects of one name in a period, for a comparison with a provider's statement. (R51)
  *
  * @module
  */

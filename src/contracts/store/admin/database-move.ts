@@ -1,5 +1,5 @@
 /**
- * Moves: the acts that an operator needs after the database was moved, upgraded or copied.
+ * Database move: the acts that an operator needs after the database was moved, upgraded or copied.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Unaccounted: calls that took effect at a provider, or may have, and that no stored outcome accounts for.
+ * Unaccounted calls: those that took effect at a provider, or may have, and that no stored outcome accounts for.
  *
  * An effect gives a key up when it is proven that nothing has happened with it. A proof can be wrong: a webhook may
  * report later that the first call was applied, when the second one is on its way or done. Such a call may have moved

@@ -1,5 +1,5 @@
 /**
- * Left steps: the calls that a rejected operation leaves behind. (I17)
+ * Uncompensated steps: the calls that a rejected operation leaves behind. (I17)
  *
  * An owner judges its steps (src/domain/job/owner/uncompensated-steps.ts), and stores the verdicts before the outcome. The store lists the left
  * ones as unaccounted, in the commit of the outcome, and keeps the payload that names their order.

@@ -49,7 +49,7 @@ export interface WaitingClaim {
   readonly owner: string
   /** The number of this attempt. */
   readonly attempts: number
-  /** Claimed `ahead`: the row has one attempt less, until `postpone` after a failure or `quarantineClaimed` stores this one. */
+  /** Prefetched (`ahead`): the row has one attempt less, until `postpone` after a failure or `quarantineClaimed` stores this one. */
   readonly uncounted?: boolean | undefined
 }
 

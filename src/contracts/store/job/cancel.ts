@@ -1,7 +1,7 @@
 /**
  * Cancel: an unfinished operation must end as rejected, after its compensation.
  *
- * The mark is the sign of its version, which no other act changes. Workers and callers of every release take only versions that
+ * The cancel flag is the sign of its version, which no other act changes. Workers and callers of every release take only versions that
  * they know, so one that cannot compensate never continues the operation.
  *
  * @module

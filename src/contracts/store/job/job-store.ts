@@ -1,5 +1,5 @@
 /**
- * Store contract, job half: operations that are claimed by a committed lease and worked on in steps.
+ * Store contract, jobs: operations that are claimed by a committed lease and worked on in steps.
  *
  * A leased operation is in the table of records from its first claim on, as `processing`, so one constraint decides
  * between every kind of attempt. The fence grows with each ownership; token and fence and a live lease are compared in
@@ -110,7 +110,7 @@ export interface DueOptions {
   /** Skips jobs that one more crash would park after an earlier one: those with `claimsMax - 1` claims, if that is not 0. */
   readonly sparesLast?: boolean | undefined
   /**
-   * After `limit` jobs, which may be 0, claims up to so many of the next ones ahead (../rules/job-prefetch.ts). It stops at the first
+   * After `limit` jobs, which may be 0, prefetches up to so many of the next ones (../rules/job-prefetch.ts). It stops at the first
    * job that was claimed before, has a large payload, or whose kind lacks `mayAhead`.
    */
   readonly ahead?: number | undefined
@@ -118,7 +118,7 @@ export interface DueOptions {
   readonly mayOverlook?: boolean | undefined
 }
 
-/** A job that is claimed ahead. `claims` includes this claim, although the store has not counted it. */
+/** A prefetched job. `claims` includes this claim, although the store has not counted it. */
 export interface AheadJob extends DueJob {
   /** Its due time before the claim, by the store's clock. */
   readonly wasDueAtMs: number
@@ -496,7 +496,7 @@ export interface JobStore<Tx>
   nextDueInMs?(kinds: readonly ClaimableKind[]): Promise<number | null>
   /**
    * Counts the claim of each job that has begun. The others become what they were before it: no owner has used their
-   * fence. Leaves a job as it is if it has moved on. Never waits for a lock. Optional: without it, nothing is claimed ahead.
+   * fence. Leaves a job as it is if it has moved on. Never waits for a lock. Optional: without it, nothing is prefetched.
    */
   settleAhead?(settlements: readonly Settlement[]): Promise<readonly ('settled' | 'locked')[]>
   /**

@@ -30,7 +30,7 @@ export interface OperationIdentity {
 export interface Attempt extends OperationIdentity {
   /** Random 128-bit UUID; decides an ambiguous COMMIT. A new one for every attempt. */
   readonly token: string
-  /** Unkeyed fingerprint, computed before the first trip. */
+  /** Unkeyed fingerprint, computed before the first round trip. */
   readonly fingerprint: Fingerprint
   /** Set if it is known when the key was made. Stores ignore it. */
   readonly made?: { readonly atMs: number; readonly key: string } | undefined
@@ -147,7 +147,7 @@ export interface OperationStore<Tx> extends Opens<Attempt, OpenOptions, Operatio
   isUsed?(tx: Tx): boolean
   /** For the warning `nothing-written`: how writes join the transaction. Default: the advice for PostgreSQL. */
   readonly howToJoin?: string | undefined
-  /** The pool that the work has used outside its `tx`: the store's own without a guard, or a second one of its database. */
+  /** The pool that the work has used outside its `tx`: the store's own without `guardedPool`, or a second one of its database. */
   usedBeside?(tx: Tx): 'unguarded' | 'second' | undefined
   /** A handle on the transaction of a database library, for the methods below; undefined for any other object. */
   handleOf?(tx: unknown): Tx | undefined

@@ -1,5 +1,5 @@
 /**
- * Store contract, outbox half: rows that exist only while they are not settled, and lanes with one owner each.
+ * Store contract, outbox: rows that exist only while they are not settled, and lanes with one owner each.
  *
  * Every method is one atomic step. A method that takes a lease checks owner, fence and expiry in the same statement. If
  * the check fails, it returns `lost` and changes nothing. If it returns `done`, it has also renewed the lease and made
@@ -115,11 +115,11 @@ export interface ReadResult {
   readonly durable: boolean
   /** true: rows may have been left out because of their bytes, although fewer than `limit` are here. */
   readonly more?: boolean | undefined
-  /** Only after a read from a floor: the era of `Writers`, as it was at the read or later. */
+  /** Only after a read from a low-water mark: the era of `Writers`, as it was at the read or later. */
   readonly era?: string | undefined
 }
 
-/** The facts that let a relay read from a floor. */
+/** The facts that let a relay read from a low-water mark. */
 export interface Writers {
   /** Names of at least those transactions that have drawn a seq and may still commit it. A name never changes. */
   readonly open: readonly string[]
@@ -136,6 +136,7 @@ export interface NextRead {
   readonly limit: number
   readonly bytesMax: number
   readonly pastTopics?: readonly string[] | undefined
+  // The low-water mark, as in `read`.
   readonly floor?: number | undefined
 }
 
@@ -198,11 +199,11 @@ export interface QuarantinedView {
   readonly quarantinedAtMs: number
 }
 
-/** Rings after a commit. It is only a hint: delivery never depends on it. */
+/** The notifier, which wakes relays after a commit. It is only a hint: delivery never depends on it. */
 export interface OutboxBell {
   /** Called after a commit that left messages. Never throws, never waits. */
   ring(): void
-  /** Resolves when the rings so far have left this process, which may then be frozen. Never rejects. */
+  /** Resolves when the notifications so far have left this process, which may then be frozen. Never rejects. */
   rung?(): Promise<void>
   /**
    * Calls `onRing` for commits of this process, and of others if the store supports that.
@@ -276,7 +277,7 @@ export interface OutboxStore {
   /** Asks the owner of the most lanes for one, when it has at least two more than `owner`. */
   askForLane(owner: string, waitMs: number): Promise<void>
 
-  /** Undefined if the store cannot tell now. Without this method, no read gets a `floor`. */
+  /** Undefined if the store cannot tell now. Without this method, no read gets a low-water mark (`floor`). */
   writers?(): Promise<Writers | undefined>
 
   /**
@@ -285,7 +286,7 @@ export interface OutboxStore {
    *
    * @param pastTopics - Leaves out the rows of these topics, and every later row of their keys (I8). Such a read may
    *   end early. If a store ignores this, their backlog delays other topics.
-   * @param floor - Leaves out the rows below this seq. The result then has `era`.
+   * @param floor - The low-water mark: leaves out the rows below this seq. The result then has `era`.
    */
   read(
     lane: number,
@@ -305,7 +306,7 @@ export interface OutboxStore {
   ): Promise<LaneStep>
 
   /**
-   * `settle` and then `read`, in one trip where the store can. With `lost` nothing was changed and no rows are returned.
+   * `settle` and then `read`, in one round trip where the store can. With `lost` nothing was changed and no rows are returned.
    */
   settleAndRead(
     lease: LaneLease,
@@ -321,7 +322,7 @@ export interface OutboxStore {
     leaseMs: number,
   ): Promise<{ readonly kind: LaneStep; readonly keys: readonly StoppedKey[] }>
 
-  /** Moves failing rows aside, wherever they are, keeping seq. */
+  /** Parks failing rows, wherever they are, keeping seq. */
   park(lease: LaneLease, leaseMs: number, rows: readonly Parking[]): Promise<LaneStep>
 
   /** Parks later rows of stopped keys. */

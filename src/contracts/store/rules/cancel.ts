@@ -21,7 +21,7 @@ export function answerOfRuns(answers: readonly string[]): CancelAnswer {
   return byRank.find((answer) => answers.includes(answer)) ?? 'notFound'
 }
 
-/** For people and their programs: the plain version, and the mark as a member of its own. */
+/** For people and their programs: the plain version, and the cancel flag as a member of its own. */
 export function withCancelFlag<T extends { readonly version?: number | undefined }>(
   job: T,
 ): T & { readonly cancelled?: true } {

@@ -165,7 +165,7 @@ export function withProof(
   const { evidence, note } = act
   const idHash = proof.state === 'notApplied' ? null : idHashOf(proof)
   const call = { providerKey, idHash, answeredAttempt: attempt ?? facts.answeredAttempt }
-  // The mark goes with a person's unchecked result, or every owner would wait for a key to read nothing.
+  // The flag `ENCRYPTED` is dropped for a person's unchecked result, or every owner would wait for a key to read nothing.
   const resultVersion = facts.resultVersion - (isEncryptedResult(facts.resultVersion) ? ENCRYPTED : 0)
   const proven =
     proof.state === 'notApplied'

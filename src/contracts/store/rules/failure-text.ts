@@ -8,22 +8,22 @@
  */
 
 /** `chr(30)` in statements. */
-export const DETAILS_MARK = '\x1e'
+export const DETAILS_SEPARATOR = '\x1e'
 const PLACE = / at ((?:(?! at ).)+?:\d+:\d+)(?=$|: )/
 
 /** The events of a history with which an attempt ends without an outcome. */
 export const ATTEMPT_ENDS: readonly string[] = ['failed', 'parked', 'unknown', 'released']
 
 export function failureText(summary: string, details: string | undefined): string {
-  return details === undefined ? summary : summary + DETAILS_MARK + details
+  return details === undefined ? summary : summary + DETAILS_SEPARATOR + details
 }
 
 export function summaryIn(text: string): string {
-  return text.split(DETAILS_MARK, 1)[0] ?? ''
+  return text.split(DETAILS_SEPARATOR, 1)[0] ?? ''
 }
 
 export function detailsIn(text: string | null | undefined): string | undefined {
-  return text?.split(DETAILS_MARK)[1]
+  return text?.split(DETAILS_SEPARATOR)[1]
 }
 
 export function placeIn(summary: string | null | undefined): string | undefined {

@@ -1,5 +1,5 @@
 /**
- * Throttled: an error of a store that may concern only the partition of its request. It stays `STORE_UNAVAILABLE` for callers.
+ * Throttled partition: an error of a store that may concern only the partition of its request. It stays `STORE_UNAVAILABLE` for callers.
  * A consumer lets that message wait without counting an attempt, and pauses only if it cannot store the message either.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Left entries: which steps a store lists when their operation becomes rejected (../effect/uncompensated-steps.ts).
+ * Uncompensated steps: which steps a store lists when their operation becomes rejected (../effect/uncompensated-steps.ts).
  *
  * @module
  */

@@ -1,4 +1,4 @@
-/** Three members, and a primary that dies while only it has a write. */
+/** Three nodes, and a primary that dies while only it has a write. */
 import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
@@ -11,7 +11,7 @@ import { type MongoDeployment, startMongo } from '../../../support/services/mong
 
 const PATIENT = { timeout: 60_000 }
 
-async function threeMembers(): Promise<MongoDeployment> {
+async function threeNodes(): Promise<MongoDeployment> {
   const deployment = await startMongo('three')
   onTestFinished(() => deployment.stop())
   return deployment
@@ -19,7 +19,7 @@ async function threeMembers(): Promise<MongoDeployment> {
 
 describe.skipIf(installedServer('mongodb') === undefined)('a fail-over of MongoDB', () => {
   test('a record that only the primary has is no verdict and no replay, and the retry runs the work', async () => {
-    const deployment = await threeMembers()
+    const deployment = await threeNodes()
     const { client, db, once, orders } = await mongoShop(deployment.url)
     const hasty = mongodb(db, { answerTimeoutMs: 10_000 })
     await hasty.operations.lookup(randomUUID())
@@ -89,7 +89,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('a fail-over of MongoD
   })
 
   test('I1: a commit that dies with its primary runs again, and its waiting duplicate gets the outcome that stays', async () => {
-    const deployment = await threeMembers()
+    const deployment = await threeNodes()
     const { db, once, orders } = await mongoShop(deployment.url)
     const other = onceOn(db)
     await Promise.all([once.check(), other.check()])

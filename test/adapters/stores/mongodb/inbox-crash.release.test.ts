@@ -48,9 +48,9 @@ withMongo(
     )
 
     const primary = await deployment.primary()
-    const secondaries = deployment.members.filter((member) => member !== primary)
+    const secondaries = deployment.members.filter((node) => node !== primary)
     const replicate = (mode: string) =>
-      Promise.all(secondaries.map((member) => member.admin({ configureFailPoint: 'stopReplProducer', mode })))
+      Promise.all(secondaries.map((node) => node.admin({ configureFailPoint: 'stopReplProducer', mode })))
     const first = createOnce({ store: mongodb(db), quiet: true })
     await mongodb(db).check()
     await replicate('alwaysOn')

@@ -1,4 +1,4 @@
-/** One member whose majority stands still, so that each new write is one that a fail-over could undo. */
+/** One node whose majority stands still, so that each new write is one that a fail-over could undo. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'

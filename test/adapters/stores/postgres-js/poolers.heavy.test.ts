@@ -11,7 +11,7 @@ import { eventually } from '../../../support/eventually.ts'
 import { DRIVERS, type Driver } from '../../../support/postgres-js.ts'
 import { countingProxy } from '../../../support/round-trips.ts'
 import { canStartPgBouncer, type PgBouncer, startPgBouncer } from '../../../support/services/pgbouncer.ts'
-import { expectFewTrips } from '../postgres/guarded/trips.ts'
+import { expectFewRoundTrips } from '../postgres/guarded/expect-round-trips.ts'
 import { add, failure, notesDatabase, sceneOn } from './scene.ts'
 
 const { url, names } = await notesDatabase()
@@ -129,7 +129,7 @@ test.for(['postgres.js 3', 'postgres.js 4'] as const)(
   '%s takes the round trips of a plain transaction',
   async (name) => {
     const shop = await open(name)
-    await expectFewTrips(shop.once, shop.proxy, shop)
+    await expectFewRoundTrips(shop.once, shop.proxy, shop)
   },
 )
 
@@ -144,9 +144,9 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer', () => {
     '%s takes the round trips of a plain transaction',
     async (name) => {
       const shop = await open(name, bouncer.through(url))
-      // With or without the guard, postgres.js asks for the types of values first if it may not prepare.
+      // With or without guardedSql, postgres.js asks for the types of values first if it may not prepare.
       const insert = (note: string) => shop.rows(`insert into notes values ('${note}')`)
-      await expectFewTrips(shop.once, shop.proxy, { ...shop, insert })
+      await expectFewRoundTrips(shop.once, shop.proxy, { ...shop, insert })
     },
   )
 })

@@ -1,5 +1,5 @@
 /**
- * Above READ COMMITTED, transactions that do not conflict without the guard do not conflict with it.
+ * Above READ COMMITTED, transactions that do not conflict as plain ones do not conflict as guarded ones.
  *
  * Each work inserts one order. Triggers hold all works at that insert and again at COMMIT, so all their statements overlap. A
  * sequence counts the inserts, which shows a failure even if the package has tried again.

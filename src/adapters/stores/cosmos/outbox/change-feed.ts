@@ -1,5 +1,5 @@
 /**
- * Feed: moves committed messages from the change feed into the relay's partition, and numbers them in the feed's order.
+ * Change feed: moves committed messages from the change feed into the relay's partition, and numbers them in the feed's order.
  *
  * A copy commits together with the feed's progress, so each message is copied once, whichever process reads. The original
  * is deleted after the position has passed it. Publishing straight from the feed would save the copy, but a new owner

@@ -1,5 +1,5 @@
 /**
- * Start: the first position in the change feed of a container that has documents already.
+ * Feed start: the first position in the change feed of a container that has documents already.
  *
  * The position is taken first, and the container is searched for unsent messages afterwards. A message that commits in
  * between is then after the position or in the result. Such messages exist if the application has run before its relay,

@@ -17,14 +17,14 @@ import type { Account } from '../connection/account.ts'
 import { AGAIN } from '../connection/partition.ts'
 import type { ChangeFeed } from './change-feed.ts'
 import type { Lease } from './documents.ts'
-import type { Aside, Move, Table } from './table.ts'
+import type { Move, ParkedList, Table } from './table.ts'
 
 export interface Plan<Result> {
   readonly result: Result
   readonly lease?: Partial<Lease> | undefined
   readonly moves?: readonly Move[] | undefined
   /** The list that the moves were decided on. */
-  readonly aside?: Aside | undefined
+  readonly parkedList?: ParkedList | undefined
 }
 
 const RACES_MAX = 8
@@ -102,7 +102,9 @@ export class Lanes {
       const nowMs = this.#account.nowMs()
       const plan = await decide(old, nowMs)
       const lease = { ...old, ...plan.lease, untilMs: nowMs + leaseMs }
-      return (await this.#table.write(plan.moves ?? [], { lease, etag }, plan.aside)) === 'all' ? plan.result : RACED
+      return (await this.#table.write(plan.moves ?? [], { lease, etag }, plan.parkedList)) === 'all'
+        ? plan.result
+        : RACED
     })
   }
 

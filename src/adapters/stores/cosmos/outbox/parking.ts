@@ -11,9 +11,9 @@ import { type Entry, type Lease, moved } from './documents.ts'
 import type { Move } from './table.ts'
 
 /** The lowest entry of each key that holds later messages back. */
-export function headsOf(aside: readonly Entry[]): Map<string | null, Entry> {
+export function headsOf(entries: readonly Entry[]): Map<string | null, Entry> {
   const heads = new Map<string | null, Entry>()
-  for (const entry of aside) {
+  for (const entry of entries) {
     const holds = entry.orderingKey !== null && (entry.state === 'parked' || entry.stopsKey === true)
     if (holds && !heads.has(entry.orderingKey)) heads.set(entry.orderingKey, entry)
   }
@@ -66,13 +66,13 @@ export function redriven(entry: Entry, heads: ReadonlyMap<string | null, Entry>,
 
 /** After `leaving` have left: the first `limit` parked followers of their keys, and the lowest that stays of each key. */
 export function followersOf(
-  aside: readonly Entry[],
+  entries: readonly Entry[],
   leaving: readonly Entry[],
   limit: number,
 ): { readonly returning: Entry[]; readonly next: Entry[] } {
   const keys = new Set(leaving.flatMap(({ orderingKey }) => orderingKey ?? []))
   const gone = new Set(leaving.map(({ seq }) => seq))
-  const followers = aside.filter(
+  const followers = entries.filter(
     ({ state, orderingKey, seq }) =>
       state === 'parked' && orderingKey !== null && keys.has(orderingKey) && !gone.has(seq),
   )

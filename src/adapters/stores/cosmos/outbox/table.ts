@@ -21,7 +21,7 @@ export interface ReadLease {
 }
 
 /** The parked and quarantined messages of a lane, lowest seq first. */
-export interface Aside {
+export interface ParkedList {
   readonly lane: number
   readonly entries: readonly Entry[]
   readonly etag: string | undefined
@@ -44,7 +44,7 @@ type Values = Readonly<Record<string, unknown>>
 
 export class Table {
   readonly #own: InternalPartition
-  readonly #asides = new Map<number, Aside>()
+  readonly #parkedLists = new Map<number, ParkedList>()
 
   constructor(own: InternalPartition) {
     this.#own = own
@@ -61,14 +61,14 @@ export class Table {
     return stored.map(readable).map(({ lease, _etag }) => ({ lease, etag: _etag }))
   }
 
-  async aside(lane: number): Promise<Aside> {
+  async parkedList(lane: number): Promise<ParkedList> {
     const etag = (await this.#own.read<{ _etag: string }>(`aside.${lane}`))?._etag
-    const known = this.#asides.get(lane)
+    const known = this.#parkedLists.get(lane)
     if (known !== undefined && known.etag === etag) return known
     const where = "c.entry.lane = @lane and c.entry.state in ('parked', 'quarantined')"
-    const aside = { lane, etag, entries: etag === undefined ? [] : await this.entries(where, { lane }) }
-    this.#asides.set(lane, aside)
-    return aside
+    const parked = { lane, etag, entries: etag === undefined ? [] : await this.entries(where, { lane }) }
+    this.#parkedLists.set(lane, parked)
+    return parked
   }
 
   /** Without payloads. With `values.limit`, at most so many. */
@@ -105,25 +105,25 @@ export class Table {
    *
    * @returns How many were made if a batch lost a race, otherwise `all`.
    */
-  async write(moves: readonly Move[], owned: ReadLease | undefined, read?: Aside): Promise<number | 'all'> {
+  async write(moves: readonly Move[], owned: ReadLease | undefined, read?: ParkedList): Promise<number | 'all'> {
     const size = Math.floor((WRITES_MAX - 2) / (moves.some(({ audit }) => audit !== undefined) ? 2 : 1))
     let laneEtag = owned?.etag
-    let aside = moves.length > 0 || owned === undefined ? read : undefined
+    let parked = moves.length > 0 || owned === undefined ? read : undefined
     for (let at = 0; at === 0 || at < moves.length; at += size) {
       const some = moves.slice(at, at + size)
-      const guards = [
-        ...(aside ? [this.#own.put(`aside.${aside.lane}`, 'aside', {}, aside.etag)] : []),
+      const conditions = [
+        ...(parked ? [this.#own.put(`aside.${parked.lane}`, 'aside', {}, parked.etag)] : []),
         ...(owned ? [this.#own.put(`lane.${owned.lease.lane}`, 'lane', { lease: owned.lease }, laneEtag)] : []),
       ]
-      const etags = await this.#own.swap([...guards, ...some.flatMap(writesOf)])
+      const etags = await this.#own.swap([...conditions, ...some.flatMap(writesOf)])
       if (typeof etags === 'number') {
-        if (aside) this.#asides.delete(aside.lane)
+        if (parked) this.#parkedLists.delete(parked.lane)
         return at
       }
-      laneEtag = etags[guards.length - 1]
-      if (aside === undefined) continue
-      aside = { lane: aside.lane, etag: etags[0], entries: after(aside.entries, some) }
-      this.#asides.set(aside.lane, aside)
+      laneEtag = etags[conditions.length - 1]
+      if (parked === undefined) continue
+      parked = { lane: parked.lane, etag: etags[0], entries: after(parked.entries, some) }
+      this.#parkedLists.set(parked.lane, parked)
     }
     return 'all'
   }

@@ -1,5 +1,5 @@
 /**
- * Stray pieces: parts of a large message that a crash has left without their document. Nothing shows whose they are.
+ * Orphaned pieces: parts of a large message that a crash has left without their document. Nothing shows whose they are.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Names: the secret of references and the names of routes. The first process stores each, so all agree without configuration.
+ * The secret of references and the names of routes. The first process stores each, so all agree without configuration.
  *
  * @module
  */

@@ -88,7 +88,7 @@ export function hasLabel(error: unknown, label: string): boolean {
   return isDriverError(error) && error.hasErrorLabel?.(label) === true
 }
 
-/** Names the trouble without values, which the messages of the server quote. */
+/** Names the failure without values, which the messages of the server quote. */
 export function nameOf(error: unknown): string {
   if (!isDriverError(error)) return error instanceof Error ? error.name : 'unknown'
   const code = codeOf(error)

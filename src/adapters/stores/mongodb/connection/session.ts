@@ -48,7 +48,7 @@ export class Session {
     return this.#heartbeat.lapses() > this.#lapsesBefore
   }
 
-  /** Makes the first call once the heartbeat has listed the session. Most sessions are listed ahead. */
+  /** Makes the first call once the heartbeat has listed the session. Most sessions are listed in advance. */
   whenListed<T>(first: (session: MongoSession) => Promise<T>): Promise<T> {
     return this.#listing === undefined ? first(this.session) : this.#listing.then(() => first(this.session))
   }

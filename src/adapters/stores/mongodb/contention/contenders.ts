@@ -37,7 +37,7 @@ export function contenders(
   const arena: Arena = {
     database,
     reporter,
-    habits: new RouteStatistics(),
+    routeStatistics: new RouteStatistics(),
     table: new Map(),
     waitList: new WaitList(database),
     seats: new Queue(transactionsMax),
@@ -56,7 +56,7 @@ export function contenders(
 class MongoContender implements Contender {
   readonly party: Party
   overload: OnceError | undefined
-  readonly #habits: RouteStatistics
+  readonly #routeStatistics: RouteStatistics
   readonly #storeReporter: Arena['reporter']
   readonly #returning: Returning
   readonly #waits: Waits
@@ -73,9 +73,9 @@ class MongoContender implements Contender {
   #warnAtMs: number | undefined
   #resumes = 0
 
-  constructor({ database, habits, reporter }: Arena, returning: Returning, party: Party, waits: Waits) {
+  constructor({ database, routeStatistics, reporter }: Arena, returning: Returning, party: Party, waits: Waits) {
     this.party = party
-    this.#habits = habits
+    this.#routeStatistics = routeStatistics
     this.#storeReporter = reporter
     this.#returning = returning
     this.#waits = waits
@@ -134,7 +134,7 @@ class MongoContender implements Contender {
     if (end === 'conflict' && route === undefined) return this.#endUnlessResumed()
     if (end === 'conflict' && this.overload === undefined) this.#waits.lost()
     if (end === 'committed' && route !== undefined) {
-      for (const collection of this.#read) this.#habits.committedAfterRead(route, collection)
+      for (const collection of this.#read) this.#routeStatistics.committedAfterRead(route, collection)
     }
     this.#waits.end()
   }
@@ -157,14 +157,14 @@ class MongoContender implements Contender {
     const { locks } = this.#waits
     const { route } = this.party
     const hasRead = this.#read.has(call.collection)
-    if (hasRead && route !== undefined) this.#habits.changedAfterRead(route, call.collection)
+    if (hasRead && route !== undefined) this.#routeStatistics.changedAfterRead(route, call.collection)
     const targets = targetsOf(call)
     const fresh = targets.filter(({ name }) => mayWait && !this.#written.has(name))
     this.#wanted = { names: fresh.map(({ name }) => name) }
     // The queue of a filter may be waiting for the very document that this route has read.
     if (fresh.some(({ name, isId }) => (isId || !hasRead) && locks.isBusy(name))) throw conflict()
     const ids = targets.filter(({ isId }) => isId).map(({ name }) => name)
-    if (this.#habits.isChangedAfterRead(call.collection)) await this.#turns.take(ids, session)
+    if (this.#routeStatistics.isChangedAfterRead(call.collection)) await this.#turns.take(ids, session)
     const result = await send()
     for (const { name } of fresh) this.#written.add(name)
     if (ids.length > 0 && !changedNothing(call, result as Document | null) && !this.#waits.isEnded)
@@ -178,7 +178,7 @@ class MongoContender implements Contender {
     const { route } = this.party
     const isRead = !changes(call)
     if (isRead) this.#read.add(call.collection)
-    const isNeeded = () => !isRead || this.#habits.locksReads(route ?? '', call.collection)
+    const isNeeded = () => !isRead || this.#routeStatistics.locksReads(route ?? '', call.collection)
     if (isEnded || !isNeeded()) return
     const locked = mayWait && route !== undefined ? names : []
     if (locked.length > 0) this.#wanted = { names, isNeeded }
@@ -186,7 +186,7 @@ class MongoContender implements Contender {
     for (const name of locked) locks.hold(name)
     const publishing = locks.publish(locked)
     try {
-      if (isRead || this.#habits.isChangedAfterRead(call.collection)) await this.#turns.take(names, session)
+      if (isRead || this.#routeStatistics.isChangedAfterRead(call.collection)) await this.#turns.take(names, session)
     } finally {
       await publishing
     }

@@ -1,5 +1,5 @@
 /**
- * Names: the documents that a call writes or returns, as names for locks and turns. Pure.
+ * Lock names: the documents that a call writes or returns, as names for locks and turns. Pure.
  *
  * A conflict does not name its document, so the filter stands for it. A wrong guess only costs a wait or another conflict.
  *

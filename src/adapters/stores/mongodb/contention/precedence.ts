@@ -5,7 +5,7 @@
  */
 
 /** Works of about the same age keep no order, because each change of the process costs a poll. */
-export const AHEAD_MS = 300
+export const PRECEDENCE_MS = 300
 
 /** A work that polls for locks. */
 export interface Blocked {
@@ -19,7 +19,7 @@ export interface Blocked {
 
 /** Whether a clearly older work wants one of these locks. */
 export function isPromised(wants: readonly string[], sinceMs: number, others: readonly Blocked[]): boolean {
-  return others.some((other) => other.sinceMs < sinceMs - AHEAD_MS && overlap(other.wants, wants))
+  return others.some((other) => other.sinceMs < sinceMs - PRECEDENCE_MS && overlap(other.wants, wants))
 }
 
 /** A work counts as being as old as the works that wait for it. Otherwise it could give way to one that needs its locks. */

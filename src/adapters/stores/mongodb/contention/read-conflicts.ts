@@ -1,5 +1,5 @@
 /**
- * Turns: a route that reads a document in order to change it conflicts at the read, if the document is in use or has changed
+ * Read conflicts: a route that reads a document in order to change it conflicts at the read, if the document is in use or has changed
  * since the snapshot. A conflict at the write would come too late, because the handler has then seen the old document.
  *
  * A write to the user's document would reach validators and change streams. So the transaction inserts a claim under the

@@ -1,5 +1,5 @@
 /**
- * Habits: what this process has learned about its routes. Pure.
+ * Route statistics: what this process has learned about its routes. Pure.
  *
  * @module
  */

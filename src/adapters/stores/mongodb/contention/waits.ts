@@ -27,7 +27,7 @@ const UNSEEN_WAIT_MS = 3_000
 
 /** What the works of one store share. */
 export interface Arena extends LockRoom {
-  readonly habits: RouteStatistics
+  readonly routeStatistics: RouteStatistics
   /** For `transactionsMax`. */
   readonly seats: Queue
   /** For a work whose calls the store does not see. */
@@ -92,7 +92,7 @@ export class Waits {
 
   /** Waiting could not save this request. A deadlock has counted already. */
   lost(): void {
-    if (this.#party.route !== undefined && !this.wasDeadlock) this.#arena.habits.lost(this.#party.route)
+    if (this.#party.route !== undefined && !this.wasDeadlock) this.#arena.routeStatistics.lost(this.#party.route)
   }
 
   end(): void {
@@ -139,7 +139,7 @@ export class Waits {
   #takesSingle(): boolean {
     const { route } = this.#party
     if (route === undefined || this.#isSingle) return false
-    return this.#single !== undefined || this.#arena.habits.takeSingle(route)
+    return this.#single !== undefined || this.#arena.routeStatistics.takeSingle(route)
   }
 
   async #runSingly(wait: Wait): Promise<WaitEnd> {

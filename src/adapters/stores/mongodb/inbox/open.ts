@@ -1,5 +1,5 @@
 /**
- * The guard of messages on MongoDB. The question writes their marks, so a second transaction conflicts at once.
+ * The hooks of a message's transaction on MongoDB. The question writes their marks, so a second transaction conflicts at once.
  *
  * The waiting row of a claim is not written in the transaction: each renewal of its lease would conflict with that. The
  * claim is compared just before the commit, and the row is removed after it.

@@ -46,15 +46,15 @@ export class MongoInbox extends Holding implements InboxStore<MongoTx> {
     if (runs.length > 1 && runs.some((run) => run.claim !== undefined && run.claim.uncounted !== true)) {
       throw new TypeError('a message with a counted claim runs in a transaction of its own')
     }
-    const guard = new InboxHooks(this.#parts, runs, options)
+    const hooks = new InboxHooks(this.#parts, runs, options)
     const { id, consumer } = (runs[0] as InboxRun).mark
     const party = { id, scope: consumer, line: 'background', limitMs: options.idleTimeoutMs } as const
-    const transaction = await openTransaction(this.#host, guard, party)
+    const transaction = await openTransaction(this.#host, hooks, party)
     return Object.assign(transaction, {
       ifNewer: (consumer: string, entity: string, version: bigint) =>
-        transaction.run('comparing a version', (session) => guard.ifNewer(session, consumer, entity, version)),
+        transaction.run('comparing a version', (session) => hooks.ifNewer(session, consumer, entity, version)),
       keepResults(results: ReadonlyMap<string, string>) {
-        guard.results = results
+        hooks.results = results
       },
     })
   }

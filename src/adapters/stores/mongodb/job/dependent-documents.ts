@@ -1,5 +1,5 @@
 /**
- * Leased parts: removes the documents that belong to an operation when its record goes.
+ * Dependent documents: removes the documents that belong to an operation when its record goes.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Former: the state that an operator's act keeps for `undo`.
+ * Undo state: the former state, which an operator's act keeps for `undo`.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Fields: the changes of an operation's document, as expressions for `$set` in a pipeline.
+ * Update expressions: the changes of an operation's document, as expressions for `$set` in a pipeline.
  *
  * @module
  */

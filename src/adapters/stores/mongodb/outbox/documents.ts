@@ -88,7 +88,7 @@ export const BY = {
   publishedId: 'published_id',
 } as const
 /** The filter of the index `id`. */
-export const IS_ASIDE = { reason: { $exists: true } } as const
+export const IS_PARKED_OR_QUARANTINED = { reason: { $exists: true } } as const
 
 /** A pending message is only in the indexes `_id` and `place`. All messages of a lane are on one shard, whose clock orders them. */
 export const MESSAGES: CollectionDeclaration<MessageDocument> = {
@@ -97,7 +97,7 @@ export const MESSAGES: CollectionDeclaration<MessageDocument> = {
     { name: BY.place, key: { lane: 1, state: 1, seq: 1, bytes: 1 } },
     { name: BY.key, key: { lane: 1, orderingKey: 1, seq: 1 }, partialFilterExpression: { stopsKey: true } },
     { name: BY.due, key: { lane: 1, nextAt: 1, seq: 1 }, partialFilterExpression: { state: 'parked' } },
-    { name: BY.id, key: { id: 1 }, partialFilterExpression: IS_ASIDE },
+    { name: BY.id, key: { id: 1 }, partialFilterExpression: IS_PARKED_OR_QUARANTINED },
     {
       name: BY.quarantined,
       key: { quarantinedAt: 1, lane: 1, seq: 1 },

@@ -17,7 +17,7 @@ import { refuseNewerFormat } from '../connection/errors.ts'
 import type { CallOptions, Document } from '../driver.ts'
 import { AUDIT, audit } from '../schema/audit.ts'
 import { UNDO, undoDocument } from '../schema/undo.ts'
-import { BY, type FormerMessage, IS_ASIDE, MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
+import { BY, type FormerMessage, IS_PARKED_OR_QUARANTINED, MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
 import type { MongoLanes } from './lanes.ts'
 import { PARKING_FIELDS, WITHOUT_CONTENT } from './parking.ts'
 import { seqOf } from './seq.ts'
@@ -95,7 +95,7 @@ export class OutboxOperator {
     const chosen = { ...withIds(ids), reason: { $exists: true, $ne: 'redriven' } }
     return this.#act('outbox.redrive', act, chosen, WITHOUT_CONTENT, async (message, now, options) => {
       const { _id, lane, state, orderingKey, stopsKey, parkedAt = now } = message
-      const isAside =
+      const isParked =
         state === 'parked' || stopsKey === true || (await this.#firstParked(message, {}, options)) !== null
       const fresh = {
         state: 'parked',
@@ -105,7 +105,7 @@ export class OutboxOperator {
         parkedAt,
         nextAt: now,
       }
-      const update = isAside
+      const update = isParked
         ? { $set: fresh, $unset: { quarantinedAt: 1, history: 1 } }
         : { $set: { state: 'pending' }, $unset: PARKING_FIELDS }
       await this.#calls.messages.updateOne({ _id, lane }, update, options)
@@ -217,5 +217,5 @@ export class OutboxOperator {
 }
 
 function withIds(ids: readonly string[]): Document {
-  return { ...IS_ASIDE, id: { $in: ids.map((id) => id.toLowerCase()) } }
+  return { ...IS_PARKED_OR_QUARANTINED, id: { $in: ids.map((id) => id.toLowerCase()) } }
 }

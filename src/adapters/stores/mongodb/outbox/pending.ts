@@ -2,7 +2,7 @@
  * Pending messages: read, and settled after the broker's confirm.
  *
  * A scan from the lowest seq passes the deleted entries that MongoDB keeps for its snapshots, and no open writer is known that
- * would allow a floor. So one scan finds the places of many pages. They come from one snapshot, which has the earlier messages
+ * would allow a low-water mark. So one scan finds the places of many pages. They come from one snapshot, which has the earlier messages
  * of each key too (I8). A message that commits later is found by the next scan.
  *
  * @module

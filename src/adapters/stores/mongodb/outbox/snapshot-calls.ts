@@ -1,5 +1,5 @@
 /**
- * Calls: how the outbox reaches MongoDB, so that each read is one snapshot that no fail-over can undo.
+ * Snapshot calls: how the outbox reaches MongoDB, so that each read is one snapshot that no fail-over can undo.
  *
  * The read concern `majority` would not do. Its scan changes to a newer snapshot on the way, and passes over a transaction
  * that has committed on another shard and is only prepared on this one. Both can show a message without the one before it.

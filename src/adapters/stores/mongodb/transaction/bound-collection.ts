@@ -5,7 +5,7 @@
  */
 
 import type { MongoSession } from '../driver.ts'
-import { markIfOfGuard } from './unawaited.ts'
+import { tagIfTransactionError } from './unawaited.ts'
 
 /** One call of the work on a collection. */
 export interface Call {
@@ -72,7 +72,7 @@ export function boundCollection(collection: object, binding: Binding): object {
         const call = { database, collection: collectionName, method, given, at, apply }
         if (CALLS.has(member)) {
           return binding.send(call).catch((error: unknown) => {
-            throw markIfOfGuard(error, `${collectionName}.${method}`)
+            throw tagIfTransactionError(error, `${collectionName}.${method}`)
           })
         }
         binding.assertOpen()

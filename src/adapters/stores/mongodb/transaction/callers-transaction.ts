@@ -1,5 +1,5 @@
 /**
- * Callers: our own calls in a transaction that the caller has: the `tx` of a work, or the application's own session.
+ * Our own calls in the caller's transaction: the `tx` of a work, or the application's own session.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import type { MongoDatabase } from '../connection/database.ts'
 import type { MongoSession } from '../driver.ts'
 import { handleBehind, type Repeat } from './handle.ts'
 import { refusalFor } from './refusals.ts'
-import { markIfOfGuard } from './unawaited.ts'
+import { tagIfTransactionError } from './unawaited.ts'
 
 /**
  * Like `database.run`, but a transient error of the driver is thrown as it is, so that `withTransaction` tries again. After
@@ -41,7 +41,7 @@ export async function inCallersTransaction<T>(
   const given = repeat?.id === undefined ? [] : [{ id: repeat.id }]
   const call = { database: '', collection: '', method: doing, given, at: 1 }
   return await handle.own(run, repeat && { ...repeat, call }).catch((error: unknown) => {
-    throw markIfOfGuard(refusalFor(error, doing, handle.failure) ?? error, doing)
+    throw tagIfTransactionError(refusalFor(error, doing, handle.failure) ?? error, doing)
   })
 }
 
@@ -55,7 +55,7 @@ export function noteChange(tx: unknown): void {
 export async function sessionOf(tx: unknown): Promise<MongoSession> {
   const handle = handleBehind(tx)
   await handle?.opened().catch((error: unknown) => {
-    throw markIfOfGuard(error, 'start or once.in')
+    throw tagIfTransactionError(error, 'start or once.in')
   })
   // While a call waits for a document, the driver's session is between two transactions.
   if (handle !== undefined) return handle.lent

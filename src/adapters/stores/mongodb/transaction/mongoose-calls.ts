@@ -12,7 +12,7 @@ import type { CallOptions } from '../driver.ts'
 import { BUILDERS, type Call, type Method, withSession } from './bound-collection.ts'
 import { type Handle, handleBehind } from './handle.ts'
 import { refusalFor } from './refusals.ts'
-import { markIfOfGuard } from './unawaited.ts'
+import { tagIfTransactionError } from './unawaited.ts'
 import { isWrite } from './writes.ts'
 
 export interface Joined {
@@ -36,7 +36,7 @@ export function sendJoined(joined: Joined, asked: Call): unknown {
   const call = joined.handle.isClosed ? forLater(joined, asked) : forTransaction(asked)
   const fail = (error: unknown): never => {
     const name = `${call.collection || 'connection'}.${call.method}`
-    throw markIfOfGuard(refusalFor(error, name, joined.handle.failure) ?? error, name)
+    throw tagIfTransactionError(refusalFor(error, name, joined.handle.failure) ?? error, name)
   }
   return BUILDERS.has(call.method) ? build(joined, call, fail) : send(joined, call).catch(fail)
 }
@@ -44,7 +44,7 @@ export function sendJoined(joined: Joined, asked: Call): unknown {
 function forTransaction(call: Call): Call {
   const given = [...call.given]
   const options = Object.entries(given[call.at] ?? {}).filter(([name]) => !CONCERNS.includes(name))
-  // The driver refuses a query if it, its schema or the client prefers another member.
+  // The driver refuses a query if it, its schema or the client prefers another node.
   given[call.at] = { ...Object.fromEntries(options), readPreference: 'primary' }
   return { ...call, given }
 }

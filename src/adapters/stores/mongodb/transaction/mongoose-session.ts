@@ -12,7 +12,7 @@ import { bounded } from '../../../../shared/waiting.ts'
 import type { MongoSession } from '../driver.ts'
 import { rollBackSince } from './lent-session.ts'
 import type { Joined } from './mongoose-calls.ts'
-import { markIfOfGuard } from './unawaited.ts'
+import { tagIfTransactionError } from './unawaited.ts'
 
 export interface OwnSession extends MongoSession {
   withTransaction(callback: (session: OwnSession) => Promise<unknown>, options?: object): Promise<unknown>
@@ -46,7 +46,7 @@ export function joinSession(session: OwnSession, joined: Joined): OwnSession {
     try {
       if (!handle.isClosed) handle.assertOpen()
     } catch (error) {
-      throw markIfOfGuard(error, 'startTransaction')
+      throw tagIfTransactionError(error, 'startTransaction')
     }
     plain.startTransaction.call(session, options)
     if (!handle.isClosed) open = holdCommit(joined)

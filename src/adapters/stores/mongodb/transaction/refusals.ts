@@ -1,5 +1,5 @@
 /**
- * Refusals: errors in place of the server's, which do not say that the guard has started the transaction, or how to leave it.
+ * Refusals: errors in place of the server's, which do not say that this library has started the transaction, or how to leave it.
  *
  * @module
  */

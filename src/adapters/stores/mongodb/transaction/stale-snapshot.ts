@@ -1,5 +1,5 @@
 /**
- * Misses: while a shard is silent, a call that finds nothing may only have an old snapshot.
+ * Stale snapshot: while a shard is silent, a call that finds nothing may only have an old snapshot.
  *
  * Refusing all such work would stop every handler that looks before it inserts. A read without the session has no snapshot, so it
  * shows whether the document exists.

@@ -36,8 +36,8 @@ export interface MongoHooks<Verdict, Record> {
   /**
    * Sends at least one call in the session, because the first call of a transaction must not run beside another.
    *
-   * The writes of a question that refuses are committed. A batch that runs commits too late for its duplicates, so the
-   * guard confirms each of those by a read without the session, and calls it `busy` if that does not show the mark.
+   * The writes of a question that refuses are committed. A batch that runs commits too late for its duplicates, so this
+   * method confirms each of those by a read without the session, and calls it `busy` if that does not show the mark.
    */
   ask(session: MongoSession): Promise<Verdict>
   /** The refusal if `ask` conflicts with another transaction. Without it, the transaction ends as a conflict. */

@@ -1,5 +1,5 @@
 /**
- * Unawaited calls: an error that only the guard causes ends its request, and must not end the process too.
+ * Unawaited calls: an error that only the guarded transaction causes ends its request, and must not end the process too.
  *
  * Hooks of Mongoose often start calls without `await`. The rejected promise is then that of the application's async function, which
  * the store cannot reach. A listener for `unhandledRejection` would silence all other rejections, and would not stop the
@@ -45,9 +45,9 @@ export function allowFilter(isAllowed: boolean): void {
  *
  * @param name - Of the call, for the warning: `orders.updateOne`.
  */
-export function markIfOfGuard(thrown: unknown, name: string): unknown {
+export function tagIfTransactionError(thrown: unknown, name: string): unknown {
   const work = workInTransaction()
-  if (filter.isOn !== true || work === undefined || !isOfGuard(thrown)) return thrown
+  if (filter.isOn !== true || work === undefined || !isTransactionError(thrown)) return thrown
   filter.calls ??= installFilter()
   // One conflict fails all calls that wait, and the warning must name the right one.
   const error = filter.calls.has(thrown) ? copyOf(thrown) : thrown
@@ -56,7 +56,7 @@ export function markIfOfGuard(thrown: unknown, name: string): unknown {
 }
 
 /** A call outside a transaction meets none of these. */
-function isOfGuard(error: unknown): error is Error {
+function isTransactionError(error: unknown): error is Error {
   if (!(error instanceof Error)) return false
   // A bulk write keeps only the members of our error.
   if (OWN_CODES.includes(Reflect.get(error, 'code')) || SESSION_ENDED.test(String(error))) return true

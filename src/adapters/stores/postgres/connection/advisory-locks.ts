@@ -1,5 +1,5 @@
 /**
- * Locks: transaction-level advisory locks of attempts and messages, as 64-bit numbers.
+ * The transaction-level advisory locks of attempts and messages, as 64-bit numbers.
  *
  * A collision with another operation's lock is a false "busy", never a wrong result: the unique constraint decides.
  *

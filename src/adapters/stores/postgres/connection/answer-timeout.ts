@@ -1,5 +1,5 @@
 /**
- * Answer bound: the time limit for an answer on a connection that several callers use in turn.
+ * Answer timeout: the time limit for an answer on a connection that several callers use in turn.
  *
  * The shortest limit applies, even if its caller arrives during the wait. On a connection that has died silently, that
  * caller would otherwise wait as long as the one before it.

@@ -1,5 +1,5 @@
 /**
- * Call: the arguments of a node-postgres method, and its result as a promise or through a callback.
+ * The arguments of a node-postgres method, and its result as a promise or through a callback.
  *
  * @module
  */

@@ -56,7 +56,7 @@ const BY_STATE: Readonly<Record<string, ErrorKind>> = {
   EO006: 'tooLarge',
 }
 
-/** Server-side trouble that ends or refuses the session although it comes as an answer. */
+/** A failure of the server that ends or refuses the session although it comes as an answer. */
 const CONNECTION_STATES = /^(08...|57P0[1-5]|53300|25P03|25P04)$/
 
 /** SQLSTATE of a driver error, when the server sent one. */
@@ -87,7 +87,7 @@ export function classify(error: unknown): ErrorKind {
   return BY_STATE[state] ?? 'other'
 }
 
-/** SQLSTATE or system code: names the trouble without values, which driver messages may hold. */
+/** SQLSTATE or system code: names the failure without values, which driver messages may hold. */
 export function nameOf(error: unknown): string {
   if (typeof error !== 'object' || error === null) return 'unknown'
   if ('code' in error && typeof error.code === 'string') return error.code

@@ -1,5 +1,5 @@
 /**
- * Place: which database a pool or a client leads to, in words for errors. Never a password.
+ * Database address: which database a pool or a client leads to, in words for errors. Never a password.
  *
  * @module
  */

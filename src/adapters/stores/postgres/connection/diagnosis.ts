@@ -82,8 +82,8 @@ const FIXED_SENTENCES =
   /^(Connection terminated|Client (has encountered|was closed)|The server does not support SSL|There was an error establishing an SSL|SASL: |Cannot use a pool after|timeout expired|Query read timeout|no answer within)/
 const TLS_CODES = /CERT|^UNABLE_TO_|^ERR_(SSL|TLS)_/
 
-export function diagnose(error: unknown, place: DatabaseAddress): Diagnosis {
-  if (isUnreadable(place) && !isAnswerToStatement(error)) {
+export function diagnose(error: unknown, address: DatabaseAddress): Diagnosis {
+  if (isUnreadable(address) && !isAnswerToStatement(error)) {
     return { words: nameOf(error), hint: `Write it as ${URL_FORM}.` }
   }
   if (isUnreadFile(error)) {
@@ -92,7 +92,7 @@ export function diagnose(error: unknown, place: DatabaseAddress): Diagnosis {
   }
   const words = wordsFor(error)
   // The embedded database has no server to check, and its refusals bring their own advice.
-  if (isEmbedded(place) && endsSession(error))
+  if (isEmbedded(address) && endsSession(error))
     return { words, hint: (error as { hint?: string }).hint ?? 'Then try again.' }
   return { words, hint: HINTS.find(([cause]) => cause.test(words))?.[1] ?? UNKNOWN_CAUSE }
 }

@@ -1,5 +1,5 @@
 /**
- * Handle: the members of node-postgres' objects that we call, declared structurally so that any version fits and
+ * Driver types: the members of node-postgres' objects that we call, declared structurally so that any version fits and
  * nothing is installed twice.
  *
  * @module

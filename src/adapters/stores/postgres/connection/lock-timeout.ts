@@ -1,5 +1,5 @@
 /**
- * Lock limit: a statement gives up by itself if another transaction has locked its rows.
+ * Lock timeout: a statement gives up by itself if another transaction has locked its rows.
  *
  * Without it the caller would time out, and the statement would still take effect once the lock is free. An operator's
  * act that was reported as failed would then happen later.

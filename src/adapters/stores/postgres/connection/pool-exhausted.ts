@@ -1,5 +1,5 @@
 /**
- * Shortage: the errors for a caller that got no connection. An exhausted pool and a server that never answers both end in a
+ * The errors for a caller that got no connection. An exhausted pool and a server that never answers both end in a
  * time-out but need opposite remedies, so the state of the pool's clients decides.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Holders: names the handlers that occupy a pool. A transaction that waits for the server does not count, because then the
+ * Pool holders: names the handlers that occupy a pool. A transaction that waits for the server does not count, because then the
  * database is the cause.
  *
  * @module

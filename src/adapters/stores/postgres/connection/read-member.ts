@@ -1,5 +1,5 @@
 /**
- * Members: looks into an object of a library that is not imported.
+ * Reads a member of an object of a library that is not imported.
  *
  * @module
  */

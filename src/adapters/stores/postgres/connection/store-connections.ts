@@ -19,7 +19,12 @@ export function connectionsOf<C extends PgClient>(
   { transactionsMax: limit, acquireTimeoutMs }: { readonly transactionsMax: number; readonly acquireTimeoutMs: number },
   isDefault: boolean,
 ): Connections<C> {
-  const limits = { limit, acquireTimeoutMs, waitersMax: WAITERS_MAX, kept: isDefault ? reservedOf(pool) : undefined }
+  const limits = {
+    limit,
+    acquireTimeoutMs,
+    waitersMax: WAITERS_MAX,
+    reserved: isDefault ? reservedOf(pool) : undefined,
+  }
   if (!isDefault || limit < TRANSACTIONS_MIN) return new Connections(pool, limits)
   const known = shared.get(pool) ?? new Map<string, Connections<PgClient>>()
   const name = `${limit} ${acquireTimeoutMs}`

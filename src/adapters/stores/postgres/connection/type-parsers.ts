@@ -1,5 +1,5 @@
 /**
- * Own types: the parsers for the answers to our statements. The application may have given others to its pool.
+ * The type parsers for the answers to our statements. The application may have given others to its pool.
  *
  * Statements return instants and durations as `numeric` milliseconds. The text of a timestamp depends on `datestyle`, and
  * `extra_float_digits` can round a `float8` to one digit.

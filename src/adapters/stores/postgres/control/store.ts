@@ -5,7 +5,7 @@
  */
 
 import type { ControlPart, ControlStore } from '../../../../contracts/store/pauses-and-limits.ts'
-import { AHEAD_MS } from '../../../../contracts/store/rules/job-prefetch.ts'
+import { PREFETCH_MS } from '../../../../contracts/store/rules/job-prefetch.ts'
 import { pause } from '../../../../shared/waiting.ts'
 import { Connections } from '../connection/connections.ts'
 import type { PgClient, PgPool, PgStatement } from '../connection/driver-types.ts'
@@ -24,8 +24,8 @@ export function controlStore(pool: PgPool, settings: PostgresSettings): ControlS
   return {
     async pause(target, forMs, act) {
       await runner.change(sql.pause({ ...target, ...act, forMs: forMs ?? null }), 'pausing')
-      // Until then a worker may start jobs that it has claimed ahead, without another statement.
-      if (target.part === 'kind') await pause(AHEAD_MS)
+      // Until then a worker may start jobs that it has prefetched, without another statement.
+      if (target.part === 'kind') await pause(PREFETCH_MS)
     },
     resume: async (target, act) => (await runner.change(sql.resume({ ...target, ...act }), 'resuming')).rows.length > 0,
     pauses: async () =>

@@ -1,5 +1,5 @@
 /**
- * Turns: decides which client may use the one connection of a work.
+ * Connection mutex: decides which client may use the one connection of a work.
  *
  * On a pool each transaction has its own connection. Here all share one, and a rollback to a savepoint undoes every
  * later statement. So statements are sent one at a time, and while a transaction of the application is open only its

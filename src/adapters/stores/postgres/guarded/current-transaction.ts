@@ -1,5 +1,5 @@
 /**
- * Current: finds the transaction for a query through a guarded pool. It comes from the async context, so the
+ * Finds the current transaction for a query through a guarded pool. It comes from the async context, so the
  * application does not have to pass it along.
  *
  * @module

@@ -1,5 +1,5 @@
 /**
- * Deferred: runs deferred triggers and constraints where the application's transaction ends, and defers them again.
+ * Runs deferred triggers and constraints where the application's transaction ends, and defers them again.
  *
  * PostgreSQL has no statement that gives constraints their default mode back, and ALL DEFERRED would also defer those that
  * are initially immediate. So ./deferred-constraints.sql names them. One that cannot be named runs at the work's COMMIT.

@@ -45,13 +45,13 @@ export function forOtherDriver(pool: unknown): string {
 }
 
 /** `pool` with a `connect` and a `query` that work in the current transaction. */
-export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: LibraryExpectations): P {
+export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, expectations?: LibraryExpectations): P {
   const catalog = catalogOf(plain)
   const connect = (...args: unknown[]): unknown => {
     const current = currentTransaction(plain)
     if (current === undefined) return plain.connect(...args.map(inOwnContext))
     const late = async () => (current.reportsWrites ? watchedClient(await plain.connect()) : await plain.connect())
-    const connecting = current.isOver ? current.late(late) : lentClient(current, plain, borrower)
+    const connecting = current.isOver ? current.late(late) : lentClient(current, plain, expectations)
     return answered(args, () => Promise.resolve(connecting), releaseOf)
   }
   const query = (...args: unknown[]): unknown => {
@@ -61,7 +61,7 @@ export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: 
       return plain.query(...args.map(inOwnContext))
     }
     // The rest of a transaction that `pool.query` has begun must not commit without its first half.
-    const hasBegun = borrower === undefined && current.poolClient?.isInTransaction() === true
+    const hasBegun = expectations === undefined && current.poolClient?.isInTransaction() === true
     if (current.isOver && !hasBegun) {
       const send = (own: readonly unknown[]) => {
         current.note(own)
@@ -69,7 +69,7 @@ export function poolFor<P extends PgPool>(pool: P, plain: PlainPool, borrower?: 
       }
       return answered(args, (own) => current.late(() => send(own)))
     }
-    if (borrower !== undefined) return lentClient(current, plain, borrower, 'query').query(...args)
+    if (expectations !== undefined) return lentClient(current, plain, expectations, 'query').query(...args)
     // BEGIN through `pool.query` only works if the pool reuses one client, so this pool does.
     current.poolClient ??= lentClient(current, plain, undefined, 'query')
     return current.poolClient.query(...args)

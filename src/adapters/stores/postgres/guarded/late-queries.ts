@@ -1,5 +1,5 @@
 /**
- * Late: queries of code that outlives its work, such as a branch of `Promise.all` or a handler that was cut off.
+ * Late queries: those of code that outlives its work, such as a branch of `Promise.all` or a handler that was cut off.
  *
  * If the work was not committed, its retry sends them again, so they must not commit by themselves. A route that has refused
  * its request with a 4xx is the exception: its late writes are usually a log of the refusal, so they are only reported, as

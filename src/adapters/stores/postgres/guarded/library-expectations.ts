@@ -1,5 +1,5 @@
 /**
- * Borrower: a database library that takes clients from the transaction of a work, and its expectations of them.
+ * The expectations that a database library has of the clients that it takes from the transaction of a work.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Plain pool: the application's pool without the guard.
+ * Plain pool: the application's pool without `guardedPool`.
  *
  * @module
  */

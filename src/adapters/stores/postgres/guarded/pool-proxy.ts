@@ -1,5 +1,5 @@
 /**
- * With members: a view of a pool in which some members are replaced.
+ * Pool proxy: a view of a pool in which some members are replaced.
  *
  * @module
  */

@@ -57,7 +57,7 @@ const SPELLED: Readonly<Record<string, readonly string[]>> = {
 /** They end with their savepoint, and PostgreSQL refuses to change them back. */
 const OF_TRANSACTION = /^transaction_(?:isolation|read_only|deferrable)$/
 /** It must last from one statement of ../operation/callers-outbox.ts to the next, and harms no other client. */
-const OUTBOX_MARKS = 'effectively_once.marks'
+const SAVEPOINT_TOKENS = 'effectively_once.marks'
 
 /** @param isInTransaction - Decides a computed `is_local`: outside a transaction, a local setting would be useless. */
 export function settingChanges(
@@ -80,7 +80,7 @@ export function settingChanges(
         ? guessedNames(text, values).map((each) => ({ name: each, isLocal, isGuess: true }))
         : [{ name, isLocal }],
     )
-    .filter(({ name }) => !OF_TRANSACTION.test(name) && name !== OUTBOX_MARKS)
+    .filter(({ name }) => !OF_TRANSACTION.test(name) && name !== SAVEPOINT_TOKENS)
 }
 
 /** The changes that the text itself shows. */
@@ -102,17 +102,17 @@ export function writtenChanges(text: string, values: readonly unknown[]): readon
 }
 
 function argumentsAt(text: string, start: number): readonly string[] {
-  const marks = /'[^']*'|[()[\],]/g
-  marks.lastIndex = start
+  const delimiters = /'[^']*'|[()[\],]/g
+  delimiters.lastIndex = start
   const found: string[] = []
   let from = start
   let depth = 1
-  for (let mark = marks.exec(text); mark !== null && depth > 0; mark = marks.exec(text)) {
-    if ('(['.includes(mark[0])) depth += 1
-    if (')]'.includes(mark[0])) depth -= 1
-    if (depth > 0 && (depth > 1 || mark[0] !== ',')) continue
-    found.push(text.slice(from, mark.index))
-    from = marks.lastIndex
+  for (let delimiter = delimiters.exec(text); delimiter !== null && depth > 0; delimiter = delimiters.exec(text)) {
+    if ('(['.includes(delimiter[0])) depth += 1
+    if (')]'.includes(delimiter[0])) depth -= 1
+    if (depth > 0 && (depth > 1 || delimiter[0] !== ',')) continue
+    found.push(text.slice(from, delimiter.index))
+    from = delimiters.lastIndex
   }
   return found
 }

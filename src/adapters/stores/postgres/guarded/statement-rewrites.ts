@@ -1,5 +1,5 @@
 /**
- * Adapted: statements that mean something else in a savepoint than in a transaction of their own.
+ * Rewrites statements that mean something else in a savepoint than in a transaction of their own.
  *
  * @module
  */

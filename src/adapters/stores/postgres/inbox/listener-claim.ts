@@ -1,5 +1,5 @@
 /**
- * Next: the claim of a listener. It only reads the rows that are due first, and also answers the question of their gates.
+ * The claim of a listener. It only reads the rows that are due first, and also answers the question of their gates.
  *
  * @module
  */
@@ -18,9 +18,9 @@ export async function claimNext(
   options: ClaimDueOptions,
   ask: (statement: PgStatement) => Promise<PgResult>,
 ): Promise<ClaimedDue | undefined> {
-  const { consumer, leaseMs, except, types = null, ahead } = options
-  const { owner, limit, bytesMax, perKey } = ahead ?? { ...options, bytesMax: Number.MAX_SAFE_INTEGER, perKey: 1 }
-  const bounds = { limit, among: 2 * limit + AMONG_EXTRA, bytesMax, perKey, counted: ahead === undefined ? 1 : 0 }
+  const { consumer, leaseMs, except, types = null, ahead: prefetch } = options
+  const { owner, limit, bytesMax, perKey } = prefetch ?? { ...options, bytesMax: Number.MAX_SAFE_INTEGER, perKey: 1 }
+  const bounds = { limit, among: 2 * limit + AMONG_EXTRA, bytesMax, perKey, counted: prefetch === undefined ? 1 : 0 }
   const mayPass = options.limit > 0
   const { rows } = await ask(sql.claimNext({ consumer, owner, leaseMs, except, types, mayPass, ...bounds }))
   if (rows[0]?.['paused'] === true) return { claimed: [], suspects: false, paused: true }
@@ -32,7 +32,7 @@ export async function claimNext(
     .map((row): ClaimedWaiting => {
       const one = toClaimed(row, owner, false)
       const { id, attempts } = one.claim
-      const claim = ahead === undefined ? one.claim : { id, owner, attempts: attempts + 1, uncounted: true }
+      const claim = prefetch === undefined ? one.claim : { id, owner, attempts: attempts + 1, uncounted: true }
       return Object.assign(one, { claim, checked: row['checked'] === true })
     })
   return { claimed, suspects }

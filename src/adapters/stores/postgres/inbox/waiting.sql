@@ -178,7 +178,7 @@ where id = :id::uuid and owner = :owner::uuid and attempts = :attempts::int;
 
 -- name: inbox.release
 -- prepared: no
--- Gives claims back, together with the attempts that they counted. A row that was claimed ahead also gets back its place.
+-- Gives claims back, together with the attempts that they counted. A prefetched row also gets back its place.
 update :schema.inbox_waiting waiting
 set owner = null, attempts = claim.before,
   due_at = case

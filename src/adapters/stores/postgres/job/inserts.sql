@@ -1,8 +1,8 @@
 -- New operations. With a leaseMs above 0 the insert is also the first claim; with 0 the job waits for a worker.
 -- A claim in a paused kind is busy.
 --
--- A group sends one array for each column (./parameters.ts). Each array is wrapped in a subquery to hide its length. Otherwise
--- the server plans every small group again, which costs more than running it. `unnest` with several arguments is syntax
+-- A batch sends one array for each column (./parameters.ts). Each array is wrapped in a subquery to hide its length. Otherwise
+-- the server plans every small batch again, which costs more than running it. `unnest` with several arguments is syntax
 -- and always means pg_catalog's.
 
 -- name: job.insert

@@ -23,21 +23,21 @@ const INSERTED: Readonly<Record<string, InsertAnswer | 'expired'>> = {
   x: 'expired',
 }
 const CLAIMING = 'claiming operations'
-/** After a repeated key, this many groups use the slower statement that expects repeats. */
+/** After a repeated key, this many batches use the slower statement that expects repeats. */
 const REPEATS = 32
 
 export class JobInserts<C extends PgClient> {
   readonly #runner: StatementRunner<C>
   readonly #settings: PostgresSettings
   readonly #sql: Statements
-  readonly #group: StatementBatcher<JobValues, InsertAnswer | 'expired'>
+  readonly #batcher: StatementBatcher<JobValues, InsertAnswer | 'expired'>
   #repeats = 0
 
   constructor(runner: StatementRunner<C>, settings: PostgresSettings) {
     this.#runner = runner
     this.#settings = settings
     this.#sql = statements(settings.schema)
-    this.#group = new StatementBatcher({
+    this.#batcher = new StatementBatcher({
       keyOf: (job) => job.id,
       sizeOf: (job) => job.scope.length + (job.payload?.length ?? 0),
       run: (items) => this.#insert(items),
@@ -46,10 +46,10 @@ export class JobInserts<C extends PgClient> {
 
   /** If an expired record has the key, removes it and tries once more. */
   async insert(job: JobValues): Promise<InsertAnswer> {
-    const answer = await this.#group.add(job)
+    const answer = await this.#batcher.add(job)
     if (answer !== 'expired') return answer
     await this.#runner.ask(this.#sql.removeExpired(job), 'removing an expired record')
-    const second = await this.#group.add(job)
+    const second = await this.#batcher.add(job)
     return second === 'expired' ? 'exists' : second
   }
 
@@ -59,7 +59,7 @@ export class JobInserts<C extends PgClient> {
       const one = await this.#runner.write(this.#sql.insert1(only), CLAIMING)
       if (one === 'unresolved') return [one]
       if (one.rows.length === 1) return ['stored']
-      // Rare: the statement for groups finds out why the row was not stored.
+      // Rare: the statement for batches finds out why the row was not stored.
       this.#repeats ||= 1
     }
     const result = await this.#insertMany(items)

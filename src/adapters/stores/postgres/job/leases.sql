@@ -4,7 +4,7 @@
 -- * A takeover and a statement over many operations skip locked rows. The store then asks for each skipped row alone.
 -- * A statement over one operation holds no lock while it waits for that row. Steps, events and audit rows are always
 --   locked after the operation's row.
--- * A step's transaction holds the locks of the user's work. It asks for the operation's row in its last trip, and can
+-- * A step's transaction holds the locks of the user's work. It asks for the operation's row in its last round trip, and can
 --   then wait only for statements of the two kinds above.
 -- * An insert waits for a concurrent insert of the same key. Inserts go in the order of their ids. A transaction that may
 --   keep such a row uncommitted holds the key's advisory lock, which the insert tries without waiting.
@@ -77,7 +77,7 @@ join :schema.operation job on job.id = lease.id and job.token = lease.token and 
 -- name: job.complete
 -- columns: done
 -- Returns the positions, from 1, of the completed operations. The others are locked or fenced.
--- Without the setting, the server plans the function's statement again for every small group.
+-- Without the setting, the server plans the function's statement again for every small batch.
 select :schema.job_complete(
   :id::uuid[], :token::uuid[], :fence::bigint[], :state:: :schema.operation_state[], :outcomeVersion::smallint[],
   :outcome::text[], :retentionMs::bigint[], :response::bytea[], :responseMs::bigint[]

@@ -1,8 +1,8 @@
 /**
- * Floors: keep claims cheap while an old snapshot, such as that of `pg_dump`, preserves the index entries of finished jobs.
+ * Low-water marks keep claims cheap while an old snapshot, such as that of `pg_dump`, preserves the index entries of finished jobs.
  *
- * Without such a snapshot a scan marks those entries, the next one skips them, and claims have no floor. If two full looks in a row
- * meet many, claims read only the due times around the present. A job can appear below that floor, by a late commit or when it is
+ * Without such a snapshot a scan marks those entries, the next one skips them, and claims have no low-water mark. If two full looks in a row
+ * meet many, claims read only the due times around the present. A job can appear below that low-water mark, by a late commit or when it is
  * given back, so full looks go on at an interval that grows with their cost.
  *
  * @module
@@ -10,7 +10,7 @@
 
 import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
 
-/** How far a claim with a floor looks ahead. Each finished job has also left an entry at the end of its lease. */
+/** How far a claim with a low-water mark looks ahead. Each finished job has also left an entry at the end of its lease. */
 export const SIGHT_MS = 1_000
 /** A job is due from its insert, but visible only from its commit. */
 const COMMIT_MS = 500
@@ -18,9 +18,9 @@ const COMMIT_MS = 500
 const DEAD_MIN = 500
 const FULL_LOOK = { msPerEntry: 0.25, minMs: 1_000, maxMs: 10_000 }
 /** A worker leaves its full kinds out, so it asks for many lists of kinds. */
-const FLOORS_MAX = 1_000
+const LOW_WATER_MARKS_MAX = 1_000
 
-interface Floor {
+interface LowWaterMark {
   /** Database time. */
   atMs: number
   /** The next full look, by the monotonic clock. */
@@ -35,27 +35,27 @@ interface Look {
 }
 
 export class LowWaterMarks {
-  readonly #floors = new Map<string, Floor>()
+  readonly #byKinds = new Map<string, LowWaterMark>()
 
   /** Null for a full look. */
   atMs(kinds: readonly ClaimableKind[]): number | null {
-    const floor = this.#floors.size === 0 ? undefined : this.#floors.get(keyOf(kinds))
-    return floor !== undefined && performance.now() < floor.untilMs ? floor.atMs : null
+    const lowWaterMark = this.#byKinds.size === 0 ? undefined : this.#byKinds.get(keyOf(kinds))
+    return lowWaterMark !== undefined && performance.now() < lowWaterMark.untilMs ? lowWaterMark.atMs : null
   }
 
   learn(kinds: readonly ClaimableKind[], { isFull, deadEntries, oldestAtMs }: Look): void {
-    if (this.#floors.size === 0 && deadEntries < DEAD_MIN) return
-    if (this.#floors.size > FLOORS_MAX) this.#floors.clear()
+    if (this.#byKinds.size === 0 && deadEntries < DEAD_MIN) return
+    if (this.#byKinds.size > LOW_WATER_MARKS_MAX) this.#byKinds.clear()
     const key = keyOf(kinds)
-    const floor = this.#floors.get(key)
+    const lowWaterMark = this.#byKinds.get(key)
     const atMs = oldestAtMs - COMMIT_MS
     if (!isFull) {
-      if (floor !== undefined) floor.atMs = atMs
+      if (lowWaterMark !== undefined) lowWaterMark.atMs = atMs
     } else if (deadEntries < DEAD_MIN) {
-      this.#floors.delete(key)
+      this.#byKinds.delete(key)
     } else {
       const forMs = Math.min(Math.max(deadEntries * FULL_LOOK.msPerEntry, FULL_LOOK.minMs), FULL_LOOK.maxMs)
-      this.#floors.set(key, { atMs, untilMs: floor === undefined ? 0 : performance.now() + forMs })
+      this.#byKinds.set(key, { atMs, untilMs: lowWaterMark === undefined ? 0 : performance.now() + forMs })
     }
   }
 }

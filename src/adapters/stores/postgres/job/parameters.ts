@@ -1,5 +1,5 @@
 /**
- * Values: the contract's objects as parameters of our statements, for one row or for a group.
+ * The contract's objects as parameters of our statements, for one row or for a batch.
  *
  * @module
  */
@@ -108,7 +108,7 @@ const BINARY: Readonly<Record<string, PgArray['type']>> = {
 }
 
 /**
- * Turns the rows of a group into one array for each parameter. The server pads short arrays with nulls, so a column of nulls
+ * Turns the rows of a batch into one array for each parameter. The server pads short arrays with nulls, so a column of nulls
  * is sent empty.
  *
  * @param shared - Columns in which the statement reads null as the first row's value. If all rows agree, it is sent once.

@@ -1,5 +1,6 @@
 -- Starting, replacing, parking and ending jobs. These statements can run on the caller's connection, so they are not prepared.
--- With a transactionId they do nothing in any other transaction, and with a mark (../operation/callers-outbox.ts) nothing after its rollback.
+-- With a transactionId they do nothing in any other transaction, and with a savepoint token (../operation/callers-outbox.ts) nothing
+-- after its rollback.
 -- With `waits` they answer `ahead`, and lock nothing, while only a worker knows whether the job has begun.
 
 -- name: job.transaction_id

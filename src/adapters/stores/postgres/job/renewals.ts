@@ -20,7 +20,7 @@ interface Renewal {
 
 /** Most leases of one statement. */
 const LEASES_MAX = 1_000
-/** Longest time without a renewal for which the connection is kept, milliseconds. */
+/** Longest time without a renewal for which the connection is reserved, milliseconds. */
 const IDLE_MS = 60_000
 /**
  * A connection can die silently. We wait for this fraction of the shortest waiting lease, and at least `ANSWER_MIN_MS`,
@@ -34,7 +34,7 @@ export class JobRenewals {
   readonly #connection: LeaseConnection
   readonly #settings: PostgresSettings
   readonly #sql: Statements
-  #keptMs = 0
+  #reservedMs = 0
 
   constructor(pool: PgPool, poolMax: number, settings: PostgresSettings, sql: Statements) {
     this.#connection = leaseConnectionOf(pool, poolMax, settings.answerTimeoutMs)
@@ -44,19 +44,19 @@ export class JobRenewals {
 
   /** The connections of an embedded database share one session. */
   get hasOwnConnection(): boolean {
-    return this.#connection.isKept && !isEmbedded(this.#settings)
+    return this.#connection.isReserved && !isEmbedded(this.#settings)
   }
 
   /** Sends a statement that must not wait for the pool. It must not wait for a lock, and may be sent twice. */
   ask(statement: PgStatement, doing: string, answerMs: number = this.#settings.answerTimeoutMs): Promise<PgResult> {
-    return this.#connection.ask({ statement, doing, answerMs, settings: this.#settings, keptMs: this.#keptMs })
+    return this.#connection.ask({ statement, doing, answerMs, settings: this.#settings, reservedMs: this.#reservedMs })
   }
 
   /** An empty list returns the connection to the pool. */
   async renew(leases: readonly Renewal[]): Promise<readonly RenewAnswer[]> {
     const shortest = leases.reduce((least, { leaseMs }) => Math.min(least, leaseMs), Number.POSITIVE_INFINITY)
     const answerMs = Math.min(this.#settings.answerTimeoutMs, Math.max(ANSWER_MIN_MS, shortest / ANSWER_SHARE))
-    this.#keptMs = Math.min(
+    this.#reservedMs = Math.min(
       IDLE_MS,
       leases.reduce((most, { leaseMs }) => Math.max(most, leaseMs), 0),
     )

@@ -27,8 +27,8 @@ const textOrNull = (value: unknown): string | null => (typeof value === 'string'
 const numberOrNull = (value: unknown): number | null => (value === null || value === undefined ? null : Number(value))
 
 /** Throws if the rows come from a standby, which may be stale. Drops the placeholder row of an empty result. */
-export function fromPrimary(rows: readonly Row[], key: string, place: DatabaseAddress): readonly Row[] {
-  if (rows[0]?.['standby'] !== false) throw readOnly(place)
+export function fromPrimary(rows: readonly Row[], key: string, address: DatabaseAddress): readonly Row[] {
+  if (rows[0]?.['standby'] !== false) throw readOnly(address)
   return rows.filter((row) => row[key] !== null)
 }
 
@@ -169,12 +169,12 @@ export function toEvent(row: Row): JobEvent {
   }
 }
 
-/** The answer to a group: one letter for each row. */
+/** The answer to a batch: one letter for each row. */
 export function flagsOf({ rows }: PgResult): string {
   return textOrNull(rows[0]?.['flags']) ?? ''
 }
 
-/** The answer to a group: the positions, from 1, of the rows that succeeded. */
+/** The answer to a batch: the positions, from 1, of the rows that succeeded. */
 export function positionsOf({ rows }: PgResult): ReadonlySet<number> {
   return new Set(textOrNull(rows[0]?.['done'])?.split(',').map(Number))
 }

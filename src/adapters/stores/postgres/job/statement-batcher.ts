@@ -1,13 +1,13 @@
 /**
- * Group: concurrent callers share one statement, which is halved if PostgreSQL refuses one of its rows.
+ * Statement batcher: concurrent callers share one statement, which is halved if PostgreSQL refuses one of its rows.
  *
  * @module
  */
 
-import { type BatcherOptions, Batcher as SharedGroup } from '../../../../shared/batcher.ts'
+import { Batcher, type BatcherOptions } from '../../../../shared/batcher.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 
-export class StatementBatcher<T, A> extends SharedGroup<T, A> {
+export class StatementBatcher<T, A> extends Batcher<T, A> {
   constructor(options: BatcherOptions<T, A>) {
     super({ ...options, isOfOneRow })
   }

@@ -1,5 +1,5 @@
 /**
- * The guard of a job step: the gate checks the lease; the seal checks it again and blocks a takeover until COMMIT.
+ * The hooks of a job step: the gate checks the lease; the seal checks it again and blocks a takeover until COMMIT.
  *
  * @module
  */
@@ -20,7 +20,7 @@ const STEP_CONSTRAINT = 'step_pkey'
 const LEASE_LOST = 'EO008'
 const DOING = { ask: 'opening a step', commit: 'storing a step' }
 
-export function stepGuard(
+export function stepHooks(
   lease: Lease,
   sql: StepStatements,
   { schema }: PostgresSettings,

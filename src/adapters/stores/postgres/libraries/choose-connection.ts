@@ -1,5 +1,5 @@
 /**
- * Lender: decides whether a library gets a client of the current work or a connection of its own pool.
+ * Decides whether a library gets a client of the current work or a connection of its own pool.
  *
  * @module
  */
@@ -16,12 +16,12 @@ import { failInJoinCheck } from './join-check.ts'
 
 export class ConnectionChooser {
   readonly #plain: PlainPool
-  readonly #borrower: () => LibraryExpectations | Promise<LibraryExpectations>
+  readonly #expectations: () => LibraryExpectations | Promise<LibraryExpectations>
   readonly #lent = new WeakSet<object>()
 
-  constructor(plain: PlainPool, borrower: () => LibraryExpectations | Promise<LibraryExpectations>) {
+  constructor(plain: PlainPool, expectations: () => LibraryExpectations | Promise<LibraryExpectations>) {
     this.#plain = plain
-    this.#borrower = borrower
+    this.#expectations = expectations
   }
 
   /** @param own - Takes a connection from the library's pool. A new socket must not keep the context of a work. */
@@ -35,7 +35,7 @@ export class ConnectionChooser {
       if (current.reportsWrites) watchLate((Array.isArray(taken) ? taken[0] : taken) as object)
       return taken
     }
-    const client = lentClient(current, this.#plain, { ...(await withoutWork(this.#borrower)), pool: this })
+    const client = lentClient(current, this.#plain, { ...(await withoutWork(this.#expectations)), pool: this })
     this.#lent.add(client)
     return client
   }

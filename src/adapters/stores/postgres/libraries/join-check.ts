@@ -1,5 +1,5 @@
 /**
- * Trial: checks that a library still takes its connections from the methods that `joinPool` has replaced.
+ * Join check: verifies that a library still takes its connections from the methods that `joinPool` has replaced.
  *
  * A release may keep such a method and no longer call it, and its writes would then commit by themselves. So the library is given
  * harmless calls, for which the replaced method fails. With a library that fits, nothing is sent and no connection is opened.
@@ -10,13 +10,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { reportChangedLibrary } from '../../../../shared/changed-library-warning.ts'
 
-interface Trial {
+interface JoinCheck {
   hasAsked: boolean
   /** A socket that the library has opened keeps the context. */
   isOver: boolean
 }
 
-const trials = /* @__PURE__ */ new AsyncLocalStorage<Trial>()
+const joinChecks = /* @__PURE__ */ new AsyncLocalStorage<JoinCheck>()
 let running = 0
 
 /** Warns if a call succeeds without the replaced method. A failure proves nothing: the application may have closed the library. */
@@ -26,21 +26,21 @@ export function startJoinCheck(library: string, ...calls: readonly (() => unknow
 
 /** Called by each replaced method. */
 export function failInJoinCheck(): void {
-  const trial = trials.getStore()
-  if (trial === undefined || trial.isOver) return
-  trial.hasAsked = true
+  const joinCheck = joinChecks.getStore()
+  if (joinCheck === undefined || joinCheck.isOver) return
+  joinCheck.hasAsked = true
   throw new Error('joinPool() has checked this library; the call was not sent, as intended')
 }
 
 async function run(library: string, call: () => unknown): Promise<void> {
-  const trial: Trial = { hasAsked: false, isOver: false }
+  const joinCheck: JoinCheck = { hasAsked: false, isOver: false }
   running += 1
-  const [{ status }] = await Promise.allSettled([trials.run(trial, async () => await call())])
-  trial.isOver = true
+  const [{ status }] = await Promise.allSettled([joinChecks.run(joinCheck, async () => await call())])
+  joinCheck.isOver = true
   running -= 1
   // Before Node.js 24, each enabled storage slows down every promise of the process.
-  if (running === 0) trials.disable()
-  if (trial.hasAsked || status === 'rejected') return
+  if (running === 0) joinChecks.disable()
+  if (joinCheck.hasAsked || status === 'rejected') return
   reportChangedLibrary(
     `${library} bypasses the connections of joinPool(), so its writes can commit by themselves and be repeated by a retry`,
   )

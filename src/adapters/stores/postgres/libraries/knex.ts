@@ -41,14 +41,14 @@ export function joinKnex(knex: Knex, plain: PlainPool): void {
 export function lendToKnex({ client }: Knex, plain: PlainPool, types?: object): void {
   const schemas = [client.searchPath ?? []].flat().map((name) => `"${name.replaceAll('"', '""')}"`)
   const setting = schemas.length === 0 ? undefined : (['search_path', schemas.join()] as const)
-  const lender = new ConnectionChooser(plain, () => ({
+  const chooser = new ConnectionChooser(plain, () => ({
     types: client.connectionSettings?.types ?? types,
     setting,
     losesBeginError: true,
   }))
   const acquire = client.acquireConnection.bind(client)
   const release = client.releaseConnection.bind(client)
-  client.acquireConnection = () => lender.connect(acquire)
+  client.acquireConnection = () => chooser.connect(acquire)
   client.releaseConnection = async (connection) =>
-    lender.hasLent(connection) ? connection.release() : await release(connection)
+    chooser.hasLent(connection) ? connection.release() : await release(connection)
 }

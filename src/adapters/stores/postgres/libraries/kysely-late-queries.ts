@@ -1,5 +1,5 @@
 /**
- * Kysely's end: early releases of 0.28 do not record the end of a transaction, and send its late queries on a connection that may
+ * Early releases of Kysely 0.28 do not record the end of a transaction, and send its late queries on a connection that may
  * be in another one. So that connection is watched for COMMIT and ROLLBACK.
  *
  * Nothing shows when such a transaction began. If it has ended before it is first seen here, it looks like its successor.

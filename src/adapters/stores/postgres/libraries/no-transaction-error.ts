@@ -1,5 +1,5 @@
 /**
- * Not open: the error for an object of a library that is not in a transaction.
+ * The error for an object of a library that is not in a transaction.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * Through a library: our statements as raw queries of Prisma or Kysely, with bound values.
+ * Our statements as raw queries of Prisma or Kysely, with bound values.
  *
  * Neither takes type parsers for one query, and Prisma converts values by rules of its own. So every value goes in as text, and
  * every row comes back as one JSON text.

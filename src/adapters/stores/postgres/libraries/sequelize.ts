@@ -35,15 +35,15 @@ export function joinSequelize(sequelize: Sequelize, plain: PlainPool): void {
   const manager = sequelize.connectionManager
   const get = manager.getConnection.bind(manager)
   const release = manager.releaseConnection.bind(manager)
-  const borrower = { types: { getTypeParser: manager.getTypeParser.bind(manager) }, setting: timeZoneOf(sequelize) }
-  const lender = new ConnectionChooser(plain, async () => {
+  const expectations = { types: { getTypeParser: manager.getTypeParser.bind(manager) }, setting: timeZoneOf(sequelize) }
+  const chooser = new ConnectionChooser(plain, async () => {
     // Sequelize learns the server's version and the numbers of its types on its first own connection.
     if (manager.nameOidMap.text === undefined) release(await get())
-    return borrower
+    return expectations
   })
   manager.getConnection = async (options) => {
-    const connection = await lender.connect(() => get(options))
-    if (!lender.hasLent(connection)) return connection
+    const connection = await chooser.connect(() => get(options))
+    if (!chooser.hasLent(connection)) return connection
     // Applications set the tenant or the role in these hooks, and only the manager's own pool runs them.
     try {
       await sequelize.runHooks('beforePoolAcquire', options ?? {})
@@ -54,7 +54,7 @@ export function joinSequelize(sequelize: Sequelize, plain: PlainPool): void {
     }
     return connection
   }
-  manager.releaseConnection = (connection) => (lender.hasLent(connection) ? connection.release() : release(connection))
+  manager.releaseConnection = (connection) => (chooser.hasLent(connection) ? connection.release() : release(connection))
   startJoinCheck(
     'Sequelize',
     () => sequelize.query('select 1', { transaction: null, retry: { max: 1 } }),
@@ -64,7 +64,7 @@ export function joinSequelize(sequelize: Sequelize, plain: PlainPool): void {
   if (!hasMethod(manager, 'destroyConnection')) return
   const destroy = manager.destroyConnection.bind(manager)
   manager.destroyConnection = async (connection) =>
-    lender.hasLent(connection) ? connection.release(true) : await destroy(connection)
+    chooser.hasLent(connection) ? connection.release(true) : await destroy(connection)
 }
 
 /** PostgreSQL reads a bare `+02:00` as POSIX does, west of Greenwich. */

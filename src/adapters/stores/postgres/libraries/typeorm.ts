@@ -24,13 +24,13 @@ export function isDataSource(value: unknown): value is DataSource {
 export function joinTypeOrm(source: DataSource, plain: PlainPool): void {
   const { driver, options } = source
   refuseOtherDatabase('TypeORM', { database: driver.database }, plain)
-  const lender = new ConnectionChooser(plain, () => ({ types: options.extra?.types }))
+  const chooser = new ConnectionChooser(plain, () => ({ types: options.extra?.types }))
   // A replica would not show the writes of the work.
   for (const name of ['obtainMasterConnection', 'obtainSlaveConnection'] as const) {
     const own = driver[name].bind(driver)
     driver[name] = async () => {
-      const obtained = await lender.connect(own)
-      return lender.hasLent(obtained) ? [obtained, (error) => obtained.release(error)] : obtained
+      const obtained = await chooser.connect(own)
+      return chooser.hasLent(obtained) ? [obtained, (error) => obtained.release(error)] : obtained
     }
   }
   startJoinCheck('TypeORM', async () => {

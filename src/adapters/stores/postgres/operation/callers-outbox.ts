@@ -1,8 +1,9 @@
 /**
  * Caller's outbox: adds messages to a transaction of the application, whose own statements may come between ours.
  *
- * A call first sets a mark, a local setting that every rollback undoes, also one to a savepoint. Its insert writes nothing without
- * that mark, so it neither commits by itself nor outlives the savepoint in which it was called. `startIn` uses the same marks. (B43)
+ * A call first sets a savepoint token, a local setting that every rollback undoes, also one to a savepoint. Its insert writes nothing
+ * without that token, so it neither commits by itself nor outlives the savepoint in which it was called. `startIn` uses the same
+ * tokens. (B43)
  *
  * @module
  */
@@ -13,7 +14,7 @@ import { processWide } from '../../../../shared/process-wide.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/settings.ts'
 import { owned } from '../connection/type-parsers.ts'
-import { outboxMark, writeOutbox } from '../outbox/insert.ts'
+import { setSavepointToken, writeOutbox } from '../outbox/insert.ts'
 import { inYourTransaction, requireClient, requireTransaction } from '../transaction/transaction-check.ts'
 
 /** Concurrent calls share their statements, because the driver has deprecated sending one while another runs. */
@@ -24,7 +25,7 @@ export interface SavepointToken {
   batch?: { readonly rows: OutboxRow[]; readonly written: Promise<void> } | undefined
 }
 
-/** Several stores and handles may stand for one transaction, and none may drop a mark that another one still needs. */
+/** Several stores and handles may stand for one transaction, and none may drop a token that another one still needs. */
 const tokens = /* @__PURE__ */ processWide('outbox marks', () => ({ last: 0, needed: new Set<number>() }))
 
 export class CallersOutbox {
@@ -35,7 +36,7 @@ export class CallersOutbox {
     this.#settings = settings
   }
 
-  /** Gives the mark to the driver before it returns. */
+  /** Gives the token to the driver before it returns. */
   async withToken<T>(tx: PgClient, write: (token: SavepointToken) => Promise<T>): Promise<T> {
     requireClient(tx)
     const token = this.#unanswered.get(tx) ?? this.#newToken(tx)
@@ -73,7 +74,7 @@ export class CallersOutbox {
 
   async #set(tx: PgClient, token: number): Promise<string> {
     const [oldest = token] = tokens.needed
-    const answer = tx.query(owned(outboxMark(this.#settings.schema, token, oldest)))
+    const answer = tx.query(owned(setSavepointToken(this.#settings.schema, token, oldest)))
     // Directly on the driver's promise: the answer to the caller's next statement may arrive in the same packet.
     const { rows } = await Promise.resolve(answer)
       .finally(() => this.#unanswered.delete(tx))
@@ -83,7 +84,7 @@ export class CallersOutbox {
   }
 
   async #write(tx: PgClient, rows: readonly OutboxRow[], token: SavepointToken): Promise<void> {
-    // The other calls with this mark add their rows meanwhile.
+    // The other calls with this token add their rows meanwhile.
     const transactionId = await token.transactionId
     token.batch = undefined
     const written = await writeOutbox(tx, this.#settings.schema, rows, transactionId, token.number).catch(this.#explain)

@@ -21,7 +21,7 @@ interface Waiting<R> {
 }
 
 /** Groups single look-ups by id into `= any(...)` statements. */
-export class LookupGroup<R extends { readonly id: string }> {
+export class LookupBatcher<R extends { readonly id: string }> {
   readonly #fetch: (ids: readonly string[]) => Promise<readonly R[]>
   #gathered: Waiting<R>[] = []
   #inFlight = 0

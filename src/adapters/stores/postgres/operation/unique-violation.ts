@@ -1,5 +1,5 @@
 /**
- * Existing: a unique violation of the application's own constraint as "already done" (R06).
+ * Treats a unique violation of the application's own constraint as "already done" (R06).
  *
  * A key is recognised as long as it is kept. A business constraint, `unique (merchant_id, client_order_id)`, recognises
  * an intent for ever, also under another key. Its violation says that the work was done before, so it is an answer and

@@ -1,5 +1,5 @@
 /**
- * Obstacle: a state of the work's transaction in which a joined call cannot write, although a connection of its own could.
+ * Unwritable transaction: a state of the work's transaction in which a joined call cannot write, although a connection of its own could.
  *
  * @module
  */
@@ -16,7 +16,7 @@ const ABORTED_STATE = '25P02'
 /** Read-only, by the server and by our own functions, and a role without rights. */
 const REFUSED_STATES: readonly unknown[] = ['25006', 'EO005', '42501']
 
-/** The table and the count of direct statements at the last check that found no obstacle. */
+/** The table and the count of direct statements at the last check that found the transaction writable. */
 const cleared = /* @__PURE__ */ new WeakMap<HandledTransaction, string>()
 
 /**
@@ -25,7 +25,7 @@ const cleared = /* @__PURE__ */ new WeakMap<HandledTransaction, string>()
  *
  * @param schema - Quoted.
  */
-export async function hasObstacle(tx: PgClient, schema: string, table: string): Promise<boolean> {
+export async function isUnwritable(tx: PgClient, schema: string, table: string): Promise<boolean> {
   const transaction = transactionBehind(tx)
   if (transaction === undefined || transaction.isCutOff) return false
   if (transaction.openCursors > 0) return true
@@ -44,20 +44,20 @@ export async function hasObstacle(tx: PgClient, schema: string, table: string): 
   return false
 }
 
-/** Runs `write` on the work's connection. Resolves with undefined if an obstacle keeps it from storing a job. */
+/** Runs `write` on the work's connection. Resolves with undefined if its transaction cannot store a job. */
 export async function joined<C extends PgClient, T>(
   tx: C,
   schema: string,
   write: (tx: C) => Promise<T>,
 ): Promise<T | undefined> {
-  if (await hasObstacle(tx, schema, 'operation')) return undefined
+  if (await isUnwritable(tx, schema, 'operation')) return undefined
   try {
     return await write(joinedClient(tx))
   } catch (error) {
     const state = sqlState(error) ?? sqlState((error as Error | undefined)?.cause)
-    const isObstacle = state === ABORTED_STATE || (isShared() && REFUSED_STATES.includes(state))
+    const cannotWrite = state === ABORTED_STATE || (isShared() && REFUSED_STATES.includes(state))
     // After the gate's refusal the transaction has failed too, but a duplicate must stop.
-    if (isObstacle && transactionBehind(tx)?.isCutOff === false) return undefined
+    if (cannotWrite && transactionBehind(tx)?.isCutOff === false) return undefined
     throw error
   }
 }

@@ -27,13 +27,13 @@ export async function verifyCommit<C extends PgClient>(
   sql: Statements,
   attempt: Attempt & Locks,
   boundMs: number,
-  place: DatabaseAddress,
+  address: DatabaseAddress,
 ): Promise<CommitVerdict> {
   const deadline = performance.now() + boundMs
   for (;;) {
     const left = Math.ceil(deadline - performance.now())
     if (left <= 0) return 'unresolved'
-    const verdict = await bounded(tryOnce(connections, sql, attempt, left, place), left + RETRY_PAUSE_MS)
+    const verdict = await bounded(tryOnce(connections, sql, attempt, left, address), left + RETRY_PAUSE_MS)
     if (verdict.kind === 'done' && verdict.value !== 'again') return verdict.value
     await pause(Math.min(RETRY_PAUSE_MS, left))
   }
@@ -44,7 +44,7 @@ async function tryOnce<C extends PgClient>(
   sql: Statements,
   attempt: Attempt & Locks,
   lockTimeoutMs: number,
-  place: DatabaseAddress,
+  address: DatabaseAddress,
 ): Promise<CommitVerdict | 'again'> {
   try {
     return await connections.use(
@@ -68,7 +68,7 @@ async function tryOnce<C extends PgClient>(
       true,
     )
   } catch (error) {
-    if (classify(error) === 'schema') throw toOnceError(error, 'checking a commit', place)
+    if (classify(error) === 'schema') throw toOnceError(error, 'checking a commit', address)
     return 'again'
   }
 }

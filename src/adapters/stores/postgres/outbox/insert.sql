@@ -32,7 +32,7 @@ order by position;
 
 -- name: outbox.mark
 -- prepared: no
--- Sets a mark in the caller's own transaction (../operation/callers-outbox.ts), and drops those that no call needs any more.
+-- Sets a savepoint token in the caller's own transaction (../operation/callers-outbox.ts), and drops those that no call needs any more.
 select pg_catalog.pg_current_xact_id()::text as xid,
   pg_catalog.set_config('effectively_once.marks', pg_catalog.concat_ws(',', pg_catalog.string_agg(mark, ','), :mark::text), true) is null
 from pg_catalog.unnest(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ',')) mark

@@ -26,10 +26,10 @@ export async function writeOutbox(
   schema: string,
   rows: readonly OutboxRow[],
   transactionId: string,
-  mark: number,
+  token: number,
 ): Promise<PgResult> {
   const sql = sqlOf(schema)
-  const values = { ...columnsOf(rows, transactionId), mark: String(mark) }
+  const values = { ...columnsOf(rows, transactionId), mark: String(token) }
   if (rows[0]?.isCaptured !== true) return await tx.query(sql.insertMarked(values))
   const inserted = await tx.query(owned(sql.insertPlaced(values)))
   const places = inserted.rows.map((row) => row['place'])
@@ -49,8 +49,8 @@ export function outboxInsert(schema: string, rows: readonly OutboxRow[], transac
   return sql.insertOne({ lane, id, topic, orderingKey, payload, encoding, contentType, headers, transactionId })
 }
 
-export function outboxMark(schema: string, mark: number, oldest: number): PgStatement {
-  return sqlOf(schema).mark({ mark: String(mark), oldest })
+export function setSavepointToken(schema: string, token: number, oldest: number): PgStatement {
+  return sqlOf(schema).mark({ mark: String(token), oldest })
 }
 
 function sqlOf(schema: string): insertSql.Statements & capturedSql.Statements {

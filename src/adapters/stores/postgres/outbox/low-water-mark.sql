@@ -1,4 +1,4 @@
--- The facts from which a relay derives its floor (src/domain/relay/low-water-mark.ts). They are statements of their own, so that a
+-- The facts from which a relay derives its low-water mark (src/domain/relay/low-water-mark.ts). They are statements of their own, so that a
 -- role without a right on `audit` can still read the outbox.
 
 -- name: outbox.era

@@ -12,7 +12,7 @@
 -- `inFlight` is a multirange, because thousands of consecutive numbers are a few ranges. `<> all(array)` is a linear
 -- search in a generic plan (130 ms at 2,000 numbers), and `not in (select unnest(array))` hashes every number.
 --
--- `floor` is a subquery, so that its value does not change the plan: it is usually above all that the statistics know.
+-- The low-water mark `floor` is a subquery, so that its value does not change the plan: it is usually above all that the statistics know.
 -- So is `limit`: a planner that expects fewer rows than the limit fetches and sorts the whole backlog for each read.
 --
 -- Values that nearly every row has are returned as null, which saves a string in the server and in the driver.

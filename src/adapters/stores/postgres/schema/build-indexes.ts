@@ -17,7 +17,7 @@ import type { PgClient } from '../connection/driver-types.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { statements } from './indexes.sql.ts'
 import { type LackingIndex, lackingIndexes } from './indexes.ts'
-import { type SchemaPlace, withClient } from './schema.ts'
+import { type SchemaAddress, withClient } from './schema.ts'
 
 export interface IndexPlan {
   readonly asked: readonly string[]
@@ -41,12 +41,12 @@ const WHY = {
     'The server cancelled the build. Run migrate again, with pg and without a pooler, or raise statement_timeout.',
 }
 
-export async function buildIndexes(place: SchemaPlace, plan: IndexPlan): Promise<IndexStep[]> {
-  const { schema } = place
+export async function buildIndexes(address: SchemaAddress, plan: IndexPlan): Promise<IndexStep[]> {
+  const { schema } = address
   const { signal } = plan
   const look = (client: PgClient) => lackingIndexes((statement) => client.query(owned(statement)), schema, plan.asked)
   const steps: IndexStep[] = []
-  for (const index of await withClient(place, signal, look)) {
+  for (const index of await withClient(address, signal, look)) {
     const step = { name: index.name, sql: `${sqlOf(index, schema, true).join(';\n')};` }
     if (plan.dryRun) {
       steps.push(step)
@@ -54,8 +54,8 @@ export async function buildIndexes(place: SchemaPlace, plan: IndexPlan): Promise
     }
     const again = async (client: PgClient) => (await look(client)).find(({ name }) => name === index.name)
     const build = (client: PgClient, closeAfterUse: () => void) =>
-      buildOne(client, place, plan, () => again(client), closeAfterUse)
-    const lacking = await retrying(() => withClient(place, signal, build).catch(whyFailed), plan)
+      buildOne(client, address, plan, () => again(client), closeAfterUse)
+    const lacking = await retrying(() => withClient(address, signal, build).catch(whyFailed), plan)
     steps.push(lacking === undefined ? step : { ...step, lacking })
   }
   return steps
@@ -74,19 +74,19 @@ async function retrying(build: () => Promise<string | undefined>, { waitMs, sign
 /** @returns Why the index is still lacking. */
 async function buildOne(
   client: PgClient,
-  place: SchemaPlace,
+  address: SchemaAddress,
   plan: IndexPlan,
   look: () => Promise<LackingIndex | undefined>,
   closeAfterUse: () => void,
 ): Promise<string | undefined> {
   if (!(await plan.begin(client))) return WHY.blocked
   const index = await look()
-  const isSmall = index !== undefined && (index.tableBytes <= SMALL_TABLE_BYTES || isEmbedded(place))
+  const isSmall = index !== undefined && (index.tableBytes <= SMALL_TABLE_BYTES || isEmbedded(address))
   const why = index?.isOwner === false ? WHY.notOwner : index?.isBuilding === true ? WHY.building : undefined
   const send = async (sql: readonly string[]) => {
     for (const text of sql) await client.query({ text })
   }
-  if (isSmall && why === undefined) await send(sqlOf(index, place.schema, false))
+  if (isSmall && why === undefined) await send(sqlOf(index, address.schema, false))
   await send(['commit'])
   if (index === undefined || isSmall || why !== undefined) return why
   // A pooler makes up the process id that it announces, and would lend these settings to other clients.
@@ -95,7 +95,7 @@ async function buildOne(
     closeAfterUse()
     await client.query(statements('').limits({ lockMs: String(plan.waitMs) }))
   }
-  await send(sqlOf(index, place.schema, true))
+  await send(sqlOf(index, address.schema, true))
   return undefined
 }
 

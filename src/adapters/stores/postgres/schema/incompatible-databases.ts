@@ -1,5 +1,5 @@
 /**
- * Look-alikes: databases that speak PostgreSQL's protocol without the behaviour that our guarantees rest on.
+ * Incompatible databases: they speak PostgreSQL's protocol without the behaviour that our guarantees rest on.
  *
  * @module
  */
@@ -23,10 +23,13 @@ const LOOK_ALIKES = [
 ] as const
 
 /** @returns An error that names the database and the reason, or undefined for PostgreSQL. */
-export async function incompatibleDatabaseError(client: PgClient, place: DatabaseAddress): Promise<Error | undefined> {
+export async function incompatibleDatabaseError(
+  client: PgClient,
+  address: DatabaseAddress,
+): Promise<Error | undefined> {
   const { rows } = await client.query(owned(statements('').product()))
   const found = LOOK_ALIKES.find(([pattern]) => pattern.test(String(rows[0]?.['version'])))
   if (found === undefined) return undefined
   const next = 'Use PostgreSQL itself; docs/operate/scaling-out.md shows how to grow beyond one server'
-  return inOwnWords(new Error(`effectively-once cannot work with ${serverAt(place)}, which is ${found[1]}. ${next}`))
+  return inOwnWords(new Error(`effectively-once cannot work with ${serverAt(address)}, which is ${found[1]}. ${next}`))
 }

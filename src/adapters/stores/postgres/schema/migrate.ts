@@ -28,7 +28,7 @@ import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { mayNotMigrate } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { statements } from './migrate.sql.ts'
-import { firstLook, lookAtSchema, refuseSchema, type SchemaPlace, shippedMigrations, withClient } from './schema.ts'
+import { firstLook, lookAtSchema, refuseSchema, type SchemaAddress, shippedMigrations, withClient } from './schema.ts'
 
 /** Options of `migrate` on PostgreSQL. */
 export interface PostgresMigrateOptions extends MigrateOptions {
@@ -91,8 +91,8 @@ export async function runMigrations(
   options: PostgresMigrateOptions = {},
 ): Promise<MigrationReport> {
   const { schema, lockTimeoutMs, waitMs, signal, dryRun } = settingsOf(options)
-  const place = { pool, schema }
-  const first = await firstLook(place, files, signal)
+  const address = { pool, schema }
+  const first = await firstLook(address, files, signal)
   const before = newest(first.applied)
   const planned = first.plan.kind === 'pending' ? first.plan.files : []
   if (dryRun || planned.length === 0) {
@@ -105,8 +105,8 @@ export async function runMigrations(
   let waits = 0
   let losses = 0
   for (;;) {
-    const turn = await withClient(place, signal, (client) => applyNext(client, place, files, lockTimeoutMs)).catch(
-      (error: unknown): Turn => afterError(error, place),
+    const turn = await withClient(address, signal, (client) => applyNext(client, address, files, lockTimeoutMs)).catch(
+      (error: unknown): Turn => afterError(error, address),
     )
     if (turn.kind === 'current') return { schema, dryRun, before, after: newest(turn.applied), steps }
     if (turn.kind === 'applied') {
@@ -115,13 +115,13 @@ export async function runMigrations(
       continue
     }
     if (turn.kind === 'lost' && ++losses > CONNECTION_LOSSES_MAX) {
-      const message = `The connection was lost ${losses} times while migrating schema ${schema} in ${serverAt(place)}`
+      const message = `The connection was lost ${losses} times while migrating schema ${schema} in ${serverAt(address)}`
       const hint = "Read the server's log, then run migrate again."
       throw new OnceError('STORE_UNAVAILABLE', message, { cause: turn.cause, hint })
     }
     const delayMs = backoffMs(++waits, BETWEEN)
     if (performance.now() + delayMs > deadline) {
-      const message = `Schema ${schema} in ${serverAt(place)} could not be migrated within ${waitMs} ms (waitMs): ${turn.why}`
+      const message = `Schema ${schema} in ${serverAt(address)} could not be migrated within ${waitMs} ms (waitMs): ${turn.why}`
       const hint = 'Run migrate again; end long transactions on these tables first, or raise `waitMs`.'
       throw new OnceError('TOO_BUSY', message, { cause: turn.cause, hint })
     }
@@ -139,15 +139,15 @@ type Turn =
 /** Runs the first missing file and its row in the version table in one transaction. */
 async function applyNext(
   client: PgClient,
-  place: SchemaPlace,
+  address: SchemaAddress,
   files: readonly MigrationFile[],
   lockTimeoutMs: number,
 ): Promise<Turn> {
-  const { schema } = place
+  const { schema } = address
   const sql = statements(quoted(schema))
   if (!(await beginLocked(client, schema, lockTimeoutMs))) return { kind: 'busy', why: 'another process is migrating' }
-  const look = await lookAtSchema(client, place, files)
-  refuseSchema(look, place)
+  const look = await lookAtSchema(client, address, files)
+  refuseSchema(look, address)
   const { plan, applied, schemaExists } = look
   const file = plan.kind === 'pending' ? plan.files[0] : undefined
   if (file === undefined) {
@@ -186,12 +186,12 @@ function newest(applied: readonly { readonly version: number }[]): number | null
 }
 
 /** Turns a passing error into a reason to try again, and rethrows any other. */
-function afterError(error: unknown, place: DatabaseAddress): Turn {
+function afterError(error: unknown, address: DatabaseAddress): Turn {
   if (sqlState(error) === '55P03')
     return { kind: 'busy', why: 'other transactions held locks on the tables', cause: error }
   if (classify(error) === 'retry') return { kind: 'busy', why: 'other transactions were in the way', cause: error }
   // Whether the COMMIT of a lost connection arrived is read from the version table in the next turn.
   if (isOnceError(error, 'STORE_UNAVAILABLE')) return { kind: 'lost', why: 'the connection was lost', cause: error }
-  if (isOnceError(error, 'SCHEMA_MISSING')) throw mayNotMigrate(error.cause, place)
+  if (isOnceError(error, 'SCHEMA_MISSING')) throw mayNotMigrate(error.cause, address)
   throw error
 }

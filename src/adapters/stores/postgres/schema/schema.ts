@@ -28,7 +28,7 @@ export interface SchemaLook {
   readonly serverVersion: number
 }
 
-export interface SchemaPlace extends DatabaseAddress {
+export interface SchemaAddress extends DatabaseAddress {
   readonly pool: PgPool
   /** Without quotes. */
   readonly schema: string
@@ -50,28 +50,28 @@ export async function checkSchema(
 ): Promise<void> {
   const schema = schemaName('schema', options.schema ?? SCHEMA_DEFAULT)
   const files = await shippedMigrations()
-  const place = { pool, schema }
-  const look = await firstLook(place, files, options.signal, CHECK_MS)
+  const address = { pool, schema }
+  const look = await firstLook(address, files, options.signal, CHECK_MS)
   const { plan } = look
   if (plan.kind === 'pending') {
     const names = plan.files.map((file) => file.name).join(', ')
-    if (look.applied.length === 0) throw notMigrated('missing', `schema ${schema} was never migrated`, place)
-    throw notMigrated('outdated', `schema ${schema} lacks ${names}`, place)
+    if (look.applied.length === 0) throw notMigrated('missing', `schema ${schema} was never migrated`, address)
+    throw notMigrated('outdated', `schema ${schema} lacks ${names}`, address)
   }
 }
 
 /** Reads the state of the schema. Throws if this release must not touch it, or cannot work with the session's settings. */
 export async function firstLook(
-  place: SchemaPlace,
+  address: SchemaAddress,
   files: readonly MigrationFile[],
   signal: AbortSignal | undefined,
   boundMs?: number,
 ): Promise<SchemaLook> {
   const read = async (client: PgClient) =>
-    (await incompatibleDatabaseError(client, place)) ??
-    (await sessionError((statement) => client.query(owned(statement)), place)) ??
-    (await lookAtSchema(client, place, files))
-  const look = await withClient(place, signal, async (client) => {
+    (await incompatibleDatabaseError(client, address)) ??
+    (await sessionError((statement) => client.query(owned(statement)), address)) ??
+    (await lookAtSchema(client, address, files))
+  const look = await withClient(address, signal, async (client) => {
     if (boundMs === undefined) return await read(client)
     const answer = await bounded(read(client), boundMs)
     if (answer.kind === 'timeout') throw new Error(`no answer within ${boundMs} ms`)
@@ -79,7 +79,7 @@ export async function firstLook(
   })
   // Thrown here, because `withClient` takes an error without an SQLSTATE for a lost connection.
   if (look instanceof Error) throw look
-  refuseSchema(look, place)
+  refuseSchema(look, address)
   return look
 }
 
@@ -104,7 +104,7 @@ function parseMigrations(texts: Readonly<Record<string, string>>): readonly Migr
 /** Reads the applied migrations and plans the missing ones. @throws {OnceError} REPLICA_REFUSED. */
 export async function lookAtSchema(
   client: PgClient,
-  { pool, schema }: SchemaPlace,
+  { pool, schema }: SchemaAddress,
   files: readonly MigrationFile[],
 ): Promise<SchemaLook> {
   const { rows } = await client.query(owned(statements(quoted(schema)).look({ schemaName: schema })))
@@ -133,7 +133,7 @@ async function readApplied(client: PgClient, schema: string): Promise<readonly A
 }
 
 /** Throws if this release must not touch the schema. */
-export function refuseSchema(look: SchemaLook, { pool, schema }: SchemaPlace): void {
+export function refuseSchema(look: SchemaLook, { pool, schema }: SchemaAddress): void {
   if (look.serverVersion < SERVER_VERSION_MIN) {
     throw new Error(
       `effectively-once needs PostgreSQL 14 or newer; ${serverAt({ pool })} has version ${Math.floor(look.serverVersion / 10_000)}`,
@@ -162,12 +162,12 @@ export function refuseSchema(look: SchemaLook, { pool, schema }: SchemaPlace): v
  * @throws {OnceError} `STORE_UNAVAILABLE` no connection, or it was lost; `REPLICA_REFUSED` a standby said so.
  */
 export async function withClient<T>(
-  place: SchemaPlace,
+  address: SchemaAddress,
   signal: AbortSignal | undefined,
   use: (client: PgClient, closeAfterUse: () => void) => Promise<T>,
 ): Promise<T> {
   signal?.throwIfAborted()
-  const connections = new Connections(place.pool, { limit: 1, waitersMax: 1, acquireTimeoutMs: ACQUIRE_TIMEOUT_MS })
+  const connections = new Connections(address.pool, { limit: 1, waitersMax: 1, acquireTimeoutMs: ACQUIRE_TIMEOUT_MS })
   const client = await connections.acquire()
   const over = new AbortController()
   try {
@@ -183,7 +183,7 @@ export async function withClient<T>(
     connections.release(client, error instanceof Error ? error : new Error('aborted'))
     if (signal?.aborted === true) throw error
     const named = ['connection', 'replica', 'privilege'].includes(classify(error))
-    throw named ? toOnceError(error, 'reading or changing the tables', place) : error
+    throw named ? toOnceError(error, 'reading or changing the tables', address) : error
   } finally {
     over.abort()
   }

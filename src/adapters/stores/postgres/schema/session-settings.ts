@@ -1,5 +1,5 @@
 /**
- * Session: refuses the few settings of a database or role that would change the meaning of our statements.
+ * Refuses the few settings of a database or role that would change the meaning of our statements.
  *
  * @module
  */
@@ -15,12 +15,12 @@ const ENCODINGS: readonly unknown[] = ['UTF8', 'SQL_ASCII']
 /** @returns An error that names the setting, or undefined if the session is usable. */
 export async function sessionError(
   ask: (statement: PgStatement) => Promise<PgResult>,
-  place: DatabaseAddress,
+  address: DatabaseAddress,
 ): Promise<Error | undefined> {
   const { rows } = await ask(statements('').session())
   const problem = problemOf(rows[0] ?? {})
   if (problem === undefined) return undefined
-  return inOwnWords(new Error(`effectively-once cannot work with the settings of ${serverAt(place)}: ${problem}`))
+  return inOwnWords(new Error(`effectively-once cannot work with the settings of ${serverAt(address)}: ${problem}`))
 }
 
 function problemOf({ client_encoding, array_nulls, look_alike }: Record<string, unknown>): string | undefined {

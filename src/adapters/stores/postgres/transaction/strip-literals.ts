@@ -1,5 +1,5 @@
 /**
- * SQL code: a user's text without its literals, quoted names and comments.
+ * Strips a user's SQL text of its literals, quoted names and comments.
  *
  * @module
  */
@@ -35,14 +35,14 @@ export function inCode(text: string, change: (code: string) => string, between?:
   return changed + change(text.slice(from))
 }
 
-/** Block comments nest in PostgreSQL. `from` is the place after the opening mark. */
+/** Block comments nest in PostgreSQL. `from` is the place after the opening delimiter. */
 function endOfComment(text: string, from: number): number {
-  const marks = /\/\*|\*\//g
-  marks.lastIndex = from
+  const delimiters = /\/\*|\*\//g
+  delimiters.lastIndex = from
   let depth = 1
-  for (let mark = marks.exec(text); mark !== null; mark = marks.exec(text)) {
-    depth += mark[0] === '/*' ? 1 : -1
-    if (depth === 0) return marks.lastIndex
+  for (let delimiter = delimiters.exec(text); delimiter !== null; delimiter = delimiters.exec(text)) {
+    depth += delimiter[0] === '/*' ? 1 : -1
+    if (depth === 0) return delimiters.lastIndex
   }
   return text.length
 }

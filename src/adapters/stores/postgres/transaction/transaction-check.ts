@@ -18,22 +18,22 @@ import { toOnceError } from '../connection/errors.ts'
  */
 export async function requireTransaction(
   tx: Pick<PgClient, 'query'>,
-  place: DatabaseAddress & { readonly schema: string },
+  address: DatabaseAddress & { readonly schema: string },
 ): Promise<void> {
   requireClient(tx)
   const status = 'getTransactionStatus' in tx ? transactionStatus(tx) : undefined
   if (status === 'T') return
   if (status === 'E') throw failed()
   try {
-    // The mark lets it run under our own role if the work has set another (./user-handle.ts).
+    // The tag in the comment lets it run under our own role if the work has set another (./user-handle.ts).
     await tx.query({
-      text: `/* effectively-once:transaction.check */ lock table ${place.schema}.operation in row exclusive mode`,
+      text: `/* effectively-once:transaction.check */ lock table ${address.schema}.operation in row exclusive mode`,
     })
   } catch (error) {
     if (sqlState(error) === '25P01') {
       throw new OnceError('NOT_A_TRANSACTION', 'No transaction is open on the given client', { cause: error })
     }
-    throw inYourTransaction(error, 'checking the transaction', place)
+    throw inYourTransaction(error, 'checking the transaction', address)
   }
 }
 
@@ -50,15 +50,15 @@ export function requireClient(tx: Pick<PgClient, 'query'>): void {
  * The error of a statement of ours in the caller's transaction. The driver learns that a transaction has failed a moment
  * after its caller does, so the check above may have passed all the same.
  */
-export function inYourTransaction(error: unknown, doing: string, place: DatabaseAddress): unknown {
+export function inYourTransaction(error: unknown, doing: string, address: DatabaseAddress): unknown {
   if (classify(error) === 'replica') {
     // A failed transaction cannot be asked which of the two it is.
     const hint =
       'If you began it with READ ONLY, remove that. After a fail-over, call `release(true)` on its client and retry.'
-    const message = `Your transaction is read-only, or ${serverAt(place)} is a standby or read-only`
+    const message = `Your transaction is read-only, or ${serverAt(address)} is a standby or read-only`
     return withReason('yourTransaction', new OnceError('REPLICA_REFUSED', message, { cause: error, hint }))
   }
-  return sqlState(error) === '25P02' ? failed(error) : toOnceError(error, `${doing} in your transaction`, place)
+  return sqlState(error) === '25P02' ? failed(error) : toOnceError(error, `${doing} in your transaction`, address)
 }
 
 function failed(cause?: unknown): OnceError {

@@ -44,7 +44,7 @@ export interface PostgresHooks<Verdict, Record> {
   endOfError(error: unknown): 'exists' | 'fenced' | undefined
 }
 
-/** Lets a guard ask a further question. */
+/** Lets the hooks ask a further question. */
 export type HookSession = Pick<GatedTransaction<PgClient>, 'query' | 'rollback'>
 
 export interface Question {

@@ -1,5 +1,5 @@
 /**
- * Written: whether a work may have written, judged by the texts of its statements.
+ * Write detection: whether a work may have written, judged by the texts of its statements.
  *
  * The server cannot say it cheaply, because the gate has given the transaction an id already. The answer only decides about a
  * warning, so a doubtful statement, such as the call of an unknown function, counts as a write.

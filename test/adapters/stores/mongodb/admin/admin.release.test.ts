@@ -132,7 +132,7 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
         await once.admin.resolve(order[part], found('wrong'), ANN)
         const undoing = once.admin.undo({ resolve: order[part] }, ANN)
         // Each round trip lets the undo get one command further.
-        for (let trips = 0; trips < round; trips++) await db.command({ ping: 1 })
+        for (let roundTrips = 0; roundTrips < round; roundTrips++) await db.command({ ping: 1 })
         const got = await order.retry().then(
           ({ value }) => value,
           () => undefined,

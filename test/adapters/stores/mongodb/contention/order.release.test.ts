@@ -1,6 +1,6 @@
 import type { Db } from 'mongodb'
 import { describe, expect, test } from 'vitest'
-import { AHEAD_MS } from '../../../../../src/adapters/stores/mongodb/contention/precedence.ts'
+import { PRECEDENCE_MS } from '../../../../../src/adapters/stores/mongodb/contention/precedence.ts'
 import { OPERATIONS } from '../../../../../src/adapters/stores/mongodb/operation/documents.ts'
 import { Latch } from '../../../../support/http/latch.ts'
 import { sharedMongo } from '../../../../support/mongodb.ts'
@@ -22,7 +22,7 @@ function readOfOldWait({ client }: Db): Promise<void> {
   return new Promise((resolve) => {
     client.on('commandSucceeded', ({ reply }) => {
       const lists = (reply as { cursor?: { firstBatch?: { polls?: { waitedMs: number }[] }[] } }).cursor?.firstBatch
-      if (Number(lists?.[0]?.polls?.[0]?.waitedMs) > 10 * AHEAD_MS) resolve()
+      if (Number(lists?.[0]?.polls?.[0]?.waitedMs) > 10 * PRECEDENCE_MS) resolve()
     })
   })
 }

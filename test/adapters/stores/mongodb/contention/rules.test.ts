@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { namesIn, targetsOf } from '../../../../../src/adapters/stores/mongodb/contention/lock-names.ts'
 import {
-  AHEAD_MS,
   isPromised,
   lockInCircle,
+  PRECEDENCE_MS,
   withInheritedAge,
 } from '../../../../../src/adapters/stores/mongodb/contention/precedence.ts'
 import {
@@ -53,21 +53,21 @@ test('only one work of a circle gives way', () => {
 
 test('a lock is promised only to a clearly older work that wants it', () => {
   const others = [poll('a', 'b')]
-  expect(isPromised(['b'], AHEAD_MS + 1, others)).toBe(true)
-  expect(isPromised(['b'], AHEAD_MS, others)).toBe(false)
-  expect(isPromised(['a'], AHEAD_MS + 1, others)).toBe(false)
+  expect(isPromised(['b'], PRECEDENCE_MS + 1, others)).toBe(true)
+  expect(isPromised(['b'], PRECEDENCE_MS, others)).toBe(false)
+  expect(isPromised(['a'], PRECEDENCE_MS + 1, others)).toBe(false)
 })
 
 test('a work does not give way to an older one that needs its lock', () => {
   const others = [{ ...poll('', 'b'), wants: ['a', 'b'] }]
-  const { wants, sinceMs } = withInheritedAge(poll('a', 'b', 10 * AHEAD_MS), others)
+  const { wants, sinceMs } = withInheritedAge(poll('a', 'b', 10 * PRECEDENCE_MS), others)
   expect(isPromised(wants, sinceMs, others)).toBe(false)
 })
 
 test('a loss makes a limited number of requests of that route run singly', () => {
-  const habits = new RouteStatistics()
-  habits.lost('orders')
-  expect(habits.takeSingle('carts')).toBe(false)
-  const singles = Array.from({ length: 2 * SINGLES_PER_LOSS }, () => habits.takeSingle('orders'))
+  const statistics = new RouteStatistics()
+  statistics.lost('orders')
+  expect(statistics.takeSingle('carts')).toBe(false)
+  const singles = Array.from({ length: 2 * SINGLES_PER_LOSS }, () => statistics.takeSingle('orders'))
   expect(singles.lastIndexOf(true)).toBe(SINGLES_PER_LOSS - 1)
 })

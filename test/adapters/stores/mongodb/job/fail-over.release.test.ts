@@ -1,4 +1,4 @@
-/** Jobs and effects on three members, whose primary dies while only it has a write. */
+/** Jobs and effects on three nodes, whose primary dies while only it has a write. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'

@@ -29,9 +29,9 @@ describe.skipIf(installedServer('mongodb') === undefined)('the outbox on MongoDB
     const [before, undone, after] = [rowOf('a'), rowOf('a'), rowOf('a')]
     await commit([before])
     const primary = await deployment.primary()
-    const secondaries = deployment.members.filter((member) => member !== primary)
+    const secondaries = deployment.members.filter((node) => node !== primary)
     const replicate = (mode: string) =>
-      secondaries.map((member) => member.admin({ configureFailPoint: 'stopReplProducer', mode }))
+      secondaries.map((node) => node.admin({ configureFailPoint: 'stopReplProducer', mode }))
     await Promise.all(replicate('alwaysOn'))
     const onlyPrimary = { writeConcern: { w: 1 } }
     await client.withSession((session) => session.withTransaction(() => addIn(session, [undone]), onlyPrimary))
@@ -47,8 +47,8 @@ describe.skipIf(installedServer('mongodb') === undefined)('the outbox on MongoDB
 
     await primary.kill()
     // A restart also drops the entries that a secondary has received and not stored.
-    for (const member of secondaries) await member.kill()
-    await Promise.all(secondaries.map((member) => member.restart()))
+    for (const node of secondaries) await node.kill()
+    await Promise.all(secondaries.map((node) => node.restart()))
     await deployment.primary()
     await commit([after])
     expect(await pendingIds()).toEqual([before.id, after.id])

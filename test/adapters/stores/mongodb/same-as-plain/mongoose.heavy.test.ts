@@ -1,5 +1,5 @@
 /**
- * Random programs run on plain Mongoose and inside guarded work. Their answers, documents and jobs agree, or the guard refuses
+ * Random programs run on plain Mongoose and inside guarded work. Their answers, documents and jobs agree, or the store refuses
  * by name, as the table in docs/integrations/mongodb.md says.
  */
 import { randomUUID } from 'node:crypto'
@@ -63,7 +63,7 @@ async function application(url: string, options: ConnectOptions) {
   return { mongoose, entries, start: (key: string) => payment.start({ scope: 'shop', key, payload: null }) }
 }
 
-/** Plain Mongoose refuses these options of a schema in the application's own transaction. The guard takes them. */
+/** Plain Mongoose refuses these options of a schema in the application's own transaction. The store takes them. */
 function isPossible({ steps, schema }: Case): boolean {
   const isRefused = schema.includes('secondary') || (version.startsWith('7.') && schema.includes('majority'))
   return !isRefused || steps.every((step) => step.kind !== 'session' || step.way === 'none')

@@ -46,7 +46,7 @@ export const cases: fc.Arbitrary<Case> = fc.record({
   throws: fc.constantFrom(false, false, false, false, true),
 })
 
-/** Whether the guide's table lets the guard refuse the program from this step on. */
+/** Whether the guide's table lets the store refuse the program from this step on. */
 export function mayBeRefused(one: Step): boolean {
   if (one.kind === 'start') return false
   const isRollback = one.kind === 'session' && ROLLBACKS.some((way) => way === one.way)

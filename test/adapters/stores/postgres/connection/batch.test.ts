@@ -108,13 +108,13 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
   test('stops at the first error: the COMMIT after it is not reached, the transaction is failed and nothing stays', async () => {
     const client = await connected(options)
     await client.query('create table kept (n int)')
-    const trip = batch(client, [
+    const roundTrip = batch(client, [
       { text: 'begin' },
       { text: 'insert into kept values (1)' },
       { text: 'select 1/0' },
       { text: 'commit' },
     ])
-    await expect(trip).rejects.toMatchObject({ code: '22012' })
+    await expect(roundTrip).rejects.toMatchObject({ code: '22012' })
     await expect(client.query('select 1')).rejects.toMatchObject({ code: '25P02' })
     expect(await batch(client, [{ text: 'rollback' }])).toMatchObject([{ command: 'ROLLBACK' }])
     expect((await client.query('select * from kept')).rows).toEqual([])

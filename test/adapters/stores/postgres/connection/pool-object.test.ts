@@ -37,7 +37,7 @@ async function failAfter(pool: pg.Pool, work: () => unknown = () => pool.query(I
   await expect(running).rejects.toBe(failed)
 }
 
-test('a frozen pool works with and without the guard', async () => {
+test('a frozen pool works with and without guardedPool', async () => {
   const frozen = Object.freeze({ connect: plain.connect.bind(plain), query: plain.query.bind(plain) }) as pg.Pool
   await failAfter(frozen, () => {})
   await failAfter(guardedPool(frozen))

@@ -41,24 +41,24 @@ const answer = (value: string): PgStatement => ({
 })
 const REFUSE: PgStatement = { name: 'refuse', text: 'select (1 / $1::int)::text', values: ['0'], columns: ['v'] }
 
-interface Led {
-  /** The return value of `query` for the user's statement; undefined if it was not led. */
+interface Prefixed {
+  /** The return value of `query` for the user's statement; undefined if it was not prefixed. */
   readonly answer: Promise<pg.QueryResult> | undefined
   /** How the statements in front ended. */
-  readonly lead: Promise<readonly PgResult[]>
+  readonly prefix: Promise<readonly PgResult[]>
 }
 
-function led(client: pg.Client, statements: readonly PgStatement[], ...args: readonly unknown[]): Led {
+function prefixed(client: pg.Client, statements: readonly PgStatement[], ...args: readonly unknown[]): Prefixed {
   let sent: ReturnType<typeof sendPrefixed>
-  const lead = new Promise<readonly PgResult[]>((resolve, reject) => {
+  const prefix = new Promise<readonly PgResult[]>((resolve, reject) => {
     const end = (error: Error | null, results: readonly PgResult[]) =>
       error === null ? resolve(results) : reject(error)
-    const again = () => Promise.reject(new Error('not led'))
+    const again = () => Promise.reject(new Error('not prefixed'))
     const given = { statements, prepare: true, end, observe: () => {}, again }
     sent = sendPrefixed(client as unknown as PgClient, portOf(client), given, args)
   })
-  lead.catch(() => {})
-  return { answer: sent?.answer as Promise<pg.QueryResult> | undefined, lead }
+  prefix.catch(() => {})
+  return { answer: sent?.answer as Promise<pg.QueryResult> | undefined, prefix }
 }
 
 const count = async (client: pg.Client): Promise<number> =>
@@ -70,9 +70,9 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     const statement = { name: 'named', text: 'select $1::int + 1 as n', values: [1] }
     await client.query(statement)
     for (let time = 0; time < 3; time++) {
-      const both = led(client, [BEGIN, answer('passed')], statement)
+      const both = prefixed(client, [BEGIN, answer('passed')], statement)
       expect((await both.answer)?.rows).toEqual([{ n: 2 }])
-      expect(await both.lead).toMatchObject([{ command: 'BEGIN' }, { rows: [{ v: 'passed' }] }])
+      expect(await both.prefix).toMatchObject([{ command: 'BEGIN' }, { rows: [{ v: 'passed' }] }])
       await client.query('rollback')
     }
     await client.end()
@@ -80,9 +80,9 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
 
   test('takes text with values, and a callback, as the driver does', async () => {
     const client = await connected(options)
-    expect((await led(client, [BEGIN], 'select $1::text as t', ['x']).answer)?.rows).toEqual([{ t: 'x' }])
+    expect((await prefixed(client, [BEGIN], 'select $1::text as t', ['x']).answer)?.rows).toEqual([{ t: 'x' }])
     const result = await new Promise<pg.QueryResult>((resolve, reject) => {
-      led(client, [answer('a')], 'select $1::text as t', ['y'], (error: Error | null, found: pg.QueryResult) =>
+      prefixed(client, [answer('a')], 'select $1::text as t', ['y'], (error: Error | null, found: pg.QueryResult) =>
         error === null ? resolve(found) : reject(error),
       )
     })
@@ -90,11 +90,11 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     await client.end()
   })
 
-  test('I4: a lead that fails keeps the statement from running at all, and both get the error', async () => {
+  test('I4: a prefix that fails keeps the statement from running at all, and both get the error', async () => {
     const client = await connected(options)
-    const both = led(client, [BEGIN, REFUSE], 'insert into kept values ($1)', [1])
+    const both = prefixed(client, [BEGIN, REFUSE], 'insert into kept values ($1)', [1])
     await expect(both.answer).rejects.toMatchObject({ code: '22012' })
-    await expect(both.lead).rejects.toMatchObject({ code: '22012' })
+    await expect(both.prefix).rejects.toMatchObject({ code: '22012' })
     await client.query('rollback')
     expect(await count(client)).toBe(0)
     await client.end()
@@ -102,30 +102,30 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
 
   test('B105: a BEGIN that fails keeps the statement from committing by itself', async () => {
     const client = await connected(options)
-    const both = led(
+    const both = prefixed(
       client,
       [{ text: 'begin isolation level no_such_level' }, answer('a')],
       'insert into kept values ($1)',
       [1],
     )
     await expect(both.answer).rejects.toMatchObject({ code: '42601' })
-    await expect(both.lead).rejects.toMatchObject({ code: '42601' })
+    await expect(both.prefix).rejects.toMatchObject({ code: '42601' })
     expect(await count(client)).toBe(0)
     await client.end()
   })
 
-  test('a named statement is led only after it was prepared, and stays prepared if it is skipped', async () => {
+  test('a named statement is prefixed only after it was prepared, and stays prepared if it is skipped', async () => {
     const client = await connected(options)
     const statement = { name: 'skipped', text: 'select $1::int as n', values: [7] }
-    expect(led(client, [BEGIN, REFUSE], statement).answer).toBeUndefined()
+    expect(prefixed(client, [BEGIN, REFUSE], statement).answer).toBeUndefined()
     await client.query(statement)
-    await expect(led(client, [BEGIN, REFUSE], statement).answer).rejects.toMatchObject({ code: '22012' })
+    await expect(prefixed(client, [BEGIN, REFUSE], statement).answer).rejects.toMatchObject({ code: '22012' })
     await client.query('rollback')
     expect((await client.query(statement)).rows).toEqual([{ n: 7 }])
     await client.end()
   })
 
-  test('a statement that the driver refuses, or that has no Sync of its own, is not led and not sent', async () => {
+  test('a statement that the driver refuses, or that has no Sync of its own, is not prefixed and not sent', async () => {
     const client = await connected(options)
     await client.query({ name: 'taken', text: 'select $1::int', values: [1] })
     for (const args of [
@@ -135,7 +135,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
       [{ text: 'select $1::int', values: [1], callback: 'no function' }],
       [{ name: 'no values', text: 'select 1' }],
     ]) {
-      expect(led(client, [BEGIN], ...args).answer).toBeUndefined()
+      expect(prefixed(client, [BEGIN], ...args).answer).toBeUndefined()
     }
     expect(
       (await client.query({ name: 'taken', text: 'select $1::int as n', values: [2] }).catch((e) => e)).message,
@@ -144,25 +144,25 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     await client.end()
   })
 
-  test('an error of the statement itself is its own: the lead has passed', async () => {
+  test('an error of the statement itself is its own: the prefix has passed', async () => {
     const client = await connected(options)
-    const both = led(client, [BEGIN, answer('passed')], 'select 1 / $1::int', [0])
+    const both = prefixed(client, [BEGIN, answer('passed')], 'select 1 / $1::int', [0])
     await expect(both.answer).rejects.toMatchObject({ code: '22012' })
-    expect(await both.lead).toHaveLength(2)
+    expect(await both.prefix).toHaveLength(2)
     await expect(client.query('select 1')).rejects.toMatchObject({ code: '25P02' })
     await client.end()
   })
 
   // pg 8.11 sends no Sync after such a value, so its client hangs.
   test.for(afterOldestPg('a value'))(
-    '%s that the driver cannot send is an error of the statement, and the lead passes',
+    '%s that the driver cannot send is an error of the statement, and the prefix passes',
     async () => {
       const client = await connected(options)
       const circle: { self?: unknown } = {}
       circle.self = circle
-      const both = led(client, [BEGIN, answer('passed')], 'select $1::json', [circle])
+      const both = prefixed(client, [BEGIN, answer('passed')], 'select $1::json', [circle])
       await expect(both.answer).rejects.toThrow(TypeError)
-      expect(await both.lead).toHaveLength(2)
+      expect(await both.prefix).toHaveLength(2)
       await client.query('rollback')
       expect((await client.query('select 1 as one')).rows).toEqual([{ one: 1 }])
       await client.end()
@@ -173,17 +173,17 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
     const client = await connected(options)
     const lost = new Promise((resolve) => client.once('end', resolve))
     const end = { text: 'select pg_terminate_backend(pg_backend_pid())' }
-    const both = led(client, [BEGIN, end], 'select $1::int', [1])
+    const both = prefixed(client, [BEGIN, end], 'select $1::int', [1])
     await expect(both.answer).rejects.toThrow()
-    await expect(both.lead).rejects.toThrow()
+    await expect(both.prefix).rejects.toThrow()
     await lost
   })
 
-  test('statements for the simple protocol, and query objects of the user, are not led and not sent', async () => {
+  test('statements for the simple protocol, and query objects of the user, are not prefixed and not sent', async () => {
     const client = await connected(options)
-    expect(led(client, [BEGIN], 'select 1').answer).toBeUndefined()
-    expect(led(client, [BEGIN], { text: 'select 1' }).answer).toBeUndefined()
-    expect(led(client, [BEGIN], new pg.Query('select $1::int', [1])).answer).toBeUndefined()
+    expect(prefixed(client, [BEGIN], 'select 1').answer).toBeUndefined()
+    expect(prefixed(client, [BEGIN], { text: 'select 1' }).answer).toBeUndefined()
+    expect(prefixed(client, [BEGIN], new pg.Query('select $1::int', [1])).answer).toBeUndefined()
     const { rows } = await client.query(
       'select pg_current_xact_id_if_assigned() as xid, now() = statement_timestamp() as fresh',
     )
@@ -192,13 +192,13 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a client with $pipelin
   })
 })
 
-test('statements in flight around a led one get their own answers', async () => {
+test('statements in flight around a prefixed one get their own answers', async () => {
   const client = await connected({ pipeline: true })
   const before = client.query('select $1::int as n', [1])
-  const both = led(client, [BEGIN, answer('2')], 'select $1::int as n', [3])
+  const both = prefixed(client, [BEGIN, answer('2')], 'select $1::int as n', [3])
   const after = client.query('select $1::int as n', [4])
   expect((await before).rows).toEqual([{ n: 1 }])
-  expect((await both.lead)[1]?.rows).toEqual([{ v: '2' }])
+  expect((await both.prefix)[1]?.rows).toEqual([{ v: '2' }])
   expect((await both.answer)?.rows).toEqual([{ n: 3 }])
   expect((await after).rows).toEqual([{ n: 4 }])
   await client.end()

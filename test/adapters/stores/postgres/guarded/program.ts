@@ -24,7 +24,7 @@ export type Step = readonly [who: 'a' | 'b' | 'c' | 'pool', what: string]
 
 interface Client {
   readonly on: pg.PoolClient
-  readonly marks: Map<string, number>
+  readonly tags: Map<string, number>
 }
 
 interface Transaction {
@@ -85,15 +85,15 @@ export class Program {
     else if (who !== 'pool') await this.#control(await this.#connected(who), what)
   }
 
-  async #statement(who: string, { call, follows, mark, writes, limit }: Statement): Promise<void> {
+  async #statement(who: string, { call, follows, tag, writes, limit }: Statement): Promise<void> {
     const known = this.#clients.get(who)
-    const last = follows === undefined ? 0 : known?.marks.get(follows)
+    const last = follows === undefined ? 0 : known?.tags.get(follows)
     if (last === undefined || !this.#allows(limit, known)) return
     const client = who === 'pool' ? undefined : await this.#connected(who)
     const made = call(this.#steps, last)
     const [text, values] = typeof made === 'string' ? [made] : made
     if (!(await this.#ask(client?.on ?? this.#pool, text, values))) return this.#noteFailure(client)
-    if (mark !== undefined) client?.marks.set(mark, this.#steps)
+    if (tag !== undefined) client?.tags.set(tag, this.#steps)
     if (writes === true && this.#transactionOf(client) === undefined) this.#commits += 1
   }
 
@@ -108,7 +108,7 @@ export class Program {
       case 'shared objects':
         return !this.#isLate || this.#isAlone
       case 'discards objects':
-        return !others.some(({ marks }) => marks.has('table') || marks.has('prepare'))
+        return !others.some(({ tags }) => tags.has('table') || tags.has('prepare'))
     }
   }
 
@@ -174,7 +174,7 @@ export class Program {
   }
 
   async #connected(who: string): Promise<Client> {
-    const client = this.#clients.get(who) ?? { on: await this.#pool.connect(), marks: new Map() }
+    const client = this.#clients.get(who) ?? { on: await this.#pool.connect(), tags: new Map() }
     this.#clients.set(who, client)
     return client
   }

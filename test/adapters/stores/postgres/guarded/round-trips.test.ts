@@ -35,33 +35,33 @@ describe.for([false, true])('pipeline: %s', (pipeline) => {
         expect((await handle(request)).status).toBe(200)
       }
       /** The least of several, because the catalog and the counts of repeats take a round trip now and then. */
-      async function trips(): Promise<number> {
+      async function roundTrips(): Promise<number> {
         const counts: number[] = []
         for (let round = 0; round < 6; round++) counts.push((await proxy.count(post)).trips)
         return Math.min(...counts)
       }
-      return { post, trips }
+      return { post, trips: roundTrips }
     }
     return { pool, once, route, insert: () => pool.query('insert into orders values ($1)', [42]) }
   }
 
   test('seven reads and three writes take 12, and each gets its own answer', async () => {
     const { pool, route, insert } = await open()
-    const { trips } = route(async () => {
+    const { trips: roundTrips } = route(async () => {
       for (let n = 0; n < 7; n++) expect((await pool.query(`select ${n} as n`)).rows).toEqual([{ n }])
       for (let n = 0; n < 3; n++) expect(await insert()).toMatchObject({ command: 'INSERT', rowCount: 1 })
     })
-    expect(await trips()).toBe(12)
+    expect(await roundTrips()).toBe(12)
   })
 
   test("the application's own BEGIN and COMMIT take none", async () => {
     const { pool, route } = await open()
-    const { trips } = route(async () => {
+    const { trips: roundTrips } = route(async () => {
       const client = await pool.connect()
       for (const text of ['begin', 'insert into orders values (1)', 'commit']) await client.query(text)
       client.release()
     })
-    expect(await trips()).toBe(3)
+    expect(await roundTrips()).toBe(3)
   })
 
   test('an insert and the start of a job take 5', async () => {
@@ -69,16 +69,16 @@ describe.for([false, true])('pipeline: %s', (pipeline) => {
     const kind = once.define('pay', { handler() {} })
     // A due job is announced after the response, and the proxy would count that for the next request.
     const start = () => kind.start({ scope: 'shop', key: randomUUID(), payload: null }, { delayMs: 1 })
-    const { trips } = route(() => insert().then(start))
-    expect(await trips()).toBe(5)
+    const { trips: roundTrips } = route(() => insert().then(start))
+    expect(await roundTrips()).toBe(5)
   })
 
   test('a single replay does not slow the route for long', async () => {
     const { route, insert } = await open()
-    const { post, trips } = route(insert)
+    const { post, trips: roundTrips } = route(insert)
     const key = randomUUID()
     await post(key)
     await post(key)
-    expect(await trips()).toBe(3)
+    expect(await roundTrips()).toBe(3)
   })
 })

@@ -33,11 +33,11 @@ export const SETTINGS = `select coalesce(current_setting('app.tenant', true), ''
   coalesce(current_setting('app.claims', true), '') as claims, current_setting('timezone') as zone`
 
 export interface Statement {
-  /** `n` is new for each step. `last` is the `n` of the client's latest statement with that `mark`. */
+  /** `n` is new for each step. `last` is the `n` of the client's latest statement with that `tag`. */
   readonly call: (n: number, last: number) => string | readonly [text: string, values: readonly unknown[]]
-  /** It is skipped unless the client has sent one with this `mark`. */
+  /** It is skipped unless the client has sent one with this `tag`. */
   readonly follows?: string
-  readonly mark?: string
+  readonly tag?: string
   readonly writes?: true
   /** The row of the guide's table that limits where it behaves as on the plain pool. */
   readonly limit?: 'deferred' | 'shared rows' | 'shared objects' | 'discards objects'
@@ -53,11 +53,11 @@ export const STATEMENTS: Readonly<Record<string, Statement>> = {
   'read settings': { call: () => SETTINGS, weight: 6 },
   'read rows': { call: () => ROWS, limit: 'shared rows', weight: 2 },
 
-  invoice: { call: (n) => `insert into invoices values (${n})`, mark: 'invoice', weight: 3, ...deferred },
+  invoice: { call: (n) => `insert into invoices values (${n})`, tag: 'invoice', weight: 3, ...deferred },
   line: { call: (n, last) => `insert into lines values (${last}, ${n})`, follows: 'invoice', weight: 2, ...deferred },
-  child: { call: (n) => `insert into children values (${n})`, mark: 'child', ...deferred },
+  child: { call: (n) => `insert into children values (${n})`, tag: 'child', ...deferred },
   parent: { call: (_, last) => `insert into parents values (${last})`, follows: 'child', weight: 3, ...deferred },
-  'double seat': { call: (n) => `insert into seats values (${n}), (${n})`, mark: 'seat', ...deferred },
+  'double seat': { call: (n) => `insert into seats values (${n}), (${n})`, tag: 'seat', ...deferred },
   'free seat': { call: (_, last) => `delete from seats where id = ${last}`, follows: 'seat', ...deferred },
   'all deferred': { call: () => 'set constraints all deferred', limit: 'deferred' },
   'all immediate': { call: () => 'set constraints all immediate', limit: 'deferred' },
@@ -81,11 +81,11 @@ export const STATEMENTS: Readonly<Record<string, Statement>> = {
 
   'temporary table': {
     call: (n) => `create temp table own_${n} as select ${n} as n`,
-    mark: 'table',
+    tag: 'table',
     writes: true,
     limit: 'shared objects',
   },
   'read temporary': { call: (_, last) => `select n from own_${last}`, follows: 'table', limit: 'shared objects' },
-  prepare: { call: (n) => `prepare own_${n} as select ${n} as n`, mark: 'prepare', limit: 'shared objects' },
+  prepare: { call: (n) => `prepare own_${n} as select ${n} as n`, tag: 'prepare', limit: 'shared objects' },
   execute: { call: (_, last) => `execute own_${last}`, follows: 'prepare', limit: 'shared objects' },
 }

@@ -134,7 +134,7 @@ test.each([undefined, 100])(
   },
 )
 
-test('a row that was claimed ahead and goes back stays before newer rows', async () => {
+test('a row that was prefetched and goes back stays before newer rows', async () => {
   const consumer = randomUUID()
   const [older, newer] = [markOf('a', { consumer }), markOf('a', { consumer })]
   for (const mark of [older, newer]) await inbox.wait([waitingOf(mark)])

@@ -29,7 +29,7 @@ const leaseOf = ({ id, token }: NewJob, fence = 1n): Lease => ({ id, token, fenc
 const NUL = 'a\0b'
 
 describe.each(POOLS)('%s pool', (_name, config) => {
-  test('a value that the server refuses fails its own caller only, in every group', async () => {
+  test('a value that the server refuses fails its own caller only, in every batch', async () => {
     const jobs = database.jobs(config)
     const all = Array.from({ length: 9 }, (_, n) => newJob(n === 4 ? { payload: NUL, kind: 'k' } : {}))
     const claims = await Promise.allSettled(all.map((job) => jobs.claim(job, 60_000)))
@@ -77,8 +77,8 @@ describe.each(POOLS)('%s pool', (_name, config) => {
     const jobs = database.jobs({ ...config, connectionString: proxy.through(database.url) })
     const job = newJob({ kind: `lost ${_name}` })
     /** Statements are known by their names, which go with each use. */
-    const lose = async <T>(mark: string, act: () => Promise<T>): Promise<T> => {
-      const fault = proxy.swallow(mark)
+    const lose = async <T>(marker: string, act: () => Promise<T>): Promise<T> => {
+      const fault = proxy.swallow(marker)
       const answer = await act()
       await fault.met
       fault.disarm()
@@ -114,7 +114,7 @@ describe.each(POOLS)('%s pool', (_name, config) => {
   })
 })
 
-test('R11: leases are renewed while every connection of the pool is at work, also after the kept one has died', async () => {
+test('R11: leases are renewed while every connection of the pool is at work, also after the reserved one has died', async () => {
   const jobs = database.jobs({ max: 4 })
   const job = newJob()
   await jobs.claim(job, 60_000)

@@ -59,7 +59,7 @@ test('under an old snapshot a claim after 6,000 jobs reads at most 100 pages, an
   expect(await claim()).toBe(1)
 })
 
-test('a job below the floor is found by the next full look', async () => {
+test('a job below the low-water mark is found by the next full look', async () => {
   await holdSnapshot()
   const { claim, startLate, clock } = await afterJobs(600, [])
   await claim().then(claim)
@@ -69,13 +69,13 @@ test('a job below the floor is found by the next full look', async () => {
   expect(await claim()).toBe(1)
 })
 
-test('a drain waits for a job below the floor', async () => {
+test('a drain waits for a job below the low-water mark', async () => {
   await holdSnapshot()
   const { store, once, kind, handler, startLate } = await afterJobs(600, [])
   const claims = vi.spyOn(store.jobs, 'claimDue')
   const worker = once.worker({ kinds: [kind], pollMs: 50 })
   await worker.start()
-  await eventually('it has a floor', () => claims.mock.calls.length > 2)
+  await eventually('it has a low-water mark', () => claims.mock.calls.length > 2)
   await startLate()
   await worker.drain()
   expect(handler).toHaveBeenCalledOnce()

@@ -232,7 +232,7 @@ test.each(CALLS)('%s reads no table of ours from end to end inside its function'
   }
 })
 
-test('plans of groups that were made while the table was small read nothing from end to end when it has grown', async () => {
+test('plans of batches that were made while the table was small read nothing from end to end when it has grown', async () => {
   const fresh = await openJobs()
   const client = await fresh.admin.connect()
   try {
@@ -240,19 +240,19 @@ test('plans of groups that were made while the table was small read nothing from
     const owned = Array.from({ length: 20 }, () => newJob())
     await client.query(sql.insert(columnsOf(owned.map((one) => jobValues(one, '1', 60_000, 0)))))
     const held = owned.map(({ id, token }) => ({ id, token, fence: 1n }))
-    const groups = [
+    const batches = [
       sql.renew(columnsOf(held.map((one) => ({ ...one, leaseMs: 60_000 })))),
       sql.writeSteps(columnsOf(held.map((one) => stepValues(one, newStep('s'))))),
       sql.complete(columnsOf(held.map((one) => outcomeValues({ ...one, fence: 2n }, recordOf(job))))),
     ]
     // A plan for all values is made when five for single ones were no better.
-    for (let times = 0; times < 8; times++) for (const group of groups) await client.query(group)
+    for (let times = 0; times < 8; times++) for (const batch of batches) await client.query(batch)
     await client.query(
       `insert into effectively_once.operation (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, expires_at)
        select gen_random_uuid(), gen_random_uuid(), 'succeeded', 'canonical', '\\x00', '[]', 1, now() + interval '1 day' from generate_series(1, 2000)`,
     )
     const before = await scans(client)
-    for (const group of groups) await client.query(group)
+    for (const batch of batches) await client.query(batch)
     expect(await scans(client)).toBe(before)
   } finally {
     client.release(true)

@@ -11,8 +11,8 @@ import { lateCases } from './late.cases.ts'
 import { libraries, NAMES } from './library.ts'
 import { onPoolCases } from './on-pool.cases.ts'
 import { prismaCases } from './prisma.cases.ts'
+import { roundTripCases } from './round-trips.cases.ts'
 import { failed, newOperation, pool, run, url, written } from './stage.ts'
-import { tripCases } from './trips.cases.ts'
 
 // ./mikro-orm.heavy.test.ts runs these cases for MikroORM.
 describe.each(NAMES.filter((name) => name !== 'MikroORM'))('%s', async (name) => {
@@ -59,7 +59,7 @@ test('an early Kysely gets a warning, and a late call does not join the next tra
 describe('joinPool', joinCases)
 describe('the check at the start', trialCases)
 describe('a Prisma client', prismaCases)
-tripCases((direct) => direct)
+roundTripCases((direct) => direct)
 
 describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () => {
   let bouncer: PgBouncer
@@ -67,7 +67,7 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () =
     bouncer = await startPgBouncer(url, { poolSize: 2 })
   })
   afterAll(() => bouncer.stop())
-  tripCases((direct) => bouncer.through(direct), false)
+  roundTripCases((direct) => bouncer.through(direct), false)
 
   test.each(NAMES.flatMap((name) => [false, true].map((pipeline) => ({ name, pipeline }))))(
     '$name, pipeline $pipeline: more works than server connections keep exactly their committed rows',

@@ -1,4 +1,4 @@
-/** The guard behind a pooler in transaction mode, which hands each transaction to another server session. */
+/** Guarded transactions behind a pooler in transaction mode, which hands each transaction to another server session. */
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'

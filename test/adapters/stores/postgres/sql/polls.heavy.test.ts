@@ -18,7 +18,7 @@ import * as operatorSql from '../../../../../src/adapters/stores/postgres/job/op
 import * as progressSql from '../../../../../src/adapters/stores/postgres/job/progress.sql.ts'
 import * as lanesSql from '../../../../../src/adapters/stores/postgres/outbox/lanes.sql.ts'
 import * as outboxSql from '../../../../../src/adapters/stores/postgres/outbox/operator.sql.ts'
-import * as asideSql from '../../../../../src/adapters/stores/postgres/outbox/parking.sql.ts'
+import * as parkingSql from '../../../../../src/adapters/stores/postgres/outbox/parking.sql.ts'
 import * as retentionSql from '../../../../../src/adapters/stores/postgres/retention/batch.sql.ts'
 import { PURGE_BEGIN } from '../../../../../src/adapters/stores/postgres/retention/batch.ts'
 import { deliveryOf, markOf, waitingOf } from '../../../../../tools/conformance/store/inbox-setup.ts'
@@ -101,7 +101,7 @@ const lacking = { ...claim, consumer: 'lacking', types: ['handled'] }
 const next = { among: 92, bytesMax: 1_000, perKey: 10, counted: 0, mayPass: true }
 const waiting = waitingSql.statements(SCHEMA)
 const operator = operatorSql.statements(SCHEMA)
-const aside = asideSql.statements(SCHEMA)
+const parking = parkingSql.statements(SCHEMA)
 const retention = retentionSql.statements(SCHEMA)
 const batch = { graceMs: 0, limit: 10, after: null }
 const POLLS: Readonly<Record<string, PgStatement>> = {
@@ -123,8 +123,8 @@ const POLLS: Readonly<Record<string, PgStatement>> = {
   'move.environment': moveSql.statements(SCHEMA).environment(),
   'outbox.lanes': lanesSql.statements(SCHEMA).lanes(),
   'outbox.pending': outboxSql.statements(SCHEMA).pending(),
-  'outbox.due': aside.due({ lane: 0, inFlight: '{}', limit: 10, bytesMax: 1_000 }),
-  'outbox.stoppedKeys': aside.stoppedKeys({ lane: 0, owner: OWNER, fence: 0, leaseMs: 1_000 }),
+  'outbox.due': parking.due({ lane: 0, inFlight: '{}', limit: 10, bytesMax: 1_000 }),
+  'outbox.stoppedKeys': parking.stoppedKeys({ lane: 0, owner: OWNER, fence: 0, leaseMs: 1_000 }),
   'retention.operations': retention.operations(batch),
   'retention.operationsOverdue': retention.operationsOverdue(batch),
   'retention.marks': retention.marks(batch),

@@ -18,7 +18,7 @@ import { refuseNewerFormat } from '../../connection/errors.ts'
 import type { Document } from '../../driver.ts'
 import { QUARANTINE, type Stored, WAITING } from '../../inbox/documents.ts'
 import { inAct } from '../../job/transactions.ts'
-import { BY, IS_ASIDE, LANES, MESSAGE_FORMAT } from '../../outbox/documents.ts'
+import { BY, IS_PARKED_OR_QUARANTINED, LANES, MESSAGE_FORMAT } from '../../outbox/documents.ts'
 import { WITHOUT_CONTENT } from '../../outbox/parking.ts'
 import type { OutboxCalls } from '../../outbox/snapshot-calls.ts'
 import { audit } from '../../schema/audit.ts'
@@ -36,7 +36,7 @@ export function mongoBulk(calls: OutboxCalls, holding: Pick<Holding, 'removeHeld
         return { attempts: 0, dueAt: now, history }
       }),
     async setAside(box, ids, by) {
-      if (box === 'outbox') return await setEventsAside(calls, ids, by)
+      if (box === 'outbox') return await quarantineEvents(calls, ids, by)
       const lastError = setAsideError(by.reason)
       // The first step of a row that leaves (../../../documents/waiting.ts).
       const leaving = { key: null, shelf: 'claimed', reason: 'claimed', lastError }
@@ -88,10 +88,10 @@ async function changeFreeRows(
   })
 }
 
-function setEventsAside(calls: OutboxCalls, ids: readonly string[], { actor, reason }: Act) {
+function quarantineEvents(calls: OutboxCalls, ids: readonly string[], { actor, reason }: Act) {
   const { database } = calls
   return inAct(database, 'quarantining messages', async (session) => {
-    const filter = { ...IS_ASIDE, id: { $in: ids }, state: 'parked' }
+    const filter = { ...IS_PARKED_OR_QUARANTINED, id: { $in: ids }, state: 'parked' }
     const parked = await calls.messages.find(filter, { session, hint: BY.id, projection: WITHOUT_CONTENT }).toArray()
     const numbers = [...new Set(parked.map(({ lane }) => lane))]
     // A relay reads due messages without a lock. While the lanes are held, none can take a lane or make a message due.

@@ -37,8 +37,8 @@ export async function outbox(look: Look): Promise<Group[]> {
   )
   const owned = registered.filter(({ leaseLeftMs }) => leaseLeftMs > 0).map(({ _id }) => _id)
   const pending = (await lanes.list()).map(({ lane }) => ({ lane, state: 'pending' }))
-  const aside = ['parked', 'quarantined'].map((state) => ({ lane: { $gte: 0 }, state }))
-  const unsettled = firstOfEach(look, MESSAGES, [...pending, ...aside], { lane: 1, state: 1, seq: 1 })
+  const parkedOrQuarantined = ['parked', 'quarantined'].map((state) => ({ lane: { $gte: 0 }, state }))
+  const unsettled = firstOfEach(look, MESSAGES, [...pending, ...parkedOrQuarantined], { lane: 1, state: 1, seq: 1 })
   const groups = await groupsOf(look, MESSAGES, MESSAGE_FORMAT, unsettled, {
     state: firstOf(
       [{ $eq: ['$state', 'quarantined'] }, 'quarantined'],

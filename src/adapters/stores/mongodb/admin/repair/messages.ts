@@ -10,7 +10,7 @@ import { base64 } from '../../../documents/rows.ts'
 import type { MongoDatabase } from '../../connection/database.ts'
 import type { Document } from '../../driver.ts'
 import { type FormerEntry, MARKS, QUARANTINE, WAITING } from '../../inbox/documents.ts'
-import { BY, type FormerMessage, IS_ASIDE, LANES, MESSAGES } from '../../outbox/documents.ts'
+import { BY, type FormerMessage, IS_PARKED_OR_QUARANTINED, LANES, MESSAGES } from '../../outbox/documents.ts'
 import type { UndoDocument } from '../../schema/undo.ts'
 import { hold, type Undoing, type Verdict } from './undoing.ts'
 
@@ -84,7 +84,7 @@ export async function undoOnDelivery(
 export async function futileEvents(database: MongoDatabase, ids: readonly string[]): Promise<Map<string, Futility>> {
   const messages = database.collection(MESSAGES)
   const projection = { id: 1, lane: 1, orderingKey: 1 }
-  const filter = { ...IS_ASIDE, id: { $in: ids }, state: 'parked', stopsKey: true }
+  const filter = { ...IS_PARKED_OR_QUARANTINED, id: { $in: ids }, state: 'parked', stopsKey: true }
   const parked = await database.run(CHECKING, () => messages.find(filter, { hint: BY.id, projection }).toArray())
   const futile = new Map<string, Futility>()
   for (const { id, lane, orderingKey } of parked) {

@@ -7,7 +7,7 @@
 import type { Finder, InboxPlace, MessageRow, Recipient } from '../../../../../contracts/store/admin/finder.ts'
 import type { Document } from '../../driver.ts'
 import { MARKS, QUARANTINE, WAITING } from '../../inbox/documents.ts'
-import { BY, IS_ASIDE, MESSAGES } from '../../outbox/documents.ts'
+import { BY, IS_PARKED_OR_QUARANTINED, MESSAGES } from '../../outbox/documents.ts'
 import { AUDIT } from '../../schema/audit.ts'
 import type { CollectionDeclaration } from '../../schema/declaration.ts'
 
@@ -26,11 +26,15 @@ export function messageFinder(read: Read): Pick<Finder, 'messages' | 'hasMorePen
       const searches: Record<typeof place, [match: Document, fields: Document, hint?: string]> = {
         pending: [{ id }, { ...SENT, atMs: ms('createdAt') }, BY.place],
         parked: [
-          { id, state: 'parked', ...IS_ASIDE },
+          { id, state: 'parked', ...IS_PARKED_OR_QUARANTINED },
           { ...SENT, atMs: ms('createdAt'), dueAtMs: ms('nextAt') },
           BY.id,
         ],
-        unsendable: [{ id, state: 'quarantined', ...IS_ASIDE }, { ...SENT, atMs: ms('quarantinedAt') }, BY.id],
+        unsendable: [
+          { id, state: 'quarantined', ...IS_PARKED_OR_QUARANTINED },
+          { ...SENT, atMs: ms('quarantinedAt') },
+          BY.id,
+        ],
         published: [{ id, state: 'published' }, { ...SENT, atMs: ms('publishedAt') }, BY.publishedId],
         waiting: [
           { _id: id },

@@ -1,5 +1,5 @@
 /**
- * Watch: ends the sessions of processes whose heartbeat stands still.
+ * Ends the sessions of processes whose heartbeat stands still.
  *
  * It never waits for a write. Writes that wait for a dead transaction can hold all write tickets of the server; then no beat
  * is stored, and the living processes look silent too.

@@ -1,5 +1,5 @@
 /**
- * Pauses: to the clocks, SIGSTOP in running code looks like a blocked event loop. But it does not recur at the retry, and a
+ * Process pauses: to the clocks, SIGSTOP in running code looks like a blocked event loop. But it does not recur at the retry, and a
  * raised limit would only delay the end of the next dead process.
  *
  * @module

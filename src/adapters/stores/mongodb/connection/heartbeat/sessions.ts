@@ -12,7 +12,7 @@ import type { DriverDb, MongoSession } from '../../driver.ts'
 import type { SessionId } from './documents.ts'
 
 /** Ids that are listed before their use, so that a transaction rarely waits for a beat. */
-const AHEAD = 16
+const SPARE_SESSIONS = 16
 
 /** The driver's `ServerSession`. */
 interface ServerSession {
@@ -58,8 +58,8 @@ export class Sessions {
   /** Returns whether it has made new ids. */
   refill(): boolean {
     const ServerSession = this.#ServerSession
-    if (ServerSession === undefined || this.#free.length > Math.max(AHEAD, this.#open.size) / 2) return false
-    this.#free.unshift(...Array.from({ length: Math.max(AHEAD, this.#open.size) }, () => new ServerSession()))
+    if (ServerSession === undefined || this.#free.length > Math.max(SPARE_SESSIONS, this.#open.size) / 2) return false
+    this.#free.unshift(...Array.from({ length: Math.max(SPARE_SESSIONS, this.#open.size) }, () => new ServerSession()))
     return true
   }
 
@@ -87,7 +87,7 @@ export class Sessions {
 
   /** Keeps the ids that the busiest moment since the last call has needed. The server forgets the others by itself. */
   shrink(): void {
-    this.keepFree(this.#peak === 0 ? 0 : 2 * this.#peak + AHEAD)
+    this.keepFree(this.#peak === 0 ? 0 : 2 * this.#peak + SPARE_SESSIONS)
     this.#peak = this.#open.size
   }
 

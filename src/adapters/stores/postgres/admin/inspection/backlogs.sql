@@ -104,7 +104,7 @@ select name, count, greatest(extract(epoch from pg_catalog.now() - since) * 1000
 
 -- name: inspection.processing
 -- prepared: no
--- The failed jobs and the requests among the suspects of `inspection.operations`.
+-- The failed jobs and the requests among the candidates of `inspection.operations`.
 select greatest((
   select pg_catalog.count(*) from (
     select from :schema.operation

@@ -10,7 +10,7 @@
 -- holds while a kind that runs has older due jobs. A job may run for hours, so it counts as hanging only while others wait,
 -- or if it has stored no step since a call took effect. A run of `latest` is left out while the older one runs.
 --
--- With `rowsMax`, each kind of trouble has its own bound, and healthy rows are left out before it applies. Those include a
+-- With `rowsMax`, each kind of problem has its own bound, and healthy rows are left out before it applies. Those include a
 -- request that has changed nothing, which stays for good. ./backlogs.sql explains the limits in brackets.
 with recursive kinds as (
   (select kind, kind_version from :schema.operation where due_at is not null order by kind, kind_version limit 1)

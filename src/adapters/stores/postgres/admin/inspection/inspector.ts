@@ -26,7 +26,7 @@ import { statements } from './inspector.sql.ts'
 import { lineages } from './lineage.ts'
 
 const LAST_SEQ = '9223372036854775807'
-/** The planner cannot know how few operations are in trouble. It would scan the table, or compile the statement for seconds. */
+/** The planner cannot know how few operations have a problem. It would scan the table, or compile the statement for seconds. */
 const BY_INDEX =
   'set local jit = off; set local enable_seqscan = off; set local enable_bitmapscan = off; set local enable_sort = off'
 

@@ -1,5 +1,5 @@
 /**
- * Inline: a statement with its values written into the text, for the one case where values cannot be bound: several
+ * Inline values: a statement with its values written into the text, for the one case where values cannot be bound: several
  * statements in one simple-query string, which saves round trips on a driver that takes no batches.
  *
  * Text goes as hexadecimal of its UTF-8 bytes, so no character of a value is ever syntax, under any of the session's

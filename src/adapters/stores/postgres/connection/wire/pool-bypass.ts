@@ -1,5 +1,5 @@
 /**
- * Stock pool: whether a client may go from one of our callers to the next without a visit to its pool.
+ * Pool bypass: whether a client may go from one of our callers to the next without a visit to its pool.
  *
  * That is so only if the visit would change nothing. An application may prepare each client for its request in a wrapper
  * of `connect` or in a listener, for example for row-level security.

@@ -1,5 +1,5 @@
 /**
- * Ahead: a text of ours that is written just before the driver's next statement, so both take one round trip.
+ * Prepended text: a text of ours that is written just before the driver's next statement, so both take one round trip.
  *
  * The driver sees neither the text nor its answers. So its statement may have any form, and a tracer may wrap `query`.
  *

@@ -5,14 +5,14 @@ import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgr
 import { createOnce } from '../../../../../src/index.ts'
 import { migratedDatabase } from '../../../../support/database.ts'
 import { countingProxy } from '../../../../support/round-trips.ts'
-import { expectFewTrips } from '../guarded/trips.ts'
+import { expectFewRoundTrips } from '../guarded/expect-round-trips.ts'
 import { libraries, NAMES } from './library.ts'
 
 // The database of ./stage.ts has a deferred constraint, which each transaction of a library must check.
 const database = await migratedDatabase()
 afterAll(() => database.drop())
 
-export function tripCases(through: (url: string) => string, preparedStatements = true): void {
+export function roundTripCases(through: (url: string) => string, preparedStatements = true): void {
   test.for(NAMES)('%s takes the round trips of a plain transaction', async (name) => {
     const proxy = await countingProxy(through(database.url))
     const pool = guardedPool(new pg.Pool({ connectionString: proxy.url }))
@@ -23,6 +23,6 @@ export function tripCases(through: (url: string) => string, preparedStatements =
       await once.close()
       await Promise.all([library.close?.(), pool.end()])
     })
-    await expectFewTrips(once, proxy, library)
+    await expectFewRoundTrips(once, proxy, library)
   })
 }

@@ -10,7 +10,7 @@ interface Queries {
   rows(query: string): PromiseLike<readonly unknown[]>
 }
 
-export async function expectFewTrips<Tx>(once: Once<Tx>, proxy: CountingProxy, queries: Queries): Promise<void> {
+export async function expectFewRoundTrips<Tx>(once: Once<Tx>, proxy: CountingProxy, queries: Queries): Promise<void> {
   const kind = once.define('pay', { handler() {} })
   const insert = async () => void (await queries.insert(randomUUID()))
   // A due job is announced after the response, and the proxy would count that for the next request.
@@ -29,7 +29,7 @@ export async function expectFewTrips<Tx>(once: Once<Tx>, proxy: CountingProxy, q
     return Math.min(...counts)
   }
 
-  const trips = {
+  const roundTrips = {
     readsAndWrites: await least(async () => {
       for (let n = 0; n < 7; n++) expect([...(await queries.rows(`select ${n} as n`))]).toEqual([{ n }])
       for (let n = 0; n < 3; n++) await insert()
@@ -42,7 +42,7 @@ export async function expectFewTrips<Tx>(once: Once<Tx>, proxy: CountingProxy, q
       await insert().then(insert).then(start)
     }),
   }
-  expect.soft(trips.readsAndWrites).toBeLessThanOrEqual(12)
-  expect.soft(trips.insertAndStart).toBeLessThanOrEqual(5)
-  expect.soft(trips.rowLocked).toBeLessThanOrEqual(5)
+  expect.soft(roundTrips.readsAndWrites).toBeLessThanOrEqual(12)
+  expect.soft(roundTrips.insertAndStart).toBeLessThanOrEqual(5)
+  expect.soft(roundTrips.rowLocked).toBeLessThanOrEqual(5)
 }
