@@ -9,7 +9,7 @@ export const comparisonMutants: readonly Mutant[] = [
     'missing-beyond-the-rows': [
       'if (!this.#hasDates) return true',
       'if (this.#hasRows) return true',
-      'test/domain/books-balance.test.ts',
+      'test/domain/books-balance.heavy.test.ts',
       'on PostgreSQL',
     ],
   }),

@@ -190,13 +190,13 @@ export const leasedMutants: readonly Mutant[] = [
     'proof-ignores-a-changed-effect': [
       'and :seen::text = row(',
       "and '' <> row(",
-      'test/adapters/stores/postgres/job/resolution.test.ts',
+      'test/adapters/stores/postgres/job/resolution.heavy.test.ts',
       'the effect gets its answer',
     ],
     'proof-ignores-a-new-owner': [
       'where :operation::text = case',
       "where '' <> case",
-      'test/adapters/stores/postgres/job/resolution.test.ts',
+      'test/adapters/stores/postgres/job/resolution.heavy.test.ts',
       'the operation gets an owner',
     ],
   }),

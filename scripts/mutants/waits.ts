@@ -13,7 +13,7 @@ export const waitMutants: readonly Mutant[] = [
     'late-payment-is-kept': [
       "return 'timedOut'",
       "return 'repeated'",
-      'test/domain/books-balance.test.ts',
+      'test/domain/books-balance.heavy.test.ts',
       'in memory',
     ],
   }),

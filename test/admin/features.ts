@@ -1,5 +1,5 @@
 /**
- * The ways in which a customer's marker reaches the store, for ./nothing-is-left.test.ts. A new feature is one more entry.
+ * The ways in which a customer's marker reaches the store, for ./nothing-is-left.heavy.test.ts. A new feature is one more entry.
  *
  * All customers use the same keys, so that erasing by a key alone would take another customer's data.
  */

@@ -1,29 +1,60 @@
 /** The seeded tests that mix features, variants of a suite, and long runs. They have a third size, for `npm run test:release`. */
 export const THREE_SIZES: readonly string[] = [
-  'adapters/stores/postgres/guarded/same-as-plain',
+  'adapters/stores/postgres/guarded/same-as-plain.heavy',
   'adapters/stores/postgres-js/same-as-plain',
   'adapters/stores/mongodb/same-as-plain/mongoose.heavy',
   'adapters/stores/postgres/isolation.heavy',
   'tools/conformance/postgres-js',
-  'admin/nothing-is-left',
-  'domain/any-order',
-  'domain/books-balance',
-  'admin/acts',
-  'domain/standstill/list-states',
+  'admin/nothing-is-left.heavy',
+  'domain/any-order.heavy',
+  'domain/books-balance.heavy',
   'adapters/stores/mongodb/job/once.heavy',
   'adapters/stores/postgres/guarded/random',
   'crash/guard-shared-connections.heavy',
   'adapters/stores/cosmos/crash.heavy',
   'domain/relay/relay-plan',
-  'http/fuzz',
+  'http/fuzz.heavy',
 ].map((name) => `test/${name}.test.ts`)
 
 /** Test files that `npm test` runs with a sample, and the heavy run with more (./sized.ts). */
 export const SIZED: readonly string[] = [
-  'admin/gauges/sampler',
   'domain/inbox/random',
-  'domain/standstill/healthy-rows',
   'domain/schedule/schedule',
-  ...['inbox', 'job', 'operation', 'own-store', 'progress', 'retention'].map((name) => `tools/conformance/${name}`),
-  'tools/testing/fake-provider',
+  ...['inbox', 'job', 'operation', 'progress', 'retention'].map((name) => `tools/conformance/${name}`),
+].map((name) => `test/${name}.test.ts`)
+
+/**
+ * Test files that prove their claims on PostgreSQL in CI, and repeat them on PGlite or MongoDB in `npm run test:release`. A quick
+ * file chooses its stores with `sized`, and ./further-stores.ts divides a heavy one.
+ */
+export const FURTHER_STORES: readonly string[] = [
+  'admin/acts',
+  'admin/auto-purge.heavy',
+  'admin/bulk.heavy',
+  'admin/comparison/compare.heavy',
+  'admin/evidence/evidence.heavy',
+  'admin/gauges/sampler',
+  'admin/inspection/failure-locations.heavy',
+  'admin/pause/pause.heavy',
+  'admin/refused/refused.heavy',
+  'admin/resend/history.heavy',
+  'admin/resend/reading.heavy',
+  'admin/search/find.heavy',
+  'admin/search/jobs.heavy',
+  'admin/search/messages.heavy',
+  'admin/timeline/timeline.heavy',
+  'domain/job/cancel/cancel.heavy',
+  'domain/job/ending/ending.heavy',
+  'domain/job/limit/limit.heavy',
+  'domain/job/run-order/run-order.heavy',
+  'domain/job/schema.heavy',
+  'domain/job/start-many.heavy',
+  'domain/job/step/compensation.heavy',
+  'domain/job/step/failures.heavy',
+  'domain/job/wait/wait.heavy',
+  'domain/prefetch-on-pools.heavy',
+  'domain/standstill/healthy-rows',
+  'domain/standstill/list-states',
+  'http/webhook/former-event-ids.heavy',
+  'http/webhook/two-routes.heavy',
 ].map((name) => `test/${name}.test.ts`)

@@ -2,7 +2,7 @@ import { inject } from 'vitest'
 
 /**
  * The size of an open-ended test: `npm test` takes a sample, the heavy run takes more, and `npm run test:release` the
- * most. ./sized-files.ts lists the files that have several sizes.
+ * most. Mutants run any file with the sample. ./sized-files.ts lists the files that have several sizes.
  */
 export function sized<T>(sample: T, more: T, most: T = more): T {
   if (inject('release') === true) return most

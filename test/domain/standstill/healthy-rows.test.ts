@@ -18,7 +18,7 @@ const inQuickRun = async (): Promise<object> => ({
   PostgreSQL: postgresHarness({ pipeline: true }),
 })
 
-async function inHeavyRun(): Promise<object> {
+async function inReleaseRun(): Promise<object> {
   const { sharedMongo } = await import('../../support/mongodb.ts')
   const { mongoHarness } = await import('../../support/harnesses/mongodb.ts')
   const { pgliteHarness, pglitePool } = await import('../../support/harnesses/pglite.ts')
@@ -27,7 +27,7 @@ async function inHeavyRun(): Promise<object> {
   return { PGlite: pgliteHarness(embedded), ...(sharedMongo && { MongoDB: mongoHarness(sharedMongo) }) }
 }
 
-describe.each(Object.entries(await sized(inQuickRun, inHeavyRun)()))('in %s', (_name, harness: StoreHarness) => {
+describe.each(Object.entries(await sized(inQuickRun, inReleaseRun)()))('in %s', (_name, harness: StoreHarness) => {
   async function open(options = {}) {
     const opened = await harness.open()
     onTestFinished(() => opened.close())

@@ -6,7 +6,10 @@ import type { Adapter } from '../../support/http/adapter.ts'
 import { ADAPTERS, register, STORES } from '../../support/http/everywhere.ts'
 import type { Scenario, World } from './scenarios/stage.ts'
 
-/** `quick`: every case on `node`, and on each other adapter those that depend on it, in memory. `heavy`: the others. */
+/**
+ * `quick`: with the default gate, every case on `node`, and on each other adapter those that depend on it, in memory.
+ * `heavy`: the others.
+ */
 export type Part = 'quick' | 'heavy'
 
 export interface ScenarioTable {
@@ -36,7 +39,7 @@ export function registerTable(table: ScenarioTable, part: Part): void {
       afterAll(() => opened.close())
       for (const gate of table.gates) {
         const isQuick = (one: Scenario, adapter: Adapter): boolean =>
-          adapter === ADAPTERS[0] || (store === 'memory' && gate === undefined && table.ofFrameworks.includes(one))
+          gate === undefined && (adapter === ADAPTERS[0] || (store === 'memory' && table.ofFrameworks.includes(one)))
         for (const adapter of ADAPTERS) {
           const cases = table.cases.filter((one) => isQuick(one, adapter) === (part === 'quick'))
           if (cases.length === 0) continue

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { NEWEST, NEWEST_MONGODB, OLDEST, OLDEST_MONGODB, type Packages } from '../../../scripts/versions/packages.ts'
 import { filesOf, PARTS, projectOf } from '../../../scripts/versions/parts.ts'
-import { SIZED } from '../../support/sized-files.ts'
+import { FURTHER_STORES, SIZED, THREE_SIZES } from '../../support/sized-files.ts'
 
 test.for([
   ['oldest', 'stores/postgres/connection/batch.', 'client/send.'],
@@ -51,6 +51,6 @@ test.for([
   expect(readFileSync('docs/reference/versions.md', 'utf8')).toContain(`| ${title} | ${cells.join(' | ')} |`)
 })
 
-test('each file that has two sizes exists', () => {
-  expect(SIZED.filter((path) => !existsSync(path))).toEqual([])
+test('each file that runs in several tiers exists', () => {
+  expect([...SIZED, ...THREE_SIZES, ...FURTHER_STORES].filter((path) => !existsSync(path))).toEqual([])
 })

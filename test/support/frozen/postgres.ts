@@ -1,4 +1,4 @@
-/** The rows of a whole PostgreSQL database as SQL, which test/released/databases.test.ts loads. */
+/** The rows of a whole PostgreSQL database as SQL, which test/released/databases.heavy.test.ts loads. */
 import pg from 'pg'
 
 export async function dumpPostgres(client: pg.Client): Promise<string> {

@@ -1,4 +1,4 @@
-/** Random programs run on plain postgres.js and inside guarded work, as in ../postgres/guarded/same-as-plain.test.ts. */
+/** Random programs run on plain postgres.js and inside guarded work, as in ../postgres/guarded/same-as-plain.heavy.test.ts. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, describe, expect, test } from 'vitest'

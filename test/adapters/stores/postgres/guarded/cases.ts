@@ -1,4 +1,4 @@
-/** The random programs of ./same-as-plain.test.ts, which other drivers run too. */
+/** The random programs of ./same-as-plain.heavy.test.ts, which other drivers run too. */
 import type pg from 'pg'
 import { fc } from '../../../../support/seeded-fast-check.ts'
 import { CALLS, type Step } from './program.ts'

@@ -1,4 +1,4 @@
-/** Deferred triggers and constraints in a work. ./same-as-plain.test.ts compares them with the plain pool in random programs. */
+/** Deferred triggers and constraints in a work. ./same-as-plain.heavy.test.ts compares them with the plain pool in random programs. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, expect, test, vi } from 'vitest'

@@ -1,4 +1,4 @@
-/** Random transactions that run at the same time in one work. ./same-as-plain.test.ts has programs that run in order. */
+/** Random transactions that run at the same time in one work. ./same-as-plain.heavy.test.ts has programs that run in order. */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'

@@ -1,4 +1,4 @@
-/** The connection of a work that has ended, and the clients that still hold it. ./same-as-plain.test.ts compares the answers. */
+/** The connection of a work that has ended, and the clients that still hold it. ./same-as-plain.heavy.test.ts compares the answers. */
 import { randomUUID } from 'node:crypto'
 import http from 'node:http'
 import express from 'express'

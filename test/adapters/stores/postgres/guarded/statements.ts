@@ -1,4 +1,4 @@
-/** The statements from which ./same-as-plain.test.ts draws its programs. To add a feature, add its rows and tables here. */
+/** The statements from which ./same-as-plain.heavy.test.ts draws its programs. To add a feature, add its rows and tables here. */
 
 export const TABLES = `
   create table notes (id int, tenant text default current_setting('app.tenant', true), author text default current_user);

@@ -11,7 +11,6 @@ import {
   type ProviderKeys,
   remoteProvider,
 } from '../../../tools/testing/provider/index.ts'
-import { sized } from '../../support/sized.ts'
 import { attempt, lookUp } from './client.ts'
 
 const started: FakeProvider[] = []
@@ -299,7 +298,7 @@ describe('load and control', () => {
         keys: 'stripe-v2',
         faults: { seed: 7, rate: 0.5, kinds: ['answerLost', 'errorAfter', 'rateLimited', 'unavailable', 'failed'] },
       })
-      const keys = order(Array.from({ length: sized(60, 200) }, (_, index) => `key-${index}`))
+      const keys = order(Array.from({ length: 200 }, (_, index) => `key-${index}`))
       await Promise.all(
         keys.map(async (key) => {
           for (let turn = 0; turn < 10; turn += 1) {
@@ -319,7 +318,7 @@ describe('load and control', () => {
 
   test('requests of many callers at once are counted exactly', async () => {
     const provider = await start({ keys: '24h' })
-    const own = sized(10, 75)
+    const own = 75
     const callers = Array.from({ length: 32 }, async (_, caller) => {
       for (let index = 0; index < 2 * own; index += 1)
         await attempt(provider, { reference: `r-${caller}-${index % own}`, key: `k-${caller}-${index % own}` })

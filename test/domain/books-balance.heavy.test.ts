@@ -67,8 +67,8 @@ const NEED_NEW_WORKERS: readonly Feature[] = [
   'checkout',
 ]
 
-// The quick run does not load the driver.
-const mongo = sized(false, true) ? await import('../support/mongodb.ts') : undefined
+// Only the release run loads the driver.
+const mongo = sized(false, false, true) ? await import('../support/mongodb.ts') : undefined
 
 async function play(empty: EmptyPlace, number: number, more: Partial<Plan> = {}): Promise<readonly Order[]> {
   const plan: Plan = {
@@ -121,17 +121,17 @@ describe(`the books balance, or a person is told (SEED=${SEED})`, { timeout: 1_2
     test('on a small guarded pool whose transactions are serializable', async () => {
       await balances(await onPostgres({ isGuarded: true, isTight: true }), 2_501, sized(0, 1, 4))
     })
-
-    test('on PGlite', async () => {
-      await balances(await onPglite(), 3_001, sized(0, 1, 2))
-    })
-
-    test.skipIf(mongo?.sharedMongo === undefined)('on MongoDB', async () => {
-      await balances(await onMongo(mongo?.sharedMongo), 4_003, sized(0, 1, 3))
-    })
   }
 
   if (sized(false, false, true)) {
+    test('on PGlite', async () => {
+      await balances(await onPglite(), 3_001, 2)
+    })
+
+    test.skipIf(mongo?.sharedMongo === undefined)('on MongoDB', async () => {
+      await balances(await onMongo(mongo?.sharedMongo), 4_003, 3)
+    })
+
     test('on PostgreSQL, beside a worker of 0.3.0', async () => {
       await balances(await onPostgres(), 5_000, 6, { beside: await codeOf('21815d9'), without: NEED_NEW_WORKERS })
     })

@@ -93,7 +93,7 @@ const CONTROLS: Case = {
   cancels: true,
 }
 
-test.for(sized([{}], [{}, { isEncrypted: false }, { cancels: false, redrives: true }]))(
+test.for([{}, { isEncrypted: false }, { cancels: false, redrives: true }])(
   'T7: nothing is left of cancels, compensations, startMany and sleeping rows: %j',
   async (more) => {
     const drawn = { ...CONTROLS, ...more }
@@ -115,7 +115,7 @@ test('T7: a cancelled run can be ended and erased although a proof of its call i
   await check(drawn, await placeOf(drawn), () => {})
 })
 
-test.for(sized([true], [true, false]))(
+test.for([true, false])(
   'T7: nothing is left of checked proofs, facts and repeats (encrypted: %s)',
   async (isEncrypted) => {
     const features = Object.keys(FEATURES).filter((name) => /^proof |repeats|filter/.test(name))
@@ -124,7 +124,7 @@ test.for(sized([true], [true, false]))(
   },
 )
 
-test.for(sized([{}], [{}, { isEncrypted: false }, { isEncrypted: false, redrives: true }]))(
+test.for([{}, { isEncrypted: false }, { isEncrypted: false, redrives: true }])(
   'T7: nothing is left of compressed requests, other charsets and exact integers: %j',
   async (more) => {
     const drawn = { ...CONTROLS, features: Object.keys(ENCODINGS), cancels: false, ...more }
@@ -140,7 +140,7 @@ test.for(sized([{}], [{}, { isEncrypted: false }, { isEncrypted: false, redrives
   },
 )
 
-test.for(sized<Partial<Case>[]>([{ isInMemory: true }], [{}, { isEncrypted: false, cancels: false, redrives: true }]))(
+test.for([{ isInMemory: true }, {}, { isEncrypted: false, cancels: false, redrives: true }])(
   'T7: nothing is left of waits, signals and paused work: %j',
   async (more) => {
     const drawn = { ...CONTROLS, features: Object.keys(WAITS), ...more }
@@ -200,13 +200,13 @@ if (sized(false, true)) {
   )
 }
 
-// The quick run does not load the driver.
-const mongo = sized(false, true) ? await import('../support/mongodb.ts') : undefined
+// Only the release run loads the driver.
+const mongo = sized(false, false, true) ? await import('../support/mongodb.ts') : undefined
 
 if (mongo?.sharedMongo !== undefined) {
   test.for([
-    ['a replica set', mongo.sharedMongo, sized(0, 4, 150)],
-    ...sized([], [], [['two shards', mongo.sharedShards, 50] as const]),
+    ['a replica set', mongo.sharedMongo, 150],
+    ['two shards', mongo.sharedShards, 50],
   ] as const)(
     'T7: nothing is left in any collection of MongoDB, on %s',
     { timeout: 1_200_000 },

@@ -15,7 +15,6 @@ import {
   type StoreHarness,
 } from '../../../tools/testing/index.ts'
 import { memoryHarness } from '../../support/harnesses/memory.ts'
-import { sized } from '../../support/sized.ts'
 
 type Part = 'operations' | 'inbox' | 'outbox' | 'jobs' | 'progress'
 type Methods = Readonly<Record<string, (...args: never[]) => unknown>>
@@ -152,7 +151,7 @@ describe('SC60: the published suites find fault with a store', () => {
     ['that lets progress go back', 'progress', () => ({ advanceIn: async () => 'advanced' })],
   ]
   // Each runs all suites.
-  test.each(sized(faults.slice(1, 3), faults))('%s', async (_what, part, replaced) => {
+  test.each(faults)('%s', async (_what, part, replaced) => {
     expect(await failures(ALL, ownStore(part, replaced))).not.toEqual([])
   })
 })
