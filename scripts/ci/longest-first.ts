@@ -1,12 +1,19 @@
+import { statSync } from 'node:fs'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** The drill of the checkout example: the longest test, in one of the smallest files. */
 export const LONGEST = 'test/package/checkout.release.test.ts'
 
-/** Without the times of an earlier run Vitest starts large files first, so the longest test would end long after all others. */
+/** A smaller test file only registers a suite of other files, which often has hundreds of cases. */
+const SUITE_BYTES_MAX = 1_000
+
+/** Without the times of an earlier run Vitest starts large files first, so the longest tests would end long after all others. */
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => (moduleId.endsWith(LONGEST) ? 0 : 1)
+    const rank = ({ moduleId }: TestSpecification): number => {
+      if (moduleId.endsWith(LONGEST)) return 0
+      return statSync(moduleId).size <= SUITE_BYTES_MAX ? 1 : 2
+    }
     return (await super.sort(files)).toSorted((one, other) => rank(one) - rank(other))
   }
 }
