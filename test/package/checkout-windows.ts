@@ -11,11 +11,10 @@ import { type Observation, observe } from '../../scripts/windows/observe.ts'
 import { compile, load } from '../../tools/drill/file/compile.ts'
 import { checkedDrill, nameOfFile } from '../../tools/drill/file/validate.ts'
 import { type DrillResult, resultOf } from '../../tools/drill/result.ts'
-import { baselineOf } from '../../tools/drill/run/baseline.ts'
 import { sameBoundary } from '../../tools/drill/run/boundary.ts'
 import { campaign, NO_FAULT } from '../../tools/drill/run/campaign.ts'
 import { ResultCollector } from '../../tools/drill/run/collect-results.ts'
-import { execute, PLAIN } from '../../tools/drill/run/execute.ts'
+import { execute, PLAIN, plainRun } from '../../tools/drill/run/execute.ts'
 import { type FoundWindow, windowsOf } from '../../tools/drill/run/find-windows.ts'
 import { openResources, type Resources } from '../../tools/drill/run/resources.ts'
 
@@ -40,22 +39,27 @@ export async function drillDistinct(file: string): Promise<DrillResult> {
 }
 
 async function runDistinct(resources: Resources, results: ResultCollector): Promise<DrillResult> {
-  let observation: Observation | undefined
-  const plain = await execute(resources, PLAIN, (actor, context) => {
-    observation ??= observe(actor, context)
-  })
-  resources.baseline = baselineOf(plain)
+  const plain = await plainRun(resources)
   const result = resultOf(NO_FAULT, plain)
   results.add([result])
   if (result.passed) {
     const found = windowsOf(resources.drill, plain.traces[0]?.boundaries ?? [])
-    const only = distinct(found, observation?.moments ?? []).map(({ name }) => name)
+    const only = distinct(found, await momentsOf(resources)).map(({ name }) => name)
     const unlimited = { pairs: false, first: undefined, quick: false, bail: false, budgetMs: Number.POSITIVE_INFINITY }
     await campaign(resources, plain, results, { ...unlimited, only })
   }
   results.end()
   if (results.failure !== undefined) throw results.failure.error
   return results.result()
+}
+
+/** From a run of its own: reading the rows slows it down, so it has renewals that the runs with faults would not reach. */
+async function momentsOf(resources: Resources): Promise<readonly Moment[]> {
+  let observation: Observation | undefined
+  await execute(resources, PLAIN, (actor, context) => {
+    observation ??= observe(actor, context)
+  })
+  return observation?.moments ?? []
 }
 
 /** One of each group of equal windows. A window whose place is not among the moments is equal to no other. */
