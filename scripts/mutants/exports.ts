@@ -1,7 +1,7 @@
 /** Mutants of the rules for providers' exports. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const LAYOUTS = 'test/tools/statement/layouts.test.ts'
+const LAYOUTS = 'test/tools/statement/layouts.heavy.test.ts'
 
 export const exportMutants: readonly Mutant[] = [
   ...inFile('tools/statement/read.ts', {

@@ -66,12 +66,14 @@ const OF_MONGODB = [
 
 /** These files depend on the database, and wait too long for `npm test`. */
 const SLOW = [
-  ...below('adapters/stores/postgres', 'job/races.', 'migrate.'),
+  ...below('adapters/stores/postgres', 'job/races.', 'job/resolution.', 'migrate.'),
+  ...below('domain', 'job/kill-at-call.', 'job/lost-answers.', 'listener/idle.', 'relay/key-flow-control.'),
   ...below('domain', 'field-failures.', 'job/lease-owners.', 'operation/pool.', 'relay/relay-several.'),
   ...below('domain/schedule', 'pace.', 'scheduler.'),
   ...below('domain/standstill', 'culprits.', 'events.', 'untaken.'),
   'adapters/runners/lost-connection.',
   'package/two-versions.',
+  'released/databases.',
 ]
 
 const CONFORMANCE = below('tools/conformance', 'inbox.', 'job.', 'operation.')

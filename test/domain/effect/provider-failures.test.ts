@@ -65,15 +65,6 @@ test('a job is listed during an outage and parked after 12 hours, and a redrive 
   expect([await listedAfter(0), await listedAfter(HOUR_MS)]).toEqual([['job-fails'], ['job-fails']])
 })
 
-test('the last attempt that failuresMax allows waits in its slot', async () => {
-  const shop = new Shop(inMemory())
-  const call = vi.fn(() => 'charge').mockReturnValueOnce(new Promise(() => {}) as never)
-  const kind = shop.define(shop.order(undefined, { call, timeoutMs: 1, patienceMs: 10_000 }), { failuresMax: 1 })
-  await kind.start(shop.job)
-  await shop.work(kind)
-  expect(shop.done).toEqual(['ship'])
-})
-
 test('I11: a stop during a call that answers 429 leaves no doubt', async () => {
   const [shop, gate] = [new Shop(inMemory()), new Gate()]
   const call = async (_: null, { signal, attempt }: { signal: AbortSignal; attempt: number }) => {

@@ -1,11 +1,12 @@
-/** The private PostgreSQL of `effectively-once/testing`, when it is killed or cannot start. */
+/** The private PostgreSQL of `effectively-once/testing`, when it is stopped or killed, or cannot start. */
 
 import { writeFile } from 'node:fs/promises'
 import { Server } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { startPostgres } from '../../../tools/services/postgres.ts'
+import { freePort, startPostgres } from '../../../tools/services/postgres.ts'
+import { tcpProxy } from '../../../tools/services/tcp-proxy.ts'
 import { crashServer } from '../../support/services/crash.ts'
 
 test('a server takes another port if its free one is taken before it binds it', { timeout: 60_000 }, async () => {
@@ -35,4 +36,30 @@ test('a server that does not start says why, and can still be stopped', { timeou
   await writeFile(join(server.dataDir, 'postgresql.conf'), 'no_such_setting = 1\n')
   await expect(server.start()).rejects.toThrow(/postgres did not start:.*no_such_setting/s)
   await server.stop()
+})
+
+const TERMINATE = 'X'.charCodeAt(0)
+
+test('a server that is stopped lets the connections of an ended pool close', { timeout: 60_000 }, async () => {
+  const port = await freePort()
+  const server = await startPostgres({ forgetful: true, port })
+  const proxy = await tcpProxy({ target: { port } })
+  const pool = new pg.Pool({ connectionString: proxy.through(server.url) })
+  const errors: unknown[] = []
+  pool.on('error', (error) => errors.push(error))
+  await pool.query('select 1')
+  const leaving = proxy.hold((packet) => packet[0] === TERMINATE)
+  await pool.end()
+  const stopped = server.stop()
+  await leaving.met
+  const watcher = new pg.Client({ connectionString: server.url })
+  watcher.on('error', (error) => errors.push(error))
+  await watcher.connect()
+  const waits = `select from pg_stat_activity where wait_event = 'PgSleep'`
+  while ((await watcher.query(waits)).rowCount === 0);
+  await watcher.end()
+  leaving.release()
+  await stopped
+  await proxy.close()
+  expect(errors).toEqual([])
 })
