@@ -17,6 +17,7 @@ import { placeIn } from '../../contracts/store/rules/failure-text.ts'
 import { isRedriveFor } from '../../contracts/store/rules/repair.ts'
 import { withReadableErrors } from '../../domain/encrypted/error-text.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { nowOf, refusedJobsOf } from '../../domain/operation/optional-members.ts'
 import { hasKeyOf, isEncrypted, keyMissing } from '../../encryption/text.ts'
 import { withPlaces } from '../failure-locations.ts'
 import { type BulkFilter, causeOf, type Shelf } from './filter.ts'
@@ -53,10 +54,10 @@ export async function readRows<Tx>(
 
 async function refusedRows(jobs: JobStore<unknown>, page: BulkPage): Promise<BulkRow[]> {
   const rows: BulkRow[] = []
-  for (const { id, position, scope, kind, state, reason, sinceMs } of (await jobs.refused?.page(
+  for (const { id, position, scope, kind, state, reason, sinceMs } of await refusedJobsOf(jobs).page(
     page.limit,
     page.after,
-  )) ?? []) {
+  )) {
     const wasRedriven = await wasRedrivenFor(jobs, id, page)
     rows.push({ id, position, scope, name: kind, reason: state, lastError: reason, sinceMs, wasRedriven })
   }
@@ -68,7 +69,7 @@ export function parkedPages<Tx>({ store }: Engine<Tx>): Pick<BulkStore, 'page'> 
   return {
     async page(_shelf, page) {
       const jobs = await store.jobs.list({ states: ['parked'], limit: page.limit, after: page.after })
-      const nowMs = store.nowMs?.() ?? Date.now()
+      const nowMs = nowOf(store)
       const rows: BulkRow[] = []
       for (const { id, scope, kind, reason, ageMs } of jobs) {
         const wasRedriven = await wasRedrivenFor(store.jobs, id, page)
@@ -131,7 +132,7 @@ async function listed<Tx>(
     return rows.map((row) => ({ ...row, name: row.topic, lastError: row.lastError ?? null, sinceMs: +row.createdAt }))
   }
   const jobs = await store.jobs.list({ states: [shelf], limit })
-  const nowMs = store.nowMs?.() ?? Date.now()
+  const nowMs = nowOf(store)
   return jobs.map(({ id, scope, kind, failures, claims, reason, ageMs }) => {
     const cause = failures > 0 || claims > 2 ? 'failed' : 'none'
     return { id, scope, name: kind, reason: cause, lastError: reason, sinceMs: nowMs - ageMs }

@@ -5,6 +5,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
+import { nowOf } from '../../domain/operation/optional-members.ts'
 import { type Horizon, horizonOf } from '../../domain/retention/horizon.ts'
 
 /** Quarantined messages that are searched for the oldest one. */
@@ -19,7 +20,7 @@ export async function listHorizons<Tx>({ store, horizons }: Engine<Tx>): Promise
   const quarantined = stated.some(({ takesMessages }) => takesMessages)
     ? await store.outbox.quarantined(QUARANTINED_MAX)
     : []
-  const nowMs = store.nowMs?.() ?? Date.now()
+  const nowMs = nowOf(store)
   const ms = Math.ceil(Math.max(0, ...quarantined.map(({ createdAtMs }) => nowMs - createdAtMs)))
   return stated.map(({ entryPoint, retentionMs, sources: known, takesMessages }) => {
     const sources =

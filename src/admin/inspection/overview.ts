@@ -8,6 +8,7 @@ import type { Depth } from '../../contracts/broker/contract.ts'
 import type { Backlog, BacklogName, LaneState } from '../../contracts/store/admin/inspector.ts'
 import type { ProcessRow } from '../../contracts/store/process-rows.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { nowOf } from '../../domain/operation/optional-members.ts'
 import { processes } from '../../domain/process/read.ts'
 import { scheduleLateness } from '../../domain/schedule/lateness.ts'
 import { isAmong, type Pause, pausesIn, unheldKinds } from '../../domain/standstill/pauses.ts'
@@ -125,7 +126,7 @@ async function ages({ store, parts }: Engine<unknown>): Promise<Ages> {
     note('outbox.quarantined', pending.oldestQuarantinedMs)
   }
   if (!parts.missing.includes('inbox')) {
-    const since = (at: Date | undefined) => at && (store.nowMs?.() ?? Date.now()) - at.getTime()
+    const since = (at: Date | undefined) => at && nowOf(store) - at.getTime()
     const pauses = await pausesIn(store)
     const waiting = await inbox.listWaiting({ limit: pauses.length === 0 ? 1 : COUNT_MAX })
     const oldest = waiting.find(({ consumer }) => !isAmong(pauses, { part: 'consumer', name: consumer }))

@@ -18,6 +18,7 @@ import { pathOf } from '../../domain/job/step/failure-rows.ts'
 import { compensatingReason, isCompensating } from '../../domain/job/step/rejection-row.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify, type ScopeInput } from '../../domain/operation/identity.ts'
+import { leftStepsOf, refusedJobsOf } from '../../domain/operation/optional-members.ts'
 import { decodeOutcome, type EncodedOutcome } from '../../domain/operation/outcome.ts'
 import { RESOURCE_STEP, resourceInOutcome } from '../../domain/operation/resource.ts'
 import { refuseWrongPartition } from '../../domain/operation/store-parts.ts'
@@ -113,8 +114,8 @@ export async function show(
   const live = job ?? (await peek(store, id, 'partition' in reference ? reference.partition : undefined))
   const steps = await store.jobs.steps(id, { mayBeStale: true })
   const mayHaveLeft = live === undefined || live.state === 'rejected' || steps.some(isEndOfWait)
-  const [left] = mayHaveLeft ? ((await store.jobs.left?.operations([id])) ?? []) : []
-  const refused = mayHaveLeft ? await store.jobs.refused?.find(id) : undefined
+  const [left] = mayHaveLeft ? await leftStepsOf(store.jobs).operations([id]) : []
+  const refused = mayHaveLeft ? await refusedJobsOf(store.jobs).find(id) : undefined
   const kept = left ?? refused
   const record =
     live ?? (kept && { scope: kept.scope, state: left?.hasSucceeded ? ('succeeded' as const) : ('rejected' as const) })

@@ -9,6 +9,7 @@ import type { LeftOperation, ListedReference } from '../../contracts/store/effec
 import { keyInPayload } from '../../contracts/store/rules/job-key-in-payload.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { CallFacts } from '../../domain/effect/options.ts'
+import { leftStepsOf } from '../../domain/operation/optional-members.ts'
 import { isEncrypted } from '../../encryption/text.ts'
 import { decimalOf } from '../money.ts'
 
@@ -64,7 +65,7 @@ export async function withOrders({ jobs }: Store<unknown>, calls: readonly Unacc
   const byId = new Map<string, UnaccountedEffect[]>(calls.map(({ id }) => [id, []]))
   for (const call of calls) byId.get(call.id)?.push(call)
   const ids = [...new Set(calls.flatMap(({ id, cause }) => (cause === undefined ? [] : id)))]
-  const operations = ids.length === 0 ? [] : ((await jobs.left?.operations(ids)) ?? [])
+  const operations = ids.length === 0 ? [] : await leftStepsOf(jobs).operations(ids)
   return [...byId].flatMap(([id, own]) => {
     const operation = operations.find((one) => one.id === id)
     return operation === undefined ? own : withOrder(own, operation)

@@ -8,6 +8,7 @@ import type { Act, PartAct } from '../../contracts/store/admin-act.ts'
 import type { UnaccountedEffect } from '../../contracts/store/effect/unaccounted-calls.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { refusedJobsOf } from '../../domain/operation/optional-members.ts'
 import { requirePart } from '../../domain/operation/store-parts.ts'
 import { describe } from '../../shared/options.ts'
 import { checkAct, type VersionedActOptions } from '../act.ts'
@@ -118,9 +119,9 @@ async function closeRefused<Tx>(
   reference: OperationReference,
   act: PartAct,
 ): Promise<AccountAnswer> {
-  const { refused } = store.jobs
-  const entry = await refused?.find(idOf(reference), !('id' in reference))
-  return (entry && (await refused?.close(entry.id, act))) ?? 'notFound'
+  const refused = refusedJobsOf(store.jobs)
+  const entry = await refused.find(idOf(reference), !('id' in reference))
+  return (entry && (await refused.close(entry.id, act))) ?? 'notFound'
 }
 
 /** A listed call can be passed as it is, and then means only itself. */

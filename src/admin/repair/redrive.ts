@@ -8,6 +8,7 @@ import type { RedriveAnswer } from '../../contracts/store/admin/repair.ts'
 import { futileRedrive } from '../../contracts/store/rules/repair.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { refusedJobsOf } from '../../domain/operation/optional-members.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
 import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { checkAct, type DryRunOptions, flagOf, type VersionedActOptions } from '../act.ts'
@@ -37,7 +38,7 @@ export async function redrive<Tx>(
   const { jobs, repairs } = engine.store
   const dryRun = flagOf('once.admin.redrive dryRun', act.dryRun)
   const accepts = flagOf('once.admin.redrive acceptChanged', act.acceptChanged)
-  const refused = await jobs.refused?.find(id, !('id' in reference))
+  const refused = await refusedJobsOf(jobs).find(id, !('id' in reference))
   if (refused !== undefined) return await rerunNamed(engine, refused, act)
   const found = await jobs.find(id)
   const wait = openWait(found)

@@ -8,6 +8,7 @@ import type { RedriveAnswer } from '../../contracts/store/admin/repair.ts'
 import type { RefusedEntry, RerunAnswer } from '../../contracts/store/effect/refused-work.ts'
 import { newRunId } from '../../contracts/store/rules/job-runs.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import { refusedJobsOf } from '../../domain/operation/optional-members.ts'
 import type { DryRunOptions, VersionedActOptions } from '../act.ts'
 import { unlessChanged } from '../evidence/version-check.ts'
 import { listedOf } from '../inspection/unaccounted-calls.ts'
@@ -44,7 +45,7 @@ export async function rerunNamed(
 }
 
 export async function rerunOfMany(store: Store<unknown>, id: string, act: Options): Promise<Answer | 'read'> {
-  const entry = await store.jobs.refused?.find(id)
+  const entry = await refusedJobsOf(store.jobs).find(id)
   if (entry === undefined) return 'notFound'
   return entry.state === 'read' ? 'read' : await rerun(store, entry, newRunId(id), act)
 }
@@ -54,6 +55,6 @@ async function rerun(store: Store<unknown>, entry: RefusedEntry, runId: string, 
   if (payload === null) return 'erased'
   // A webhook may have proven since that the refused call took effect.
   if (state === 'half-done' || (await listedOf(store, { id })).length > 0) return 'halfDone'
-  const send = async () => (act.dryRun === true ? 'redriven' : await store.jobs.refused?.rerun(id, runId, act))
+  const send = async () => (act.dryRun === true ? 'redriven' : await refusedJobsOf(store.jobs).rerun(id, runId, act))
   return (await unlessChanged(store, id, act, send)) ?? 'notFound'
 }

@@ -6,6 +6,7 @@
 
 import type { Act } from '../../contracts/store/admin-act.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { nowOf } from '../../domain/operation/optional-members.ts'
 import { processes } from '../../domain/process/read.ts'
 import { duration } from '../../shared/duration.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
@@ -53,7 +54,7 @@ export async function resendingOf(where: string, engine: Engine<unknown>, option
   const limits = batchLimitsOf(where, options)
   const override = flagOf(`${where} override`, options.override)
   const retentionMs = override ? Number.POSITIVE_INFINITY : await shortestRetentionMs(engine)
-  const isYoung = (atMs: number) => (engine.store.nowMs?.() ?? Date.now()) - atMs < (retentionMs ?? -Infinity)
+  const isYoung = (atMs: number) => nowOf(engine.store) - atMs < (retentionMs ?? -Infinity)
   return { limits, retentionMs, needsOverride: (atMs) => !override && (atMs === undefined || !isYoung(atMs)) }
 }
 

@@ -13,6 +13,7 @@ import { isEndOfWait } from '../../contracts/store/rules/wait-names.ts'
 import { withReadableErrors } from '../../domain/encrypted/error-text.ts'
 import { pathOf } from '../../domain/job/step/failure-rows.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { leftStepsOf, nowOf, refusedJobsOf } from '../../domain/operation/optional-members.ts'
 import { finisherOf } from '../../domain/operation/stored-caller.ts'
 import { PROGRESS_SCOPE } from '../../domain/progress/progress.ts'
 import type { Link, Links } from '../../domain/transaction/links.ts'
@@ -52,7 +53,7 @@ export async function readLinkedOperation(
   const inspector = await store.inspector?.()
   const [job, stored] = await Promise.all([store.jobs.find(id), inspector?.lineage?.(id)])
   const live = job ?? (await peek(store, id))
-  const refused = live === undefined || live.state === 'rejected' ? await store.jobs.refused?.find(id) : undefined
+  const refused = live === undefined || live.state === 'rejected' ? await refusedJobsOf(store.jobs).find(id) : undefined
   const record = live ?? (refused && { scope: refused.scope, state: 'rejected' as const })
   if (record === undefined) return undefined
   const mayHaveSteps = stored?.isLeased !== false
@@ -62,8 +63,8 @@ export async function readLinkedOperation(
     inspector?.audit(id),
   ])
   const mayHaveLeft = (mayHaveSteps && record.state === 'rejected') || rows.some(isEndOfWait)
-  const listed = (mayHaveLeft ? await store.jobs.left?.listed({ id }) : undefined) ?? []
-  const lineage = stored ?? guessedLineage(store.nowMs?.() ?? Date.now(), job, rows, history)
+  const listed = mayHaveLeft ? await leftStepsOf(store.jobs).listed({ id }) : []
+  const lineage = stored ?? guessedLineage(nowOf(store), job, rows, history)
   // The audit outlives an earlier use of the same key.
   const audit = acts.filter(({ atMs = Infinity }) => atMs >= (lineage.createdAtMs ?? 0))
   const read = withReadableErrors(

@@ -6,6 +6,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
+import { mayHaveWritten } from '../../domain/operation/optional-members.ts'
 import { workInTransaction } from '../../domain/transaction/current-work.ts'
 import type { Policy } from '../policy.ts'
 import type { AtomicContext } from './atomic-context.ts'
@@ -47,7 +48,7 @@ export function reportUnprotectedWrites<Tx>(
     engine.reporter.report('pool-beside-transaction', message, route)
     return
   }
-  if (status >= 300 || context.usesOutbox || operations.isUsed?.(context.tx) !== false) return
+  if (status >= 300 || context.usesOutbox || mayHaveWritten(engine.store, context.tx)) return
   if ((workInTransaction()?.added ?? 0) > 0) return
   engine.reporter.report(
     'nothing-written',

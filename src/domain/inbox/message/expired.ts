@@ -10,6 +10,7 @@
 import type { ClaimedWaiting } from '../../../contracts/store/inbox/inbox-store.ts'
 import { duration } from '../../../shared/duration.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
+import { nowOf } from '../../operation/optional-members.ts'
 import { isPastRetention } from '../../retention/key-age.ts'
 import type { ReceivedMessage } from './message.ts'
 
@@ -37,7 +38,7 @@ export function expiredOnArrival(
 ): ExpiredMessage | undefined {
   const atMs = checkedTime(settings.timeOf?.(message)) ?? madeAtMs
   if (atMs === undefined) return undefined
-  return expiredAt(Math.round((settings.nowMs?.() ?? Date.now()) - atMs), settings.keeps, settings)
+  return expiredAt(Math.round(nowOf(settings) - atMs), settings.keeps, settings)
 }
 
 /** A row that has failed was allowed to run before, by a redrive or by an earlier option. */

@@ -14,6 +14,7 @@ import { unsupportedByStore } from '../../../shared/unsupported-by-store.ts'
 import { checkLeasesOf } from '../../lease/lease.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify, type ScopeInput } from '../../operation/identity.ts'
+import { writeJoined } from '../../operation/optional-members.ts'
 import { joinedOf, refuseOwnClaim, type WorkInTransaction } from '../../transaction/current-work.ts'
 import { cancelledEnding, storedOutcome } from './outcome.ts'
 import { noteCancel } from './start-after-cancel.ts'
@@ -59,7 +60,7 @@ export async function cancelJoined<Tx>(
   const write = (on: Tx) => send(engine, cancel, on)
   const { postponed } = joinedOf(work)
   // It must not overtake a postponed start of the same job.
-  const answer = postponed.length > 0 ? undefined : await (engine.store.operations.joined?.(tx, write) ?? write(tx))
+  const answer = postponed.length > 0 ? undefined : await writeJoined(engine.store, tx, write)
   const foreseen = answer ?? (await send(engine, { ...cancel, dryRun: true }))
   if (isAccepted(foreseen)) noteCancel(work, cancel.id)
   if (answer !== undefined) return answer

@@ -10,6 +10,7 @@ import { refuseUnknownOptions } from '../../../shared/options.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify } from '../../operation/identity.ts'
 import { handleOf } from '../../operation/in-callers-transaction.ts'
+import { withSavepointToken } from '../../operation/optional-members.ts'
 import { joinedOf, refuseOwnClaim, workInTransaction } from '../../transaction/current-work.ts'
 import type { JobName } from '../cancel/cancel.ts'
 import type { SignalName } from '../step/op.ts'
@@ -69,7 +70,7 @@ export function signalsOf<Tx>(
       const tx = handleOf(engine, given)
       const sending = sendingOf(job, name, value)
       const write = (savepointToken?: unknown) => send(engine, { ...sending, savepointToken }, tx)
-      const answer = await (engine.store.operations.withSavepointToken?.(tx, write) ?? write())
+      const answer = await withSavepointToken(engine.store, tx, write)
       if (!isStored(answer)) return answer
       const work = workInTransaction()
       if (work?.open === true) joinedOf(work).afterCommit.push(afterCommit)

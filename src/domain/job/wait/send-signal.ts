@@ -13,6 +13,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { unsupportedByStore } from '../../../shared/unsupported-by-store.ts'
 import type { Engine } from '../../operation/engine.ts'
+import { writeJoined } from '../../operation/optional-members.ts'
 import { joinedOf, type WorkInTransaction } from '../../transaction/current-work.ts'
 import { encryptedResult, stepPlace } from '../encrypted.ts'
 import { decodeSignal, isSignal, isStored, type Sending, type SignalAnswer } from '../step/signal.ts'
@@ -42,7 +43,7 @@ export async function sendJoined<Tx>(
   const write = (on: Tx) => send(engine, sending, on)
   const { postponed } = joinedOf(work)
   // It must not overtake a postponed cancel or signal for the same job.
-  const answer = postponed.length > 0 ? undefined : await (engine.store.operations.joined?.(tx, write) ?? write(tx))
+  const answer = postponed.length > 0 ? undefined : await writeJoined(engine.store, tx, write)
   if (answer !== undefined) return answer
   const foreseen = await send(engine, { ...sending, dryRun: true })
   postponed.push(async () => {
