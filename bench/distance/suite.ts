@@ -11,8 +11,8 @@ import { type Result, valueResult } from '../report.ts'
 import type { SuiteOptions, SuiteResult } from '../suite.ts'
 import { idle, oldSnapshot, oneKey } from './background.ts'
 import { overload } from './overload.ts'
+import { hotRow, insertAndStart, readsAndWrites } from './round-trips.ts'
 import { type Measure, withShop } from './shop.ts'
-import { hotRow, insertAndStart, readsAndWrites } from './trips.ts'
 import { wake } from './wake.ts'
 
 type Goal = Pick<Result, 'name' | 'unit' | 'direction' | 'limit'>

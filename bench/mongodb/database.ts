@@ -38,7 +38,7 @@ export async function withMongo(
   const deployment = await startMongo(shape)
   const client = new MongoClient(deployment.url)
   const everywhere = async (command: object) =>
-    void (await Promise.all(deployment.members.map((one) => one.admin(command))))
+    void (await Promise.all(deployment.nodes.map((one) => one.admin(command))))
   const read = () => {
     const { user, system } = process.cpuUsage()
     return { client: user + system, server: programCpu('mongod') + programCpu('mongos') }

@@ -18,7 +18,7 @@ export interface TicketFacts {
   /** The store or the broker still has messages. */
   readonly messagesWait: boolean
   /** Jobs whose worker was lost while they were prefetched; undefined if the store never prefetches. */
-  readonly lostAhead: number | undefined
+  readonly lostPrefetched: number | undefined
 }
 
 export function checkTickets(facts: TicketFacts): readonly string[] {
@@ -82,14 +82,14 @@ function checkEvents({ notes, committed, messagesWait }: TicketFacts): readonly 
 }
 
 /** How often the run has taken each path. */
-export function pathsOf({ tickets, effects, notes, lostAhead }: TicketFacts): Readonly<Record<string, number>> {
+export function pathsOf({ tickets, effects, notes, lostPrefetched }: TicketFacts): Readonly<Record<string, number>> {
   const count = (code: string, refunds: number) =>
     tickets.filter(({ key, outcome }) => outcome === code && (effects.get(refundOf(key)) ?? 0) === refunds).length
   return {
     'refunds after a rejection': count('SOLD_OUT', 1),
     'refunds after a cancel': count('CANCELLED', 1),
     'cancels without a charge': count('CANCELLED', 0),
-    ...(lostAhead !== undefined && { 'jobs lost while prefetched': lostAhead }),
+    ...(lostPrefetched !== undefined && { 'jobs lost while prefetched': lostPrefetched }),
     'events in batches': notes.filter(({ event }) => event && event.among > 1).length,
     'events that failed for a while': notes.filter(({ event }) => event && event.attempt > FAILING.times).length,
   }

@@ -54,7 +54,7 @@ export function ticketsOf(
       outcome: found?.state === 'rejected' ? String(JSON.parse(found.outcome).code) : found?.state,
     }
   })
-  return { tickets, effects, committed, messagesWait, notes: stored.notes, lostAhead: stored.lostAhead }
+  return { tickets, effects, committed, messagesWait, notes: stored.notes, lostPrefetched: stored.lostPrefetched }
 }
 
 /** @param from - The database's clock before anything was stored. */

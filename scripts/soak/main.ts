@@ -167,7 +167,7 @@ async function soak(): Promise<readonly string[]> {
   const repeated = load.then(() => callers.repeatAll(CALLERS))
   const settled = () => settles(Promise.all([repeated, buyers.ended()]), callers)
   for (let more = 1; (await settled()) && kills >= ALL_PATHS_KILLS && more <= MORE_BURSTS_MAX; more += 1) {
-    if ((await server.stored()).lostAhead !== 0) break
+    if ((await server.stored()).lostPrefetched !== 0) break
     buyers.burst(`m${more}`, true)
   }
   console.log(`${callers.keys.length} operations were asked for`)

@@ -45,7 +45,7 @@ const OF_SERVERS = [
 /** These files start processes: the command, crashes, a standby. They need no other server than PostgreSQL. */
 const OF_PROCESSES = [
   ...below('adapters', 'runners/pg-boss.', 'stores/postgres/standby.'),
-  ...below('crash', 'guard-races.', 'guard-lost-answers.', 'guard-shared-connections.'),
+  ...below('crash', 'transaction-races.', 'transaction-lost-answers.', 'transaction-shared-connections.'),
   ...below('tools', 'cli/cli.', 'cli/quarantine.', 'drill/drill.', 'drill/former-labels.'),
   'domain/relay/relay-poison.',
 ]
@@ -103,7 +103,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
       'admin/resend/history.',
     ],
     // It needs the option `pipeline` too.
-    except: ['crash/guard-shared-connections.'],
+    except: ['crash/transaction-shared-connections.'],
     isLarge: true,
   },
   'oldest-mongodb': { needs: ['oldestMongoPackages'], runs: OF_MONGODB },

@@ -73,18 +73,18 @@ export class StatusResource<Tx, Req> {
 
   /** Reports the cause of a 5xx. */
   failed(error: unknown, request: Req): void {
-    this.policy.trouble.failed(error, { ...ROUTE, request })
+    this.policy.warnings.failed(error, { ...ROUTE, request })
   }
 
   async #answer(request: Req, path: string): Promise<WholeResponse> {
     const tenant = await callScope(this.policy, { ...ROUTE, request })
-    if (isMissing(tenant)) this.policy.trouble.statusLacksTenant(ROUTE)
+    if (isMissing(tenant)) this.policy.warnings.statusLacksTenant(ROUTE)
     const ref = lastSegment(path)
-    const stalled = () => this.policy.trouble.stalled(ROUTE)
+    const stalled = () => this.policy.warnings.stalled(ROUTE)
     const id = await (await watched(Promise.resolve(this.#routes.references()), stalled)).idOf(ref)
     if (id === undefined || isMissing(tenant)) return notFound(ref, id)
     const record = await watched(this.#engine.store.operations.lookup(id), stalled)
-    this.policy.trouble.outage.served(false)
+    this.policy.warnings.outage.served(false)
     if (record === undefined) {
       const running =
         this.#engine.inFlight.get(id) !== undefined ||

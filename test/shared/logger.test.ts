@@ -133,7 +133,7 @@ test('the end of a failure is info, and any thrown value can be logged', () => {
   const { proxy, revoke } = Proxy.revocable({}, {})
   revoke()
   for (const [at, error] of ['SECRET', { message: 'SECRET' }, null, proxy].entries()) {
-    reporter.trouble('down', '100%s\ndown', String(at), { error })
+    reporter.failed('down', '100%s\ndown', String(at), { error })
   }
   reporter.recovered('down', 'up', '0')
   reporter.endTimers()

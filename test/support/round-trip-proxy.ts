@@ -5,7 +5,7 @@ import { PassThrough, type Readable } from 'node:stream'
 
 export interface Counted {
   /** Requests that began while no earlier one of their connection was unanswered. */
-  trips: number
+  roundTrips: number
   /** How often the server reported no transaction while a further request was on its way. */
   behindIdle: number
 }
@@ -14,7 +14,7 @@ export interface CountingProxy {
   readonly url: string
   count(act: () => Promise<unknown>): Promise<Counted>
   /** The round trips that have reached the server since the start or the last `count`. */
-  trips(): number
+  roundTrips(): number
   close(): void
 }
 
@@ -22,13 +22,13 @@ export interface CountingProxy {
 export async function roundTripProxy(target: string, delayMs = 0): Promise<CountingProxy> {
   const url = new URL(target)
   const port = Number(url.port)
-  let counted: Counted = { trips: 0, behindIdle: 0 }
+  let counted: Counted = { roundTrips: 0, behindIdle: 0 }
   const proxy = createServer({ noDelay: true }, (client) => {
     const server = connect({ host: '127.0.0.1', port, noDelay: true })
     let unanswered = 1
     const asked = (type: string) => {
       if (type !== 'Q' && type !== 'S') return
-      if (unanswered === 0) counted.trips += 1
+      if (unanswered === 0) counted.roundTrips += 1
       unanswered += 1
     }
     const answered = (type: string, body: Buffer) => {
@@ -47,10 +47,10 @@ export async function roundTripProxy(target: string, delayMs = 0): Promise<Count
   url.port = String((proxy.address() as AddressInfo).port)
   return {
     url: url.href,
-    trips: () => counted.trips,
+    roundTrips: () => counted.roundTrips,
     close: () => void proxy.close(),
     async count(act) {
-      counted = { trips: 0, behindIdle: 0 }
+      counted = { roundTrips: 0, behindIdle: 0 }
       await act()
       return { ...counted }
     },

@@ -10,7 +10,7 @@ export const THREE_SIZES: readonly string[] = [
   'domain/books-balance.heavy',
   'adapters/stores/mongodb/job/once.heavy',
   'adapters/stores/postgres/guarded/random',
-  'crash/guard-shared-connections.heavy',
+  'crash/transaction-shared-connections.heavy',
   'adapters/stores/cosmos/crash.heavy',
   'domain/relay/relay-plan',
   'http/fuzz.heavy',

@@ -41,7 +41,7 @@ export async function startServer(): Promise<StoreServer> {
       await db.collection('stock').insertOne({ ...HOT, sold: 0 })
       // Without a checkpoint, a restarted node would make every collection and index again from its log.
       const { lastWrite } = await db.command({ hello: 1 })
-      await Promise.all(deployment.members.map((node) => checkpoint(node, lastWrite.opTime.ts)))
+      await Promise.all(deployment.nodes.map((node) => checkpoint(node, lastWrite.opTime.ts)))
     },
     clock: async () => Number((await db.command({ hello: 1 }))['localTime']),
     async deadly() {
@@ -55,7 +55,7 @@ export async function startServer(): Promise<StoreServer> {
       return 'SIGKILL of the primary of MongoDB'
     },
     async killAll() {
-      await kill(deployment.members)
+      await kill(deployment.nodes)
       return 'SIGKILL of all nodes of MongoDB'
     },
     async revive() {},
@@ -141,7 +141,7 @@ async function storedIn(db: Db): Promise<Stored> {
     counters: await all<Stored['counters'][number]>(db, 'counter', { n: { $gt: 0 } }),
     projected,
     notes: await all<Stored['notes'][number]>(db, 'notes', {}, { seq: 1 }),
-    lostAhead: undefined,
+    lostPrefetched: undefined,
     outcomes: finished.map(({ _id: id, scope, state, outcome, job, expiresAt }) => ({
       id,
       scope,

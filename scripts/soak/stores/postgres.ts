@@ -34,7 +34,7 @@ const LEFT = `
     where c.n <> applied`
 
 /** A claim that is not counted, and that no owner has given back, was a prefetch. */
-const LOST_AHEAD = `
+const LOST_PREFETCHED = `
   select count(*)::int from effectively_once.operation o where kind = '${TICKET}' and fence > 1 and claims < fence
     and not exists (select from effectively_once.job_event e where e.operation_id = o.id and e.event <> 'takenOver')`
 
@@ -64,7 +64,7 @@ export async function startServer(): Promise<StoreServer> {
       counters: await ask('select key, n from counter where n > 0'),
       projected: await ask('select key, n from projection order by seq'),
       notes: (await ask('select note from notes order by seq')).map(({ note }) => note),
-      lostAhead: (await ask(LOST_AHEAD))[0].count,
+      lostPrefetched: (await ask(LOST_PREFETCHED))[0].count,
       outcomes: await ask(`
         select id, scope::text, state, outcome, (extract(epoch from created_at) * 1000)::float8 as "createdAt",
           (extract(epoch from expires_at) * 1000)::float8 as "expiresAt"

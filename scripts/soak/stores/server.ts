@@ -9,7 +9,7 @@ import type { TicketFacts } from '../check-tickets.ts'
 export interface Stored
   extends Pick<Facts, 'projected'>,
     Pick<KeptFacts, 'audit'>,
-    Pick<TicketFacts, 'notes' | 'lostAhead'> {
+    Pick<TicketFacts, 'notes' | 'lostPrefetched'> {
   readonly orders: readonly { readonly ref: string; readonly id: string }[]
   /** `isOfJob`: the outcome of a job names this booking. */
   readonly bookings: readonly { readonly ref: string; readonly charge: string; readonly isOfJob: boolean }[]

@@ -8,7 +8,7 @@ import { type WorkInTransaction, workInTransaction } from '../../domain/transact
 import type { PgClient } from '../stores/postgres/connection/driver-types.ts'
 import { joinedClient } from '../stores/postgres/guarded/joined-client.ts'
 import { knownPlainPool } from '../stores/postgres/guarded/plain-pool.ts'
-import { isUnwritable as hasObstacle } from '../stores/postgres/operation/unwritable-transaction.ts'
+import { isUnwritable } from '../stores/postgres/operation/unwritable-transaction.ts'
 import { transactionBehind } from '../stores/postgres/transaction/user-handle.ts'
 import type { LedgerConnection } from './contract.ts'
 
@@ -21,7 +21,7 @@ export function workOn(pool: LedgerConnection): WorkInTransaction | undefined {
 
 /** Whether an open cursor, a role or a read-only mode keeps the ledger from the work's connection. */
 export function isKeptOut(work: WorkInTransaction, schema: string): Promise<boolean> {
-  return hasObstacle(work.tx as PgClient, schema, 'ledger_entry')
+  return isUnwritable(work.tx as PgClient, schema, 'ledger_entry')
 }
 
 export function reportAlone(work: WorkInTransaction): void {

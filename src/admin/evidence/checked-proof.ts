@@ -141,7 +141,7 @@ async function sendAndWarn<Tx>(
       code === 'too-early' ? 'says "not applied" before settleAfterMs has passed' : 'contradicts an earlier answer'
     const next = `Compare the call with the provider; the command \`show\` prints its key. For proofs of people, set checkEvidence: true`
     const cause = `once.admin.resolve has stored a proof for operation ${named.id} that ${why}`
-    engine.reporter.trouble('proof-against-evidence', `${cause}. ${next}`, code, {
+    engine.reporter.failed('proof-against-evidence', `${cause}. ${next}`, code, {
       operationId: named.id,
       effect: named.name,
     })

@@ -31,9 +31,9 @@ export async function rerunNamed(
   const answer = isBarred ? 'notFound' : own
   if (act.onNotice === undefined && act.dryRun !== true) {
     const job = `The refused job ${entry.id}`
-    if (isBarred) acting.reporter.trouble('act-refused', `${job} was not redriven. ${NOT_RERUN[own]}`, own)
+    if (isBarred) acting.reporter.failed('act-refused', `${job} was not redriven. ${NOT_RERUN[own]}`, own)
     if (own === 'redriven')
-      acting.reporter.trouble('refused-job-redriven', `${job} runs again as ${runId}. ${MAY_HAVE_PAID}`, entry.kind)
+      acting.reporter.failed('refused-job-redriven', `${job} runs again as ${runId}. ${MAY_HAVE_PAID}`, entry.kind)
   }
   await explain(acting, act, { answer }, async () => {
     if (isBarred) return [NOT_RERUN[own]]

@@ -97,9 +97,9 @@ async function resolveEffect<Tx>(
   const isWebhook = effect !== undefined && 'providerKey' in effect && !act.checkEvidence && !act.againstEvidence
   if (isWebhook && answer === 'resolved' && proof.state === 'done') await unpark(engine, effect, act)
   // A webhook has no reader for this answer.
-  if (answer === 'unaccounted' && act.onNotice === undefined) engine.reporter.trouble('call-unaccounted', EXTRA_CALL)
+  if (answer === 'unaccounted' && act.onNotice === undefined) engine.reporter.failed('call-unaccounted', EXTRA_CALL)
   if (answer === 'ambiguous' && act.onNotice === undefined) {
-    engine.reporter.trouble('provider-key-shared', `once.admin.resolve: ${REFUSED.ambiguous}`)
+    engine.reporter.failed('provider-key-shared', `once.admin.resolve: ${REFUSED.ambiguous}`)
   }
   await explain(engine, act, { answer }, async () => {
     if (effect === undefined || answer === 'openCall') return [REFUSED.notFound]

@@ -42,7 +42,7 @@ export async function explain(
   const message = (await lines().catch(() => [`The answer is ${answer}; the details could not be read.`])).join('\n')
   if (onNotice !== undefined) return callSafely(onNotice, { id, answer, message })
   const subject = id === undefined ? '' : `Message ${id} was not redriven. `
-  reporter.trouble('act-refused', subject + message.replaceAll('\n', ' '), answer)
+  reporter.failed('act-refused', subject + message.replaceAll('\n', ' '), answer)
 }
 
 export async function openCallsOf({ store }: Acting, id: string): Promise<readonly string[]> {

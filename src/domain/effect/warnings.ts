@@ -61,7 +61,7 @@ export function reportFailure(
   const cause = `The call of ${named(caller, effect)} failed: ${failureText(effect.profile, error)}`
   const cure = isOnceError(error) ? '' : `. ${cureOf(failure, error)}`
   const doubt = failure.kind === 'transient' ? '' : '. It may have taken effect, so do not repeat it by hand'
-  reporter.trouble('provider-failed', cause + cure + doubt, about, factsOf(caller, effect, error))
+  reporter.failed('provider-failed', cause + cure + doubt, about, factsOf(caller, effect, error))
 }
 
 function cureOf({ kind, status, codes }: Classified, error: unknown): string {
@@ -79,7 +79,7 @@ function cureOf({ kind, status, codes }: Classified, error: unknown): string {
 export function reportRefusalInDoubt({ reporter, operationId }: Caller, name: string): void {
   const cause = `The provider refuses effect "${name}" of operation ${operationId}, but an earlier attempt may have taken effect, so the call is retried`
   const next = "If this refusal holds for every attempt with the key, give the profile a rule with decides: 'effect'"
-  reporter.trouble('refusal-in-doubt', `${cause}. ${next}`, name, { operationId, effect: name })
+  reporter.failed('refusal-in-doubt', `${cause}. ${next}`, name, { operationId, effect: name })
 }
 
 export function reportSuccess({ reporter }: Caller, { name }: Effect): void {
@@ -91,13 +91,13 @@ export function reportSlow(caller: Caller, effect: Effect, callback: 'call' | 'r
   const cause = `The provider has not answered the ${callback} of ${named(caller, effect)} for ${effect.warnAfterMs} ms`
   const next = 'Check the provider, or raise warnAfterMs of the effect if this is normal'
   const limit = `it is given up after ${effect.timeoutMs} ms (timeoutMs)`
-  caller.reporter.trouble('provider-slow', `${cause}; ${limit}. ${next}`, effect.name, factsOf(caller, effect))
+  caller.reporter.failed('provider-slow', `${cause}; ${limit}. ${next}`, effect.name, factsOf(caller, effect))
 }
 
 export function reportReconcile(caller: Caller, effect: Effect, error: unknown): void {
   const cause = `The reconcile of ${named(caller, effect)} failed: ${failureText(effect.profile, error)}`
   const next = 'Check its code and the provider; the effect stays unknown until reconcile works'
-  caller.reporter.trouble('reconcile-failed', `${cause}. ${next}`, effect.name, factsOf(caller, effect, error))
+  caller.reporter.failed('reconcile-failed', `${cause}. ${next}`, effect.name, factsOf(caller, effect, error))
 }
 
 /** @param fault - Completes "The classify of this effect". */
@@ -113,19 +113,19 @@ export function reportLeft({ reporter, operationId }: Caller, steps: readonly st
   const more = steps.length > 1 ? ` and ${steps.length - 1} more` : ''
   const cause = `Operation ${operationId} ends as rejected, and leaves step "${steps[0]}"${more} for a person to check`
   const next = `${LIST} shows why. Undo or accept it, then run ${commandOf('account ID')}`
-  reporter.trouble('call-unaccounted', `${cause}. ${next}`, 'left', { operationId })
+  reporter.failed('call-unaccounted', `${cause}. ${next}`, 'left', { operationId })
 }
 
 export function reportUnaccounted({ reporter, operationId }: Caller): void {
   const cause = `A call of operation ${operationId} may have taken effect in addition to its recorded result, such as a second charge`
   const next = `${LIST} shows its key. Undo or accept it at the provider, then run ${commandOf('account KEY')}`
-  reporter.trouble('call-unaccounted', `${cause}. ${next}`, '', { operationId })
+  reporter.failed('call-unaccounted', `${cause}. ${next}`, '', { operationId })
 }
 
 export function reportContradiction({ reporter, operationId }: Caller, name: string): void {
   const cause = `The provider refused effect "${name}" of operation ${operationId}, but once.admin.resolve got a proof of its success`
   const next = `Pass only events that prove success to resolve. Look the call up at the provider; ${LIST} shows its key`
-  reporter.trouble('proof-against-evidence', `${cause}. ${next}`, 'refused', { operationId, effect: name })
+  reporter.failed('proof-against-evidence', `${cause}. ${next}`, 'refused', { operationId, effect: name })
 }
 
 /** @param error - undefined if the operation's row stayed locked. */
@@ -133,7 +133,7 @@ export function reportAnswerLost({ reporter, operationId }: Caller, error: unkno
   const why = error === undefined ? 'its row stayed locked' : causeOf(error)
   const cause = `The provider answered a call of operation ${operationId}, but the answer could not be stored: ${why}`
   const next = `Look the call up at the provider; ${LIST} shows it if it stays open`
-  reporter.trouble('answer-not-stored', `${cause}. ${next}`, '', { operationId, error })
+  reporter.failed('answer-not-stored', `${cause}. ${next}`, '', { operationId, error })
 }
 
 function factsOf({ operationId, identity }: Caller, { name }: Effect, error?: unknown): WarningFacts {

@@ -32,7 +32,7 @@ export function reportWaiting(
   if (state !== 'parked' && !hasGivenUp) return
   if (isGivenBack(cause)) {
     const message = `${named(subject)} is parked, because ${cause.message}. ${LIST} says what to check before a redrive`
-    reporter.trouble('job-parked', message, `${subject.kind} ${release.reason}`, factsOf(subject, cause))
+    reporter.failed('job-parked', message, `${subject.kind} ${release.reason}`, factsOf(subject, cause))
     return
   }
   const limit = cause instanceof Suspended && cause.isOutage ? ' or waited 12 hours for its provider' : ''
@@ -46,7 +46,7 @@ export function reportWaiting(
 
 function reportGivenUp(reporter: Reporter, job: Subject, why: string, error: unknown): void {
   const next = `A retry of the request can still finish it. Fix the cause, then run ${commandOf(`redrive ${job.id}`)}`
-  reporter.trouble(
+  reporter.failed(
     'finish-given-up',
     `${named(job)} has given up, because ${why}. ${next}`,
     job.kind ?? '',
@@ -65,7 +65,7 @@ export function reportFailed(
   if (dueInMs === null || !failed || cause instanceof Suspended) return
   const why = thrownWords(cause)
   const next = 'Fix the cause; the job is tried again'
-  reporter.trouble(
+  reporter.failed(
     'job-failed',
     `${named(subject)} failed: ${why}${advice}. ${next}`,
     `${subject.kind} ${why}`,
@@ -79,7 +79,7 @@ export function reportCrashes(reporter: Reporter, job: Subject & { readonly clai
 
 function reportParked(reporter: Reporter, subject: Subject, why: string, error?: unknown): void {
   const next = `Fix the cause, then run ${commandOf(`redrive ${subject.id}`)}. ${LIST} shows all that are parked`
-  reporter.trouble(
+  reporter.failed(
     'job-parked',
     `${named(subject)} is parked, because ${why}. ${next}`,
     subject.kind ?? '',
@@ -94,7 +94,7 @@ function reportUnknown(reporter: Reporter, subject: Subject, cause: Suspended): 
   const next = `look the call up at the provider (${LIST} shows its key) and run ${resolve}`
   if (dueInMs === null) {
     const other = isApplied ? '' : `. ${NOT_APPLIED}`
-    reporter.trouble(
+    reporter.failed(
       'effect-unknown',
       `${named(subject)} needs a person: ${message}. To continue, ${next}${other}`,
       effect,
@@ -104,7 +104,7 @@ function reportUnknown(reporter: Reporter, subject: Subject, cause: Suspended): 
   }
   const when = subject.kind === null ? 'with the next retry' : `in ${Math.ceil(dueInMs / 1_000)} s`
   const waits = `${named(subject)} waits: ${message}. The provider is asked again ${when}`
-  reporter.trouble('effect-in-doubt', `${waits}. To continue sooner if it has happened, ${next}`, effect, facts)
+  reporter.failed('effect-in-doubt', `${waits}. To continue sooner if it has happened, ${next}`, effect, facts)
 }
 
 /** Reports a job that ends as rejected while no caller reads its outcome. */
@@ -112,7 +112,7 @@ export function reportRefused(reporter: Reporter, job: string, refused: RefusedE
   const { effect, status } = refused
   const cause = refusalWords(refused)
   const next = `Earlier steps stay unless op.onRejected undoes them. Correct the request, or catch EffectRefused if this is expected. ${LIST} shows how to run the job again`
-  reporter.trouble('effect-refused', `${job} ended as rejected: ${cause}. ${next}`, `${effect} ${status}`, { effect })
+  reporter.failed('effect-refused', `${job} ended as rejected: ${cause}. ${next}`, `${effect} ${status}`, { effect })
 }
 
 function refusalWords({ effect, status, codes }: RefusedEffect): string {
@@ -123,7 +123,7 @@ export function reportLost(reporter: Reporter, subject: Subject, leaseMs: number
   const cause = `lost its lease of ${leaseMs} ms: the event loop was blocked, the pool had no free connection, the database did not answer, or a newer job replaced it`
   const next =
     'Unless it was replaced, it continues after its last stored step. If this repeats, raise leaseMs of once.define'
-  reporter.trouble('lease-lost', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
+  reporter.failed('lease-lost', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
 }
 
 /** @param step - The step that the handler started last. */
@@ -136,7 +136,7 @@ export function reportSlow(
   const where = step === undefined ? 'before its first step' : `in or after step "${step}"`
   const cause = `has made no progress for ${warnAfterMs} ms, ${where}, and is aborted after ${timeoutMs} ms (timeoutMs)`
   const next = 'Check what its handler waits for, or raise its option warnAfterMs if this is normal'
-  reporter.trouble('job-slow', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
+  reporter.failed('job-slow', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
 }
 
 export function reportUnclaimed(
@@ -154,11 +154,11 @@ export function reportUnclaimed(
       ? 'Add the kind to kinds of once.worker, or start the worker that has it'
       : `This worker knows version ${known.join(' and ')}. ${cure}`
   const cause = `Jobs "${controlName(kind)}" of version ${version} are due, and no worker takes them`
-  reporter.trouble('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`, { kind: controlName(kind) })
+  reporter.failed('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`, { kind: controlName(kind) })
 }
 
 export function reportOutcomeLost(reporter: Reporter, id: string): void {
   const cause = `The caller of operation ${id} got its response, but the database did not store it`
   const next = `A retry continues after the last stored step; ${LIST} shows it`
-  reporter.trouble('outcome-not-stored', `${cause}. ${next}`, '', { operationId: id })
+  reporter.failed('outcome-not-stored', `${cause}. ${next}`, '', { operationId: id })
 }

@@ -13,7 +13,7 @@ import type { Reporter } from '../../shared/reporter.ts'
  */
 export function reportNotStored(reporter: Reporter, id: string, act: string, error: unknown): void {
   const effect = 'If this lasts, its next attempt continues after the last stored step'
-  reporter.trouble('progress-not-stored', `Operation ${id} cannot ${act}: ${causeOf(error)}. ${effect}`, '', {
+  reporter.failed('progress-not-stored', `Operation ${id} cannot ${act}: ${causeOf(error)}. ${effect}`, '', {
     operationId: id,
     error,
   })

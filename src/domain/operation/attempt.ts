@@ -7,8 +7,8 @@
  */
 
 import type { Attempt, Isolation, NewRecord } from '../../contracts/store/operation/operation-store.ts'
+import { openOperation } from '../../contracts/store/rules/open-transaction.ts'
 import type { GuardedTransaction, OperationVerdict } from '../../contracts/store/transaction/guarded-transaction.ts'
-import { openOperation } from '../../contracts/store/transaction/open.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import type { End } from '../transaction/ends.ts'
 import { DISCARD, type FlowOptions, runGuarded, serverLimitMs, type TransactionHooks } from '../transaction/flow.ts'

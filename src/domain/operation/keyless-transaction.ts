@@ -4,8 +4,8 @@
  * @module
  */
 
+import { openOperation } from '../../contracts/store/rules/open-transaction.ts'
 import type { OperationVerdict } from '../../contracts/store/transaction/guarded-transaction.ts'
-import { openOperation } from '../../contracts/store/transaction/open.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'

@@ -77,13 +77,13 @@ export class CaptureWatch {
       const { capture } = this.#store
       if (gap !== undefined) {
         this.#isUnsettled = true
-        return this.#reporter.trouble('not-captured', `Debezium may not get new messages. ${LOST}. ${gap}`)
+        return this.#reporter.failed('not-captured', `Debezium may not get new messages. ${LOST}. ${gap}`)
       }
       const inserted = capture === undefined ? 0 : await this.#insertKept(capture)
       const again = `${inserted} kept messages were inserted again`
       // The gap lay between two checks, or before this process started.
       if (inserted > 0 && !this.#isUnsettled) {
-        this.#reporter.trouble('not-captured', `Debezium has lacked its slot or publication for a while. ${LOST}`)
+        this.#reporter.failed('not-captured', `Debezium has lacked its slot or publication for a while. ${LOST}`)
       }
       this.#reporter.recovered('not-captured', `Debezium gets new messages again, and ${again}`)
       // An open transaction may still commit a kept message.
@@ -103,7 +103,7 @@ export class CaptureWatch {
       return inserted
     } catch (error) {
       const message = `The messages that were kept for Debezium cannot be inserted again. ${causeOf(error)}`
-      if (this.#isUnsettled) this.#reporter.trouble('not-captured', message, '', { error })
+      if (this.#isUnsettled) this.#reporter.failed('not-captured', message, '', { error })
       throw error
     }
   }
@@ -114,6 +114,6 @@ export class CaptureWatch {
     const name = stopped.find((slot) => slot.name === (this.slot.name ?? slot.name))?.name
     if (name === undefined) return void this.#reporter.recovered('connector-stopped', 'Debezium reads its slot again')
     const cause = `Debezium does not read its slot "${name}", so messages wait in the database's log`
-    this.#reporter.trouble('connector-stopped', `${cause}. Read the status of its connector, and restart it`)
+    this.#reporter.failed('connector-stopped', `${cause}. Read the status of its connector, and restart it`)
   }
 }

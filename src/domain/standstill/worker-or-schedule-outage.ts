@@ -78,7 +78,7 @@ export class Outage {
   #report(reporter: Reporter, cause: string, words: string, error?: unknown): void {
     const first = this.#firstCauses.get(reporter) ?? cause
     this.#firstCauses.set(reporter, first)
-    reporter.trouble(
+    reporter.failed(
       CODES[this.#subject],
       `${this.#subject} wait for the database. ${words}`,
       cause === first ? '' : cause,

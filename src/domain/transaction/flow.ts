@@ -12,10 +12,10 @@
 
 import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import type { StoreTraits } from '../../contracts/store/traits.ts'
-import {
-  type AnyVerdict,
-  type CommitEnd,
-  type GuardedTransaction,
+import type {
+  AnyVerdict,
+  CommitEnd,
+  GuardedTransaction,
 } from '../../contracts/store/transaction/guarded-transaction.ts'
 import { withReason } from '../../shared/error-reason.ts'
 import { OnceError } from '../../shared/errors.ts'

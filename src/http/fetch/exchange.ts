@@ -85,7 +85,7 @@ export function guardFetch<Tx, Req>(
       guard.handlerStarts(facts)
       running = start(context, { bytes, request }).then((response) => {
         if (response === undefined) {
-          guard.policy.trouble.returnedNothing(facts, 'Return a Response')
+          guard.policy.warnings.returnedNothing(facts, 'Return a Response')
           throw inOwnWords(new TypeError('The guarded handler returned no Response: it must return a Response'))
         }
         return whenReady(captureResponse(response, responseBytesMax, passUnstorable), (ready) => {

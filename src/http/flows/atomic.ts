@@ -68,7 +68,7 @@ export class AtomicFlow<Tx, Req> {
     try {
       this.#refuseKnownBusy(attempt)
       // An overload may have begun during a look-up.
-      this.#policy.trouble.crowd.arrives(exchange, this.#engine.store)
+      this.#policy.warnings.overload.arrives(exchange, this.#engine.store)
       const found = await settle(
         this.#engine,
         attempt,

@@ -87,7 +87,7 @@ export class RouteFinish<Tx, Req> {
     this.#isLooking = false
     const job = due.find(({ kind, overdueMs }) => kind === finishingKind(name) && overdueMs >= UNTAKEN_MS)
     if (job === undefined || (await unheldKinds(store, [job]).catch(() => [])).length === 0) return
-    reporter.trouble(
+    reporter.failed(
       'job-unclaimed',
       `Failed requests wait for job "${name}" of version ${Math.abs(job.version)}, and no worker has taken them. ` +
         'Start once.worker with this kind, or raise its concurrency; `npx --no effectively-once list` shows them',
@@ -104,7 +104,7 @@ export class RouteFinish<Tx, Req> {
   }
 
   #report(route: string, error: unknown): void {
-    this.#engine.reporter.trouble(
+    this.#engine.reporter.failed(
       'finish-payload-failed',
       `finish.payload of ${route} failed (${describeError(error)}). The request runs, but no job will finish it. ` +
         'Return plain JSON data within jobPayloadBytesMax, for example (request, body) => body.json()',

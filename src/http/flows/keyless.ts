@@ -68,7 +68,7 @@ export class KeylessFlow<Tx, Req> {
       if (!isOnceError(error, 'COMMIT_UNRESOLVED')) throw error
       const hint = 'A retry would run again, so check whether the request took effect.'
       const message = 'The database did not confirm the commit of a request without a key'
-      policy.trouble.failed(new OnceError('COMMIT_UNRESOLVED', message, { cause: error, hint }), exchange)
+      policy.warnings.failed(new OnceError('COMMIT_UNRESOLVED', message, { cause: error, hint }), exchange)
       return instead(unresolvedWithoutKey(policy.problems))
     } finally {
       this.#tenantLimit.leave(share)

@@ -63,7 +63,7 @@ export class Observer<Req> {
       if (this.#policy.required) return this.#wouldRefuse(counts, 'IDEMPOTENCY_KEY_MISSING')
       return await this.#withoutKey(exchange, counts)
     } catch (error) {
-      this.#policy.trouble.failed(error, exchange)
+      this.#policy.warnings.failed(error, exchange)
       return this.#wouldRefuse(counts, PLAIN_CODES[500])
     }
   }
@@ -121,7 +121,7 @@ export class Observer<Req> {
         own.running = false
         own.untilMs = isStored ? performance.now() + policy.transaction.retentionMs : 0
       } catch (error) {
-        policy.trouble.failed(error, exchange)
+        policy.warnings.failed(error, exchange)
       }
     }
     return { kind: 'unguarded', ended }

@@ -113,8 +113,8 @@ async function ownPage<Req>(
     if (page === undefined || typeof page === 'string') return page
     throw inOwnWords(new TypeError(`form.page must return HTML as text, got ${describe(page)}`))
   } catch (error) {
-    if (refusal.status >= 500) policy.trouble.alsoFailed('form.page', error, exchange)
-    else policy.trouble.failed(error, exchange)
+    if (refusal.status >= 500) policy.warnings.alsoFailed('form.page', error, exchange)
+    else policy.warnings.failed(error, exchange)
     return undefined
   }
 }

@@ -58,7 +58,7 @@ const ANSWERED_ALREADY: Produced = { kind: 'whole', response: { status: 408, hea
 /** Guards one request. */
 export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange<Req>, adapter: NodeAdapter<Tx>): void {
   const { raw, response } = exchange
-  const { responseBytesMax: bytesMax, problems, trouble } = guard.policy
+  const { responseBytesMax: bytesMax, problems, warnings } = guard.policy
   let held: HeldResponse | undefined
   let uncaught: unknown
   const facts: Exchange<Tx, Req> = {
@@ -93,7 +93,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
     // Only the guard's answer shows whether the error is the cause or a consequence.
     answering.then(
       (answer) => guard.handlerFailed(error, facts, answer),
-      (cause: unknown) => cause === error || trouble.alsoFailed('the handler', error, facts),
+      (cause: unknown) => cause === error || warnings.alsoFailed('the handler', error, facts),
     )
   }
   const swallowed = (error: unknown): void => {
@@ -121,7 +121,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
   answering.then(answered, (error: unknown) => {
     if (held === undefined) return adapter.failed(error)
     // The handler has started, so the framework cannot take the error any more.
-    trouble.failed(error, facts)
+    warnings.failed(error, facts)
     answered(formattedRefusal(guard.policy, facts, failureProblem(problems, 'The request was not processed.')))
   })
 }

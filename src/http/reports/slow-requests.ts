@@ -27,35 +27,35 @@ export class SlowRequests<Tx, Req> {
 
   /** The request is about to ask for its connection. */
   awaitsDatabase(exchange: Exchange<Tx, Req>): void {
-    this.#policy.trouble.crowd.arrives(exchange, this.#engine.store)
+    this.#policy.warnings.overload.arrives(exchange, this.#engine.store)
     this.#watchDatabase(exchange, WARN_AFTER_MS)
   }
 
   #watchDatabase(exchange: Exchange<Tx, Req>, afterMs: number): void {
     exchange.watch = new Watchdog(afterMs, () => {
       if (this.#policy.whenInProgress === 'wait') this.#probe(exchange)
-      else this.#policy.trouble.stalled(exchange)
+      else this.#policy.warnings.stalled(exchange)
     })
   }
 
   awaitsHandler(exchange: Exchange<Tx, Req>): void {
-    const { warnAfterMs, trouble } = this.#policy
+    const { warnAfterMs, warnings } = this.#policy
     const work = workInTransaction()
     exchange.watch?.end()
     exchange.watch = new Watchdog(warnAfterMs, () => {
       // An effect reports its own provider.
       if (exchange.isInEffect?.() === true) exchange.watch?.restart()
       else if (exchange.produced?.() === undefined) this.#hangs(exchange)
-      else if (work?.isLeftOpen?.() === true) trouble.leftOpen(exchange)
+      else if (work?.isLeftOpen?.() === true) warnings.leftOpen(exchange)
       else this.#watchDatabase(exchange, GRACE_MS)
     })
   }
 
   #hangs(exchange: Exchange<Tx, Req>): void {
-    const { warnAfterMs, trouble } = this.#policy
+    const { warnAfterMs, warnings } = this.#policy
     const { tally } = this.#engine.reporter.events
-    if (exchange.watch) exchange.watch.onEnd = tally.hangs('route', trouble.routeOf(exchange), warnAfterMs)
-    trouble.overdue(exchange, warnAfterMs)
+    if (exchange.watch) exchange.watch.onEnd = tally.hangs('route', warnings.routeOf(exchange), warnAfterMs)
+    warnings.overdue(exchange, warnAfterMs)
   }
 
   /** The request may be waiting for another one with its key, so only a separate question shows a silent database. */
@@ -68,6 +68,6 @@ export class SlowRequests<Tx, Req> {
       this.#isProbing = false
     }
     const asking = this.#engine.store.operations.lookup(NO_OPERATION)
-    watched(asking, () => this.#policy.trouble.stalled(exchange), GRACE_MS).then(ended, ended)
+    watched(asking, () => this.#policy.warnings.stalled(exchange), GRACE_MS).then(ended, ended)
   }
 }

@@ -47,7 +47,7 @@ const END_IT =
 
 export class RouteWarnings<Req> {
   readonly outage: Outage
-  readonly crowd: Overload = new Overload()
+  readonly overload: Overload = new Overload()
   readonly #reporter: Reporter
   #bodies = 0
   /** For failures that `onError` gets too. */
@@ -76,7 +76,7 @@ export class RouteWarnings<Req> {
       const advice = conflictFactsOf((error as Error).cause)?.advice
       const cause = advice ?? wordsOf(error) ?? 'a deadlock or a serialization failure'
       const next = advice === undefined ? `A retry is safe. ${LOCK_IN_ORDER}` : 'A retry is safe.'
-      this.#unlessHeard.trouble(
+      this.#unlessHeard.failed(
         'route-conflict',
         `${route} was rolled back and answered 503: ${cause}. ${next}`,
         route,
@@ -89,7 +89,7 @@ export class RouteWarnings<Req> {
       // Limits and commits concern all routes, and the numbers in their messages vary.
       const about =
         isOnceError(error) && error.retryable ? cause.replaceAll(/\d+/g, '') : `${this.#place ?? route} ${cause}`
-      this.#unlessHeard.trouble(
+      this.#unlessHeard.failed(
         isOnceError(error, 'TOO_BUSY') ? 'route-busy' : 'route-error',
         `${route}: ${cause}`,
         about,
@@ -113,7 +113,7 @@ export class RouteWarnings<Req> {
   /** Reports a further error of a request whose cause `onError` has got already. */
   alsoFailed(part: string, error: unknown, matched: Matched): void {
     const cause = `${part} failed too: ${causeOf(error)}`
-    this.#reporter.trouble('route-error', `${this.#nameOf(matched)}: ${cause}. Catch and log the error there.`, cause, {
+    this.#reporter.failed('route-error', `${this.#nameOf(matched)}: ${cause}. Catch and log the error there.`, cause, {
       error,
     })
   }
@@ -125,7 +125,7 @@ export class RouteWarnings<Req> {
       : ['did not answer within', `${ANSWER} timeoutMs.`]
     const message = `The handler of ${route} ${state} ${timeoutMs} ms (timeoutMs), so the caller got 503.`
     this.#callOnError(new OnceError('TOO_BUSY', message, { cause, hint }), routed)
-    this.#unlessHeard.trouble('route-timed-out', `${message} ${hint}`, route, this.#factsOf(routed))
+    this.#unlessHeard.failed('route-timed-out', `${message} ${hint}`, route, this.#factsOf(routed))
   }
 
   overdue(matched: Matched, afterMs: number): void {
@@ -140,7 +140,7 @@ export class RouteWarnings<Req> {
     if (this.#blamesOverload(matched) || this.#reporter.blamesHandlers()) return
     const cause = 'is still waiting for an answer of the database'
     const next = 'Check that the server answers, that no lock blocks it, and that the pool has free connections.'
-    this.#reporter.trouble('routes-stalled', `${this.#nameOf(matched)} ${cause}. ${next}`)
+    this.#reporter.failed('routes-stalled', `${this.#nameOf(matched)} ${cause}. ${next}`)
   }
 
   /** @param fix - How a handler answers in this framework. */
@@ -179,7 +179,7 @@ export class RouteWarnings<Req> {
     const route = this.#nameOf(matched)
     const next =
       'If only the delivery changes a member, name it in ignoreMembers; otherwise the caller must send a new key'
-    this.#reporter.trouble(
+    this.#reporter.failed(
       'key-reused',
       `${route} refused a key that was used with another request. ${text}. ${next}`,
       route,
@@ -225,18 +225,18 @@ export class RouteWarnings<Req> {
 
   /** Waits, refusals and dropped requests of an overloaded route share this one warning. */
   #blamesOverload(matched: Matched): boolean {
-    const { capacity } = this.crowd
+    const { capacity } = this.overload
     if (capacity === undefined) return false
     const route = this.#nameOf(matched)
     const rate = Number(capacity.perSecond.toPrecision(2))
     const cause = `is overloaded: its capacity in this process is about ${rate} requests a second, with ${capacity.transactions} transactions at once`
-    this.#reporter.trouble('route-busy', `${route} ${cause}. ${RELIEVE}`, route, { route: this.routeOf(matched) })
+    this.#reporter.failed('route-busy', `${route} ${cause}. ${RELIEVE}`, route, { route: this.routeOf(matched) })
     return true
   }
 
   #noResponse(matched: Matched, text: string): void {
     const route = this.#nameOf(matched)
-    this.#reporter.trouble('no-response', `The handler of ${route} ${text}`, route)
+    this.#reporter.failed('no-response', `The handler of ${route} ${text}`, route)
   }
 
   /** An `onError` that throws or rejects must not fail the request or crash the process. */

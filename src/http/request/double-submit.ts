@@ -60,7 +60,7 @@ export async function doubleSubmitIntent<Req>(
     // Keys of callers are ASCII, so none of them is equal to this one.
     return { tenant, key: `§${digest}`, fingerprint, partition: partitionOf(policy, exchange, body) }
   } catch (error) {
-    policy.trouble.failed(error, exchange)
+    policy.warnings.failed(error, exchange)
     return undefined
   }
 }

@@ -119,7 +119,7 @@ export function reportHashedSecret<Req>(
   // Cheaper than parsing the type, which most requests can do without.
   const type = requestHeader(exchange.headers, 'content-type') ?? ''
   const isForm = /form/i.test(type)
-  if (!isForm && !(policy.trouble.samplesBody() && /json/i.test(type))) return
+  if (!isForm && !(policy.warnings.samplesBody() && /json/i.test(type))) return
   const { ignoreMembers = [] } = policy
   const isHashed = (entry: FormEntry) => isLikelySecret(entry) && !ignoreMembers.includes(entry.name)
   const entries = isForm ? formEntries(exchange.headers, body) : undefined
@@ -127,7 +127,7 @@ export function reportHashedSecret<Req>(
     entries === undefined
       ? secretMember(hookBody(policy, exchange, body).json(), ignoreMembers)
       : entries.find(isHashed)?.name
-  if (field !== undefined) policy.trouble.hashesSecret(exchange, field)
+  if (field !== undefined) policy.warnings.hashesSecret(exchange, field)
 }
 
 /** A TypeError about a value that the application gave is a mistake of its set-up. */
@@ -181,7 +181,7 @@ const COMPARE_AFTER_MS = 20
  * @param formers - The fingerprint of its compressed bytes, which earlier releases stored.
  */
 function withMembers<Req>(
-  { ignoreMembers, fingerprintHeaders, showDifferences, trouble }: Policy<Req>,
+  { ignoreMembers, fingerprintHeaders, showDifferences, warnings }: Policy<Req>,
   { method, template, pattern }: Exchange<unknown, Req>,
   request: FingerprintRequest,
   whole: Fingerprint,
@@ -192,7 +192,7 @@ function withMembers<Req>(
   const kept = ignoreMembers === undefined ? undefined : read.without(ignored.patterns)
   const members = new Members(() => read.content(), ignored, kept === undefined ? formers : [whole, ...formers])
   const reported = (difference: Difference): Difference => {
-    if (difference.paths !== undefined) trouble.keyReused({ method, template, pattern }, difference)
+    if (difference.paths !== undefined) warnings.keyReused({ method, template, pattern }, difference)
     return difference
   }
   return {

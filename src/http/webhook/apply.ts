@@ -179,7 +179,7 @@ export class Applier<Tx> {
       const { label } = this.#setup
       const cause = 'took an event for a repeat, because release 0.2.0 has stored an id that several events can share'
       const next = "Check in the provider's log that the event had arrived before."
-      engine.reporter.trouble('webhook-former-id', `${label} ${cause}. ${next}`, label, {
+      engine.reporter.failed('webhook-former-id', `${label} ${cause}. ${next}`, label, {
         operationId: found.record.id,
       })
     }
@@ -191,7 +191,7 @@ export class Applier<Tx> {
     const warn = () => {
       const cause = `has not finished after ${policy.warnAfterMs} ms, and providers wait only a few seconds`
       const next = 'Start slow work as a job with startIn(tx, job), or raise warnAfterMs.'
-      this.#engine.reporter.trouble('no-response', `The handler of ${label} ${cause}. ${next}`, label)
+      this.#engine.reporter.failed('no-response', `The handler of ${label} ${cause}. ${next}`, label)
     }
     return watched(Promise.resolve(handler(event, context as LiveWebhookContext<Tx>)), warn, policy.warnAfterMs)
   }

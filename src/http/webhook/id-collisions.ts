@@ -76,7 +76,7 @@ export function reportOtherSender(
 ): void {
   const cause = `${did} an event whose id a route with other secrets has stored`
   const message = `${label} ${cause}. ${NEXT[did]}. If two routes get these events, give the newer one a scope.`
-  reporter.trouble('webhook-shared-scope', message, label, operationId === undefined ? {} : { operationId })
+  reporter.failed('webhook-shared-scope', message, label, operationId === undefined ? {} : { operationId })
 }
 
 /** @param first - Of the event that made this one a repeat. */

@@ -163,7 +163,7 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     const { id, type, subtype, payload, account, madeAt, skipped, failure } = read
     const handler = this.#setup.handlerOf(read)
     if (skipped !== undefined) {
-      this.#engine.reporter.trouble('webhook-skipped', `${label} ${skipped}`, label)
+      this.#engine.reporter.failed('webhook-skipped', `${label} ${skipped}`, label)
       return withHeader(from.acknowledge(200, post), IGNORED, 'other-mode')
     }
     if (handler === undefined && type !== undefined)
@@ -205,12 +205,12 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
       this.#failure(error, scoped.event)
       const next = 'Run "effectively-once list", correct the cause, and redrive the job'
       const message = `${label} parked an event as a job of ${withoutScope(this.#parking.kind.name)} after ${failuresMax} failures. ${next}.`
-      this.#engine.reporter.trouble('webhook-parked', message, label)
+      this.#engine.reporter.failed('webhook-parked', message, label)
       return from.acknowledge(202, scoped.event)
     }
     const { response, replayed, isOfOthers } = applied
     if (isOfOthers) await this.#parking.hold(scoped)
-    policy.trouble.outage.served(!replayed)
+    policy.warnings.outage.served(!replayed)
     return replayed ? withHeader(response, policy.replayHeader, 'true') : response
   }
 
@@ -233,7 +233,7 @@ export class WebhookRoute<Tx, Payload = unknown, Type extends string = string> {
     } catch {
       // An error of the application.
     }
-    policy.trouble.failed(error, routed)
+    policy.warnings.failed(error, routed)
     return failureProblem(policy.problems, 'The event was not applied. Send it again.')
   }
 }

@@ -16,7 +16,7 @@ import { programOf } from '../../support/processes/program.ts'
 import { amqpUrl, connect, uniqueName } from '../../support/rabbitmq.ts'
 import { countingProxy } from '../../support/round-trips.ts'
 import { endLease } from '../../support/tables.ts'
-import { expectFewRoundTrips as expectFewTrips } from '../stores/postgres/guarded/expect-round-trips.ts'
+import { expectFewRoundTrips } from '../stores/postgres/guarded/expect-round-trips.ts'
 import { expectOwnAnswers } from '../stores/postgres/guarded/own-answers.ts'
 import { inRequest, pathOf, running, startSdk, tracedOnce, traceOf } from './sdk.ts'
 import { storedClaims } from './stored-claims.ts'
@@ -83,7 +83,7 @@ describe('savepoints in the packet of a traced statement', async () => {
   test.for([false, true])('take no round trips (pipeline: %s)', async (pipeline) => {
     const { proxy, pool, once } = await open(pipeline)
     await pool.query('create table if not exists written (name text)')
-    await expectFewTrips(once, proxy, {
+    await expectFewRoundTrips(once, proxy, {
       insert: (name) => pool.query('insert into written values ($1)', [name]),
       rows: async (text) => (await pool.query(text)).rows,
     })

@@ -40,7 +40,7 @@ async function plainTrace(pipeline: boolean): Promise<readonly string[]> {
 
 describe.each([
   ['pipelined', { pipeline: true }],
-  ['stock', { pipeline: false }],
+  ['default', { pipeline: false }],
 ])('%s pool', (_pool, config) => {
   test('SC8, SC48, B47, I1: the answer of any statement is lost: one outcome, and each step is done once', async () => {
     const steps = await plainTrace(config.pipeline)

@@ -1,7 +1,7 @@
 /** Listeners with `handleBatch`, and the claims of all listeners, on any store. */
 import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { openInbox } from '../../../src/contracts/store/transaction/open.ts'
+import { openInbox } from '../../../src/contracts/store/rules/open-transaction.ts'
 import type { Listener, ListenOptions } from '../../../src/domain/listener/options.ts'
 import { waitingRows } from '../../../src/domain/listener/waiting-rows.ts'
 import { createOnce, type Message, unprocessable } from '../../../src/index.ts'

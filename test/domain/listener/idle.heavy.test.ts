@@ -30,8 +30,8 @@ test('a poll of 20 idle listeners takes at most 10 statements, and notices anoth
   const listeners = await once.listen(Object.fromEntries(entries))
   await eventually('the looks of the start have ended', async () => {
     const before = polls.length
-    const { trips } = await proxy.count(() => eventually('three polls', () => polls.length >= before + 3))
-    return trips <= 3 * 10
+    const { roundTrips } = await proxy.count(() => eventually('three polls', () => polls.length >= before + 3))
+    return roundTrips <= 3 * 10
   })
 
   await pool.query(`update effectively_once.progress set position = '"staging"' where name = 'environment'`)

@@ -83,8 +83,8 @@ test('the low-water mark rises although some writer is always open', async () =>
   const lane = await openLane()
   const writers = [await begin(), await begin()]
   let turn = 0
-  const look = lane.floor.look.bind(lane.floor)
-  vi.spyOn(lane.floor, 'look').mockImplementation(async () => {
+  const look = lane.lowWaterMark.look.bind(lane.lowWaterMark)
+  vi.spyOn(lane.lowWaterMark, 'look').mockImplementation(async () => {
     await writers[turn % 2]?.query(`lock ${SCHEMA}.outbox in row exclusive mode`)
     await writers[++turn % 2]?.query('rollback; begin')
     await look()
@@ -99,9 +99,9 @@ test('I8: a row that is read and not settled stays above the low-water mark', as
   await expectAtTop(lane)
   await bench.commit([LATE, { topic: 'other', payload: 1 }])
   const inFlight = (await lane.read()).map(({ seq }) => seq)
-  await lane.floor.look()
-  await lane.floor.read({ ...lane.reading, inFlight })
-  await lane.floor.read({ ...lane.reading, pastTopics: ['late'] })
+  await lane.lowWaterMark.look()
+  await lane.lowWaterMark.read({ ...lane.reading, inFlight })
+  await lane.lowWaterMark.read({ ...lane.reading, pastTopics: ['late'] })
   expect(await lane.payloads()).toEqual(['"late"', '1'])
 })
 
@@ -110,10 +110,10 @@ test('I8: a row that is too large to be read with a settlement stays above the l
   await expectAtTop(lane)
   await bench.commit({ topic: 'large', payload: 'x'.repeat(20_000) })
   await lane.read()
-  await lane.floor.look()
+  await lane.lowWaterMark.look()
   const fresh = postgres(bench.pool).outbox
   const settled = { history: false, progress: true }
-  const result = await lane.floor.readAfter(
+  const result = await lane.lowWaterMark.readAfter(
     (next) => fresh.settleAndRead(lane.lease, 60_000, [], settled, next),
     lane.reading,
   )

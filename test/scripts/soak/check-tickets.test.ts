@@ -12,7 +12,7 @@ const NOTHING: TicketFacts = {
   notes: [],
   committed: new Map(),
   messagesWait: false,
-  lostAhead: 0,
+  lostPrefetched: 0,
 }
 
 /** @param done - Calls and steps that took effect. */

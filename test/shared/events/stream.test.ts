@@ -26,7 +26,7 @@ test('a subscriber gets warnings without taking them from onEvent, until it unsu
 test('the end of a failure has the code of that failure as its name', () => {
   const { once, reporter, warnings, events, record } = setUp()
   once.subscribe(record)
-  reporter.trouble('relay-broker', 'it is away')
+  reporter.failed('relay-broker', 'it is away')
   reporter.recovered('relay-broker', 'it is back')
   expect(events.map(({ event, name }) => `${event} ${name}`)).toEqual([
     'warning.raised relay-broker',

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import type { AheadJob, ClaimableKind, JobStore } from '../../../src/contracts/store/job/job-store.ts'
 import { controlName } from '../../../src/contracts/store/rules/job-limits.ts'
-import { PREFETCH_BYTES_MAX as AHEAD_BYTES_MAX, whenSettled } from '../../../src/contracts/store/rules/job-prefetch.ts'
+import { PREFETCH_BYTES_MAX, whenSettled } from '../../../src/contracts/store/rules/job-prefetch.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { pauseOf } from '../../../tools/memory/store/controls.ts'
 import type { MemoryTx } from '../../../tools/memory/store/index.ts'
@@ -57,7 +57,7 @@ function prefetch(table: JobTable, kinds: readonly ClaimableKind[], limit: numbe
   for (const job of due.sort((one, other) => Number(one.dueAtMs) - Number(other.dueAtMs))) {
     const kind = kinds.find((one) => one.kind === job.kind && one.version === job.version)
     if (kind === undefined || pauseOf(table.operations.database, 'kind', controlName(kind.kind))) continue
-    const isSmall = Buffer.byteLength(job.payload ?? '') <= AHEAD_BYTES_MAX
+    const isSmall = Buffer.byteLength(job.payload ?? '') <= PREFETCH_BYTES_MAX
     if (ahead.length === limit || kind.mayAhead !== true || job.fence > 0n || !isSmall) break
     const { leaseMs } = kind
     const lease = { id: job.id, token: randomUUID(), fence: 1n }

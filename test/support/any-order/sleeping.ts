@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { ClaimedWaiting, InboxStore } from '../../../src/contracts/store/inbox/inbox-store.ts'
-import { openInbox } from '../../../src/contracts/store/transaction/open.ts'
+import { openInbox } from '../../../src/contracts/store/rules/open-transaction.ts'
 import { deliveryOf, markOf, OPTIONS, waitingOf } from '../../../tools/conformance/store/inbox-setup.ts'
 import { seededRandom } from '../seeded-random.ts'
 

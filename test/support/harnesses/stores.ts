@@ -12,13 +12,13 @@ class PlainClient extends pg.Client {
 
 const POOLS = {
   'pipelined pool': { pipeline: true },
-  'stock pool': {},
+  'default pool': {},
   'pool of a driver that takes no batches': { pipeline: true, Client: PlainClient },
 }
 
 /** `npm test` takes memory and the pipelined pool, the heavy run the `others`. */
 export function stores(
-  ...others: readonly ('stock pool' | 'pool of a driver that takes no batches')[]
+  ...others: readonly ('default pool' | 'pool of a driver that takes no batches')[]
 ): Readonly<Record<string, StoreHarness>> {
   const pools = sized<readonly (keyof typeof POOLS)[]>(['pipelined pool'], others)
   return {

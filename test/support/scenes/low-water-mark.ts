@@ -8,7 +8,7 @@ const LEASE_MS = 600_000
 const SETTLED = { history: false, progress: true }
 
 export interface LowWaterMarkScene {
-  readonly floor: LowWaterMark
+  readonly lowWaterMark: LowWaterMark
   readonly lease: LaneLease
   readonly reading: NextRead
   read(): Promise<readonly PendingRow[]>
@@ -39,7 +39,7 @@ export async function lowWaterMarkSceneOf(
   const reading = { inFlight: [], limit: 100, bytesMax: 1_000_000 }
   const read = async () => (await lowWaterMark.read(reading)).rows
   return {
-    floor: lowWaterMark,
+    lowWaterMark,
     lease,
     reading,
     read,

@@ -9,7 +9,7 @@ const AGAIN_MS = 200
 /** Stops replication. The returned function kills the primary, and lets the others elect a new one. */
 export async function isolate(deployment: MongoDeployment): Promise<() => Promise<void>> {
   const primary = await deployment.primary()
-  const others = deployment.members.filter((node) => node !== primary)
+  const others = deployment.nodes.filter((node) => node !== primary)
   const replicate = (node: MongoNode, mode: string) => node.admin({ configureFailPoint: 'stopReplProducer', mode })
   for (const node of others) {
     const { count } = await replicate(node, 'alwaysOn')

@@ -58,7 +58,7 @@ export async function openOrdersDatabase(): Promise<OrdersDatabase> {
 /** The two ways in which a pool can send; the guarded transaction must hold on both. */
 export const POOLS: readonly (readonly [name: string, config: pg.PoolConfig])[] = [
   ['pipelined', { pipeline: true }],
-  ['stock', { pipeline: false }],
+  ['default', { pipeline: false }],
 ]
 
 export const insertOrder = (tx: pg.PoolClient, ref: string): Promise<pg.QueryResult<{ id: number }>> =>

@@ -27,7 +27,7 @@ export interface MongoDeployment {
   /** Without a database. */
   readonly url: string
   /** The nodes of the replica set, or the two shards. */
-  readonly members: readonly MongoNode[]
+  readonly nodes: readonly MongoNode[]
   /** Waits until a living node takes writes. */
   primary(): Promise<MongoNode>
   /** Starts another mongos of a sharded deployment, and returns its address. */
@@ -70,22 +70,22 @@ export async function startMongo(
   const settings = Object.entries(parameters).map(([name, value]) => `--setParameter=${name}=${value}`)
   const set = async (name: string, size: number, ...role: string[]) => {
     const options = [`--replSet=${name}`, '--oplogSize=128', ...role, ...settings]
-    const members = await Promise.all(Array.from({ length: size }, () => start('mongod', ...options)))
-    await members[0]?.admin({
+    const nodes = await Promise.all(Array.from({ length: size }, () => start('mongod', ...options)))
+    await nodes[0]?.admin({
       replSetInitiate: {
         _id: name,
-        members: members.map(({ port }, _id) => ({ _id, host: `127.0.0.1:${port}` })),
+        members: nodes.map(({ port }, _id) => ({ _id, host: `127.0.0.1:${port}` })),
         settings: { electionTimeoutMillis: 4_000, heartbeatIntervalMillis: 500, catchUpTimeoutMillis: 1_000 },
       },
     })
-    await primaryOf(members)
-    return members
+    await primaryOf(nodes)
+    return nodes
   }
   const startRouter = (config: Server[]) => start('mongos', `--configdb=config/${hostsOf(config)}`)
-  const deployment = (url: string, members: Server[], config: Server[] = []) => ({
+  const deployment = (url: string, nodes: Server[], config: Server[] = []) => ({
     url,
-    members,
-    primary: () => primaryOf(members),
+    nodes,
+    primary: () => primaryOf(nodes),
     addRouter: async () => `mongodb://${hostsOf([await startRouter(config)])}/`,
     stop,
   })
@@ -95,8 +95,8 @@ export async function startMongo(
       return deployment(`mongodb://${hostsOf([server])}/`, [server])
     }
     if (shape !== 'sharded') {
-      const members = await set('rs', shape === 'one' ? 1 : 3)
-      return deployment(`mongodb://${hostsOf(members)}/?replicaSet=rs`, members)
+      const nodes = await set('rs', shape === 'one' ? 1 : 3)
+      return deployment(`mongodb://${hostsOf(nodes)}/?replicaSet=rs`, nodes)
     }
     const [config, ...shards] = await Promise.all([
       set('config', 1, '--configsvr'),

@@ -2,4 +2,4 @@ import { eraseCases } from '../../../tools/conformance/store/erase.cases.ts'
 import { stores } from '../../support/harnesses/stores.ts'
 import { runConformance } from './run.ts'
 
-runConformance(eraseCases, stores('stock pool'))
+runConformance(eraseCases, stores('default pool'))

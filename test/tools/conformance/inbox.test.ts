@@ -3,4 +3,4 @@ import { inboxWaitingCases } from '../../../tools/conformance/store/inbox-waitin
 import { stores } from '../../support/harnesses/stores.ts'
 import { runConformance } from './run.ts'
 
-runConformance([...inboxCases, ...inboxWaitingCases], stores('stock pool'))
+runConformance([...inboxCases, ...inboxWaitingCases], stores('default pool'))

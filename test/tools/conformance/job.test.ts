@@ -2,4 +2,4 @@ import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
 import { stores } from '../../support/harnesses/stores.ts'
 import { runConformance } from './run.ts'
 
-runConformance(jobCases, stores('stock pool', 'pool of a driver that takes no batches'))
+runConformance(jobCases, stores('default pool', 'pool of a driver that takes no batches'))

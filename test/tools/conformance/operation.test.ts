@@ -2,4 +2,4 @@ import { operationCases } from '../../../tools/conformance/store/operation.cases
 import { stores } from '../../support/harnesses/stores.ts'
 import { runConformance } from './run.ts'
 
-runConformance(operationCases, stores('stock pool', 'pool of a driver that takes no batches'))
+runConformance(operationCases, stores('default pool', 'pool of a driver that takes no batches'))

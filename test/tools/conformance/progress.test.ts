@@ -2,4 +2,4 @@ import { progressCases } from '../../../tools/conformance/store/progress.cases.t
 import { stores } from '../../support/harnesses/stores.ts'
 import { runConformance } from './run.ts'
 
-runConformance(progressCases, stores('stock pool'))
+runConformance(progressCases, stores('default pool'))

@@ -2,4 +2,4 @@ import { retentionCases } from '../../../tools/conformance/store/retention.cases
 import { stores } from '../../support/harnesses/stores.ts'
 import { runConformance } from './run.ts'
 
-runConformance(retentionCases, stores('stock pool'))
+runConformance(retentionCases, stores('default pool'))

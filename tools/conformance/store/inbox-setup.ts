@@ -18,8 +18,8 @@ import type {
   NewQuarantine,
   NewWaiting,
 } from '../../../src/contracts/store/inbox/inbox-store.ts'
+import { openInbox } from '../../../src/contracts/store/rules/open-transaction.ts'
 import type { InboxTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
-import { openInbox } from '../../../src/contracts/store/transaction/open.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 
 export const DAY_MS = 86_400_000

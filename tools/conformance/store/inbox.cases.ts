@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { InboxMark, InboxRun, InboxVerdict } from '../../../src/contracts/store/inbox/inbox-store.ts'
-import { openInbox } from '../../../src/contracts/store/transaction/open.ts'
+import { openInbox } from '../../../src/contracts/store/rules/open-transaction.ts'
 import { skip } from '../skip.ts'
 import {
   CONSUMER,

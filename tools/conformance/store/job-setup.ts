@@ -20,8 +20,8 @@ import type {
 } from '../../../src/contracts/store/job/job-store.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
 import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
+import { openStep } from '../../../src/contracts/store/rules/open-transaction.ts'
 import type { CommitEnd } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
-import { openStep } from '../../../src/contracts/store/transaction/open.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 

@@ -5,7 +5,7 @@
  */
 
 import assert from 'node:assert/strict'
-import { openStep } from '../../../src/contracts/store/transaction/open.ts'
+import { openStep } from '../../../src/contracts/store/rules/open-transaction.ts'
 import { assertLost, effectOf, jobOf, messageOf, recordOf, stepOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 import { transactionCases } from './transaction.cases.ts'

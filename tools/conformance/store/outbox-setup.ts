@@ -13,7 +13,7 @@ import type {
   ParkedRow,
   PendingRow,
 } from '../../../src/contracts/store/outbox/outbox-store.ts'
-import { openOperation } from '../../../src/contracts/store/transaction/open.ts'
+import { openOperation } from '../../../src/contracts/store/rules/open-transaction.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 

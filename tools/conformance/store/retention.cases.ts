@@ -13,7 +13,7 @@ import type {
   PurgedOperations,
 } from '../../../src/contracts/store/operation/operation-store.ts'
 import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
-import { openOperation } from '../../../src/contracts/store/transaction/open.ts'
+import { openOperation } from '../../../src/contracts/store/rules/open-transaction.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import type { OpenStore, StoreHarness } from './harness.ts'
 import { type StoreCase, suite } from './suite.ts'

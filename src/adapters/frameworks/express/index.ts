@@ -98,7 +98,7 @@ export function idempotency<Tx, Req extends ExpressRequest = ExpressRouteRequest
     }
     guardNode(guard, exchange, {
       start: (context, _failed, _swallowed, threw) => {
-        if (guard.policy.run !== undefined || guard.policy.trouble.isTracked) watchUncaught(request, threw)
+        if (guard.policy.run !== undefined || guard.policy.warnings.isTracked) watchUncaught(request, threw)
         lendContext(request, context)
         next()
       },

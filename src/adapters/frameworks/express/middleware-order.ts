@@ -57,7 +57,11 @@ function check({ request, response }: Finished): void {
     : afterAllRoutes(request.app as Mounted).filter((layer) => matchOf(layer, baseUrl + request.path))
   const policy = late.map(policyOf).find((one) => one?.methods.has(method))
   if (policy === undefined || policy.observe || response.hasHeader(policy.replayHeader)) return
-  policy.trouble.comesAfterHandler({ method, template: routePatternOf(request), pattern: patternWithoutMount(request) })
+  policy.warnings.comesAfterHandler({
+    method,
+    template: routePatternOf(request),
+    pattern: patternWithoutMount(request),
+  })
 }
 
 /** A guard between routes may be meant for the later ones only. */

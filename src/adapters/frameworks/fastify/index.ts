@@ -113,7 +113,7 @@ export function idempotency<Tx, Req extends FastifyRequest = FastifyRequest>(
         start: (context, _failed, swallowed, threw) => {
           watchFirstSend(reply, { swallowed, threw }, () => {
             const route = { method: request.raw.method ?? '', template: exchange.template }
-            guard.policy.trouble.returnedNothing(route, 'Fastify sent an empty 200. Return a value or reply.send()')
+            guard.policy.warnings.returnedNothing(route, 'Fastify sent an empty 200. Return a value or reply.send()')
           })
           lendContext(request, context)
           done()

@@ -126,10 +126,11 @@ function isUnanswered(context: KoaContext): boolean {
 }
 
 /** Waits for the end, because middleware around the guard may still set the body. */
-function reportIfUnanswered({ trouble }: Policy<never>, context: KoaContext): void {
+function reportIfUnanswered({ warnings }: Policy<never>, context: KoaContext): void {
   const matched = { method: context.req.method ?? '', template: templateOf(context) }
   context.res.once('close', () => {
-    if (context.res.statusCode === 404) trouble.returnedNothing(matched, 'Koa answered 404. Set ctx.body or ctx.status')
+    if (context.res.statusCode === 404)
+      warnings.returnedNothing(matched, 'Koa answered 404. Set ctx.body or ctx.status')
   })
 }
 
@@ -158,5 +159,5 @@ function reportIfMisnamed(policy: Policy<never>, context: KoaContext, guarding: 
     .filter(({ methods, stack }) => methods?.includes(method) === true && stack?.includes(guarding) === true)
     .map(({ path }) => path)
   if (template === undefined || typeof paths[0] !== 'string' || paths.includes(template)) return
-  policy.trouble.misnamed({ method, template: paths[0] }, template)
+  policy.warnings.misnamed({ method, template: paths[0] }, template)
 }

@@ -63,7 +63,7 @@ export function idempotency<Tx>(once: Once<Tx>, options: NodeRouteOptions, handl
   if (typeof handler !== 'function') throw new TypeError('idempotency takes a handler')
   return (request, response) => {
     const fail = (error: unknown) => {
-      guard.policy.trouble.failed(error, { request, method: request.method ?? '', template: undefined })
+      guard.policy.warnings.failed(error, { request, method: request.method ?? '', template: undefined })
       sendWhole(response, failureProblem(guard.policy.problems, 'The request failed.'))
     }
     const start = (context: LiveRouteContext<Tx>, failed = fail) =>

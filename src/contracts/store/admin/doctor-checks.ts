@@ -4,8 +4,6 @@
  * @module
  */
 
-import { isOnceError } from '../../../shared/errors.ts'
-
 export interface Finding {
   /** Stable between majors, for instance `fsync`. */
   readonly code: string

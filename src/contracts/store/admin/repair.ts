@@ -11,10 +11,9 @@
  */
 
 import type { Act, PartAct, VersionedAct } from '../admin-act.ts'
-import { type JobRecord, NO_RESULT, type ResolveAnswer, type StepRecord } from '../job/job-store.ts'
+import type { ResolveAnswer } from '../job/job-store.ts'
 import type { NewRecord } from '../operation/operation-store.ts'
 import type { PurgeBatch, Purged } from '../purge.ts'
-import { isInDoubt } from '../rules/effect-resolution.ts'
 
 /** How long an act can be undone, and a discarded message is kept. */
 export const UNDO_MS: number = 24 * 3_600_000

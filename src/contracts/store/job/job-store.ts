@@ -29,7 +29,7 @@ import type { Overdue } from './overdue.ts'
 import type { Parks } from './park.ts'
 import type { JobReplacing } from './replace.ts'
 import type { JobRuns, RunFacts } from './runs.ts'
-import { SIGNAL_VERSION, type Signal, type Signalled, type Wait } from './signal.ts'
+import type { Signal, Signalled, Wait } from './signal.ts'
 
 /** One ownership of an operation. */
 export interface Lease {

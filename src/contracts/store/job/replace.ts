@@ -6,7 +6,6 @@
  * @module
  */
 
-import { randomUUID } from '../../../shared/crypto.ts'
 import type { NewRecord } from '../operation/operation-store.ts'
 import type { NewJob } from './new-job.ts'
 

@@ -12,7 +12,7 @@ import { reasonOf } from '../../../shared/events/reason.ts'
 import type { Repeats } from '../../repeat/report-repeats.ts'
 import type { AttemptResult } from '../apply/attempt.ts'
 import { type ConsumerReport, FAILURES } from '../events.ts'
-import { type Envelope, type Refusal } from '../message/envelope.ts'
+import type { Envelope, Refusal } from '../message/envelope.ts'
 import type { WaitDecision } from './decide.ts'
 import type { MessageStream } from './message-stream.ts'
 

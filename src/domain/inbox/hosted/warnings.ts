@@ -37,7 +37,7 @@ export class InboxWarnings {
   /** A wrapper passes only the id of a failed message on to its host. */
   failed(error: unknown): void {
     const message = `${this.#subject} did not apply a message, which its host must deliver again: ${causeOf(error)}`
-    this.#reporter.trouble('inbox-failed', message, this.#subject, { error })
+    this.#reporter.failed('inbox-failed', message, this.#subject, { error })
   }
 
   /** Warns if no schedule calls `drain`. Never rejects, because the messages of the call are settled. */
@@ -47,7 +47,7 @@ export class InboxWarnings {
     const overdue = await this.#overdue().catch(() => undefined)
     if (overdue === undefined) return
     const message = `${this.#subject} has ${overdue}. Call inbox.drain() on a schedule, such as every minute`
-    this.#reporter.trouble('inbox-not-drained', message, this.#subject)
+    this.#reporter.failed('inbox-not-drained', message, this.#subject)
   }
 
   async #overdue(): Promise<string | undefined> {

@@ -34,5 +34,5 @@ export function reportRestart(reporter: Reporter, kind: string, id: string): voi
   const cause = `Job "${kind}" (${id}) was started directly after its cancel and will not run, because its key stays in use`
   const next =
     "To move a waiting job, do not cancel it: start it with whenExists: 'replace'. After a cancel, use a new key"
-  reporter.trouble('start-after-cancel', `${cause}. ${next}`, kind, { operationId: id, kind })
+  reporter.failed('start-after-cancel', `${cause}. ${next}`, kind, { operationId: id, kind })
 }

@@ -23,7 +23,7 @@ export function reportOtherSteps(
   const [difference] = error.message.split(/[;\n]|\. /)
   const cause = `Job "${name}" cannot finish operation ${id}: ${difference}. No step was repeated`
   const next = `Give the job the steps and requests of the first handler, then run ${commandOf(`finish ${id} --job ${name}`)}`
-  reporter.trouble('finish-steps-differ', `${cause}. ${next}`, name, factsOf({ id, kind }, error))
+  reporter.failed('finish-steps-differ', `${cause}. ${next}`, name, factsOf({ id, kind }, error))
 }
 
 /** An earlier step may have charged the customer, who is not there to see the refusal. */
@@ -32,5 +32,5 @@ export function reportRefusedCall(reporter: Reporter, job: Subject, error: Effec
   const { effect } = error
   const cause = `${named(job)} ends its request with 402, because the provider refused effect "${effect}"`
   const next = `Earlier steps stay unless op.onRejected undoes them; \`npx --no effectively-once show ${job.id}\` lists them`
-  reporter.trouble('effect-refused', `${cause}. ${next}`, `${job.kind} ${effect}`, { ...factsOf(job), effect })
+  reporter.failed('effect-refused', `${cause}. ${next}`, `${job.kind} ${effect}`, { ...factsOf(job), effect })
 }

@@ -7,8 +7,8 @@
  */
 
 import type { NewStep, StepRecord } from '../../../contracts/store/job/job-store.ts'
+import { openStep } from '../../../contracts/store/rules/open-transaction.ts'
 import type { GuardedTransaction, StepVerdict } from '../../../contracts/store/transaction/guarded-transaction.ts'
-import { openStep } from '../../../contracts/store/transaction/open.ts'
 import { withReason } from '../../../shared/error-reason.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../shared/waiting.ts'

@@ -24,7 +24,7 @@ export interface Expired<Tx> {
 export function reportApplied<Tx>(expired: Expired<Tx>, kind: string | null): void {
   const what = `${named({ id: expired.attempt.id, kind })} was accepted as new, but may be a repeat`
   const next = "Raise retentionMs, or set whenExpired: 'keep' to hold such keys back"
-  expired.engine.reporter.trouble(
+  expired.engine.reporter.failed(
     'expired-applied',
     `${what}: ${causeOf(expired)}. ${next}`,
     kind ?? '',
@@ -35,7 +35,7 @@ export function reportApplied<Tx>(expired: Expired<Tx>, kind: string | null): vo
 export function reportKept<Tx>(expired: Expired<Tx>, id: string, kind: string | null): void {
   const what = `${named({ id, kind })} is parked as expired: ${causeOf(expired)}`
   const next = `If it is not a repeat, run ${commandOf(`redrive ${id}`)}. ${LIST} shows all that are parked`
-  expired.engine.reporter.trouble('expired-kept', `${what}. ${next}`, kind ?? '', factsOf({ id, kind }))
+  expired.engine.reporter.failed('expired-kept', `${what}. ${next}`, kind ?? '', factsOf({ id, kind }))
 }
 
 export function refusal<Tx>(expired: Expired<Tx>): OnceError {

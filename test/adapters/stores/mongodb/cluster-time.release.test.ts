@@ -78,7 +78,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('two routers of MongoD
   async function silence(how: object = { errorCode: 8 }): Promise<() => Promise<void>> {
     const data = { failCommands: ['listDatabases'], failInternalCommands: true, ...how }
     const set = async (mode: string) =>
-      void (await deployment.members[1]?.admin({ configureFailPoint: 'failCommand', mode, data }))
+      void (await deployment.nodes[1]?.admin({ configureFailPoint: 'failCommand', mode, data }))
     await set('alwaysOn')
     onTestFinished(() => set('off'))
     return () => set('off')

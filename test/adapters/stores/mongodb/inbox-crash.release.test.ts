@@ -48,7 +48,7 @@ withMongo(
     )
 
     const primary = await deployment.primary()
-    const secondaries = deployment.members.filter((node) => node !== primary)
+    const secondaries = deployment.nodes.filter((node) => node !== primary)
     const replicate = (mode: string) =>
       Promise.all(secondaries.map((node) => node.admin({ configureFailPoint: 'stopReplProducer', mode })))
     const first = createOnce({ store: mongodb(db), quiet: true })

@@ -141,7 +141,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('two shards of MongoDB
     if ((await shardOfSteps()) === (await shardOf(JOBS.name, { _id: job.id }))) {
       for (const chunk of await chunksOf(STEPS.name)) await moveAway(STEPS.name, chunk)
     }
-    const slow = deployment.members[(await shardOfSteps()) === 'shard0' ? 0 : 1] as MongoNode
+    const slow = deployment.nodes[(await shardOfSteps()) === 'shard0' ? 0 : 1] as MongoNode
     await jobs.claim(job, LONG_MS)
     expect(await jobs.steps(job.id)).toEqual([])
 

@@ -59,7 +59,7 @@ export class ClusterTime {
       return true
     }
     this.#isSilent = true
-    this.reporter?.trouble(
+    this.reporter?.failed(
       'shard-silent',
       `Not every shard of ${place} answers listDatabases (${answer.cause}), so handlers may miss recent writes. ` +
         'Work that refuses, writes nothing or misses a document fails with STORE_UNAVAILABLE (503), and is not stored. Check the shards',

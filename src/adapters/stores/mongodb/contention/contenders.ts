@@ -199,7 +199,7 @@ class MongoContender implements Contender {
     this.#warnAtMs = Infinity
     const message = longWait(this.#call, LONG_WAIT_MS)
     const reporter = this.#reporter ?? this.#storeReporter()
-    reporter?.trouble('document-busy', `${this.party.route ?? 'A transaction'}: ${message}`, message)
+    reporter?.failed('document-busy', `${this.party.route ?? 'A transaction'}: ${message}`, message)
   }
 }
 

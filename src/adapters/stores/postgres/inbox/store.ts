@@ -28,7 +28,7 @@ import type {
 } from '../../../../contracts/store/inbox/inbox-store.ts'
 import type { WorkFailure } from '../../../../contracts/store/operation/operation-store.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
-import { asLegacyInbox } from '../../../../contracts/store/transaction/legacy.ts'
+import { asLegacyInbox } from '../../../../contracts/store/rules/legacy-transactions.ts'
 import { SchemaLocks } from '../connection/advisory-locks.ts'
 import type { Connections } from '../connection/connections.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'

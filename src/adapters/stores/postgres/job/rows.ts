@@ -5,13 +5,13 @@
  */
 
 import type { LeftCause, UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
-import {
-  type DueJob,
-  type FoundEffect,
-  type JobEvent,
-  type JobRecord,
-  type JobSummary,
-  type StepRecord,
+import type {
+  DueJob,
+  FoundEffect,
+  JobEvent,
+  JobRecord,
+  JobSummary,
+  StepRecord,
 } from '../../../../contracts/store/job/job-store.ts'
 import type { EffectFacts } from '../../../../contracts/store/rules/effect-resolution.ts'
 import { keyInPayload } from '../../../../contracts/store/rules/job-key-in-payload.ts'

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { EVENTS_MAX, JOBS, LATEST, STEPS } from '../../../../../src/adapters/stores/mongodb/job/documents.ts'
 import { JOB_BYTES_MAX } from '../../../../../src/adapters/stores/mongodb/job/update-expressions.ts'
-import { openStep } from '../../../../../src/contracts/store/transaction/open.ts'
+import { openStep } from '../../../../../src/contracts/store/rules/open-transaction.ts'
 import type { OpenStore } from '../../../../../tools/conformance/store/harness.ts'
 import {
   ACT,

@@ -29,7 +29,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('the outbox on MongoDB
     const [before, undone, after] = [rowOf('a'), rowOf('a'), rowOf('a')]
     await commit([before])
     const primary = await deployment.primary()
-    const secondaries = deployment.members.filter((node) => node !== primary)
+    const secondaries = deployment.nodes.filter((node) => node !== primary)
     const replicate = (mode: string) =>
       secondaries.map((node) => node.admin({ configureFailPoint: 'stopReplProducer', mode }))
     await Promise.all(replicate('alwaysOn'))
@@ -65,7 +65,7 @@ describe.skipIf(installedServer('mongodb') === undefined)('the outbox on MongoDB
     const own = await shardOf(counters.find().explain('queryPlanner'))
     let lane = 0
     while ((await shardOf(messages.find({ lane }).explain('queryPlanner'))) === own) lane += 1
-    const other = deployment.members[own === 'shard0' ? 1 : 0] as MongoNode
+    const other = deployment.nodes[own === 'shard0' ? 1 : 0] as MongoNode
     const [earliest, first, second] = [rowOf('a', { lane }), rowOf('a', { lane }), rowOf('a', { lane })]
     await commit([earliest])
 

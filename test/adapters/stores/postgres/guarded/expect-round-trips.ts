@@ -25,7 +25,7 @@ export async function expectFewRoundTrips<Tx>(once: Once<Tx>, proxy: CountingPro
       expect((await handle(new Request('http://127.0.0.1/orders', init))).status).toBe(200)
     }
     const counts: number[] = []
-    for (let round = 0; round < 6; round++) counts.push((await proxy.count(post)).trips)
+    for (let round = 0; round < 6; round++) counts.push((await proxy.count(post)).roundTrips)
     return Math.min(...counts)
   }
 

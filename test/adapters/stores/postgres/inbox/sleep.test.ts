@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { statements } from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import type { ClaimedWaiting, InboxStore, NewWaiting } from '../../../../../src/contracts/store/inbox/inbox-store.ts'
-import { openInbox } from '../../../../../src/contracts/store/transaction/open.ts'
+import { openInbox } from '../../../../../src/contracts/store/rules/open-transaction.ts'
 import {
   ACT,
   deliveryOf,

@@ -17,11 +17,11 @@ export const DEAD_CURE =
 
 export function warnOfDead(reporter: Reporter | undefined, silent: Silent, why: string): void {
   const message = `${describeSilent(silent)} This process cannot end it, because ${why}. ${DEAD_CONSEQUENCE} ${DEAD_CURE}`
-  reporter?.trouble('dead-transaction', message)
+  reporter?.failed('dead-transaction', message)
 }
 
 export function warnOfBlock(reporter: Reporter | undefined, blockedMs: number, raisedMs: number): void {
-  reporter?.trouble(
+  reporter?.failed(
     'event-loop-blocked',
     `The event loop was blocked for ${Math.round(blockedMs)} ms during a transaction, so other processes may take this one for ` +
       `dead and roll it back. For the retry, the limit is raised to ${Math.round(raisedMs)} ms, and falls by a second each ` +
@@ -31,7 +31,7 @@ export function warnOfBlock(reporter: Reporter | undefined, blockedMs: number, r
 
 export function warnOfFailure(reporter: Reporter | undefined, error: unknown): void {
   if (mayPass(error)) return
-  reporter?.trouble(
+  reporter?.failed(
     'heartbeat-failed',
     `The store cannot use ${HEARTBEATS}: ${nameOf(error)}. A dead process therefore keeps its documents for a minute or ` +
       'more. Check that the user has the role readWrite',

@@ -65,10 +65,10 @@ async function count(
   const samples: number[] = []
   let before = 0
   const countFromHere = () => {
-    before = proxy.trips()
+    before = proxy.roundTrips()
   }
   const call = addRoute((response) => {
-    response.once('finish', () => samples.push(proxy.trips() - before))
+    response.once('finish', () => samples.push(proxy.roundTrips() - before))
     return handle(countFromHere)
   })
   for (let round = 0; round < WARM_UP_ROUNDS + rounds; round++) {

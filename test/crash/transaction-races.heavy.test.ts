@@ -1,15 +1,15 @@
 /**
  * Races between real processes. The controls at the end run wrong variants under the same oracle and must fail it.
  *
- * Set GUARD_ROUNDS and GUARD_KEYS for longer runs.
+ * Set RACE_ROUNDS and RACE_KEYS for longer runs.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { startTransactionChild, type TransactionChild } from '../support/crash/transaction-child.ts'
 import type { TransactionAnswer, TransactionCommand } from '../support/processes/guarded-transaction.ts'
 import { type OrdersDatabase, openOrdersDatabase } from '../support/scenes/orders-database.ts'
 
-const ROUNDS = Number(process.env['GUARD_ROUNDS'] ?? 200)
-const KEYS = Number(process.env['GUARD_KEYS'] ?? 100)
+const ROUNDS = Number(process.env['RACE_ROUNDS'] ?? 200)
+const KEYS = Number(process.env['RACE_KEYS'] ?? 100)
 
 let db: OrdersDatabase
 let children: TransactionChild[]
