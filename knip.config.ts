@@ -24,6 +24,8 @@ const config: KnipConfig = {
     'scripts/windows/paths/entry.ts',
     'bench/**/*.ts',
     'test/support/processes/**/*.ts',
+    // Named as a runner in vitest.config.ts.
+    'test/support/further-stores.ts',
     'test/adapters/stores/postgres/libraries/applications/*.mjs',
     'test/adapters/stores/postgres/libraries/types/*.ts',
   ],

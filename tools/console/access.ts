@@ -36,7 +36,7 @@ export async function personOf(authorize: () => unknown, reporter: Reporter): Pr
   } catch (error) {
     fault = `threw ${describeError(error)}`
   }
-  reporter.trouble('console-authorize', `The console denied a request, because its authorize ${fault}.`)
+  reporter.failed('console-authorize', `The console denied a request, because its authorize ${fault}.`)
   return undefined
 }
 

@@ -33,7 +33,7 @@ export function failureOf(error: unknown, reporter: Reporter): Failure {
   }
   // A TypeError with a code comes from Node.js or a driver, and may quote an address.
   if (error instanceof TypeError && !('code' in error)) return { kind: 'invalid', message: forPage(error.message) }
-  reporter.trouble('console-failed', `The console could not answer: ${describeError(error)}.`)
+  reporter.failed('console-failed', `The console could not answer: ${describeError(error)}.`)
   return { kind: 'failed', message: "The server met an unexpected error. Its log has the warning 'console-failed'." }
 }
 

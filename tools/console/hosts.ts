@@ -65,7 +65,7 @@ export async function serveNode(given: unknown, reply: unknown, serve: Serve, re
     // The client has had its time to send the rest, and Node.js would read it without a bound.
     response.end(() => request.complete || request.destroy())
   } catch (error) {
-    reporter.trouble('console-failed', `The console could not answer: ${describeError(error)}.`)
+    reporter.failed('console-failed', `The console could not answer: ${describeError(error)}.`)
     response.destroy()
   }
 }

@@ -1,13 +1,13 @@
 /** A later release: each Live type has one more member. */
 import type {} from 'effectively-once'
 
-declare module '../../../dist/types/src/live-once.js' {
+declare module '../../../dist/types/src/once/live-type.js' {
   interface LiveOnce<Tx> {
     readonly newOnce: 1
   }
 }
 
-declare module '../../../dist/types/src/admin.js' {
+declare module '../../../dist/types/src/admin/admin-type.js' {
   interface LiveAdmin {
     readonly newAdmin: 1
   }

@@ -40,14 +40,14 @@ describe.for([false, true])('pipeline: %s', (pipeline) => {
         for (let round = 0; round < 6; round++) counts.push((await proxy.count(post)).roundTrips)
         return Math.min(...counts)
       }
-      return { post, roundTrips: roundTrips }
+      return { post, roundTrips }
     }
     return { pool, once, route, insert: () => pool.query('insert into orders values ($1)', [42]) }
   }
 
   test('seven reads and three writes take 12, and each gets its own answer', async () => {
     const { pool, route, insert } = await open()
-    const { roundTrips: roundTrips } = route(async () => {
+    const { roundTrips } = route(async () => {
       for (let n = 0; n < 7; n++) expect((await pool.query(`select ${n} as n`)).rows).toEqual([{ n }])
       for (let n = 0; n < 3; n++) expect(await insert()).toMatchObject({ command: 'INSERT', rowCount: 1 })
     })
@@ -56,7 +56,7 @@ describe.for([false, true])('pipeline: %s', (pipeline) => {
 
   test("the application's own BEGIN and COMMIT take none", async () => {
     const { pool, route } = await open()
-    const { roundTrips: roundTrips } = route(async () => {
+    const { roundTrips } = route(async () => {
       const client = await pool.connect()
       for (const text of ['begin', 'insert into orders values (1)', 'commit']) await client.query(text)
       client.release()
@@ -69,13 +69,13 @@ describe.for([false, true])('pipeline: %s', (pipeline) => {
     const kind = once.define('pay', { handler() {} })
     // A due job is announced after the response, and the proxy would count that for the next request.
     const start = () => kind.start({ scope: 'shop', key: randomUUID(), payload: null }, { delayMs: 1 })
-    const { roundTrips: roundTrips } = route(() => insert().then(start))
+    const { roundTrips } = route(() => insert().then(start))
     expect(await roundTrips()).toBe(5)
   })
 
   test('a single replay does not slow the route for long', async () => {
     const { route, insert } = await open()
-    const { post, roundTrips: roundTrips } = route(insert)
+    const { post, roundTrips } = route(insert)
     const key = randomUUID()
     await post(key)
     await post(key)
