@@ -1,11 +1,11 @@
 /**
  * Vitest's runner for the heavy and the release run. It divides the heavy files of `FURTHER_STORES` between the two: the release
- * run takes the top-level groups that are named after PGlite or MongoDB, and the heavy run takes all other tests.
+ * run takes the top-level groups that are named after a further store, and the heavy run takes all other tests.
  */
 import { inject, TestRunner } from 'vitest'
 import { FURTHER_STORES } from './sized-files.ts'
 
-const FURTHER = /^(on )?'?(PGlite|MongoDB)\b/i
+const FURTHER = /^(on )?'?(PGlite|MongoDB)\b| on memory$/i
 
 export default class FurtherStores extends TestRunner {
   override async importFile(...[path, source]: Parameters<TestRunner['importFile']>): Promise<void> {

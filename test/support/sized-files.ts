@@ -24,8 +24,8 @@ export const SIZED: readonly string[] = [
 ].map((name) => `test/${name}.test.ts`)
 
 /**
- * Test files that prove their claims on PostgreSQL in CI, and repeat them on PGlite or MongoDB in `npm run test:release`. A quick
- * file chooses its stores with `sized`, and ./further-stores.ts divides a heavy one.
+ * Test files that prove their claims on PostgreSQL in CI, and repeat them on PGlite, MongoDB or in memory in the release run.
+ * A quick file chooses its stores with `sized`, and ./further-stores.ts divides a heavy one.
  */
 export const FURTHER_STORES: readonly string[] = [
   'admin/acts',
@@ -55,6 +55,9 @@ export const FURTHER_STORES: readonly string[] = [
   'domain/prefetch-on-pools.heavy',
   'domain/standstill/healthy-rows',
   'domain/standstill/list-states',
+  'http/flows/run-mode.heavy',
+  'http/flows/scenarios.heavy',
+  'http/form/forms.heavy',
   'http/webhook/former-event-ids.heavy',
   'http/webhook/two-routes.heavy',
 ].map((name) => `test/${name}.test.ts`)
