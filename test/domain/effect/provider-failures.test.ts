@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { isProviderOutage } from '../../../src/domain/effect/outage.ts'
 import { classifyFailure, providers } from '../../../src/domain/effect/provider/index.ts'
