@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import type { TransactionOptions } from '../src/domain/operation/options.ts'
-import type { Once } from '../src/once/released-type.ts'
+import type { Once } from '../src/once/released-interface.ts'
 import { type BenchDatabase, bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { paired } from './paired.ts'
 import { type RatioGoal, type Result, ratioResult } from './report.ts'

@@ -655,7 +655,7 @@ end
 $function$;
 
 -- From 0038_runs.sql
--- Answers as `outdate` in src/contracts/store/job/runs.ts describes.
+-- Answers as `outdate` in src/contracts/store/job/runs-per-key.ts describes.
 create or replace function :schema.job_outdate(p_id uuid, p_if_token uuid, p_replays boolean,
     p_token uuid, p_outcome_version integer, p_outcome text, p_retention_ms bigint, p_by text)
   returns text

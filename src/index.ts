@@ -6,15 +6,15 @@
 
 import type { FullKind as DefinedKind, Kind as PlainKind } from './domain/job/kind.ts'
 
-export type { ActNotice, ActOptions, DryRunOptions, VersionedActOptions } from './admin/act.ts'
+export type { ActNotice, ActOptions, DryRunOptions, VersionedActOptions } from './admin/actor-and-reason.ts'
 export { type IfChecked, type LiveAdmin, type OnceAdmin } from './admin/admin-type.ts'
 export type { AuditedAct, AuditFilter } from './admin/audit/audit.ts'
 export type { AccountFilter, AccountOptions, AccountReport } from './admin/bulk/account-for-all.ts'
 export type { BulkProgress } from './admin/bulk/batch-loop.ts'
 export type { BulkItem, BulkOptions, BulkReport } from './admin/bulk/bulk.ts'
-export type { RefusedOfKind } from './admin/bulk/close-refused.ts'
+export type { RefusedOfKind } from './admin/bulk/close-refused-jobs.ts'
 export type { BulkAct, BulkFilter } from './admin/bulk/filter.ts'
-export type { MatchingOptions, MatchingPage } from './admin/bulk/matching.ts'
+export type { MatchingOptions, MatchingPage } from './admin/bulk/list-matching-items.ts'
 export type {
   ApartReason,
   ComparedCall,
@@ -23,7 +23,7 @@ export type {
   CompareReport,
   Difference,
   DifferenceKind,
-} from './admin/comparison/report.ts'
+} from './admin/comparison/options-and-report-types.ts'
 export type { StatementRow } from './admin/comparison/statement-row.ts'
 export type { EraseReport } from './admin/erasure/batches.ts'
 export type { MessageMatch } from './admin/erasure/customer-match.ts'
@@ -31,9 +31,9 @@ export type { EraseReference } from './admin/erasure/erase.ts'
 export type { NotErased } from './admin/erasure/not-erased.ts'
 export type { EraseOptions } from './admin/erasure/options.ts'
 export type { CallEvidence, Objection } from './admin/evidence/call-evidence.ts'
-export type { CheckedResolveAnswer, ResolveOptions } from './admin/evidence/checked-proof.ts'
 export type { Evidence } from './admin/evidence/evidence.ts'
-export type { UnaccountedFilter, UnfinishedFilter } from './admin/inspection/operations.ts'
+export type { CheckedResolveAnswer, ResolveOptions } from './admin/evidence/resolve-after-checks.ts'
+export type { UnaccountedFilter, UnfinishedFilter } from './admin/inspection/operation-and-call-lists.ts'
 export type { Overview } from './admin/inspection/overview.ts'
 export type { ShownOperation, ShownStep, ShowOptions, ShowReference } from './admin/inspection/show.ts'
 export type { ListedCall } from './admin/inspection/unaccounted-calls.ts'
@@ -48,7 +48,7 @@ export type { RefusedFilter, RefusedJob } from './admin/refused/list.ts'
 export type { AccountAnswer, AccountReference } from './admin/repair/account-for-calls.ts'
 export type { CancelOptions } from './admin/repair/cancel.ts'
 export type { AdoptOptions, ResetCopyOptions } from './admin/repair/database-move.ts'
-export type { FinishAnswer, FinishingJob, FinishRefusal } from './admin/repair/hand-over.ts'
+export type { FinishAnswer, FinishingJob, FinishRefusal } from './admin/repair/finish-by-job.ts'
 export type {
   DiscardedMessage,
   DiscardReference,
@@ -61,10 +61,10 @@ export type { RedriveOptions } from './admin/repair/redrive.ts'
 export type { RetireReference } from './admin/repair/retire-schedule.ts'
 export type { SignalOptions } from './admin/repair/signal.ts'
 export type { UndoReference } from './admin/repair/undo.ts'
-export type { ResendOptions, ResendReport } from './admin/resend/confirmation.ts'
 export type { DeadLetterReference } from './admin/resend/dead-letters.ts'
-export type { PublishedEvent, PublishedFilter } from './admin/resend/published.ts'
-export type { JobsFilter, JobsPage, ListedJob } from './admin/search/jobs.ts'
+export type { PublishedEvent, PublishedFilter } from './admin/resend/list-published-events.ts'
+export type { ResendOptions, ResendReport } from './admin/resend/options-and-confirmation.ts'
+export type { JobsFilter, JobsPage, ListedJob } from './admin/search/list-jobs.ts'
 export type { CustomerQuery, FindQuery, Hit, HitCall, Hits } from './admin/search/query.ts'
 export type { TimelineEntry } from './admin/timeline/entry.ts'
 export type { Timeline, TimelineReference } from './admin/timeline/timeline.ts'
@@ -82,8 +82,8 @@ export type {
   Subscription,
   SubscriptionOptions,
 } from './contracts/broker/contract.ts'
+export type { Adoption, CopyReset } from './contracts/store/admin/after-database-move.ts'
 export type { AccountedRows } from './contracts/store/admin/compared-calls.ts'
-export type { Adoption, CopyReset } from './contracts/store/admin/database-move.ts'
 export type { AuditEntry, Standstill, StandstillPlace, StandstillState } from './contracts/store/admin/inspector.ts'
 export type { RedriveAnswer, UndoAnswer } from './contracts/store/admin/repair.ts'
 export type { Act, VersionedAct } from './contracts/store/admin-act.ts'
@@ -92,8 +92,7 @@ export type { CancelAnswer } from './contracts/store/job/cancel.ts'
 export type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job/job-store.ts'
 export type { Wait } from './contracts/store/job/signal.ts'
 export type { ProcessPart, ProcessRow } from './contracts/store/process-rows.ts'
-export type { LibraryTransaction } from './contracts/store/transaction/library-transaction.ts'
-export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/failure.ts'
+export type { LibraryTransaction } from './contracts/store/transaction/orm-transaction-types.ts'
 export type { CallFacts } from './domain/effect/options.ts'
 export {
   type CallContext,
@@ -115,6 +114,7 @@ export {
   providerKey,
   providers,
 } from './domain/effect/provider/index.ts'
+export { EffectRefused, type Refusal, type RefusedEffect } from './domain/effect/refused-error.ts'
 export type { ConsumerEvent } from './domain/inbox/events.ts'
 export type {
   FailedReceipt,
@@ -143,21 +143,21 @@ export type {
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
 export type { Job, JobOfMany, KindHandler, KindOptions, LiveKind, LiveKindOptions, Started } from './domain/job/kind.ts'
 export type { KindLimit } from './domain/job/limit.ts'
-export type { OutcomeOfRun } from './domain/job/run.ts'
 export type {
   LeaseOptions,
   RunOptions,
   StartOptions,
   StepTransactionOptions,
   StopOptions,
-} from './domain/job/settings.ts'
+} from './domain/job/options.ts'
+export type { OutcomeOfRun } from './domain/job/run.ts'
 export type { StartedMany, StartManyOptions } from './domain/job/start-many.ts'
 export type { LiveOp, Op, SignalName, Waited } from './domain/job/step/op.ts'
-export type { SignalAnswer } from './domain/job/step/signal.ts'
+export type { SignalAnswer } from './domain/job/step/signal-value-and-answers.ts'
 export type { WorkerEvent } from './domain/job/worker/events.ts'
 export type { DrainOptions, WorkableKind, WorkerOptions } from './domain/job/worker/options.ts'
 export type { Worker, WorkerHealth } from './domain/job/worker/worker.ts'
-export type { CloseOptions } from './domain/lifecycle/create-lifecycle.ts'
+export type { CloseOptions } from './domain/lifecycle/close-and-health.ts'
 export type { OnceHealth } from './domain/lifecycle/health.ts'
 export type {
   JobMessage,
@@ -187,13 +187,13 @@ export type {
   LiveChunkContext,
   StreamReference,
 } from './domain/progress/chunk.ts'
-export { createRelaySteps } from './domain/relay/create-steps.ts'
+export { createRelaySteps } from './domain/relay/create-custom-steps.ts'
 export type { ClaimedBatch, RelaySteps } from './domain/relay/custom-relay-steps.ts'
 export type { RelayEvent } from './domain/relay/events.ts'
 export type { RelayOptions } from './domain/relay/options.ts'
 export type { Relay, RelayHealth } from './domain/relay/relay.ts'
-export type { Horizon, HorizonOptions } from './domain/retention/horizon.ts'
 export type { LateRepeatOptions } from './domain/retention/late-repeat-options.ts'
+export type { Horizon, HorizonOptions } from './domain/retention/retry-horizon-check.ts'
 export type { Scheduler, SchedulerEvent, SchedulerOptions, Tick } from './domain/schedule/index.ts'
 export type { Finding, FindingSource, FindingState } from './domain/standstill/finding.ts'
 export type { Pause } from './domain/standstill/pauses.ts'
@@ -213,10 +213,10 @@ export {
   requestFingerprint,
 } from './fingerprint/request.ts'
 export { createOnce, type OnceOptions } from './once/create-once.ts'
-export type { LiveOnce } from './once/live-type.ts'
-export { type Once } from './once/released-type.ts'
+export type { LiveOnce } from './once/live-interface.ts'
+export { type Once } from './once/released-interface.ts'
 export { ERRORS, type ErrorCode, type ErrorFacts, isOnceError, OnceError } from './shared/errors.ts'
-export type { HorizonSource } from './shared/horizon-source.ts'
+export type { HorizonSource } from './shared/late-retry-cause.ts'
 export type { Logger } from './shared/logger.ts'
 export type { ErrorAbout } from './shared/on-error.ts'
 export type { Warning } from './shared/reporter.ts'

@@ -6,7 +6,7 @@
 
 import { type ClientSession, type Collection, type Db, MongoClient } from 'mongodb'
 import type * as MongoModule from '../../src/adapters/stores/mongodb/index.ts'
-import type { Once } from '../../src/once/released-type.ts'
+import type { Once } from '../../src/once/released-interface.ts'
 import { startMongo } from '../../test/support/services/mongodb.ts'
 import { type CpuMeter, programCpu } from '../cpu.ts'
 import { core, DIST } from '../subject.ts'

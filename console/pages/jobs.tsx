@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { JobsFilter, ListedJob } from '../../src/admin/search/jobs.ts'
+import type { JobsFilter, ListedJob } from '../../src/admin/search/list-jobs.ts'
 import { ActButton } from '../acts/act.tsx'
 import { BulkButton } from '../acts/bulk.tsx'
 import { useFilter } from '../data/filter.ts'

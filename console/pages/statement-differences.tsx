@@ -5,7 +5,7 @@
  */
 
 import { useEffect, useRef } from 'preact/hooks'
-import type { ComparedCall, DifferenceKind } from '../../src/admin/comparison/report.ts'
+import type { ComparedCall, DifferenceKind } from '../../src/admin/comparison/options-and-report-types.ts'
 import type { Compared } from '../../tools/console/protocol.ts'
 import type { Reading } from '../../tools/statement/read.ts'
 import { ActButton } from '../acts/act.tsx'

@@ -20,7 +20,7 @@ const EXPRESS_USER = `
 declare global { namespace Express { interface Request { user: { tenantId: string } } } }`
 
 const SURROUNDINGS: Readonly<Record<string, string>> = {
-  'src/once/released-type.ts': APPLICATION,
+  'src/once/released-interface.ts': APPLICATION,
   'src/admin/admin-type.ts': `${APPLICATION}
 declare const id: string`,
   'src/once/create-once.ts': `
@@ -155,7 +155,7 @@ declare function report(job: unknown, poison: unknown): void`,
 import PgBoss, { type Job } from 'pg-boss'
 import { workHandler } from 'effectively-once/pg-boss'
 const boss = new PgBoss(connectionString)`,
-  'src/adapters/stores/postgres/operation/unique-violation.ts': `
+  'src/adapters/stores/postgres/operation/dedupe-by-unique-constraint.ts': `
 import type { Response } from 'express'
 import pg from 'pg'
 import { madeOrExisting } from 'effectively-once/postgres'

@@ -23,14 +23,14 @@ import { EFFECT_OPTIONS } from '../../src/domain/effect/settings.ts'
 import { INBOX_OPTIONS } from '../../src/domain/inbox/hosted/create-inbox.ts'
 import { CONSUMER_OPTIONS } from '../../src/domain/inbox/settings.ts'
 import { KIND_OPTIONS } from '../../src/domain/job/kind.ts'
-import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/settings.ts'
+import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/options.ts'
 import { START_MANY_OPTIONS } from '../../src/domain/job/start-many.ts'
 import { WORKER_OPTIONS } from '../../src/domain/job/worker/options.ts'
 import { LISTEN_OPTIONS } from '../../src/domain/listener/options.ts'
 import { STATEMENT_OPTIONS, TRANSACTION_OPTIONS } from '../../src/domain/operation/options.ts'
 import { OUTBOX_OPTIONS } from '../../src/domain/outbox/options.ts'
 import { RELAY_OPTIONS } from '../../src/domain/relay/options.ts'
-import { HORIZON_OPTIONS } from '../../src/domain/retention/horizon.ts'
+import { HORIZON_OPTIONS } from '../../src/domain/retention/retry-horizon-check.ts'
 import { SCHEDULER_OPTIONS } from '../../src/domain/schedule/options.ts'
 import { ROUTE_OPTIONS } from '../../src/http/option-table.ts'
 import { WEBHOOK_OPTIONS } from '../../src/http/webhook/options.ts'
@@ -52,7 +52,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'The `outbox` of createOnce', options: ['src/domain/outbox/options.ts', 'OutboxOptions', OUTBOX_OPTIONS] },
   {
     title: 'The `horizon` of createOnce',
-    options: ['src/domain/retention/horizon.ts', 'HorizonOptions', HORIZON_OPTIONS],
+    options: ['src/domain/retention/retry-horizon-check.ts', 'HorizonOptions', HORIZON_OPTIONS],
   },
   {
     title: 'postgres',
@@ -82,12 +82,12 @@ const SECTIONS: readonly Section[] = [
     options: ['src/domain/operation/options.ts', 'TransactionOptions', TRANSACTION_OPTIONS],
   },
   { title: 'once.statement', options: ['src/domain/operation/options.ts', 'StatementOptions', STATEMENT_OPTIONS] },
-  { title: 'once.run', options: ['src/domain/job/settings.ts', 'RunOptions', RUN_OPTIONS] },
-  { title: 'op.transaction', options: ['src/domain/job/settings.ts', 'StepTransactionOptions', STEP_OPTIONS] },
+  { title: 'once.run', options: ['src/domain/job/options.ts', 'RunOptions', RUN_OPTIONS] },
+  { title: 'op.transaction', options: ['src/domain/job/options.ts', 'StepTransactionOptions', STEP_OPTIONS] },
   { title: 'op.effect', options: ['src/domain/effect/options.ts', 'EffectOptions', EFFECT_OPTIONS] },
-  { title: 'once.stop', options: ['src/domain/job/settings.ts', 'StopOptions', STOP_OPTIONS] },
+  { title: 'once.stop', options: ['src/domain/job/options.ts', 'StopOptions', STOP_OPTIONS] },
   { title: 'once.define', options: ['src/domain/job/kind.ts', 'AllKindOptions', KIND_OPTIONS] },
-  { title: 'start and startIn of a kind', options: ['src/domain/job/settings.ts', 'StartOptions', START_OPTIONS] },
+  { title: 'start and startIn of a kind', options: ['src/domain/job/options.ts', 'StartOptions', START_OPTIONS] },
   { title: 'startMany of a kind', options: ['src/domain/job/start-many.ts', 'StartManyOptions', START_MANY_OPTIONS] },
   {
     title: 'once.worker',
@@ -153,11 +153,11 @@ const SECTIONS: readonly Section[] = [
   { title: 'once.chunk', options: ['src/domain/progress/chunk.ts', 'ChunkOptions'] },
   {
     title: 'once.admin.compare',
-    options: ['src/admin/comparison/report.ts', 'CompareOptions', COMPARE_OPTIONS],
+    options: ['src/admin/comparison/options-and-report-types.ts', 'CompareOptions', COMPARE_OPTIONS],
   },
   { title: 'once.admin.purge', options: ['src/admin/purge/options.ts', 'PurgeOptions', PURGE_OPTIONS] },
   { title: 'once.admin.erase', options: ['src/admin/erasure/options.ts', 'EraseOptions', ERASE_OPTIONS] },
-  { title: 'createLedger', options: ['src/adapters/ledger/contract.ts', 'LedgerOptions'] },
+  { title: 'createLedger', options: ['src/adapters/ledger/public-types.ts', 'LedgerOptions'] },
   {
     title: 'createOperation',
     text: 'This and the following sections are about [the client](../guides/client.md), `effectively-once/client`. The client does not refuse unknown options.',

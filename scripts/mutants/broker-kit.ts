@@ -5,7 +5,7 @@ const PUBLISHER = 'test/adapters/brokers/kit/publisher.heavy.test.ts'
 const SUBSCRIPTION = 'test/adapters/brokers/kit/subscription.heavy.test.ts'
 
 export const brokerKitMutants: readonly Mutant[] = [
-  ...inFile('src/adapters/brokers/kit/publisher.ts', {
+  ...inFile('src/adapters/brokers/kit/batch-publisher.ts', {
     'kit-sends-one-key-in-two-requests': [
       'entry.key !== null && busyKeys.has(entry.key)',
       'false',

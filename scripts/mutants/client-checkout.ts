@@ -62,7 +62,7 @@ export const clientCheckoutMutants: readonly Mutant[] = [
       'a client goes back to its pool if the pool is ending',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/connection/connections.ts', {
+  ...inFile('src/adapters/stores/postgres/connection/connection-limiter.ts', {
     'statement-waits-for-its-handler': [
       'this.#hasSpare && this.#statements === 0',
       'false',

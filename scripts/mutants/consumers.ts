@@ -7,7 +7,7 @@ const PAUSE = 'test/admin/pause/pause.test.ts'
 const SOURCE_MEMBERS = 'test/domain/inbox/source-members.test.ts'
 
 export const consumerMutants: readonly Mutant[] = [
-  ...inFile('src/domain/inbox/consumer.ts', {
+  ...inFile('src/domain/inbox/consumer-lifecycle.ts', {
     'paused-consumer-starts-its-deliveries': ['!this.#isPaused &&', '', PAUSE, 'memory a paused consumer keeps'],
   }),
   ...inFile('src/domain/inbox/log-crash-detection.ts', {
@@ -26,7 +26,7 @@ export const consumerMutants: readonly Mutant[] = [
       'on memory I8: receiveAll fails the rest of a key',
     ],
   }),
-  ...inFile('src/domain/inbox/hosted/inbox.ts', {
+  ...inFile('src/domain/inbox/hosted/receive-messages.ts', {
     'unstored-message-is-checkpointed': [
       "this.#shared.settings.whenFailed === 'store'",
       'false',
@@ -42,7 +42,7 @@ export const consumerMutants: readonly Mutant[] = [
       'a relay that loses its lane between the read and the delete',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/inbox/constraints.ts', {
+  ...inFile('src/adapters/stores/postgres/inbox/unique-constraint-lookup.ts', {
     'already-done-for-any-constraint': [
       "return rows[0]?.['named'] === true",
       'return rows.length > 0',

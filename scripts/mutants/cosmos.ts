@@ -45,7 +45,7 @@ export const cosmosMutants: readonly Mutant[] = [
       'a copy that has failed halfway goes on with the next message',
     ],
   }),
-  ...inFile('src/adapters/stores/documents/waiting.ts', {
+  ...inFile('src/adapters/stores/documents/waiting-messages.ts', {
     'holding-next-of-key-stays-blocked': [
       'if (next !== undefined) await this.unblock(next)',
       '',

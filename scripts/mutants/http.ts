@@ -29,7 +29,7 @@ export const httpMutants: readonly Mutant[] = [
       'only a class without it is reported',
     ],
   }),
-  ...inFile('src/adapters/frameworks/nestjs/decorated-handlers.ts', {
+  ...inFile('src/adapters/frameworks/nestjs/decorated-handler-registry.ts', {
     'traced-handler-runs-unguarded': [
       'isSameRoute(method, handler)',
       'method === handler',
@@ -53,7 +53,7 @@ export const httpMutants: readonly Mutant[] = [
       'continues from the end of a late body',
     ],
   }),
-  ...inFile('src/http/node/deferred-close.ts', {
+  ...inFile('src/http/node/deferred-socket-close.ts', {
     'connection-cut-before-the-answer-has-left': [
       "connection[CUT] = 'later'",
       'connection[CUT] = undefined',
@@ -67,7 +67,7 @@ export const httpMutants: readonly Mutant[] = [
       'routes on memory koa SC19, B03: a caller that hangs up (end) in the moment of the answer',
     ],
   }),
-  ...inFile('src/domain/job/owner/late-save.ts', {
+  ...inFile('src/domain/job/owner/save-after-outage.ts', {
     'told-answers-held-without-bound': [
       'if (heldBytes + bytes > HELD_BYTES_MAX) return undefined',
       '',
@@ -103,7 +103,7 @@ export const httpMutants: readonly Mutant[] = [
       on('R13, T5, B06: 429 releases the key'),
     ],
   }),
-  ...inFile('src/http/response/outcome.ts', {
+  ...inFile('src/http/response/commit-decision.ts', {
     'server-error-stored-for-ever': [
       'if (!isFinalStatus(status)) return',
       'if (status < 500 && !isFinalStatus(status)) return',
@@ -125,7 +125,7 @@ export const httpMutants: readonly Mutant[] = [
       on('a time-ordered key from before the retention is refused if the route checks that'),
     ],
   }),
-  ...inFile('src/http/flows/attempt.ts', {
+  ...inFile('src/http/flows/create-attempt.ts', {
     'route-left-out-of-the-scope': [
       'route === undefined ? tenant : [...tenant, route]',
       'tenant',
@@ -133,7 +133,7 @@ export const httpMutants: readonly Mutant[] = [
       on('R02, SC12: the key on another route is another operation'),
     ],
   }),
-  ...inFile('src/http/routes/names.ts', {
+  ...inFile('src/http/routes/stored-names.ts', {
     'renamed-route-forgets-its-keys': [
       '(names[0] ?? operation)',
       'operation',

@@ -4,7 +4,7 @@ import { inFile, type Mutant } from './mutant.ts'
 const JOINED = 'test/domain/transaction/joined-calls.test.ts'
 
 export const joinedMutants: readonly Mutant[] = [
-  ...inFile('src/domain/transaction/flow.ts', {
+  ...inFile('src/domain/transaction/run-transaction.ts', {
     'postponed-start-is-lost': [
       'joined.postponed.length === 0',
       'joined.postponed.length >= 0',
@@ -34,7 +34,7 @@ export const joinedMutants: readonly Mutant[] = [
       'a worker that a failed request has started has no context of it',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/guarded/joined-client.ts', {
+  ...inFile('src/adapters/stores/postgres/guarded/client-for-nested-calls.ts', {
     'start-takes-no-turn': [
       'isShared ? poolFor(plain, plain) : tx',
       'isShared ? tx : tx',

@@ -4,7 +4,7 @@ import { inFile, type Mutant } from './mutant.ts'
 const TESTS = 'test/adapters/brokers/kafka/shape.test.ts'
 
 export const kafkaMutants: readonly Mutant[] = [
-  ...inFile('src/adapters/brokers/kafka/partition.ts', {
+  ...inFile('src/adapters/brokers/kafka/partition-offsets.ts', {
     'kafka-commits-past-a-hole': [
       'const [position = Number(this.buffer.first?.offset ?? this.#next)] = this.#open',
       'const position = this.#next',

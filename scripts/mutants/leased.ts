@@ -288,7 +288,7 @@ export const leasedMutants: readonly Mutant[] = [
       'I11: a failed Response of fetch is classified, and not taken for a result',
     ],
   }),
-  ...inFile('src/domain/effect/call.ts', {
+  ...inFile('src/domain/effect/call-with-timeout.ts', {
     'request-shared-between-attempts': [
       'return JSON.parse(request) as Request',
       'return (((frozen as unknown as Record<string, unknown>)[request] ??= JSON.parse(request)) as Request)',

@@ -43,7 +43,7 @@ export const mongodbMutants: readonly Mutant[] = [
       'a record is neither replayed nor the verdict',
     ],
   }),
-  ...inFile(`${STORE}/connection/database.ts`, {
+  ...inFile(`${STORE}/connection/call-runner.ts`, {
     'mongodb-read-without-majority': [
       "readConcern: { level: 'majority' }",
       "readConcern: { level: 'local' }",
@@ -52,7 +52,7 @@ export const mongodbMutants: readonly Mutant[] = [
     ],
     'mongodb-write-without-majority': ["w: 'majority'", 'w: 1', MAJORITY, 'a worker does not get a job'],
   }),
-  ...inFile(`${STORE}/connection/session.ts`, {
+  ...inFile(`${STORE}/connection/start-commit-abort.ts`, {
     'mongodb-commit-without-majority': ["w: 'majority'", 'w: 1', MAJORITY, 'the intent of a call'],
     'mongodb-commit-not-sent-again': ['!mayPass ||', 'true ||', FAULTS, 'is cut before the server gets it'],
   }),
@@ -85,10 +85,10 @@ export const mongodbMutants: readonly Mutant[] = [
       'dropped only in a crowd',
     ],
   }),
-  ...inFile(`${STORE}/transaction/unawaited.ts`, {
+  ...inFile(`${STORE}/transaction/unhandled-rejection-filter.ts`, {
     'mongodb-filter-takes-all-errors': [' || !isTransactionError(thrown)', '', UNAWAITED, 'own errors stay unhandled'],
   }),
-  ...inFile(`${STORE}/transaction/mongoose-session.ts`, {
+  ...inFile(`${STORE}/transaction/mongoose-user-session.ts`, {
     'mongodb-own-rollback-commits': [
       'rollBackSince(open.writes, handle)',
       'end()',

@@ -3,7 +3,7 @@ import { inFile, type Mutant } from './mutant.ts'
 const TEST = 'test/adapters/brokers/service-bus/service-bus.heavy.test.ts'
 
 export const serviceBusMutants: readonly Mutant[] = [
-  ...inFile('src/adapters/brokers/service-bus/receiver.ts', {
+  ...inFile('src/adapters/brokers/service-bus/open-and-settle.ts', {
     'service-bus-outcomes-in-one-turn': [
       'if (outcome !== last) turn',
       'if (last === undefined) turn',
@@ -11,7 +11,7 @@ export const serviceBusMutants: readonly Mutant[] = [
       'a message that is released right after its neighbour is acknowledged comes again',
     ],
   }),
-  ...inFile('src/adapters/brokers/service-bus/sessions.ts', {
+  ...inFile('src/adapters/brokers/service-bus/session-receiver.ts', {
     'service-bus-deadly-message-unnoticed': [
       'await isSuspect(message)',
       'false',

@@ -4,7 +4,7 @@ import { inFile, type Mutant } from './mutant.ts'
 const ANSWERS = 'test/adapters/brokers/sqs/answers.test.ts'
 
 export const sqsMutants: readonly Mutant[] = [
-  ...inFile('src/adapters/brokers/sqs/failure.ts', {
+  ...inFile('src/adapters/brokers/sqs/classify-error.ts', {
     'sqs-confirms-failed-entries': [
       'result.Successful?.some(({ Id }) => Id === String(at))',
       'result.Successful?.some(({ Id }) => Id !== undefined)',

@@ -32,11 +32,11 @@ export const startMutants: readonly Mutant[] = [
       'start waits for more ticks than one transaction takes',
     ],
   }),
-  ...inFile('src/domain/schedule/concurrency-limit.ts', {
+  ...inFile('src/domain/schedule/database-access-limit.ts', {
     'schedules-swamp-the-store': [
       'this.#turns < TURNS_MAX',
       'this.#turns >= 0',
-      'test/domain/schedule/concurrency-limit.heavy.test.ts',
+      'test/domain/schedule/database-access-limit.heavy.test.ts',
       'start and tick in turns',
     ],
   }),

@@ -48,7 +48,7 @@ export const webhookMutants: readonly Mutant[] = [
       'an event that is stored under its garbled id is a repeat',
     ],
   }),
-  ...inFile('src/adapters/webhooks/utf8-post.ts', {
+  ...inFile('src/adapters/webhooks/convert-to-utf8.ts', {
     'invalid-bytes-are-acknowledged': [
       'body && { ...post, body }',
       '{ ...post, body: body ?? post.body }',

@@ -7,7 +7,7 @@ const MOVED: Readonly<Record<string, string>> = {
   [`${STORE}/cancel.ts`]: `${STORE}/job/cancel.ts`,
   [`${STORE}/job-ahead.ts`]: `${STORE}/rules/job-prefetch.ts`,
   [`${STORE}/job-limits.ts`]: `${STORE}/rules/job-limits.ts`,
-  [`${STORE}/job-runs.ts`]: `${STORE}/job/runs.ts`,
+  [`${STORE}/job-runs.ts`]: `${STORE}/job/runs-per-key.ts`,
   [`${STORE}/left-entries.ts`]: `${STORE}/rules/uncompensated-steps.ts`,
   [`${STORE}/left-steps.ts`]: `${STORE}/effect/uncompensated-steps.ts`,
   [`${STORE}/refused.ts`]: `${STORE}/effect/refused-work.ts`,

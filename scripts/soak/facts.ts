@@ -1,6 +1,6 @@
 /** Facts: the final state of the database, the provider and the broker. */
 import { identify } from '../../src/domain/operation/identity.ts'
-import { PROGRESS_SCOPE } from '../../src/domain/progress/progress.ts'
+import { PROGRESS_SCOPE } from '../../src/domain/progress/stream-identity.ts'
 import type { FakeProvider } from '../../tools/testing/provider/index.ts'
 import type { Facts } from './check.ts'
 import type { KeptFacts } from './check-kept.ts'

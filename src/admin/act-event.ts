@@ -5,9 +5,9 @@
  */
 
 import { scopeParts } from '../domain/operation/identity.ts'
-import { during } from '../shared/events/activity.ts'
+import { during } from '../shared/events/activity-span.ts'
+import { reasonOf } from '../shared/events/error-code.ts'
 import type { EventFacts } from '../shared/events/event.ts'
-import { reasonOf } from '../shared/events/reason.ts'
 import type { EventStream } from '../shared/events/stream.ts'
 import { idOf, type OperationReference } from './reference.ts'
 

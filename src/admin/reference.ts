@@ -6,7 +6,7 @@
 import type { EffectReference } from '../contracts/store/job/job-store.ts'
 import type { Store } from '../contracts/store/store.ts'
 import { identify, type ScopeInput } from '../domain/operation/identity.ts'
-import { idOfReference, REFERENCE } from '../domain/operation/reference-text.ts'
+import { idOfReference, REFERENCE } from '../domain/operation/opaque-url-reference.ts'
 import { describe } from '../shared/options.ts'
 
 /** Names an effect by its operation and name or by the key that the provider got; or names an operation. */

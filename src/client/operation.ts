@@ -8,6 +8,7 @@ import { freezeBody } from './body.ts'
 import { type GivenHeaders, splitHeaders, withContentType } from './headers.ts'
 import { isKey, newKey } from './key.ts'
 import type { Completed, OperationResult, Refused, UnknownReason } from './result.ts'
+import { entryIn, pendingAs, stored } from './save-and-remove-entry.ts'
 import { Sending } from './send.ts'
 import { obtainTurn } from './sender-lock.ts'
 import {
@@ -19,7 +20,6 @@ import {
   sendingAlso,
   settingsOf,
 } from './settings.ts'
-import { entryIn, pendingAs, stored } from './storage-entry.ts'
 import { isMethod, type OperationRecord } from './stored-record.ts'
 
 export interface OperationOptions extends ClientOptions {

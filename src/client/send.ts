@@ -17,9 +17,9 @@ import { problemOf, problemOfRefusal } from './problem.ts'
 import type { GaveUpReason, LastSeen, OperationResult, UnknownReason } from './result.ts'
 import { retryAfterMs } from './retry-after.ts'
 import { hostBudget, type RetryBudget, type RetryCause } from './retry-budget.ts'
+import type { Entry } from './save-and-remove-entry.ts'
 import type { HeldTurn } from './sender-lock.ts'
 import type { Settings } from './settings.ts'
-import type { Entry } from './storage-entry.ts'
 import type { OperationRecord } from './stored-record.ts'
 
 interface Accepted {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { readKeys } from '../shared/key-options.ts'
+import { readKeys } from '../shared/encryption-key-options.ts'
 import { excusedInBuild } from '../shared/next-build.ts'
 import { booleanOption } from '../shared/options.ts'
 

@@ -11,8 +11,8 @@
  */
 
 import { createHmac, createSecretKey } from '../shared/crypto.ts'
+import { KEY_ID } from '../shared/encryption-key-options.ts'
 import { isOnceError, OnceError } from '../shared/errors.ts'
-import { KEY_ID } from '../shared/key-options.ts'
 import { decrypt, encrypt, type Format, keyIdOf } from './cipher.ts'
 import type { KeyRing } from './key-ring.ts'
 

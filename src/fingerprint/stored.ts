@@ -11,7 +11,7 @@
 
 import type { KeyObject } from 'node:crypto'
 import { createHmac, createSecretKey, timingSafeEqual } from '../shared/crypto.ts'
-import { readKeys } from '../shared/key-options.ts'
+import { readKeys } from '../shared/encryption-key-options.ts'
 import { excusedInBuild } from '../shared/next-build.ts'
 import type { Difference } from './difference.ts'
 import type { Fingerprint, FingerprintMode } from './fingerprint.ts'

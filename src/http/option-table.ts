@@ -7,7 +7,7 @@
 import { ISOLATION } from '../domain/operation/options.ts'
 import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../domain/retention/bounds.ts'
 import { HORIZON, WHEN_EXPIRED } from '../domain/retention/late-repeat-options.ts'
-import { WARN_AFTER_MS } from '../domain/transaction/watchdog.ts'
+import { WARN_AFTER_MS } from '../domain/transaction/slow-work-watchdog.ts'
 import { IGNORE_MEMBERS } from '../fingerprint/members/ignore-members-option.ts'
 import { inOwnWords } from '../shared/error-name.ts'
 import { AS_GIVEN, boolean, choice, integer, OptionTable, type Rule, type Settings } from '../shared/option-table.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { Isolation } from '../contracts/store/operation/operation-store.ts'
-import type { LeaseOptions } from '../domain/job/settings.ts'
+import type { LeaseOptions } from '../domain/job/options.ts'
 import type { ScopeInput } from '../domain/operation/identity.ts'
 import type { LateRepeatOptions } from '../domain/retention/late-repeat-options.ts'
 import type { EncryptionKeys } from '../encryption/key-ring.ts'

@@ -7,12 +7,12 @@
  */
 
 import type { FoundRecord, OperationRecord, UnfinishedRecord } from '../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../contracts/store/rules/finished-record.ts'
+import { isFinished } from '../contracts/store/rules/is-record-finished.ts'
 import { isAcceptedJob } from '../domain/job/accepted-by-route.ts'
 import { type Engine, engineOf } from '../domain/operation/engine.ts'
 import { scopePart } from '../domain/operation/identity.ts'
-import { watched } from '../domain/transaction/watchdog-wrappers.ts'
-import type { Once } from '../once/released-type.ts'
+import { watched } from '../domain/transaction/watch-promises-and-queues.ts'
+import type { Once } from '../once/released-interface.ts'
 import { isOnceError } from '../shared/errors.ts'
 import { losesDigits } from '../shared/exact-json.ts'
 import { callScope } from './hooks.ts'
@@ -24,7 +24,7 @@ import { jobAnswer } from './response/job-status.ts'
 import { jsonResponse, lookAgain, plainProblem, problemOf } from './response/problem.ts'
 import { responseMetaOf, type StoredAnswer, type StoredAnswerRules, storedAnswer } from './response/replay.ts'
 import { groupedHeaders, type HeaderList, type WholeResponse } from './response/response.ts'
-import { type Routes, routesOf } from './routes/registry.ts'
+import { type Routes, routesOf } from './routes/in-process-registry.ts'
 import { refuseStatusByReference } from './routes/store-requirements.ts'
 
 /** Give the same values as to the routes whose operations are asked for. */

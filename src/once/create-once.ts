@@ -13,21 +13,21 @@ import { encryptedStore } from '../domain/encrypted/store.ts'
 import { createConsumer } from '../domain/inbox/create-consumer.ts'
 import { createInbox } from '../domain/inbox/hosted/create-inbox.ts'
 import { defineKind } from '../domain/job/define-kind.ts'
+import { stopRuns } from '../domain/job/graceful-shutdown.ts'
 import { rememberKeyRing } from '../domain/job/known-key-rings.ts'
 import { runLeased } from '../domain/job/run.ts'
-import { stopRuns } from '../domain/job/stop.ts'
 import { createWorker } from '../domain/job/worker/create-worker.ts'
 import { WorkerWakeups } from '../domain/job/worker-wakeups.ts'
-import { createLifecycle } from '../domain/lifecycle/create-lifecycle.ts'
+import { createLifecycle } from '../domain/lifecycle/close-and-health.ts'
 import { ActiveRuns } from '../domain/operation/active-runs.ts'
 import { called } from '../domain/operation/call-event.ts'
 import { type Engine, lendEngine } from '../domain/operation/engine.ts'
 import { inTransaction } from '../domain/operation/in-callers-transaction.ts'
 import { InFlight } from '../domain/operation/in-flight.ts'
+import { completed, requirePart } from '../domain/operation/missing-store-parts.ts'
 import { OUTCOME_BYTES_MAX } from '../domain/operation/outcome.ts'
 import { runTransaction } from '../domain/operation/retry-loop.ts'
 import { runStatement } from '../domain/operation/statement.ts'
-import { completed, requirePart } from '../domain/operation/store-parts.ts'
 import {
   type OutboxOptions,
   outboxLimits,
@@ -38,12 +38,12 @@ import {
 import { RowTimer } from '../domain/process/timer.ts'
 import { createRelay } from '../domain/relay/create-relay.ts'
 import { repeatsOf } from '../domain/repeat/report-repeats.ts'
-import { type HorizonOptions, Horizons } from '../domain/retention/horizon.ts'
+import { type HorizonOptions, Horizons } from '../domain/retention/retry-horizon-check.ts'
 import { createScheduler } from '../domain/schedule/index.ts'
 import { CaptureWatch } from '../domain/standstill/capture-watch.ts'
-import { DelayedCheck } from '../domain/standstill/delayed-check.ts'
+import { DelayedCheck } from '../domain/standstill/delayed-unclaimed-work-check.ts'
 import { NeverStarted } from '../domain/standstill/never-started.ts'
-import { reportOlderVersions } from '../domain/standstill/older-versions.ts'
+import { reportOlderVersions } from '../domain/standstill/older-package-warning.ts'
 import { inBackground, withoutWork } from '../domain/transaction/current-work.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from '../encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from '../fingerprint/stored.ts'
@@ -58,7 +58,7 @@ import { Reporter, type Warning } from '../shared/reporter.ts'
 import { Registry } from '../shared/running-parts.ts'
 import { failureOf } from '../shared/safe-callback.ts'
 import { deprecatedMembers } from './deprecated-members.ts'
-import type { LiveOnce } from './live-type.ts'
+import type { LiveOnce } from './live-interface.ts'
 import { type OnceOn, onceOn, type WithMembers } from './on-partial-store.ts'
 
 export interface OnceOptions<Tx> {
@@ -149,7 +149,7 @@ function loggerOption(name: string, logger: Logger | null): unknown {
 }
 
 const chunks = new Lazy(() => import('../domain/progress/chunk.ts'))
-const listening = new Lazy(() => import('../domain/listener/listen.ts'))
+const listening = new Lazy(() => import('../domain/listener/start-and-stop.ts'))
 
 /**
  * Creates the object that an application uses for everything else. Create one for each process.
@@ -210,7 +210,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
     ...createLifecycle(engine, [neverStarted, followUp.jobs, followUp.outbox, wakeups]),
     relay(relayOptions) {
       refuseWithDebezium(engine.outboxLimits, 'once.relay')
-      const routing = async () => (await import('../domain/listener/routing.ts')).relayRouting(engine)
+      const routing = async () => (await import('../domain/listener/relay-outbox-sharing.ts')).relayRouting(engine)
       const relay = createRelay({ ...relayOptions, store: store.outbox }, engine.reporter, routing, registry)
       return neverStarted.follow(relay, followUp.outbox)
     },

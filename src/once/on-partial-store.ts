@@ -4,8 +4,8 @@
  * @module
  */
 
-import { type Parts, requirePart } from '../domain/operation/store-parts.ts'
-import type { LiveOnce } from './live-type.ts'
+import { type Parts, requirePart } from '../domain/operation/missing-store-parts.ts'
+import type { LiveOnce } from './live-interface.ts'
 
 /** The members of the store, or of its operations, that a member of `once` needs. */
 const NEEDS = {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { after } from './timer.ts'
+import { after } from './fake-timer-safe-waits.ts'
 
 export class Wake {
   #isNotified = false

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { adviceFor, FINDING_STEPS } from '../../src/admin/inspection/advice.ts'
-import { findingsIn } from '../../src/admin/inspection/process-findings.ts'
+import { findingsIn } from '../../src/admin/inspection/handler-and-queue-findings.ts'
 import type { ProcessPart, ProcessRow } from '../../src/contracts/store/process-rows.ts'
 import { scheduleLateness } from '../../src/domain/schedule/lateness.ts'
 import { createOnce } from '../../src/index.ts'

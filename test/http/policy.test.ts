@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { expect, test } from 'vitest'
 import { idempotency, type NodeRouteOptions } from '../../src/adapters/frameworks/node/index.ts'
 import { keyTimeMs } from '../../src/domain/retention/key-age.ts'
-import { fateOf } from '../../src/http/response/outcome.ts'
+import { fateOf } from '../../src/http/response/commit-decision.ts'
 import { createOnce } from '../../src/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
 

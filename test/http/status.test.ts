@@ -9,7 +9,7 @@ import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
 import { outageOf } from '../../src/http/reports/outage.ts'
-import { References } from '../../src/http/routes/references.ts'
+import { References } from '../../src/http/routes/operation-url-references.ts'
 import { createOnce, type Once, type Warning } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
 

@@ -1,7 +1,7 @@
 /** Each name in docs/operate/upgrading.md still works. The type check of this file proves the same for the types. */
 import { expect, expectTypeOf, test } from 'vitest'
 import { consumerEvent } from '../../src/domain/inbox/events.ts'
-import { STOP_OPTIONS } from '../../src/domain/job/settings.ts'
+import { STOP_OPTIONS } from '../../src/domain/job/options.ts'
 import { workerEvent } from '../../src/domain/job/worker/events.ts'
 import { WORKER_OPTIONS } from '../../src/domain/job/worker/options.ts'
 import { schedulerEvent } from '../../src/domain/schedule/events.ts'

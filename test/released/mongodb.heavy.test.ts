@@ -7,7 +7,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { BSON, type Db, type Document } from 'mongodb'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { PREFIX } from '../../src/adapters/stores/mongodb/schema/declaration.ts'
+import { PREFIX } from '../../src/adapters/stores/mongodb/schema/collection-declaration.ts'
 import { COLLECTIONS } from '../../src/adapters/stores/mongodb/store.ts'
 import type { UndoableAct } from '../../src/contracts/store/admin/repair.ts'
 import { openInbox } from '../../src/contracts/store/rules/open-transaction.ts'

@@ -4,8 +4,8 @@ import { type Collection, type Db, type Document, MongoClient, type MongoClientO
 import { inject, onTestFinished } from 'vitest'
 import { HEARTBEATS } from '../../src/adapters/stores/mongodb/connection/heartbeat/documents.ts'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
-import { AUDIT } from '../../src/adapters/stores/mongodb/schema/audit.ts'
-import { PREFIX } from '../../src/adapters/stores/mongodb/schema/declaration.ts'
+import { AUDIT } from '../../src/adapters/stores/mongodb/schema/audit-log-documents.ts'
+import { PREFIX } from '../../src/adapters/stores/mongodb/schema/collection-declaration.ts'
 
 /** A replica set of one node. It starts only for a test file with this name in it: `describe.skipIf(sharedMongo === undefined)`. */
 export const sharedMongo: string | undefined = inject('mongo')

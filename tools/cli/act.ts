@@ -6,7 +6,7 @@
  */
 
 import type { Command } from 'commander'
-import type { ActNotice, VersionedActOptions } from '../../src/admin/act.ts'
+import type { ActNotice, VersionedActOptions } from '../../src/admin/actor-and-reason.ts'
 import type { LiveAdmin } from '../../src/admin/admin-type.ts'
 import { ACT_FLAGS } from '../../src/shared/cli-command.ts'
 import { shellWord } from '../../src/shared/shell-word.ts'

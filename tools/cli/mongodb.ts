@@ -6,7 +6,7 @@
 
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import type { MongoDb } from '../../src/adapters/stores/mongodb/driver.ts'
+import type { MongoDb } from '../../src/adapters/stores/mongodb/driver-types.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { bounded } from '../../src/shared/waiting.ts'
 import { messageOf } from '../drill/error-message.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { checkAct } from '../../src/admin/act.ts'
+import { checkAct } from '../../src/admin/actor-and-reason.ts'
 import { describeError } from '../../src/shared/error-name.ts'
 import type { Reporter } from '../../src/shared/reporter.ts'
 import type { Incoming } from './hosts.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { decimalsOf } from '../../src/admin/money.ts'
+import { decimalsOf } from '../../src/admin/minor-unit-conversion.ts'
 import type { DECIMALS } from './options.ts'
 
 export interface WrittenAmount {

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Difference, DifferenceKind } from '../../src/admin/comparison/report.ts'
+import type { Difference, DifferenceKind } from '../../src/admin/comparison/options-and-report-types.ts'
 import { flattened } from '../drill/printable.ts'
 
 /** The byte order mark makes Excel read UTF-8. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { StoredIds } from '../../src/admin/comparison/file-rows.ts'
+import type { StoredIds } from '../../src/admin/comparison/file-reader-interface.ts'
 import { type Cells, idIn, type Table, textAt } from './cells.ts'
 import { type Columns, exportAgain, requireIds } from './columns.ts'
 import { objectionTo } from './filters.ts'

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { FileRows, Omissions, StoredIds } from '../../src/admin/comparison/file-rows.ts'
+import type { FileRows, Omissions, StoredIds } from '../../src/admin/comparison/file-reader-interface.ts'
 import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
 import type { Cells, Table } from './cells.ts'
 import { chooseColumns, exportAgain, knownNames, requireIds } from './columns.ts'

@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { StoredIds } from '../../src/admin/comparison/file-rows.ts'
+import type { StoredIds } from '../../src/admin/comparison/file-reader-interface.ts'
 import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
-import { decimalsOf } from '../../src/admin/money.ts'
+import { decimalsOf } from '../../src/admin/minor-unit-conversion.ts'
 import { currencyOf, jsonNumber, numberOf, shifted, writtenAmount } from './amount.ts'
 import { type Cells, idIn, plain, textAt } from './cells.ts'
 import { type Columns, currencyInName, type Money } from './columns.ts'

@@ -5,8 +5,8 @@
  * @module
  */
 
+export type { MoveStore } from '../../src/contracts/store/admin/after-database-move.ts'
 export type { CallStore } from '../../src/contracts/store/admin/compared-calls.ts'
-export type { MoveStore } from '../../src/contracts/store/admin/database-move.ts'
 export type { Eraser } from '../../src/contracts/store/admin/eraser.ts'
 export type { Inspector } from '../../src/contracts/store/admin/inspector.ts'
 export type { RepairStore } from '../../src/contracts/store/admin/repair.ts'
@@ -19,12 +19,12 @@ export type {
   OpenOptions,
   OperationTransaction,
 } from '../../src/contracts/store/operation/operation-store.ts'
-export type { ReferenceStore } from '../../src/contracts/store/operation/reference-store.ts'
-export type { RouteStore } from '../../src/contracts/store/operation/route-store.ts'
+export type { RouteStore } from '../../src/contracts/store/operation/route-name-store.ts'
+export type { ReferenceStore } from '../../src/contracts/store/operation/url-reference-store.ts'
 export type { OutboxRow, OutboxStore } from '../../src/contracts/store/outbox/outbox-store.ts'
 export type { InboxPart, JobPart, OperationPart, PartialStore } from '../../src/contracts/store/partial-store.ts'
-export type { ProgressStore } from '../../src/contracts/store/progress.ts'
 export type { Store } from '../../src/contracts/store/store.ts'
+export type { ProgressStore } from '../../src/contracts/store/stream-and-schedule-progress.ts'
 export type { StoreTraits } from '../../src/contracts/store/traits.ts'
 export type {
   CommitEnd,

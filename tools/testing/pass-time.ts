@@ -6,7 +6,7 @@
 
 import type { JobPages } from '../../src/contracts/store/admin/job-pages.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
-import { isUnderTest } from '../../src/domain/standstill/background-checks.ts'
+import { isUnderTest } from '../../src/domain/standstill/background-checks-allowed.ts'
 import { integerOption } from '../../src/shared/options.ts'
 import { idle, refuseUnlessForTests } from './reset.ts'
 

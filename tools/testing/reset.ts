@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { Wiper } from '../../src/contracts/store/admin/wiper.ts'
-import { isIdle } from '../../src/domain/job/stop.ts'
+import type { Wiper } from '../../src/contracts/store/admin/test-data-wiper.ts'
+import { isIdle } from '../../src/domain/job/graceful-shutdown.ts'
 import { subscriptionsId } from '../../src/domain/listener/subscriptions.ts'
 import { type Engine, engineOf } from '../../src/domain/operation/engine.ts'
-import { isUnderTest } from '../../src/domain/standstill/background-checks.ts'
-import { after } from '../../src/shared/timer.ts'
+import { isUnderTest } from '../../src/domain/standstill/background-checks-allowed.ts'
+import { after } from '../../src/shared/fake-timer-safe-waits.ts'
 import { pause } from '../../src/shared/waiting.ts'
 
 /** A process writes its row once a minute, unless it runs under a test. */

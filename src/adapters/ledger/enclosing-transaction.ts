@@ -6,11 +6,11 @@
 
 import { type WorkInTransaction, workInTransaction } from '../../domain/transaction/current-work.ts'
 import type { PgClient } from '../stores/postgres/connection/driver-types.ts'
-import { joinedClient } from '../stores/postgres/guarded/joined-client.ts'
+import { joinedClient } from '../stores/postgres/guarded/client-for-nested-calls.ts'
 import { knownPlainPool } from '../stores/postgres/guarded/plain-pool.ts'
 import { isUnwritable } from '../stores/postgres/operation/unwritable-transaction.ts'
 import { transactionBehind } from '../stores/postgres/transaction/user-handle.ts'
-import type { LedgerConnection } from './contract.ts'
+import type { LedgerConnection } from './public-types.ts'
 
 /** The caller's work, if its transaction has not ended and comes from this pool. */
 export function workOn(pool: LedgerConnection): WorkInTransaction | undefined {

@@ -12,7 +12,7 @@ import { describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
 import { classify } from '../stores/postgres/connection/classify.ts'
 import { toOnceError } from '../stores/postgres/connection/errors.ts'
 import { owned } from '../stores/postgres/connection/type-parsers.ts'
-import type { LedgerConnection } from './contract.ts'
+import type { LedgerConnection } from './public-types.ts'
 
 /** A version of a row in your table. Names are lower-case identifiers; values are passed as parameters. */
 export interface VersionedRow {

@@ -6,7 +6,10 @@
  */
 
 export type { PgResult, PgStatement } from '../stores/postgres/connection/driver-types.ts'
-export type { Amount, CheckedMovement, Movement, NewEntry, NewReversal } from './content.ts'
+export type { Amount, CheckedMovement, Movement, NewEntry, NewReversal } from './entry-checks-and-fingerprint.ts'
+export { type IfNewer, ifNewer, type VersionedRow } from './if-newer.ts'
+export type { Instant } from './instant.ts'
+export { createLedger } from './ledger.ts'
 export type {
   AsOf,
   Ledger,
@@ -16,8 +19,5 @@ export type {
   LedgerOptions,
   Posted,
   Reversed,
-} from './contract.ts'
-export { type IfNewer, ifNewer, type VersionedRow } from './if-newer.ts'
-export type { Instant } from './instant.ts'
-export { createLedger } from './ledger.ts'
-export { transfer } from './transfer.ts'
+} from './public-types.ts'
+export { transfer } from './transfer-movements.ts'

@@ -17,9 +17,10 @@ import { backoffMs, pause } from '../../shared/waiting.ts'
 import { classify, sqlState } from '../stores/postgres/connection/classify.ts'
 import type { PgResult, PgStatement } from '../stores/postgres/connection/driver-types.ts'
 import { toOnceError } from '../stores/postgres/connection/errors.ts'
-import { inReadCommitted, isSerializationFailure } from '../stores/postgres/connection/read-committed.ts'
+import { inReadCommitted, isSerializationFailure } from '../stores/postgres/connection/serialization-failure-retry.ts'
 import { owned } from '../stores/postgres/connection/type-parsers.ts'
 import { requireTransaction } from '../stores/postgres/transaction/transaction-check.ts'
+import { connectionOf, isKeptOut, reportAlone, workOn } from './enclosing-transaction.ts'
 import {
   checkedCurrency,
   checkedMovements,
@@ -27,7 +28,9 @@ import {
   checkedNote,
   entryFingerprint,
   reversalFingerprint,
-} from './content.ts'
+} from './entry-checks-and-fingerprint.ts'
+import { instantText } from './instant.ts'
+import { type Statements, statements } from './ledger.sql.ts'
 import type {
   AsOf,
   Ledger,
@@ -37,10 +40,7 @@ import type {
   LedgerOptions,
   Posted,
   Reversed,
-} from './contract.ts'
-import { connectionOf, isKeptOut, reportAlone, workOn } from './enclosing-transaction.ts'
-import { instantText } from './instant.ts'
-import { type Statements, statements } from './ledger.sql.ts'
+} from './public-types.ts'
 
 /** The statements of one schema, with its quoted name for errors. */
 type LedgerStatements = Statements & { readonly schema: string }

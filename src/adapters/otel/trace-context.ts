@@ -7,7 +7,7 @@
  * @module
  */
 
-import { headerText } from '../../contracts/broker/headers.ts'
+import { headerText } from '../../contracts/broker/read-relay-headers.ts'
 import type { Carrier, TraceHeaders } from '../../shared/events/tracer.ts'
 import type { OpenTelemetryApi, SpanContext } from './api.ts'
 

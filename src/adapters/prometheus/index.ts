@@ -5,7 +5,7 @@
  */
 
 import { engineOf } from '../../domain/operation/engine.ts'
-import type { Once } from '../../once/released-type.ts'
+import type { Once } from '../../once/released-interface.ts'
 import { describe } from '../../shared/options.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { Exporter, type PrometheusRegistry } from './exporter.ts'

@@ -6,8 +6,8 @@
  * @module
  */
 
+import { wholeReply } from '../../http/webhook/handler-reply.ts'
 import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.ts'
-import { wholeReply } from '../../http/webhook/reply.ts'
 import { DAY_MS, defineProvider, NO_MATCH, type ProviderOptions, type Scheme, type Unchecked } from './define.ts'
 import { hmacOf, hmacScheme, isSameText } from './hmac.ts'
 import { jsonOf, memberOf, textOf } from './payload.ts'

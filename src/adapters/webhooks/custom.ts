@@ -4,11 +4,10 @@
  * @module
  */
 
+import { type WebhookReply, wholeReply } from '../../http/webhook/handler-reply.ts'
 import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.ts'
-import { type WebhookReply, wholeReply } from '../../http/webhook/reply.ts'
 import { describeError, inOwnWords } from '../../shared/error-name.ts'
 import { choiceOption, functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { isBrokenJson } from './body-formats.ts'
 import {
   DAY_MS,
   type Delivery,
@@ -20,6 +19,7 @@ import {
   type Unchecked,
 } from './define.ts'
 import { type HeaderPart, type HmacSignature, hmacScheme } from './hmac.ts'
+import { isBrokenJson } from './malformed-body-checks.ts'
 import type { WebhookSecrets } from './secrets.ts'
 
 type Verify = (post: WebhookPost, secret: string) => boolean | Promise<boolean>

@@ -12,11 +12,11 @@ import { hash, randomUUID } from '../../shared/crypto.ts'
 import { stringifyExactly } from '../../shared/exact-json.ts'
 import { excusedInBuild } from '../../shared/next-build.ts'
 import { booleanOption, functionOption, integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { utf8Post } from './convert-to-utf8.ts'
 import { matchingSecret, type Scheme } from './match-secret.ts'
 import { instantOf, payloadOf } from './payload.ts'
-import { LookedUpHashes } from './secret-lookup.ts'
+import { LookedUpHashes } from './secret-hashes-for-workers.ts'
 import { type KeyMaker, readLookedUp, readSecrets, type Secret, type WebhookSecrets } from './secrets.ts'
-import { utf8Post } from './utf8-post.ts'
 
 export { NO_MATCH, type Scheme } from './match-secret.ts'
 

@@ -4,6 +4,7 @@
  * @module
  */
 
+export type { WebhookReply } from '../../http/webhook/handler-reply.ts'
 export type {
   LiveWebhookContext,
   PayloadOf,
@@ -20,7 +21,6 @@ export type {
   WebhookProvider,
   WebhookRequest,
 } from '../../http/webhook/provider.ts'
-export type { WebhookReply } from '../../http/webhook/reply.ts'
 export { type AdyenOptions, adyen } from './adyen.ts'
 export { type CustomOptions, custom } from './custom.ts'
 export type { Delivery, EventId, ProviderOptions, TimedOptions, Unchecked } from './define.ts'

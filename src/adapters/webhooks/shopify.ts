@@ -10,9 +10,9 @@
 
 import type { WebhookProvider, WebhookRequest } from '../../http/webhook/provider.ts'
 import { hash } from '../../shared/crypto.ts'
-import { isWholeXml } from './body-formats.ts'
 import { type Delivery, defineProvider, HOUR_MS, type ProviderOptions, type Unchecked } from './define.ts'
 import { hmacScheme } from './hmac.ts'
+import { isWholeXml } from './malformed-body-checks.ts'
 import { memberOf } from './payload.ts'
 
 /** The element `id` of the root: its first child, or a child by its indentation. */

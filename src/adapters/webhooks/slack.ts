@@ -7,8 +7,8 @@
  */
 
 import { NO_BODY, type WholeResponse } from '../../http/response/response.ts'
+import { wholeReply } from '../../http/webhook/handler-reply.ts'
 import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.ts'
-import { wholeReply } from '../../http/webhook/reply.ts'
 import { hash } from '../../shared/crypto.ts'
 import { type Delivery, defineProvider, HOUR_MS, type TimedOptions, toleranceOf, type Unchecked } from './define.ts'
 import { hmacScheme } from './hmac.ts'

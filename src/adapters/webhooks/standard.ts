@@ -7,9 +7,9 @@
 
 import { createPublicKey, verify } from 'node:crypto'
 import type { WebhookProvider, WebhookRequest } from '../../http/webhook/provider.ts'
-import { isDeclaredJson } from './body-formats.ts'
 import { DAY_MS, defineProvider, type Scheme, type TimedOptions, toleranceOf, type Unchecked } from './define.ts'
 import { type HmacSettings, hmacScheme } from './hmac.ts'
+import { isDeclaredJson } from './malformed-body-checks.ts'
 import { memberOf } from './payload.ts'
 import { decodeSecret } from './secrets.ts'
 

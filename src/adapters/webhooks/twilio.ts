@@ -6,14 +6,14 @@
  * @module
  */
 
+import { wholeReply } from '../../http/webhook/handler-reply.ts'
 import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.ts'
-import { wholeReply } from '../../http/webhook/reply.ts'
 import { hash } from '../../shared/crypto.ts'
 import { isBuild } from '../../shared/next-build.ts'
 import { type Delivery, defineProvider, NO_MATCH, type ProviderOptions, type Scheme, type Unchecked } from './define.ts'
 import { hmacOf, isSameText, missingHeader } from './hmac.ts'
 import { FORM, formOf, jsonOf, memberOf, textOf } from './payload.ts'
-import { isSameQuery, spellingsOf } from './signed-query.ts'
+import { isSameQuery, spellingsOf } from './signed-query-variants.ts'
 
 export interface TwilioOptions<Payload = Unchecked> extends ProviderOptions<Payload> {
   /** The route's address as Twilio knows it. If it has no path, or no query, those of the request are used. */

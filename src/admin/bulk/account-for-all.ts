@@ -9,12 +9,12 @@ import type { LeftCause, UnaccountedEffect } from '../../contracts/store/effect/
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { choiceOption, describe, refuseUnknownOptions } from '../../shared/options.ts'
-import { checkAct } from '../act.ts'
+import { checkAct } from '../actor-and-reason.ts'
 import { LISTED_MAX, type ListedCall, WHY_LISTED, withOrders } from '../inspection/unaccounted-calls.ts'
 import { accountWithoutVersion } from '../repair/account-for-calls.ts'
-import { withinScope } from '../within-scope.ts'
+import { withinScope } from '../scope-filter.ts'
 import { BATCH_LIMIT_OPTIONS, batchLimitsOf, type PacedReport, type PaceOptions, runInBatches } from './batch-loop.ts'
-import { closeAll, type RefusedOfKind } from './close-refused.ts'
+import { closeAll, type RefusedOfKind } from './close-refused-jobs.ts'
 
 /** A call must meet every condition. */
 export interface AccountFilter {

@@ -12,7 +12,7 @@ import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { booleanOption, choiceOption, describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
 import { periodOf } from '../period.ts'
-import { withinScope } from '../within-scope.ts'
+import { withinScope } from '../scope-filter.ts'
 
 export type BulkAct = 'redrive' | 'discard' | 'cancel'
 

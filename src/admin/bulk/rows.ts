@@ -17,9 +17,9 @@ import { placeIn } from '../../contracts/store/rules/failure-text.ts'
 import { isRedriveFor } from '../../contracts/store/rules/repair.ts'
 import { withReadableErrors } from '../../domain/encrypted/error-text.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
-import { nowOf, refusedJobsOf } from '../../domain/operation/optional-members.ts'
+import { nowOf, refusedJobsOf } from '../../domain/operation/optional-store-methods.ts'
 import { hasKeyOf, isEncrypted, keyMissing } from '../../encryption/text.ts'
-import { withPlaces } from '../failure-locations.ts'
+import { withPlaces } from '../failure-source-lines.ts'
 import { type BulkFilter, causeOf, type Shelf } from './filter.ts'
 
 /** An operation or a message that matches. */

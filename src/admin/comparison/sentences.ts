@@ -6,7 +6,7 @@
 
 import { ACT_FLAGS, CLI } from '../../shared/cli-command.ts'
 import { shellWord } from '../../shared/shell-word.ts'
-import type { ApartReason, ComparedCall, Difference, DifferenceKind } from './report.ts'
+import type { ApartReason, ComparedCall, Difference, DifferenceKind } from './options-and-report-types.ts'
 import type { StatementRow } from './statement-row.ts'
 
 export type Finding =

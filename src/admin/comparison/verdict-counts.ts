@@ -5,7 +5,7 @@
  */
 
 import type { Verdict } from './matching.ts'
-import type { ComparedCall, CompareReport, Difference } from './report.ts'
+import type { ComparedCall, CompareReport, Difference } from './options-and-report-types.ts'
 import { DOUBTS, type Doubt, INCONCLUSIVE, KEEP_LONGER, NO_CALLS, NO_MATCH, NOTES, PARTLY } from './sentences.ts'
 
 const DIFFERENCES_MAX = 1_000

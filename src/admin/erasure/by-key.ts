@@ -9,7 +9,7 @@
  */
 
 import type { EraseSearch, StoredOperation } from '../../contracts/store/admin/eraser.ts'
-import { isRunOf, runIdsOf } from '../../contracts/store/rules/job-runs.ts'
+import { isRunOf, runIdsOf } from '../../contracts/store/rules/job-runs-per-key.ts'
 import { isAcceptedJob, readRequestId } from '../../domain/job/accepted-by-route.ts'
 import { permitIdOf } from '../../domain/operation/expired/permit.ts'
 import { identify } from '../../domain/operation/identity.ts'

@@ -5,7 +5,7 @@
  */
 
 import { LOOKS_PROVEN, LOOKS_REFUTED, type StepRecord } from '../../contracts/store/job/job-store.ts'
-import { evidenceOf, type StoredEvidence } from '../../domain/effect/evidence.ts'
+import { evidenceOf, type StoredEvidence } from '../../domain/effect/repair-evidence.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 
 /** The default of the option, for a call that an earlier release made. */

@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { FoundResults } from '../../contracts/store/admin/evidence.ts'
-import { evidenceOf, idInResult } from '../../domain/effect/evidence.ts'
+import type { FoundResults } from '../../contracts/store/admin/repair-evidence.ts'
+import { evidenceOf, idInResult } from '../../domain/effect/repair-evidence.ts'
 import { stepPlace } from '../../domain/job/encrypted.ts'
 import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'

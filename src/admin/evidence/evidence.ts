@@ -6,8 +6,8 @@
 
 import type { EffectProof, JobRecord, StepRecord } from '../../contracts/store/job/job-store.ts'
 import { isOpenCall } from '../../contracts/store/rules/repair.ts'
-import { evidenceOf } from '../../domain/effect/evidence.ts'
 import { isReconciled, type Reconciled } from '../../domain/effect/options.ts'
+import { evidenceOf } from '../../domain/effect/repair-evidence.ts'
 import { lacksResult } from '../../domain/effect/result.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../domain/operation/outcome.ts'

@@ -25,7 +25,7 @@ import { causeOf } from '../../shared/error-text.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../purge/lag.ts'
 import { refusedGroups } from '../refused/list.ts'
 import { adviceFor } from './advice.ts'
-import { findingsIn } from './process-findings.ts'
+import { findingsIn } from './handler-and-queue-findings.ts'
 
 /** Rows of processes are a minute apart, so a shorter time would list handlers that have long ended. */
 const HANGING_MS = 60_000

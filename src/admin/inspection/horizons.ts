@@ -5,8 +5,8 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { nowOf } from '../../domain/operation/optional-members.ts'
-import { type Horizon, horizonOf } from '../../domain/retention/horizon.ts'
+import { nowOf } from '../../domain/operation/optional-store-methods.ts'
+import { type Horizon, horizonOf } from '../../domain/retention/retry-horizon-check.ts'
 
 /** Quarantined messages that are searched for the oldest one. */
 const QUARANTINED_MAX = 1_000

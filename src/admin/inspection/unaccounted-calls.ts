@@ -9,9 +9,9 @@ import type { LeftOperation, ListedReference } from '../../contracts/store/effec
 import { keyInPayload } from '../../contracts/store/rules/job-key-in-payload.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { CallFacts } from '../../domain/effect/options.ts'
-import { leftStepsOf } from '../../domain/operation/optional-members.ts'
+import { leftStepsOf } from '../../domain/operation/optional-store-methods.ts'
 import { isEncrypted } from '../../encryption/text.ts'
-import { decimalOf } from '../money.ts'
+import { decimalOf } from '../minor-unit-conversion.ts'
 
 /** Only a call with a `cause` has the further members. Later releases may add members. */
 export interface ListedCall extends UnaccountedEffect {

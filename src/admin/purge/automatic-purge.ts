@@ -10,7 +10,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { advance } from '../../domain/progress/advance.ts'
-import { progressOf } from '../../domain/progress/progress.ts'
+import { progressOf } from '../../domain/progress/stream-identity.ts'
 import { commandOf } from '../../shared/cli-command.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'

@@ -14,7 +14,7 @@
 import { UNDO_MS } from '../../contracts/store/admin/repair.ts'
 import type { PurgeBatch, Purged } from '../../contracts/store/purge.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
-import { purgeRepeats, REPEATS_KEEP_MS } from '../../domain/repeat/rows.ts'
+import { purgeRepeats, REPEATS_KEEP_MS } from '../../domain/repeat/ids-and-retention.ts'
 import { pause } from '../../shared/waiting.ts'
 import { MARK_GRACE_MS, purgeLag, RECORD_GRACE_MS } from './lag.ts'
 import { PURGE_OPTIONS, type PurgeOptions, type PurgeSettings } from './options.ts'

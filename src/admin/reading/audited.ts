@@ -8,7 +8,7 @@
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { callSafely } from '../../shared/safe-callback.ts'
-import { type ActOptions, checkAct } from '../act.ts'
+import { type ActOptions, checkAct } from '../actor-and-reason.ts'
 
 export interface ReadOptions {
   /** Who reads; stored in the audit log. Default: the database's role. */

@@ -9,7 +9,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import type { Difference } from '../../fingerprint/difference.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { auditRead, checkRead, READ_OPTIONS, type ReadOptions } from './audited.ts'
-import { differenceOf, plainBody } from './mismatch.ts'
+import { differenceOf, plainBody } from './mismatched-fields.ts'
 import { type Content, type Copy, copiesOf } from './stored-bodies.ts'
 
 /** One stored copy of a message. It can be passed to `JSON.stringify`. Its texts come from the sender, so escape them. */

@@ -8,7 +8,7 @@ import type { Backlog, Standstill } from '../../contracts/store/admin/inspector.
 import type { RefusedEntry, RefusedRow, RefusedState } from '../../contracts/store/effect/refused-work.ts'
 import { keyInPayload } from '../../contracts/store/rules/job-key-in-payload.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { refusedJobsOf } from '../../domain/operation/optional-members.ts'
+import { refusedJobsOf } from '../../domain/operation/optional-store-methods.ts'
 import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
 import { idOf } from '../reference.ts'

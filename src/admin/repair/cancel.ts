@@ -14,12 +14,12 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { opens } from '../../encryption/text.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import { checkAct, flagOf, type VersionedActOptions } from '../act.ts'
+import { checkAct, flagOf, type VersionedActOptions } from '../actor-and-reason.ts'
 import { checkVersion, unlessChanged } from '../evidence/version-check.ts'
 import { findId, type OperationReference } from '../reference.ts'
 import { CANCEL_ANSWERS, CANCEL_IS_FINAL, callsAfterCancel, NOTHING_CHANGED } from './notices.ts'
-import { retentionOf } from './retention.ts'
-import { explain, nextLine } from './state-after-repair.ts'
+import { explain, nextLine } from './read-state-for-notice.ts'
+import { retentionOf } from './retention-after-repair.ts'
 
 export interface CancelOptions extends VersionedActOptions {
   /** Returns the answer, and changes nothing. Default false. */

@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { Adoption, CopyReset } from '../../contracts/store/admin/database-move.ts'
+import type { Adoption, CopyReset } from '../../contracts/store/admin/after-database-move.ts'
 import type { Act } from '../../contracts/store/admin-act.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { environmentName } from '../../shared/environment.ts'
+import { environmentName } from '../../shared/environment-name.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import { checkAct, flagOf } from '../act.ts'
+import { checkAct, flagOf } from '../actor-and-reason.ts'
 
 export interface AdoptOptions extends Act {
   /** A new name for the environment of this database. Default: it keeps its name. */

@@ -14,10 +14,10 @@ import { callerOf, encryptedPart } from '../../domain/job/finish/caller-data.ts'
 import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { EncodedOutcome } from '../../domain/operation/outcome.ts'
-import { finisherOf } from '../../domain/operation/stored-caller.ts'
+import { finisherOf } from '../../domain/operation/unfinished-request-data.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { isEncrypted, isEncryptedEverywhere, keyMissing, opens } from '../../encryption/text.ts'
-import { compareIds } from './conflicting-id.ts'
+import { compareIds } from './provider-id-conflict.ts'
 
 export async function proofFromOutside<Tx>(
   engine: Engine<Tx>,

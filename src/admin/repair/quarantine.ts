@@ -12,10 +12,10 @@ import type { InboxQuarantineEntry } from '../../contracts/store/inbox/inbox-sto
 import type { OutboxStore, QuarantinedView } from '../../contracts/store/outbox/outbox-store.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { describe, integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { type ActOptions, checkAct, type DryRunOptions, flagOf } from '../act.ts'
+import { type ActOptions, checkAct, type DryRunOptions, flagOf } from '../actor-and-reason.ts'
 import { refuseVersion } from '../evidence/version-check.ts'
 import { ERASED, KEPT, MESSAGE_NEXT, MESSAGE_REFUSED, NO_OBSTACLE } from './notices.ts'
-import { type Acting, explain, undoLine } from './state-after-repair.ts'
+import { type Acting, explain, undoLine } from './read-state-for-notice.ts'
 
 export interface QuarantineFilter {
   /** Which quarantine. Default: both. */

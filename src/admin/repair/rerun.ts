@@ -6,15 +6,15 @@
 
 import type { RedriveAnswer } from '../../contracts/store/admin/repair.ts'
 import type { RefusedEntry, RerunAnswer } from '../../contracts/store/effect/refused-work.ts'
-import { newRunId } from '../../contracts/store/rules/job-runs.ts'
+import { newRunId } from '../../contracts/store/rules/job-runs-per-key.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { refusedJobsOf } from '../../domain/operation/optional-members.ts'
-import type { DryRunOptions, VersionedActOptions } from '../act.ts'
+import { refusedJobsOf } from '../../domain/operation/optional-store-methods.ts'
+import type { DryRunOptions, VersionedActOptions } from '../actor-and-reason.ts'
 import { unlessChanged } from '../evidence/version-check.ts'
 import { listedOf } from '../inspection/unaccounted-calls.ts'
 import { MAY_HAVE_PAID, NEW_RUN, NOT_RERUN, OWN_KEY_STAYS } from '../refused/notices.ts'
 import { CANCEL_IS_FINAL, notRedriven } from './notices.ts'
-import { type Acting, explain } from './state-after-repair.ts'
+import { type Acting, explain } from './read-state-for-notice.ts'
 
 type Options = VersionedActOptions & DryRunOptions
 type Answer = RerunAnswer | 'changed' | 'halfDone' | 'erased'

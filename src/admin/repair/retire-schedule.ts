@@ -9,7 +9,7 @@
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { ScopeInput } from '../../domain/operation/identity.ts'
 import { advance } from '../../domain/progress/advance.ts'
-import { progressOf } from '../../domain/progress/progress.ts'
+import { progressOf } from '../../domain/progress/stream-identity.ts'
 import { LATE_MS } from '../../domain/schedule/catch-up.ts'
 import { storedSchedules } from '../../domain/schedule/lateness.ts'
 import { positionOf } from '../../domain/schedule/position.ts'

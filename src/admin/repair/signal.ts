@@ -6,18 +6,18 @@
 
 import { hasCaller } from '../../domain/job/cancel/outcome.ts'
 import { payloadPlace } from '../../domain/job/encrypted.ts'
-import { encodeSignal, isStored, type SignalAnswer } from '../../domain/job/step/signal.ts'
+import { encodeSignal, isStored, type SignalAnswer } from '../../domain/job/step/signal-value-and-answers.ts'
 import { waitWords } from '../../domain/job/step/suspend-for-wait.ts'
 import { send } from '../../domain/job/wait/send-signal.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import { checkAct, type DryRunOptions, flagOf, type VersionedActOptions } from '../act.ts'
+import { checkAct, type DryRunOptions, flagOf, type VersionedActOptions } from '../actor-and-reason.ts'
 import { checkVersion, unlessChanged } from '../evidence/version-check.ts'
 import { findId, type OperationReference } from '../reference.ts'
 import { ringOf } from './encrypted-proof.ts'
 import { CANCEL_ANSWERS, CANCEL_IS_FINAL } from './notices.ts'
-import { explain } from './state-after-repair.ts'
+import { explain } from './read-state-for-notice.ts'
 
 export interface SignalOptions extends VersionedActOptions, DryRunOptions {}
 

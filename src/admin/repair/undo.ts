@@ -10,12 +10,12 @@ import type { UndoAnswer, UndoableAct } from '../../contracts/store/admin/repair
 import type { PartAct, VersionedAct } from '../../contracts/store/admin-act.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
-import { checkAct, type DryRunOptions, flagOf } from '../act.ts'
+import { checkAct, type DryRunOptions, flagOf } from '../actor-and-reason.ts'
 import { checkVersion, refuseVersion, unlessChanged } from '../evidence/version-check.ts'
 import { effectOf, idOf, isName, type OperationReference, type ResolveReference } from '../reference.ts'
 import { NO_OBSTACLE, OBSTACLES, REDO, RELISTED, REQUARANTINED } from './notices.ts'
 import { checkEntry, checkMessage } from './quarantine.ts'
-import { type Acting, explain, nextLine } from './state-after-repair.ts'
+import { type Acting, explain, nextLine } from './read-state-for-notice.ts'
 
 /** One message, by the id that the act was given. */
 export type MessageReference = { readonly outbox: string } | { readonly inbox: string }

@@ -11,8 +11,8 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 import { runInBatches } from '../bulk/batch-loop.ts'
 import { UUID } from '../reference.ts'
-import { type ResendOptions, type ResendReport, refusalsOf, resendingOf } from './confirmation.ts'
-import { pagesOf, questionOf } from './published.ts'
+import { pagesOf, questionOf } from './list-published-events.ts'
+import { type ResendOptions, type ResendReport, refusalsOf, resendingOf } from './options-and-confirmation.ts'
 
 export interface DeadLetterReference {
   /** As for a relay. */

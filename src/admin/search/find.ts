@@ -6,13 +6,13 @@
 
 import type { OperationRow } from '../../contracts/store/admin/finder.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
-import { REFERENCE } from '../../domain/operation/reference-text.ts'
+import { REFERENCE } from '../../domain/operation/opaque-url-reference.ts'
 import { type ShowReference, show } from '../inspection/show.ts'
 import { findId, UUID } from '../reference.ts'
 import { type CallSearch, callSearch } from './calls.ts'
 import { messageHits, whereabouts } from './messages.ts'
 import { ofCustomer, ofKey } from './operations.ts'
-import { ofOrder, recentOrders, withCalls } from './orders.ts'
+import { ofOrder, recentOrders, withCalls } from './operations-by-order.ts'
 import { afterOf, type FindQuery, HITS_DEFAULT, type Hit, type Hits, type Question, questionOf } from './query.ts'
 import { ifAllowed, Search } from './shared-state.ts'
 

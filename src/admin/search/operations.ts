@@ -8,7 +8,7 @@
 import type { OperationRow, Position } from '../../contracts/store/admin/finder.ts'
 import { identify, uuidOf } from '../../domain/operation/identity.ts'
 import type { Period } from '../period.ts'
-import { RECENT_ROWS } from './orders.ts'
+import { RECENT_ROWS } from './operations-by-order.ts'
 import { HASHES_MAX, SAMPLE_ROWS, type Search } from './shared-state.ts'
 
 type Parts = readonly string[]

@@ -13,7 +13,7 @@ import { OTHER_SECRET, SHARED_ID } from '../../domain/job/parked-webhook-reasons
 import { waitIn } from '../../domain/job/step/suspend-for-wait.ts'
 import { EXPIRED } from '../../domain/operation/expired/permit.ts'
 import { actSentence } from '../audit/sentence.ts'
-import { placedEvent } from '../failure-locations.ts'
+import { placedEvent } from '../failure-source-lines.ts'
 import { reasonText } from '../operation-advice.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type LinkedOperation } from './linked-operation.ts'

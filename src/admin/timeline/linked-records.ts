@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRunOf, runIdsOf } from '../../contracts/store/rules/job-runs.ts'
+import { isRunOf, runIdsOf } from '../../contracts/store/rules/job-runs-per-key.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
 import { SHARED_ID_CHARS } from '../../domain/outbox/message.ts'

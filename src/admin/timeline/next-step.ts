@@ -25,7 +25,7 @@ import {
   resolveStep,
 } from '../operation-advice.ts'
 import { heldSteps, isHeldEvent } from '../parked-webhook-advice.ts'
-import { openWait, waitText } from '../wait-advice.ts'
+import { openWait, waitText } from '../waiting-job-advice.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type LinkedOperation } from './linked-operation.ts'
 

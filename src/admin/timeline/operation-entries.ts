@@ -11,9 +11,9 @@ import {
   type StepRecord,
   type StoredEffect,
 } from '../../contracts/store/job/job-store.ts'
-import { isRunOf } from '../../contracts/store/rules/job-runs.ts'
+import { isRunOf } from '../../contracts/store/rules/job-runs-per-key.ts'
 import { isEndOfWait, withWait } from '../../contracts/store/rules/wait-names.ts'
-import { isSignal } from '../../domain/job/step/signal.ts'
+import { isSignal } from '../../domain/job/step/signal-value-and-answers.ts'
 import type { TimelineEntry } from './entry.ts'
 import { historyEntries } from './history.ts'
 import { entryOf, type LinkedOperation, type StoredLink } from './linked-operation.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { HorizonSource } from '../../shared/horizon-source.ts'
+import type { HorizonSource } from '../../shared/late-retry-cause.ts'
 
 /** A message as the relay publishes it. Its bytes, headers and id are the same each time it is sent. */
 export interface OutgoingMessage {

@@ -10,8 +10,8 @@ import type { InboxStore } from './inbox/inbox-store.ts'
 import type { JobStore } from './job/job-store.ts'
 import type { OperationStore } from './operation/operation-store.ts'
 import type { OutboxStore } from './outbox/outbox-store.ts'
-import type { ProgressStore } from './progress.ts'
 import type { Store } from './store.ts'
+import type { ProgressStore } from './stream-and-schedule-progress.ts'
 
 /** `once.in` needs all of these. */
 type InMethod = 'assertTransaction' | 'addIn' | 'claimIn' | 'lookupIn' | 'succeedIn'

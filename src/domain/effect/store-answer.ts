@@ -10,8 +10,8 @@
 import { providerIdIn } from '../../contracts/store/rules/call-hashes.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import type { CallState } from './call-state.ts'
-import { EffectRefused } from './failure.ts'
 import type { Classified } from './provider/index.ts'
+import { EffectRefused } from './refused-error.ts'
 import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 import type { EffectSettings } from './settings.ts'
 import {

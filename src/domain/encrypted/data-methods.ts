@@ -1,5 +1,5 @@
 /**
- * Data methods: the methods of a store that carry users' data. ./store.ts replaces them, and the compiler checks that ./store-parts.ts
+ * Data methods: the methods of a store that carry users' data. ./store.ts replaces them, and the compiler checks that ./store-methods.ts
  * has each one. A new method with such data belongs here.
  *
  * @module

@@ -15,11 +15,11 @@ import type {
   StatementResult,
   UserStatement,
 } from '../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { decryptedRecord, encryptedOutcome } from '../job/encrypted.ts'
-import { PROGRESS_SCOPE } from '../progress/progress.ts'
+import { PROGRESS_SCOPE } from '../progress/stream-identity.ts'
 
 /** An outcome that a kind has encrypted with its own keys stays as it is. */
 export function encryptedRecord(record: NewRecord, ring: KeyRing): NewRecord {

@@ -1,6 +1,6 @@
 /**
  * Competing consumers: consumers that read the same queue under another name. Of two competitors, the one that starts later warns.
- * ../../admin/inspection/process-findings.ts lists them.
+ * ../../admin/inspection/handler-and-queue-findings.ts lists them.
  *
  * @module
  */
@@ -9,8 +9,8 @@ import { hostname } from 'node:os'
 import type { Depth } from '../../contracts/broker/contract.ts'
 import type { ProcessPart, ProcessRow } from '../../contracts/store/process-rows.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import { hasOnlyOwn, type Reader, sharedPlaces } from '../process/competing-consumers.ts'
 import { ALL_RUNNING, processes } from '../process/read.ts'
-import { hasOnlyOwn, type Reader, sharedPlaces } from '../process/shared-queues.ts'
 import { ROW_MS } from '../process/timer.ts'
 
 export type Candidate = Pick<ProcessPart, 'name' | 'broker' | 'places'>

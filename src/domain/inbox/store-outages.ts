@@ -7,10 +7,10 @@
 
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
-import { checkAtStart, type Loop, startsDespite } from '../../shared/loop.ts'
+import { checkAtStart, type Loop, startsDespite } from '../../shared/loop-lifecycle.ts'
 import { lookAgainMs, pause } from '../../shared/waiting.ts'
 import type { ConnectionWarnings } from '../standstill/connection-warnings.ts'
-import { watched } from '../transaction/watchdog-wrappers.ts'
+import { watched } from '../transaction/watch-promises-and-queues.ts'
 import type { Dispatcher } from './dispatch/dispatcher.ts'
 import { kindOfError } from './fallback/message-events.ts'
 

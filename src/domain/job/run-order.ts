@@ -8,9 +8,9 @@
  */
 
 import type { JobRecord, JobStore, Lease } from '../../contracts/store/job/job-store.ts'
-import type { RunWait } from '../../contracts/store/job/runs.ts'
+import type { RunWait } from '../../contracts/store/job/runs-per-key.ts'
 import { isCancelled } from '../../contracts/store/rules/cancel.ts'
-import { mayBeLaterRun } from '../../contracts/store/rules/job-runs.ts'
+import { mayBeLaterRun } from '../../contracts/store/rules/job-runs-per-key.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { identify } from '../operation/identity.ts'
 import { cancelSuperseded, endSuperseded, type OfKind } from './superseded.ts'

@@ -9,7 +9,7 @@ import { parseExactly } from '../../shared/exact-json.ts'
 
 export interface StoredPayload {
   readonly payload: unknown
-  /** In the form of ./stored-schema-output.ts, if the job was started with a schema. */
+  /** In the form of ./schema-output-encoding.ts, if the job was started with a schema. */
   readonly output?: unknown
 }
 

@@ -14,7 +14,7 @@ import { isInDoubt } from '../../contracts/store/rules/effect-resolution.ts'
 import { Ending } from '../operation/work-result.ts'
 import { isAccepted } from './cancel/cancel.ts'
 import { cancelledEnding, storedOutcome } from './cancel/outcome.ts'
-import type { LeaseSettings } from './settings.ts'
+import type { LeaseSettings } from './options.ts'
 import { isCompensating, Rejection } from './step/rejection-row.ts'
 
 export type OfKind = Pick<LeaseSettings, 'whenReplaced' | 'retentionMs'>

@@ -8,10 +8,10 @@ import type { ClaimableKind, Release } from '../../contracts/store/job/job-store
 import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import { commandOf, LIST } from '../../shared/cli-command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { EffectRefused, type RefusedEffect } from '../effect/failure.ts'
 import { statusAndCodes, thrownWords } from '../effect/provider/failure-text.ts'
+import { EffectRefused, type RefusedEffect } from '../effect/refused-error.ts'
 import { Suspended } from '../effect/suspended.ts'
-import { LeftToCaller } from '../operation/stored-caller.ts'
+import { LeftToCaller } from '../operation/unfinished-request-data.ts'
 import { factsOf, named, type Subject } from '../operation/warning-subject.ts'
 import { isGivenBack } from './owner/release-without-failure.ts'
 

@@ -14,7 +14,7 @@
 import type { OutboxStore } from '../../contracts/store/outbox/outbox-store.ts'
 import type { RunningPart } from '../../shared/running-parts.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
-import { stopRuns } from '../job/stop.ts'
+import { stopRuns } from '../job/graceful-shutdown.ts'
 import type { Engine } from '../operation/engine.ts'
 
 /** As in `once.stop`. */

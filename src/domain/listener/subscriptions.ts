@@ -10,7 +10,7 @@
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import type { Engine } from '../operation/engine.ts'
 import { runChunk } from '../progress/chunk.ts'
-import { progressOf } from '../progress/progress.ts'
+import { progressOf } from '../progress/stream-identity.ts'
 
 export interface Subscriptions {
   readonly format: 1

@@ -11,7 +11,13 @@ import { openOperation } from '../../contracts/store/rules/open-transaction.ts'
 import type { GuardedTransaction, OperationVerdict } from '../../contracts/store/transaction/guarded-transaction.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import type { End } from '../transaction/ends.ts'
-import { DISCARD, type FlowOptions, runGuarded, serverLimitMs, type TransactionHooks } from '../transaction/flow.ts'
+import {
+  DISCARD,
+  type FlowOptions,
+  runGuarded,
+  serverLimitMs,
+  type TransactionHooks,
+} from '../transaction/run-transaction.ts'
 import type { Engine } from './engine.ts'
 import { newRecord } from './operation.ts'
 import { endingOf } from './work-result.ts'

@@ -8,9 +8,9 @@
 
 import type { Attempt } from '../../contracts/store/operation/operation-store.ts'
 import { type ErrorCode, isOnceError } from '../../shared/errors.ts'
-import { type Activity, during } from '../../shared/events/activity.ts'
+import { type Activity, during } from '../../shared/events/activity-span.ts'
+import { reasonOf } from '../../shared/events/error-code.ts'
 import type { EventFacts, EventsOfPart, OperationResult } from '../../shared/events/event.ts'
-import { reasonOf } from '../../shared/events/reason.ts'
 import type { EventStream } from '../../shared/events/stream.ts'
 import type { Span } from '../../shared/events/tracer.ts'
 import { processWide, RELEASE } from '../../shared/process-wide.ts'

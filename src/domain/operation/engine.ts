@@ -14,13 +14,13 @@ import type { Registry } from '../../shared/running-parts.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import type { RowTimer } from '../process/timer.ts'
 import type { Repeats } from '../repeat/report-repeats.ts'
-import type { Horizons } from '../retention/horizon.ts'
-import type { DelayedCheck } from '../standstill/delayed-check.ts'
-import type { FlowHost } from '../transaction/flow.ts'
+import type { Horizons } from '../retention/retry-horizon-check.ts'
+import type { DelayedCheck } from '../standstill/delayed-unclaimed-work-check.ts'
+import type { FlowHost } from '../transaction/run-transaction.ts'
 import type { ActiveRuns } from './active-runs.ts'
 import type { InFlight } from './in-flight.ts'
+import type { Parts } from './missing-store-parts.ts'
 import type { NamedCounts } from './route-counts.ts'
-import type { Parts } from './store-parts.ts'
 
 export interface Engine<Tx> {
   /** With stand-ins for the parts that `parts` lists as missing. */

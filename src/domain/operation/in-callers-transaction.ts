@@ -8,7 +8,7 @@
  */
 
 import type { Attempt, CommitVerdict } from '../../contracts/store/operation/operation-store.ts'
-import type { LibraryTransaction } from '../../contracts/store/transaction/library-transaction.ts'
+import type { LibraryTransaction } from '../../contracts/store/transaction/orm-transaction-types.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { type Outbox, OutboxBuffer } from '../outbox/buffer.ts'
@@ -17,12 +17,12 @@ import { RETENTION_DEFAULT_MS, RETENTION_MAX_MS } from '../retention/bounds.ts'
 import { refuseOwnClaim, workInTransaction } from '../transaction/current-work.ts'
 import { Call } from './call-event.ts'
 import type { Engine } from './engine.ts'
+import { expiredOf } from './expired/detect-expiry.ts'
 import { succeedExpired } from './expired/expired-key.ts'
-import { expiredOf } from './expired/expiry.ts'
-import { firstAttempt } from './first-attempt.ts'
+import { firstAttempt } from './identify-and-fingerprint.ts'
 import { newRecord, type Operation, type Outcome, ownOutcome } from './operation.ts'
 import { outcomeOfCall } from './outcome-of-call.ts'
-import type { StorableValue } from './storable.ts'
+import type { StorableValue } from './storable-types.ts'
 import { screenKey } from './weak-key.ts'
 
 /** A claim that this transaction holds until it ends. Pass it to `succeed` and `verifyCommit`. */

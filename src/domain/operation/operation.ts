@@ -12,7 +12,7 @@ import type {
   OperationRecord,
   UnfinishedRecord,
 } from '../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import { type Difference, NO_SECRETS } from '../../fingerprint/difference.ts'
 import { type Fingerprint, fingerprint } from '../../fingerprint/fingerprint.ts'
 import {

@@ -1,18 +1,18 @@
 /**
  * Retry loop: decides when an operation is tried, waits, is replayed or gives up.
  *
- * Each try is one guarded transaction: ./attempt.ts has its question and its record, and ../transaction/flow.ts runs it.
+ * Each try is one guarded transaction: ./attempt.ts has its question and its record, and ../transaction/run-transaction.ts runs it.
  *
  * @module
  */
 
 import type { Attempt, OperationRecord } from '../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import type { OperationVerdict } from '../../contracts/store/transaction/guarded-transaction.ts'
 import { notKnown } from '../../fingerprint/difference.ts'
-import { sameBytes } from '../../shared/bytes.ts'
+import { sameBytes } from '../../shared/bytes-equal.ts'
 import { randomUUID } from '../../shared/crypto.ts'
-import { withReason } from '../../shared/error-reason.ts'
+import { withReason } from '../../shared/error-subtype.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { backoffMs, bounded, pause } from '../../shared/waiting.ts'
@@ -24,8 +24,8 @@ import { connectionLost } from '../transaction/ends.ts'
 import { type AttemptEnd, type AttemptOptions, runAttempt } from './attempt.ts'
 import { type Call, EVENT_NAME, fromWork } from './call-event.ts'
 import type { Engine } from './engine.ts'
-import { unlessExpired } from './expired/expiry.ts'
-import { firstAttempt } from './first-attempt.ts'
+import { unlessExpired } from './expired/detect-expiry.ts'
+import { firstAttempt } from './identify-and-fingerprint.ts'
 import { type Operation, type Outcome, refuseOther, reused, unfinished } from './operation.ts'
 import { TRANSACTION_OPTIONS, type TransactionOptions } from './options.ts'
 import { type Found, outcomeOfCall, reportingWork } from './outcome-of-call.ts'

@@ -1,5 +1,5 @@
 /**
- * Route counts: the requests that the guarded routes of this process have seen. ../../http/routes/counts.ts does the counting.
+ * Route counts: the requests that the guarded routes of this process have seen. ../../http/routes/key-adoption-counts.ts does the counting.
  *
  * @module
  */

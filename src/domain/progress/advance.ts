@@ -7,13 +7,13 @@
  * @module
  */
 
-import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/progress.ts'
+import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/stream-and-schedule-progress.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { TransactionOptions } from '../operation/options.ts'
 import { runTransaction } from '../operation/retry-loop.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import { workInTransaction } from '../transaction/current-work.ts'
-import { PROGRESS_SCOPE } from './progress.ts'
+import { PROGRESS_SCOPE } from './stream-identity.ts'
 
 /** The result of a step's work. */
 export interface Advance {

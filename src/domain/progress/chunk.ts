@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/progress.ts'
+import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/stream-and-schedule-progress.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted } from '../../encryption/text.ts'
 import { OnceError } from '../../shared/errors.ts'
-import { during } from '../../shared/events/activity.ts'
+import { during } from '../../shared/events/activity-span.ts'
+import { reasonOf } from '../../shared/events/error-code.ts'
 import type { EventFacts } from '../../shared/events/event.ts'
-import { reasonOf } from '../../shared/events/reason.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 import { resultOfError } from '../operation/call-event.ts'
 import type { Engine } from '../operation/engine.ts'
@@ -20,7 +20,7 @@ import { encodeOutcome } from '../operation/outcome.ts'
 import type { LiveWorkContext, WorkContext } from '../transaction/context.ts'
 import { refuseNesting } from '../transaction/current-work.ts'
 import { advance } from './advance.ts'
-import { progressOf } from './progress.ts'
+import { progressOf } from './stream-identity.ts'
 
 /** Names a stream. */
 export interface StreamReference {

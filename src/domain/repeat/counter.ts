@@ -11,9 +11,9 @@ import type { NewRepeats } from '../../contracts/store/repeat-counts.ts'
 import { detached } from '../../shared/detach-async-context.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
-import { isUnderTest } from '../standstill/background-checks.ts'
+import { isUnderTest } from '../standstill/background-checks-allowed.ts'
+import { DROPPED, idOfMessage } from './ids-and-retention.ts'
 import { EVENTS, type Repeat, type RepeatHost } from './repeat.ts'
-import { DROPPED, idOfMessage } from './rows.ts'
 
 interface Count extends Omit<NewRepeats, 'count' | 'firstAgeMs' | 'lastAgeMs'> {
   count: number

@@ -6,7 +6,7 @@
 
 import type { ErrorCode } from '../../shared/errors.ts'
 import { Lazy } from '../../shared/lazy.ts'
-import { isUnderTest } from '../standstill/background-checks.ts'
+import { isUnderTest } from '../standstill/background-checks-allowed.ts'
 import type { Repeat, RepeatEvent, RepeatHost, RepeatPart } from './repeat.ts'
 
 export interface Repeats {

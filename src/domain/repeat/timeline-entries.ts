@@ -7,9 +7,9 @@
 import type { RepeatRow } from '../../contracts/store/repeat-counts.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { DROPPED, idOfMessage } from './ids-and-retention.ts'
 import type { RepeatEvent, RepeatPart } from './repeat.ts'
 import type { Repeats } from './report-repeats.ts'
-import { DROPPED, idOfMessage } from './rows.ts'
 
 /** Fits the type of ../../admin/timeline/entry.ts, which this layer may not import. */
 interface Entry {

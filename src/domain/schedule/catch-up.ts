@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Schedule, Tick } from './schedule.ts'
+import type { Schedule, Tick } from './cron-ticks.ts'
 
 export type CatchUp = 'all' | 'last' | 'none'
 

@@ -7,7 +7,7 @@
 import type { EventStream } from '../../shared/events/stream.ts'
 import { type FormerName, formerName } from '../../shared/former-event-name.ts'
 import { loggable } from '../../shared/loggable.ts'
-import type { Tick } from './schedule.ts'
+import type { Tick } from './cron-ticks.ts'
 
 export type SchedulerReport =
   /** This process started the jobs of these ticks. */

@@ -5,7 +5,7 @@
  */
 
 import { integerOption } from '../../shared/options.ts'
-import type { Schedule, Tick } from './schedule.ts'
+import type { Schedule, Tick } from './cron-ticks.ts'
 
 const DAY_MS = 86_400_000
 

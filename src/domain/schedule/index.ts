@@ -5,8 +5,8 @@
  */
 
 export { createScheduler } from './create-scheduler.ts'
+export { cronSchedule, type Schedule, type ScheduleOptions, type Tick } from './cron-ticks.ts'
 export type { SchedulerEvent } from './events.ts'
 export type { SchedulerOptions } from './options.ts'
 export type { Overlap } from './overlap.ts'
-export { cronSchedule, type Schedule, type ScheduleOptions, type Tick } from './schedule.ts'
 export type { Scheduler } from './scheduler.ts'

@@ -5,11 +5,11 @@
  * @module
  */
 
-import type { ProgressLine } from '../../contracts/store/progress.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import type { ProgressLine } from '../../contracts/store/stream-and-schedule-progress.ts'
 import { LATE_MS } from './catch-up.ts'
+import type { Schedule } from './cron-ticks.ts'
 import { positionOf, readable } from './position.ts'
-import type { Schedule } from './schedule.ts'
 
 /** No store can tell a late schedule from a punctual one, so any bound could hide it. */
 const ALL_SCHEDULES = 2 ** 31 - 1

@@ -5,9 +5,9 @@
  */
 
 import { LATE_MS, lastTick } from './catch-up.ts'
+import { cronSchedule, type Schedule, type Tick } from './cron-ticks.ts'
 import { isTick, type Position, readable } from './position.ts'
-import { cronSchedule, type Schedule, type Tick } from './schedule.ts'
-import type { Times } from './times.ts'
+import type { Times } from './timing-options.ts'
 import { zoneOf } from './zone.ts'
 
 /** Ticks in a row. */

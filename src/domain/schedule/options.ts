@@ -8,9 +8,9 @@ import { AS_GIVEN, CALLBACK, choice, integer, OptionTable } from '../../shared/o
 import type { Kind } from '../job/kind.ts'
 import type { ScopeInput } from '../operation/identity.ts'
 import type { CatchUp } from './catch-up.ts'
+import type { Tick } from './cron-ticks.ts'
 import type { SchedulerEvent } from './events.ts'
 import type { Overlap } from './overlap.ts'
-import type { Tick } from './schedule.ts'
 
 export interface SchedulerOptions<Tx, Payload> {
   /** Five fields as in crontab(5). Give either `cron` or `everyMs`. */

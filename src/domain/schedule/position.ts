@@ -5,8 +5,8 @@
  */
 
 import { type CatchUp, dueTicks, LATE_MS } from './catch-up.ts'
-import type { Schedule } from './schedule.ts'
-import { scheduleOf, type Times } from './times.ts'
+import type { Schedule } from './cron-ticks.ts'
+import { scheduleOf, type Times } from './timing-options.ts'
 
 /** The stored progress of a schedule. */
 export interface Position {

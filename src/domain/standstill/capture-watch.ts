@@ -13,8 +13,8 @@ import { detached } from '../../shared/detach-async-context.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import type { Registry } from '../../shared/running-parts.ts'
-import { Watchdog } from '../transaction/watchdog.ts'
-import { mayCheckInBackground } from './background-checks.ts'
+import { Watchdog } from '../transaction/slow-work-watchdog.ts'
+import { mayCheckInBackground } from './background-checks-allowed.ts'
 
 /** Pause between two checks. */
 const REST_MS = 30_000

@@ -1,15 +1,15 @@
 /**
  * Never started: notices a worker, relay, consumer or schedule that the program creates and never uses.
  *
- * A worker or relay may exist only for a later `drain`, so it is reported only if work waits for it (./delayed-check.ts).
+ * A worker or relay may exist only for a later `drain`, so it is reported only if work waits for it (./delayed-unclaimed-work-check.ts).
  *
  * @module
  */
 
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS, Watchdog } from '../transaction/watchdog.ts'
-import { mayCheckInBackground } from './background-checks.ts'
-import type { DelayedCheck } from './delayed-check.ts'
+import { WARN_AFTER_MS, Watchdog } from '../transaction/slow-work-watchdog.ts'
+import { mayCheckInBackground } from './background-checks-allowed.ts'
+import type { DelayedCheck } from './delayed-unclaimed-work-check.ts'
 
 const USES = ['start', 'drain', 'stop']
 /** Set by hosts of functions, where a part waits for the invocation that drains it. */

@@ -10,8 +10,8 @@ import { nameOfError } from '../../shared/error-name.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
-import { WARN_AFTER_MS } from '../transaction/watchdog.ts'
-import { watched } from '../transaction/watchdog-wrappers.ts'
+import { WARN_AFTER_MS } from '../transaction/slow-work-watchdog.ts'
+import { watched } from '../transaction/watch-promises-and-queues.ts'
 
 const CODES = { Jobs: 'jobs-unavailable', Schedules: 'schedules-unavailable' } as const
 

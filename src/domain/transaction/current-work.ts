@@ -220,7 +220,7 @@ function openAround(): Running | undefined {
 
 /**
  * Runs a work so that operations started inside it are refused until it has ended. It takes callbacks to save a
- * promise (./flow.ts).
+ * promise (./run-transaction.ts).
  *
  * @param id - Of the operation, when it is one.
  */

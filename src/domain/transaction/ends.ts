@@ -1,13 +1,13 @@
 /**
- * Ends: how a guarded transaction (./flow.ts) has ended, and which reason counts if it has several not to commit.
+ * Ends: how a guarded transaction (./run-transaction.ts) has ended, and which reason counts if it has several not to commit.
  *
  * @module
  */
 
 import type { WorkFailure } from '../../contracts/store/operation/operation-store.ts'
-import { endByVerdict } from '../../contracts/store/rules/verdict-end.ts'
+import { endByVerdict } from '../../contracts/store/rules/transaction-early-end.ts'
 import type { AnyVerdict, GuardedTransaction } from '../../contracts/store/transaction/guarded-transaction.ts'
-import { withReason } from '../../shared/error-reason.ts'
+import { withReason } from '../../shared/error-subtype.ts'
 import { wordsOf } from '../../shared/error-text.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { conflictFactsOf, withConflictFacts } from './contention.ts'

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { sameBytes } from '../../shared/bytes.ts'
+import { sameBytes } from '../../shared/bytes-equal.ts'
 import { type Difference, NO_SECRETS, notKnown } from '../difference.ts'
 import type { Fingerprint } from '../fingerprint.ts'
 import { type FingerprintSecrets, matchesStored, type StoredFingerprint } from '../stored.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { soon } from '../../shared/timer.ts'
+import { soon } from '../../shared/fake-timer-safe-waits.ts'
 import type { ReadBody } from '../exchange.ts'
 import { addChunk } from '../request/body-chunks.ts'
 import { NO_BODY } from '../response/response.ts'

@@ -8,7 +8,7 @@
  */
 
 import type { Attempt, FoundRecord } from '../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import { ownCodeOf } from '../../domain/operation/call-event.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { settle, type TransactionSettings } from '../../domain/operation/retry-loop.ts'
@@ -21,12 +21,12 @@ import { awaitLateWrites, reportUnprotectedWrites } from '../handler/unprotected
 import type { Policy } from '../policy.ts'
 import { callerLeft } from '../reports/overload.ts'
 import { routeOf } from '../reports/route-name.ts'
-import { endingOfResponse } from '../response/outcome.ts'
+import { endingOfResponse } from '../response/commit-decision.ts'
 import { acceptedResponse } from '../response/problem.ts'
 import { replayOf } from '../response/replay.ts'
 import { headOf } from '../response/response.ts'
 import { recordedHeaders } from '../response/retention-header.ts'
-import type { References } from '../routes/references.ts'
+import type { References } from '../routes/operation-url-references.ts'
 
 /** Thrown by our own work to roll back without storing anything; never seen outside. */
 const RELEASE = new Error('released')

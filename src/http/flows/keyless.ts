@@ -21,13 +21,13 @@ import { routeOf } from '../reports/route-name.ts'
 import type { SlowRequests } from '../reports/slow-requests.ts'
 import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit.ts'
 import { type Intent, tenantIfAny } from '../request/operation-identity.ts'
-import { partitionOf } from '../request/partition.ts'
+import { partitionOf } from '../request/store-partition.ts'
 import { type TenantLimit, tenantLimitOf } from '../request/tenant-limit.ts'
-import { fateOf } from '../response/outcome.ts'
+import { fateOf } from '../response/commit-decision.ts'
 import { unresolvedWithoutKey } from '../response/problem.ts'
 import { headOf } from '../response/response.ts'
 import { AtomicFlow, settingsOf } from './atomic.ts'
-import { newRouteAttempt, refuseGuardInWork } from './attempt.ts'
+import { newRouteAttempt, refuseGuardInWork } from './create-attempt.ts'
 
 export class KeylessFlow<Tx, Req> {
   readonly #engine: Engine<Tx>

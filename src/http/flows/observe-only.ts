@@ -18,10 +18,10 @@ import { doubleSubmitIntent, doubleSubmitPolicy } from '../request/double-submit
 import type { ParsedKey } from '../request/key.ts'
 import { fingerprintOfRequest, type Intent, operationOf, tenantIfAny, tenantOf } from '../request/operation-identity.ts'
 import { weaknessOfSent } from '../request/weak-key.ts'
-import { fateOf } from '../response/outcome.ts'
+import { fateOf } from '../response/commit-decision.ts'
 import { PLAIN_CODES } from '../response/problem.ts'
 import { type HeaderList, headerOf, isEventStream } from '../response/response.ts'
-import { countRefusal, reportCount } from '../routes/counts.ts'
+import { countRefusal, reportCount } from '../routes/key-adoption-counts.ts'
 
 /** Operations that one process remembers; the oldest is forgotten first. */
 const OBSERVED_MAX = 50_000

@@ -6,7 +6,7 @@
 
 import type { FormRefusal } from '../options.ts'
 import type { FormEntry } from '../request/form-entries.ts'
-import { isSecret } from '../request/form-secrets.ts'
+import { isSecret } from '../request/sensitive-form-fields.ts'
 
 interface Words {
   readonly title: string

@@ -12,8 +12,8 @@ import type { LiveWorkContext, WorkContext } from '../../domain/transaction/cont
 import { handlerKey } from '../../domain/transaction/downstream-key.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import type { LiveRouteContext } from '../exchange.ts'
-import type { References } from '../routes/references.ts'
-import { type Accepting, prepareJob } from './accept.ts'
+import type { References } from '../routes/operation-url-references.ts'
+import { type Accepting, prepareJob } from './accept-as-job.ts'
 
 export class AtomicContext<Tx, Req = unknown> implements LiveRouteContext<Tx> {
   readonly tx: Tx

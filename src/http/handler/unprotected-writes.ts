@@ -6,7 +6,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { mayHaveWritten } from '../../domain/operation/optional-members.ts'
+import { mayHaveWritten } from '../../domain/operation/optional-store-methods.ts'
 import { workInTransaction } from '../../domain/transaction/current-work.ts'
 import type { Policy } from '../policy.ts'
 import type { AtomicContext } from './atomic-context.ts'

@@ -5,11 +5,11 @@
  */
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { microtask } from '../../shared/timer.ts'
+import { microtask } from '../../shared/fake-timer-safe-waits.ts'
 import type { Exchange, GuardAnswer, Instead, LiveRouteContext, Raised } from '../exchange.ts'
 import type { Guard } from '../guard.ts'
+import { formattedRefusal } from '../response/custom-error-format.ts'
 import { failureProblem } from '../response/problem.ts'
-import { formattedRefusal } from '../response/refusal.ts'
 import { headOf, NO_BODY, type Produced, type WholeResponse } from '../response/response.ts'
 import { knownBody, type ParsedRequest, peekBody, rawHeadersOf, readBody } from './body.ts'
 import { HeldResponse } from './held-response.ts'
@@ -126,7 +126,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
   })
 }
 
-/** A held response hides its socket and its end (./client-disconnect.ts). A response of HTTP/2 has a stream. */
+/** A held response hides its socket and its end (./hide-client-disconnect.ts). A response of HTTP/2 has a stream. */
 function closeWatch(response: ServerResponse & { readonly stream?: { readonly destroyed?: unknown } }): () => boolean {
   const connection = response.stream ?? response.socket
   return () => response.destroyed || connection?.destroyed === true

@@ -16,7 +16,7 @@
 import { type ServerResponse, STATUS_CODES } from 'node:http'
 import { currentWork, isInside } from '../../domain/transaction/current-work.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
-import { microtask } from '../../shared/timer.ts'
+import { microtask } from '../../shared/fake-timer-safe-waits.ts'
 import { addChunk, joinChunks } from '../request/body-chunks.ts'
 import {
   type HeaderList,
@@ -25,8 +25,8 @@ import {
   type UnstorableReason,
   type WholeResponse,
 } from '../response/response.ts'
-import { ClientDisconnect } from './client-disconnect.ts'
-import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './deferred-close.ts'
+import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './deferred-socket-close.ts'
+import { ClientDisconnect } from './hide-client-disconnect.ts'
 import {
   type Holder,
   type NativeMethods,

@@ -5,7 +5,7 @@
  * each function here.
  *
  * Public members are replaced too, always on one object and never on a prototype: those of the response in ./response-overlay.ts, of
- * the socket in ./deferred-close.ts, and of the request in ./request-overlay.ts.
+ * the socket in ./deferred-socket-close.ts, and of the request in ./request-overlay.ts.
  *
  * @module
  */

@@ -8,7 +8,7 @@
  */
 
 import type { Store } from '../../contracts/store/store.ts'
-import { WARN_AFTER_MS } from '../../domain/transaction/watchdog.ts'
+import { WARN_AFTER_MS } from '../../domain/transaction/slow-work-watchdog.ts'
 import { OnceError } from '../../shared/errors.ts'
 
 export interface Waiting {

@@ -13,7 +13,7 @@ import type { Exchange } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 import { routeOf } from '../reports/route-name.ts'
 import { fingerprintOfRequest, type Intent, reportHashedSecret } from './operation-identity.ts'
-import { partitionOf } from './partition.ts'
+import { partitionOf } from './store-partition.ts'
 
 /** The rules of a route for requests that have such a key. */
 export function doubleSubmitPolicy<Req>(policy: Policy<Req>, windowMs: number): Policy<Req> {

@@ -10,7 +10,7 @@ import { parseMediaType } from '../../fingerprint/media-type.ts'
 import { type MultipartPart, multipartParts } from '../../fingerprint/multipart.ts'
 import type { RequestHeaders } from '../../fingerprint/request.ts'
 import type { RequestBody } from '../exchange.ts'
-import { requestHeader } from './header.ts'
+import { requestHeader } from './read-header.ts'
 
 export type FormEntry =
   | { readonly kind: 'text'; readonly name: string; readonly value: string }

@@ -9,7 +9,7 @@ import type { Exchange, RequestBody } from '../exchange.ts'
 import type { FingerprintBody } from '../options.ts'
 import type { Policy } from '../policy.ts'
 import { decompressedRequest } from './decompress.ts'
-import { requestHeader } from './header.ts'
+import { requestHeader } from './read-header.ts'
 
 type Parse = (text: string) => unknown
 

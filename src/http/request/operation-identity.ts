@@ -23,9 +23,9 @@ import { SetupError } from '../reports/setup-error.ts'
 import { comparedForm } from './compared-form.ts'
 import { decompressedRequest } from './decompress.ts'
 import { type FormEntry, formEntries } from './form-entries.ts'
-import { isLikelySecret, secretMember } from './form-secrets.ts'
-import { requestHeader } from './header.ts'
 import { hookBody } from './hook-body.ts'
+import { requestHeader } from './read-header.ts'
+import { isLikelySecret, secretMember } from './sensitive-form-fields.ts'
 
 /** A request's operation, apart from its route. */
 export interface Intent {

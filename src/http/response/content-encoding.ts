@@ -11,7 +11,7 @@ import { promisify } from 'node:util'
 import { brotliDecompress, gunzip, inflate } from 'node:zlib'
 import { OF_EXACT_BYTES } from '../../domain/operation/response.ts'
 import type { RequestHeaders } from '../../fingerprint/request.ts'
-import { requestHeader } from '../request/header.ts'
+import { requestHeader } from '../request/read-header.ts'
 import { headerOf, type WholeResponse } from './response.ts'
 
 type Decode = (bytes: Uint8Array, options: { readonly maxOutputLength: number }) => Promise<Buffer>

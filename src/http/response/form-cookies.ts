@@ -12,7 +12,7 @@
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from 'node:crypto'
 import type { RequestHeaders } from '../../fingerprint/request.ts'
 import { hash } from '../../shared/crypto.ts'
-import { requestHeader } from '../request/header.ts'
+import { requestHeader } from '../request/read-header.ts'
 import { weaknessOfSent } from '../request/weak-key.ts'
 import type { HeaderList } from './response.ts'
 

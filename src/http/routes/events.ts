@@ -9,7 +9,7 @@ import type { EventStream } from '../../shared/events/stream.ts'
 import type { Exchange, GuardAnswer } from '../exchange.ts'
 import type { Policy } from '../policy.ts'
 import { routeOf } from '../reports/route-name.ts'
-import { requestHeader } from '../request/header.ts'
+import { requestHeader } from '../request/read-header.ts'
 import { isProblem } from '../response/problem.ts'
 import { headerOf, headOf, type WholeResponse } from '../response/response.ts'
 

@@ -5,7 +5,7 @@
  */
 
 import type { Engine } from '../../domain/operation/engine.ts'
-import { refuseWrongPartition, requirePart } from '../../domain/operation/store-parts.ts'
+import { refuseWrongPartition, requirePart } from '../../domain/operation/missing-store-parts.ts'
 import type { Policy } from '../policy.ts'
 
 /** @throws {TypeError} naming the option. */

@@ -8,7 +8,7 @@
  */
 
 import type { Attempt, OperationRecord } from '../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { newRecord } from '../../domain/operation/operation.ts'
 import type { Found } from '../../domain/operation/outcome-of-call.ts'

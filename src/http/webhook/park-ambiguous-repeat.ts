@@ -6,15 +6,15 @@
  */
 
 import { PARK_DELAY_MS } from '../../contracts/store/job/park.ts'
-import { isFinished } from '../../contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import { encodeJob } from '../../domain/job/encode-job.ts'
 import { encryptedPayload } from '../../domain/job/encrypted.ts'
 import type { DefinedKind, Job } from '../../domain/job/kind.ts'
 import { SHARED_ID } from '../../domain/job/parked-webhook-reasons.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
+import { newJob } from '../../domain/operation/new-job-record.ts'
 import { newAttempt } from '../../domain/operation/operation.ts'
-import { newJob } from '../../domain/operation/requested-job.ts'
 import { fingerprint } from '../../fingerprint/fingerprint.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { OnceError } from '../../shared/errors.ts'

@@ -6,10 +6,10 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import { scopeParts } from '../../domain/operation/identity.ts'
-import { refuseWrongPartition, requirePart } from '../../domain/operation/store-parts.ts'
+import { refuseWrongPartition, requirePart } from '../../domain/operation/missing-store-parts.ts'
 import { RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'
-import { duration } from '../../shared/duration.ts'
 import { OnceError } from '../../shared/errors.ts'
+import { duration } from '../../shared/format-duration.ts'
 import { describe, shown } from '../../shared/options.ts'
 import { processWide } from '../../shared/process-wide.ts'
 import { type Policy, readPolicy } from '../policy.ts'

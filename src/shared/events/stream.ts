@@ -6,7 +6,7 @@
 
 import { ErrorChannel } from '../on-error.ts'
 import { callSafely } from '../safe-callback.ts'
-import { Activity } from './activity.ts'
+import { Activity } from './activity-span.ts'
 import { Counters } from './counters.ts'
 import type { EventFacts, EventName, OnceEvent, Part } from './event.ts'
 import type { Carrier, Span, Tracer } from './tracer.ts'

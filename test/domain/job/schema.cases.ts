@@ -15,7 +15,7 @@ import {
   type Warning,
   type WorkableKind,
 } from '../../../src/index.ts'
-import { nextTurn } from '../../../src/shared/timer.ts'
+import { nextTurn } from '../../../src/shared/fake-timer-safe-waits.ts'
 import { eventually } from '../../support/eventually.ts'
 
 let ticks = 0

@@ -1,6 +1,6 @@
 /** Idle listeners share their polls. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { waitingRows } from '../../../src/domain/listener/waiting-rows.ts'
+import { waitingRows } from '../../../src/domain/listener/outbox-to-inbox-rows.ts'
 import { createOnce } from '../../../src/index.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import type { Publisher, PublishResult } from '../../../src/contracts/broker/contract.ts'
-import { relayRouting } from '../../../src/domain/listener/routing.ts'
+import { relayRouting } from '../../../src/domain/listener/relay-outbox-sharing.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { createOnce } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'

@@ -2,7 +2,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { highestPlaceholder } from '../../../src/adapters/stores/postgres/operation/placeholders.ts'
+import { highestPlaceholder } from '../../../src/adapters/stores/postgres/operation/count-placeholders.ts'
 import { createOnce } from '../../../src/index.ts'
 import { type OrdersDatabase, openOrdersDatabase, POOLS } from '../../support/scenes/orders-database.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { toRow } from '../../../src/domain/outbox/message.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
-import { createRelaySteps } from '../../../src/domain/relay/create-steps.ts'
+import { createRelaySteps } from '../../../src/domain/relay/create-custom-steps.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 
 const BATCH = { limit: 10, leaseMs: 30_000 }

@@ -5,7 +5,7 @@ import { decode } from '../../../src/adapters/brokers/rabbitmq/message.ts'
 import type { Delivery, OutgoingMessage } from '../../../src/contracts/broker/contract.ts'
 import { examine } from '../../../src/domain/inbox/message/envelope.ts'
 import { checkedSettings } from '../../../src/domain/inbox/settings.ts'
-import { NO_SOURCE } from '../../../src/domain/listener/no-broker.ts'
+import { NO_SOURCE } from '../../../src/domain/listener/null-broker.ts'
 import {
   type ConsumerEvent,
   type ConsumerOptions,

@@ -7,13 +7,13 @@ import {
   operationStatus,
   type RouteOptions,
 } from '../../../src/adapters/frameworks/fetch/index.ts'
-import { EffectRefused } from '../../../src/domain/effect/failure.ts'
+import { EffectRefused } from '../../../src/domain/effect/refused-error.ts'
 import type { Op } from '../../../src/domain/job/step/op.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
-import { referenceOfId } from '../../../src/domain/operation/reference-text.ts'
+import { referenceOfId } from '../../../src/domain/operation/opaque-url-reference.ts'
 import type { AcceptedJob } from '../../../src/http/exchange.ts'
-import { References } from '../../../src/http/routes/references.ts'
+import { References } from '../../../src/http/routes/operation-url-references.ts'
 import { createOnce } from '../../../src/index.ts'
 import { operationText } from '../../../tools/cli/list/operation.ts'
 import { memory } from '../../../tools/memory/store/index.ts'

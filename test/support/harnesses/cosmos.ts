@@ -1,7 +1,7 @@
 /** Conformance harness of Cosmos DB: the real client, and a database of its own for each store. */
 import { randomUUID } from 'node:crypto'
 import { ChangeFeedStartFrom } from '@azure/cosmos'
-import { Account } from '../../../src/adapters/stores/cosmos/connection/account.ts'
+import { Account } from '../../../src/adapters/stores/cosmos/connection/call-runner.ts'
 import { InternalPartition } from '../../../src/adapters/stores/cosmos/connection/internal-partitions.ts'
 import { type CosmosTx, cosmos } from '../../../src/adapters/stores/cosmos/index.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'

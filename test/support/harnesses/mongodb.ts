@@ -2,7 +2,11 @@ import { type Db, MongoClient } from 'mongodb'
 import { afterAll, beforeEach } from 'vitest'
 import { type MongoTx, mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { LANES, MESSAGES } from '../../../src/adapters/stores/mongodb/outbox/documents.ts'
-import { AUDIT, AUDIT_ORDER, type AuditDocument } from '../../../src/adapters/stores/mongodb/schema/audit.ts'
+import {
+  AUDIT,
+  AUDIT_ORDER,
+  type AuditDocument,
+} from '../../../src/adapters/stores/mongodb/schema/audit-log-documents.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { type OpenPartialStore, partialHarness } from '../../../tools/conformance/store/partial-harness.ts'
 import { advance, openDatabase, ownCollections, runningOperations, STRICT, type TestDatabase } from '../mongodb.ts'

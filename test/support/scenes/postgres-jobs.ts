@@ -1,8 +1,8 @@
 /** Leased operations on a database of their own, for tests that are specific to PostgreSQL. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { Connections } from '../../../src/adapters/stores/postgres/connection/connections.ts'
-import type { PostgresSettings } from '../../../src/adapters/stores/postgres/connection/settings.ts'
+import { Connections } from '../../../src/adapters/stores/postgres/connection/connection-limiter.ts'
+import type { PostgresSettings } from '../../../src/adapters/stores/postgres/connection/store-settings.ts'
 import { PostgresJobs } from '../../../src/adapters/stores/postgres/job/store.ts'
 import type { NewJob, NewStep } from '../../../src/contracts/store/job/job-store.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'

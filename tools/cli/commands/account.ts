@@ -6,7 +6,7 @@
 
 import type { Command } from 'commander'
 import type { AccountFilter } from '../../../src/admin/bulk/account-for-all.ts'
-import type { RefusedOfKind } from '../../../src/admin/bulk/close-refused.ts'
+import type { RefusedOfKind } from '../../../src/admin/bulk/close-refused-jobs.ts'
 import { UUID } from '../../../src/admin/reference.ts'
 import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'

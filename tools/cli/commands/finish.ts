@@ -5,8 +5,8 @@
  */
 
 import type { Command } from 'commander'
-import type { ActNotice } from '../../../src/admin/act.ts'
-import type { FinishingJob } from '../../../src/admin/repair/hand-over.ts'
+import type { ActNotice } from '../../../src/admin/actor-and-reason.ts'
+import type { FinishingJob } from '../../../src/admin/repair/finish-by-job.ts'
 import { type ActFlags, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { jsonFlag } from '../json-flag.ts'

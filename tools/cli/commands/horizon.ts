@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import type { Horizon } from '../../../src/domain/retention/horizon.ts'
+import type { Horizon } from '../../../src/domain/retention/retry-horizon-check.ts'
 import { findConfig } from '../config.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { type OnceFlags, withOnce } from '../load-once.ts'

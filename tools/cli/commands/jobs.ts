@@ -5,7 +5,7 @@
  */
 
 import { type Command, Option } from 'commander'
-import { JOB_STATES, type JobsFilter, type JobsPage } from '../../../src/admin/search/jobs.ts'
+import { JOB_STATES, type JobsFilter, type JobsPage } from '../../../src/admin/search/list-jobs.ts'
 import { waitWords } from '../../../src/domain/job/step/suspend-for-wait.ts'
 import type { CliIo } from '../io.ts'
 import { withSameTarget } from '../list/target-flags.ts'

@@ -6,7 +6,7 @@
 
 import { type Command, Option } from 'commander'
 import type { MigrationReport, OptionalIndex } from '../../../src/contracts/store/migration.ts'
-import type { Once } from '../../../src/once/released-type.ts'
+import type { Once } from '../../../src/once/released-interface.ts'
 import { type CliIo, ToldError } from '../io.ts'
 import { isOnMongo, type OnceFlags, onceOptions, withOnce } from '../load-once.ts'
 

@@ -5,9 +5,9 @@
  */
 
 import type { Command } from 'commander'
-import type { ResendReport } from '../../../src/admin/resend/confirmation.ts'
-import type { PublishedEvent } from '../../../src/admin/resend/published.ts'
-import type { Once } from '../../../src/once/released-type.ts'
+import type { PublishedEvent } from '../../../src/admin/resend/list-published-events.ts'
+import type { ResendReport } from '../../../src/admin/resend/options-and-confirmation.ts'
+import type { Once } from '../../../src/once/released-interface.ts'
 import { type ActFlags, actOptions } from '../act.ts'
 import { findConfig, loadConfig } from '../config.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'

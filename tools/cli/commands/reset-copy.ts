@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import type { CopyReset } from '../../../src/contracts/store/admin/database-move.ts'
+import type { CopyReset } from '../../../src/contracts/store/admin/after-database-move.ts'
 import { type ActFlags, actOptions } from '../act.ts'
 import { type CliIo, ToldError } from '../io.ts'
 import { withOnce } from '../load-once.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import { evidenceLines } from '../../../src/admin/evidence/checked-proof.ts'
+import { evidenceLines } from '../../../src/admin/evidence/resolve-after-checks.ts'
 import type { ResolveReference } from '../../../src/admin/reference.ts'
 import { openCalls, REFUSED } from '../../../src/admin/repair/notices.ts'
 import { found, notApplied, type Reconciled } from '../../../src/domain/effect/options.ts'

@@ -10,7 +10,7 @@ import type { ShownOperation, ShowReference } from '../../../src/admin/inspectio
 import { UUID } from '../../../src/admin/reference.ts'
 import type { FindQuery, Hit, Hits } from '../../../src/admin/search/query.ts'
 import type { Timeline, TimelineReference } from '../../../src/admin/timeline/timeline.ts'
-import { REFERENCE } from '../../../src/domain/operation/reference-text.ts'
+import { REFERENCE } from '../../../src/domain/operation/opaque-url-reference.ts'
 import { isOnceError } from '../../../src/shared/errors.ts'
 import { type CliIo, UsageError } from '../io.ts'
 import { type ReadFlags, readerOf, readOptions, withMessageData } from '../list/message-data.ts'

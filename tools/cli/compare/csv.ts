@@ -5,7 +5,7 @@
  */
 
 import { open, rename, rm } from 'node:fs/promises'
-import type { CompareOptions } from '../../../src/admin/comparison/report.ts'
+import type { CompareOptions } from '../../../src/admin/comparison/options-and-report-types.ts'
 import { CSV_HEADER, csvLine } from '../../statement/differences.ts'
 
 const BUFFER_CHARS = 65_536

@@ -12,7 +12,7 @@ import type {
   CompareProgress,
   Difference,
   DifferenceKind,
-} from '../../../src/admin/comparison/report.ts'
+} from '../../../src/admin/comparison/options-and-report-types.ts'
 import { keepFirst } from '../../statement/differences.ts'
 import { checkSize } from '../../statement/lines.ts'
 import type { StatementOptions } from '../../statement/options.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ComparedCall, CompareReport, Difference } from '../../../src/admin/comparison/report.ts'
+import type { ComparedCall, CompareReport, Difference } from '../../../src/admin/comparison/options-and-report-types.ts'
 import { oneLine } from '../../drill/printable.ts'
 import { quoted } from '../../statement/options.ts'
 import type { Reading } from '../../statement/read.ts'

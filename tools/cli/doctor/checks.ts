@@ -13,7 +13,7 @@ import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { slotOf } from '../../../src/domain/outbox/options.ts'
 import { ALL_RUNNING } from '../../../src/domain/process/read.ts'
 import { gapOf } from '../../../src/domain/standstill/capture-watch.ts'
-import type { Once } from '../../../src/once/released-type.ts'
+import type { Once } from '../../../src/once/released-interface.ts'
 import { causeOf } from '../../../src/shared/error-text.ts'
 import { age } from '../table.ts'
 

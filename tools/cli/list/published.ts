@@ -5,7 +5,7 @@
  */
 
 import type { Command } from 'commander'
-import type { PublishedEvent, PublishedFilter } from '../../../src/admin/resend/published.ts'
+import type { PublishedEvent, PublishedFilter } from '../../../src/admin/resend/list-published-events.ts'
 import { type PeriodFlags, periodOptions } from '../period-flags.ts'
 import { tableText } from '../table.ts'
 

@@ -14,7 +14,7 @@ import {
   type StoredMessage,
 } from '../../../src/contracts/store/admin/eraser.ts'
 import type { Act } from '../../../src/contracts/store/admin-act.ts'
-import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
 import { skip } from '../skip.ts'
 import type { StoreHarness } from './harness.ts'
 import { ACT, type JobBench, jobOf, messageOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'

@@ -8,7 +8,7 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { Cancel, CancelAnswer } from '../../../src/contracts/store/job/cancel.ts'
 import { type NewJob, REJECTION_STEP, REJECTION_VERSION } from '../../../src/contracts/store/job/job-store.ts'
-import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
 import type { StoreFeature } from './features.ts'
 import {
   ACT,

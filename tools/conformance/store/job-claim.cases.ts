@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { Attempt } from '../../../src/contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
 import { openOperation } from '../../../src/contracts/store/rules/open-transaction.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import {

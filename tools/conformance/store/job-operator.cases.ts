@@ -7,7 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { type JobRecord, type Lease, LOOKS_PROVEN, NO_RESULT } from '../../../src/contracts/store/job/job-store.ts'
-import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
 import {
   ACT,
   CLAIMS_MAX,

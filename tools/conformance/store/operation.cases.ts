@@ -13,7 +13,7 @@ import type {
   OperationRecord,
   OperationTransaction,
 } from '../../../src/contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
 import { openOperation } from '../../../src/contracts/store/rules/open-transaction.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import { skip } from '../skip.ts'

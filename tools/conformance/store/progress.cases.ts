@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { ProgressIdentity } from '../../../src/contracts/store/progress.ts'
+import type { ProgressIdentity } from '../../../src/contracts/store/stream-and-schedule-progress.ts'
 import { type StoreCase, suite } from './suite.ts'
 
 const line = (): ProgressIdentity => ({ id: randomUUID(), scope: '["conformance"]', name: 'orders' })

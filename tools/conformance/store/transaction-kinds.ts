@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { isFinished } from '../../../src/contracts/store/rules/finished-record.ts'
+import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
 import { openInbox, openOperation, openStep } from '../../../src/contracts/store/rules/open-transaction.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import type { AnyVerdict, GuardedTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'

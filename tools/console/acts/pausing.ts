@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ActOptions } from '../../../src/admin/act.ts'
+import type { ActOptions } from '../../../src/admin/actor-and-reason.ts'
 import type { LiveAdmin, OnceAdmin } from '../../../src/admin/admin-type.ts'
 import { age } from '../../../src/admin/age-text.ts'
 import { pauseLines, RESUMED } from '../../../src/admin/pause/notices.ts'

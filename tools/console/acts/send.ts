@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { DryRunOptions, VersionedActOptions } from '../../../src/admin/act.ts'
+import type { DryRunOptions, VersionedActOptions } from '../../../src/admin/actor-and-reason.ts'
 import type { LiveAdmin, OnceAdmin } from '../../../src/admin/admin-type.ts'
 import { CHANGE_ACCEPTED } from '../../../src/admin/repair/notices.ts'
 import { found, notApplied, type Reconciled } from '../../../src/domain/effect/options.ts'

@@ -6,9 +6,9 @@
 
 import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
 import { type BulkFilter, listedName } from '../../../src/admin/bulk/filter.ts'
-import type { MatchingPage } from '../../../src/admin/bulk/matching.ts'
+import type { MatchingPage } from '../../../src/admin/bulk/list-matching-items.ts'
 import type { BulkItem } from '../../../src/admin/bulk/rows.ts'
-import { countPlaces } from '../../../src/admin/failure-locations.ts'
+import { countPlaces } from '../../../src/admin/failure-source-lines.ts'
 import type { Cause, Causes } from '../protocol.ts'
 
 /** Of each shelf, so that a flood on one hides no other. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Difference, DifferenceKind } from '../../../src/admin/comparison/report.ts'
+import type { Difference, DifferenceKind } from '../../../src/admin/comparison/options-and-report-types.ts'
 import { command } from '../../../src/admin/next-step.ts'
 import { shellWord } from '../../../src/shared/shell-word.ts'
 import { CSV_HEADER, csvLine, keepFirst } from '../../statement/differences.ts'

@@ -16,7 +16,7 @@ import type {
   PublishResult,
   Source,
 } from '../../../src/contracts/broker/contract.ts'
-import { soon } from '../../../src/shared/timer.ts'
+import { soon } from '../../../src/shared/fake-timer-safe-waits.ts'
 import { MemoryLink } from './link.ts'
 import { MemoryPublisher } from './publisher.ts'
 import { MemorySource } from './source.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { ConnectionState } from '../../../src/contracts/broker/contract.ts'
-import { soon } from '../../../src/shared/timer.ts'
+import { soon } from '../../../src/shared/fake-timer-safe-waits.ts'
 
 /** Called on every change, in the order of registration. */
 export type LinkListener = (state: ConnectionState) => void

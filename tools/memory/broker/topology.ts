@@ -9,7 +9,7 @@
 
 import { Buffer } from 'node:buffer'
 import type { Depth, OutgoingMessage } from '../../../src/contracts/broker/contract.ts'
-import { soon } from '../../../src/shared/timer.ts'
+import { soon } from '../../../src/shared/fake-timer-safe-waits.ts'
 
 export const DEAD_SUFFIX = '.dead'
 

@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { EvidenceStore } from '../../../src/contracts/store/admin/evidence.ts'
+import type { EvidenceStore } from '../../../src/contracts/store/admin/repair-evidence.ts'
 import type { PartAct, VersionedAct } from '../../../src/contracts/store/admin-act.ts'
-import { runIdsOf } from '../../../src/contracts/store/rules/job-runs.ts'
+import { runIdsOf } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
 import { hash } from '../../../src/shared/crypto.ts'
 import type { MemoryRecords } from './records.ts'
 

@@ -12,7 +12,7 @@ import type {
   WaitingClaim,
 } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import type { InboxTransaction } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
-import { sameBytes } from '../../../src/shared/bytes.ts'
+import { sameBytes } from '../../../src/shared/bytes-equal.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'
 import { MemoryGuardedTransaction, type MemoryHooks, type MemoryHost } from './transaction.ts'
 

@@ -13,7 +13,7 @@ import {
 } from '../../../src/contracts/store/admin/inspector.ts'
 import { type JobSummary, LOOKS_PROVEN } from '../../../src/contracts/store/job/job-store.ts'
 import { controlName } from '../../../src/contracts/store/rules/job-limits.ts'
-import type { EffectRow } from '../../../src/contracts/store/rules/step-row.ts'
+import type { EffectRow } from '../../../src/contracts/store/rules/step-row-transitions.ts'
 import type { MemoryInbox } from './inbox.ts'
 import type { MemoryJobs } from './jobs.ts'
 import type { MemoryOutbox } from './outbox.ts'

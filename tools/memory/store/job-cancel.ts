@@ -6,8 +6,8 @@
 
 import type { Cancel, CancelAnswer } from '../../../src/contracts/store/job/cancel.ts'
 import { answerOfRuns, isCancelled, whileCancelling } from '../../../src/contracts/store/rules/cancel.ts'
-import { isRunOf } from '../../../src/contracts/store/rules/job-runs.ts'
-import { withheldStepRows } from '../../../src/contracts/store/rules/step-row.ts'
+import { isRunOf } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
+import { withheldStepRows } from '../../../src/contracts/store/rules/step-row-transitions.ts'
 import type { MemoryTx } from './database.ts'
 import { hasChanged } from './evidence.ts'
 import { withStep } from './job-steps.ts'

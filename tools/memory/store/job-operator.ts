@@ -6,7 +6,7 @@
 
 import type { Act, PartAct, ProofAct, VersionedAct } from '../../../src/contracts/store/admin-act.ts'
 import type { Unaccounted } from '../../../src/contracts/store/effect/unaccounted-calls.ts'
-import type { HandOver } from '../../../src/contracts/store/job/hand-over.ts'
+import type { HandOver } from '../../../src/contracts/store/job/hand-over-to-workers.ts'
 import {
   type CallFinding,
   type EffectCall,
@@ -43,7 +43,7 @@ import {
   provenStepRow,
   type StepRow,
   unknownEffectsOf,
-} from '../../../src/contracts/store/rules/step-row.ts'
+} from '../../../src/contracts/store/rules/step-row-transitions.ts'
 import { hasChanged, isStale } from './evidence.ts'
 import { withStep } from './job-steps.ts'
 import type { JobTable } from './job-table.ts'

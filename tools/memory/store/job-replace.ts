@@ -6,11 +6,11 @@
 
 import { type Lease, type NewJob, REJECTION_STEP } from '../../../src/contracts/store/job/job-store.ts'
 import type { EndAnswer, JobReplacing, LatestAnswer, ReplaceAnswer } from '../../../src/contracts/store/job/replace.ts'
-import type { Outdating, RunWait } from '../../../src/contracts/store/job/runs.ts'
+import type { Outdating, RunWait } from '../../../src/contracts/store/job/runs-per-key.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
 import { isCancelled } from '../../../src/contracts/store/rules/cancel.ts'
 import { isInDoubt } from '../../../src/contracts/store/rules/effect-resolution.ts'
-import { isRunOf, newRunId } from '../../../src/contracts/store/rules/job-runs.ts'
+import { isRunOf, newRunId } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
 import type { MemoryTx } from './database.ts'
 import { cancelledRow } from './job-cancel.ts'
 import type { JobTable } from './job-table.ts'

@@ -11,7 +11,7 @@ import {
   type Receiver,
   signalRow,
 } from '../../../src/contracts/store/rules/signal-answer.ts'
-import type { StepRow } from '../../../src/contracts/store/rules/step-row.ts'
+import type { StepRow } from '../../../src/contracts/store/rules/step-row-transitions.ts'
 import type { MemoryTx } from './database.ts'
 import { hasChanged } from './evidence.ts'
 import { withStep } from './job-steps.ts'

@@ -23,7 +23,7 @@ import type {
 import { PARK_DELAY_MS } from '../../../src/contracts/store/job/park.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
 import { controlName, nextLook } from '../../../src/contracts/store/rules/job-limits.ts'
-import { withRunFacts } from '../../../src/contracts/store/rules/job-runs.ts'
+import { withRunFacts } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
 import { asLegacyStep } from '../../../src/contracts/store/rules/legacy-transactions.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import type { MemoryTx } from './database.ts'

@@ -10,7 +10,7 @@ import {
   type ProgressRecord,
   type ProgressStore,
   SCHEDULE_SCOPE_START,
-} from '../../../src/contracts/store/progress.ts'
+} from '../../../src/contracts/store/stream-and-schedule-progress.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'
 
 interface Line {

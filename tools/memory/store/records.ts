@@ -7,15 +7,15 @@
 import { ERASED, type StoredOperation } from '../../../src/contracts/store/admin/eraser.ts'
 import type { RefusedRow } from '../../../src/contracts/store/effect/refused-work.ts'
 import type { JobEvent, JobRecord, NewJob } from '../../../src/contracts/store/job/job-store.ts'
-import type { RunFacts } from '../../../src/contracts/store/job/runs.ts'
+import type { RunFacts } from '../../../src/contracts/store/job/runs-per-key.ts'
 import type {
   NewRecord,
   OperationRecord,
   PurgedOperations,
 } from '../../../src/contracts/store/operation/operation-store.ts'
 import type { PurgeBatch } from '../../../src/contracts/store/purge.ts'
-import { runIdsOf } from '../../../src/contracts/store/rules/job-runs.ts'
-import type { StepRow } from '../../../src/contracts/store/rules/step-row.ts'
+import { runIdsOf } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
+import type { StepRow } from '../../../src/contracts/store/rules/step-row-transitions.ts'
 import { withWait } from '../../../src/contracts/store/rules/wait-names.ts'
 import type { MemoryDatabase } from './database.ts'
 import { batchOf, overdueMs } from './retention.ts'

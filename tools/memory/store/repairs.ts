@@ -6,7 +6,7 @@
 
 import type { Futility, RepairStore } from '../../../src/contracts/store/admin/repair.ts'
 import { futileRedrive, isOpenCall } from '../../../src/contracts/store/rules/repair.ts'
-import { sameBytes } from '../../../src/shared/bytes.ts'
+import { sameBytes } from '../../../src/shared/bytes-equal.ts'
 import { hasChanged, isStale } from './evidence.ts'
 import type { MemoryInbox } from './inbox.ts'
 import { isTooLate, type MemoryJobOperator } from './job-operator.ts'

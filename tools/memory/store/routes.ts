@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { RouteStore } from '../../../src/contracts/store/operation/route-store.ts'
+import type { RouteStore } from '../../../src/contracts/store/operation/route-name-store.ts'
 
 export class MemoryRoutes implements RouteStore {
   readonly #names: Map<string, string> = new Map()

@@ -5,7 +5,7 @@
  */
 
 import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
-import { endByVerdict } from '../../../src/contracts/store/rules/verdict-end.ts'
+import { endByVerdict } from '../../../src/contracts/store/rules/transaction-early-end.ts'
 import type {
   AnyVerdict,
   CommitEnd,

@@ -7,7 +7,7 @@
 import type { UndoableAct } from '../../../src/contracts/store/admin/repair.ts'
 import type { NewQuarantine } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import type { PendingRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
-import { sameBytes } from '../../../src/shared/bytes.ts'
+import { sameBytes } from '../../../src/shared/bytes-equal.ts'
 import type { JobTable } from './job-table.ts'
 import type { MemoryLanes } from './lanes.ts'
 import type { JobRow } from './records.ts'

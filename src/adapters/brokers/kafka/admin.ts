@@ -8,7 +8,7 @@
 import { bounded } from '../../../shared/waiting.ts'
 import type { Admin, Commit } from './client.ts'
 import type { SourceSettings } from './options.ts'
-import { partName } from './partition.ts'
+import { partName } from './partition-offsets.ts'
 import type { Offsets } from './stalls.ts'
 
 const OPTIONAL_MS = 5_000

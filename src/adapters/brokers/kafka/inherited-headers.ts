@@ -6,7 +6,7 @@
  */
 
 import type { Delivery, SubscriptionOptions } from '../../../contracts/broker/contract.ts'
-import { ID_HEADER } from '../../../contracts/broker/headers.ts'
+import { ID_HEADER } from '../../../contracts/broker/read-relay-headers.ts'
 import { headerText, ORDERING_KEY_HEADER } from '../kit/headers.ts'
 import type { Session } from '../kit/reconnecting-link.ts'
 import { DESTINATION_HEADER, KEY_HEADER, type Origin, POSITION_HEADER } from './record.ts'

@@ -1,5 +1,5 @@
 /**
- * Workarounds for faults of kafkajs 2.2.4 that no option avoids. Only this file and ./kafkajs-addresses.ts use its private members. It
+ * Workarounds for faults of kafkajs 2.2.4 that no option avoids. Only this file and ./kafkajs-unresponsive-brokers.ts use its private members. It
  * changes only the connections of our own clients, never the user's `Kafka` object.
  *
  * @module
@@ -7,7 +7,7 @@
 
 import { pause } from '../../../shared/waiting.ts'
 import type { Admin, Membership, TopicPartition } from './client.ts'
-import { avoidSilentAddresses, type Seeded } from './kafkajs-addresses.ts'
+import { avoidSilentAddresses, type Seeded } from './kafkajs-unresponsive-brokers.ts'
 import { CODES, codeOf } from './warnings.ts'
 
 interface Cluster extends Seeded {

@@ -11,7 +11,7 @@ import type { PartPositions, SubscriptionOptions } from '../../../contracts/brok
 import { withAdmin } from './admin.ts'
 import type { Admin } from './client.ts'
 import type { SourceSettings } from './options.ts'
-import { partName } from './partition.ts'
+import { partName } from './partition-offsets.ts'
 
 /** Stored for each group and topic. */
 interface Start {

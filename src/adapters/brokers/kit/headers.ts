@@ -11,7 +11,7 @@ import {
   ID_HEADER,
   ORDERING_KEY_HEADER,
   TOPIC_HEADER,
-} from '../../../contracts/broker/headers.ts'
+} from '../../../contracts/broker/read-relay-headers.ts'
 
 export {
   CREATED_AT_HEADER,
@@ -20,7 +20,7 @@ export {
   type Native,
   ORDERING_KEY_HEADER,
   ofString,
-} from '../../../contracts/broker/headers.ts'
+} from '../../../contracts/broker/read-relay-headers.ts'
 
 /** The user's headers and ours. `deliveryOf` reads them back. */
 export function headersOf(message: OutgoingMessage): Record<string, string> {

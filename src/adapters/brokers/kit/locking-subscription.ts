@@ -12,7 +12,7 @@ import type {
   Subscription,
   SubscriptionOptions,
 } from '../../../contracts/broker/contract.ts'
-import { soon } from '../../../shared/timer.ts'
+import { soon } from '../../../shared/fake-timer-safe-waits.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import { within } from './bounded-wait.ts'
 import { callApart, reasonOf } from './error-text.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { PublishResult } from '../../../contracts/broker/contract.ts'
-import { microtask } from '../../../shared/timer.ts'
+import { microtask } from '../../../shared/fake-timer-safe-waits.ts'
 import { callApart } from './error-text.ts'
 
 export interface Ticket {

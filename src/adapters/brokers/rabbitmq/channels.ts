@@ -5,13 +5,13 @@
  * @module
  */
 
-import { microtask } from '../../../shared/timer.ts'
+import { microtask } from '../../../shared/fake-timer-safe-waits.ts'
 import { type Backoff, bounded } from '../../../shared/waiting.ts'
 import { within } from '../kit/bounded-wait.ts'
 import { reasonOf } from '../kit/error-text.ts'
 import type { Connector, Session } from '../kit/reconnecting-link.ts'
 import { type AmqpChannel, type AmqpConnection, type AmqpError, peerFacts } from './amqp.ts'
-import { connectError } from './classify.ts'
+import { connectError } from './classify-error.ts'
 import type { ConnectOptions } from './options.ts'
 
 /** Bound for a graceful close of channel or connection; then the socket is cut. */

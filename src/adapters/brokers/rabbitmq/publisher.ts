@@ -15,20 +15,20 @@ import type {
   PublisherOptions,
   PublishResult,
 } from '../../../contracts/broker/contract.ts'
+import { microtask } from '../../../shared/fake-timer-safe-waits.ts'
 import { integerOption } from '../../../shared/options.ts'
-import { microtask } from '../../../shared/timer.ts'
 import { reasonOf } from '../kit/error-text.ts'
 import { CLOSED_BY_USER, Link } from '../kit/reconnecting-link.ts'
 import { settleSoon, type Ticket, Unconfirmed } from '../kit/unconfirmed.ts'
 import type { AmqpConfirm, AmqpConfirmChannel, AmqpConnection, AmqpError, AmqpReturn } from './amqp.ts'
 import { peerFacts } from './amqp.ts'
 import { Channels } from './channels.ts'
-import { type Blame, blameOf, isDamagedAddress } from './classify.ts'
+import { type Blame, blameOf, isDamagedAddress } from './classify-error.ts'
 import { assertTopology } from './declare.ts'
 import { ForbiddenTopics } from './forbidden-topics.ts'
 import { encode, type WireLimits } from './message.ts'
-import { Nacks } from './nacks.ts'
 import type { ConnectOptions } from './options.ts'
+import { Nacks } from './repeated-nack-detection.ts'
 
 /** An accepted message, without its content: thousands of them are alive at once. */
 interface Entry extends Ticket {

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { HorizonSource } from '../../../shared/horizon-source.ts'
+import type { HorizonSource } from '../../../shared/late-retry-cause.ts'
 import { DEAD_LETTER_LIMIT, LIMIT_DEFAULT } from './delivery-limit.ts'
 import type { RabbitQueueOptions } from './options.ts'
 import type { Topology } from './topology.ts'

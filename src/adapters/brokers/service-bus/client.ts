@@ -120,7 +120,7 @@ export interface BusConnection extends EventEmitter {
   }
 }
 
-/** Private too. If it is renamed, only the stalls of ./abort.ts and ./dead-connection.ts return. */
+/** Private too. If it is renamed, only the stalls of ./call-abort-timing.ts and ./dead-connection.ts return. */
 export function connectionOf(client: BusClient): BusConnection | undefined {
   return (client as { _connectionContext?: { connection?: BusConnection } })._connectionContext?.connection
 }

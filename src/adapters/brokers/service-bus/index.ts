@@ -6,8 +6,9 @@
 
 import type { Broker, Depth, Source } from '../../../contracts/broker/contract.ts'
 import { openedSubscription } from '../kit/subscription-start.ts'
-import { advise } from './classify.ts'
+import { advise } from './classify-error.ts'
 import { type BusClient, neverRetries } from './client.ts'
+import { Entity } from './open-and-settle.ts'
 import {
   SERVICE_BUS_OPTIONS,
   SERVICE_BUS_QUEUE_OPTIONS,
@@ -15,9 +16,8 @@ import {
   type ServiceBusQueueOptions,
 } from './options.ts'
 import { isEntityName, openPublisher } from './publisher.ts'
-import { Entity } from './receiver.ts'
+import { takeSessions } from './session-receiver.ts'
 import { takeMessages } from './sessionless-receiver.ts'
-import { takeSessions } from './sessions.ts'
 import { busSubscription, type Take } from './subscription.ts'
 
 export type {

@@ -9,11 +9,11 @@
 
 import type { OutgoingMessage, Publisher, PublisherOptions, PublishResult } from '../../../contracts/broker/contract.ts'
 import { pause } from '../../../shared/waiting.ts'
+import { batchPublisher } from '../kit/batch-publisher.ts'
 import { type Check, DestinationChecks } from '../kit/destination-checks.ts'
 import { ORDERING_KEY_HEADER } from '../kit/headers.ts'
-import { batchPublisher } from '../kit/publisher.ts'
-import { called } from './abort.ts'
-import { isAboutMessages, isThrottled, resultOf, rethrow } from './classify.ts'
+import { called } from './call-abort-timing.ts'
+import { isAboutMessages, isThrottled, resultOf, rethrow } from './classify-error.ts'
 import { type BusClient, type BusMessage, type BusSender, type BusTopicAdmin, neverRetries } from './client.ts'
 import { bytesOf, toBusMessage } from './message.ts'
 

@@ -4,12 +4,12 @@
  * @module
  */
 
-import { nextTurn } from '../../../shared/timer.ts'
+import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import type { Session } from '../kit/reconnecting-link.ts'
-import { failureTextOf, hadLock } from './classify.ts'
+import { failureTextOf, hadLock } from './classify-error.ts'
 import type { BusReceived } from './client.ts'
-import { type Entity, lockMsUntil, settlerOf } from './receiver.ts'
+import { type Entity, lockMsUntil, settlerOf } from './open-and-settle.ts'
 import type { BusSubscription, Receivers, Taken } from './subscription.ts'
 
 /** The client stops receiving at 2_048 unsettled messages. */

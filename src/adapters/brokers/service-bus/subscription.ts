@@ -8,8 +8,8 @@ import type { SubscriptionOptions } from '../../../contracts/broker/contract.ts'
 import { bounded } from '../../../shared/waiting.ts'
 import { LockingSubscription } from '../kit/locking-subscription.ts'
 import type { Session } from '../kit/reconnecting-link.ts'
-import { rethrow } from './classify.ts'
-import type { Entity, Outcome } from './receiver.ts'
+import { rethrow } from './classify-error.ts'
+import type { Entity, Outcome } from './open-and-settle.ts'
 
 const STOP_TIMEOUT_MS = 3_000
 

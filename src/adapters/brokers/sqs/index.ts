@@ -7,9 +7,9 @@
  */
 
 import type { Broker, Source } from '../../../contracts/broker/contract.ts'
-import { pullSubscription } from '../kit/subscription.ts'
+import { pullSubscription } from '../kit/pull-subscription.ts'
+import { advise, attributesOrNone } from './classify-error.ts'
 import { checkClient, type SnsClient, type SqsClient } from './client.ts'
-import { advise, attributesOrNone } from './failure.ts'
 import { isFifo, nameOf } from './message.ts'
 import {
   checkedAddress,
@@ -21,7 +21,7 @@ import {
   type SqsQueueOptions,
 } from './options.ts'
 import { awsBroker, type Service } from './publisher.ts'
-import { depthOf, queueAttributes } from './queue.ts'
+import { depthOf, queueAttributes } from './queue-depth-and-risks.ts'
 import { SqsReceiver } from './receiver.ts'
 
 export type { AwsAttributes, AwsBatchResult, AwsCallOptions, AwsClient, SnsClient, SqsClient } from './client.ts'

@@ -8,9 +8,9 @@
 import { setMaxListeners } from 'node:events'
 import type { FailedReceipt, Inbox, InboxMessage, Receipt } from '../../../domain/inbox/hosted/options.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
+import { after } from '../../../shared/fake-timer-safe-waits.ts'
 import { boolean, OptionTable } from '../../../shared/option-table.ts'
 import { describe } from '../../../shared/options.ts'
-import { after } from '../../../shared/timer.ts'
 import { isFifo, nameOf, type SqsRecord, toDelivery } from './message.ts'
 
 export interface SqsLambdaOptions {

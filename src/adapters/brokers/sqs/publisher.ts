@@ -5,13 +5,13 @@
  */
 
 import type { Broker, OutgoingMessage, PublisherOptions, PublishResult } from '../../../contracts/broker/contract.ts'
+import { batchPublisher, type Sender } from '../kit/batch-publisher.ts'
 import { type Check, DestinationChecks } from '../kit/destination-checks.ts'
-import { batchPublisher, type Sender } from '../kit/publisher.ts'
-import { sendUntilDone } from './batch.ts'
+import { advise, type Failure, failureOf, failuresIn, type Request } from './classify-error.ts'
 import { type AwsBatchResult, type AwsCallOptions, type AwsClient, BATCH_MAX, callWithin, sendsOnce } from './client.ts'
-import { advise, type Failure, failureOf, failuresIn, type Request } from './failure.ts'
 import { toWire, type Wire } from './message.ts'
 import { checkedAddress } from './options.ts'
+import { sendUntilDone } from './retry-failed-entries.ts'
 
 /** What differs between SQS and SNS. */
 export interface Service {

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { sendUntilDone } from './batch.ts'
+import { type Failure, failureOf, failuresIn, type Request } from './classify-error.ts'
 import { type AwsBatchResult, type AwsCallOptions, BATCH_MAX, callWithin } from './client.ts'
-import { type Failure, failureOf, failuresIn, type Request } from './failure.ts'
+import { sendUntilDone } from './retry-failed-entries.ts'
 
 export interface Receipt {
   readonly ReceiptHandle: string

@@ -9,13 +9,13 @@
 import { randomUUID } from '../../../shared/crypto.ts'
 import type { Settings } from '../../../shared/option-table.ts'
 import { type Backoff, backoffMs, pause } from '../../../shared/waiting.ts'
+import type { Received, Receiver } from '../kit/pull-subscription.ts'
 import type { Session } from '../kit/reconnecting-link.ts'
-import type { Received, Receiver } from '../kit/subscription.ts'
+import { advise, type Failure, failureOf } from './classify-error.ts'
 import { BATCH_MAX, callWithin, type SqsClient } from './client.ts'
-import { advise, type Failure, failureOf } from './failure.ts'
 import { isFifo, nameOf, toDelivery } from './message.ts'
 import type { SqsQueueOptions } from './options.ts'
-import { queueAttributes, risksOf } from './queue.ts'
+import { queueAttributes, risksOf } from './queue-depth-and-risks.ts'
 import { mayPass, type Receipt, type SendReceipts, sendReceipts } from './receipts.ts'
 
 const RECEIVES_MAX = 4

@@ -6,17 +6,17 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Guard } from '../../../http/guard.ts'
-import { lendContext } from '../../../http/handler/context.ts'
+import { lendContext } from '../../../http/handler/attach-context.ts'
 import type { ParsedRequest } from '../../../http/node/body.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
 import { sendWhole } from '../../../http/node/whole-response.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 import { watchOrder } from './middleware-order.ts'
+import { watchUncaught } from './observe-handler-errors.ts'
 import { catchSuspendedLast } from './quiet-suspended-errors.ts'
 import { patternWithoutMount, routePatternOf } from './route-pattern.ts'
-import { watchUncaught } from './uncaught.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {
@@ -26,7 +26,7 @@ export type {
   LiveRouteContext,
   RunHandlerContext,
 } from '../../../http/exchange.ts'
-export { onceOf } from '../../../http/handler/context.ts'
+export { onceOf } from '../../../http/handler/attach-context.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'

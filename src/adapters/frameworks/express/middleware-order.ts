@@ -7,7 +7,7 @@
 
 import { subscribe } from 'node:diagnostics_channel'
 import type { ServerResponse } from 'node:http'
-import { lentContext } from '../../../http/handler/context.ts'
+import { lentContext } from '../../../http/handler/attach-context.ts'
 import type { Policy } from '../../../http/policy.ts'
 import {
   type Layer,

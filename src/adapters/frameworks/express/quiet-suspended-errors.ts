@@ -7,7 +7,7 @@
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { Suspended } from '../../../domain/effect/suspended.ts'
-import { lentContext } from '../../../http/handler/context.ts'
+import { lentContext } from '../../../http/handler/attach-context.ts'
 import { layersOf, type Mounted } from './route-pattern.ts'
 
 type Request = IncomingMessage & { readonly app?: Mounted }

@@ -10,7 +10,7 @@ import { type FastifyReply, sendReply } from '../../../http/node/fastify-reply.t
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { HOST_FIX, nodeExchange } from '../../../http/webhook/request-adapters.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 
 const PARSER_FIX = `Register this route outside the plugin whose hook reads the body. ${HOST_FIX}`
 

@@ -10,7 +10,7 @@ import { guardFetch, responseOf } from '../../../http/fetch/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {
@@ -23,7 +23,7 @@ export type {
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'
-export { type GatewayEvent, type GatewayResult, gatewayWebhook } from './gateway.ts'
+export { type GatewayEvent, type GatewayResult, gatewayWebhook } from './api-gateway-webhook.ts'
 export { webhook } from './webhook.ts'
 
 /** Options of a route. `operation` is required, because there is no router that knows the path. */

@@ -8,7 +8,7 @@ import { responseOf } from '../../../http/fetch/exchange.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { fetchExchange } from '../../../http/webhook/request-adapters.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 
 const PARSER_FIX =
   'Call this route before request.json() or request.text(), or give it a request.clone() made before them. ' +

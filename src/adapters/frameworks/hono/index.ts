@@ -7,13 +7,13 @@
 import type { Raised, RequestBody } from '../../../http/exchange.ts'
 import { guardFetch, responseOf } from '../../../http/fetch/exchange.ts'
 import { Guard } from '../../../http/guard.ts'
-import { lendContext } from '../../../http/handler/context.ts'
+import { lendContext } from '../../../http/handler/attach-context.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import type { WholeResponse } from '../../../http/response/response.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
-import type { Once } from '../../../once/released-type.ts'
-import { addEarlierHeaders, nonceOf, noteNonce, withNonce } from './replay.ts'
-import { type LentRequest, lendRequest } from './request.ts'
+import type { Once } from '../../../once/released-interface.ts'
+import { type LentRequest, lendRequest } from './buffered-request.ts'
+import { addEarlierHeaders, nonceOf, noteNonce, withNonce } from './replay-nonce-and-headers.ts'
 import { type RoutedRequest, routePatternOf } from './route-pattern.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
@@ -24,7 +24,7 @@ export type {
   LiveRouteContext,
   RunHandlerContext,
 } from '../../../http/exchange.ts'
-export { onceOf } from '../../../http/handler/context.ts'
+export { onceOf } from '../../../http/handler/attach-context.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'

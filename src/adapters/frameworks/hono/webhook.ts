@@ -8,7 +8,7 @@ import { responseOf } from '../../../http/fetch/exchange.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { fetchExchange } from '../../../http/webhook/request-adapters.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 
 const PARSER_FIX = 'Move the line of this route above the middleware or validator that reads the body'
 

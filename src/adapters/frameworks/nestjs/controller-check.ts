@@ -10,7 +10,7 @@
 import { tap } from 'rxjs'
 import { processWide } from '../../../shared/process-wide.ts'
 import { Reporter } from '../../../shared/reporter.ts'
-import { type Controller, decorationOf } from './decorated-handlers.ts'
+import { type Controller, decorationOf } from './decorated-handler-registry.ts'
 import { isIntercepted, type NestInterceptor } from './interceptor.ts'
 import { changeInterceptors, injectOptional } from './metadata.ts'
 

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { onceOf } from '../../../http/handler/context.ts'
+import { onceOf } from '../../../http/handler/attach-context.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { shown } from '../../../shared/options.ts'
 import { addCheck } from './controller-check.ts'
-import { addDecoration, type Controller } from './decorated-handlers.ts'
+import { addDecoration, type Controller } from './decorated-handler-registry.ts'
 import type { NestRequest } from './interceptor.ts'
 import { addParameter } from './metadata.ts'
 

@@ -11,9 +11,9 @@ import { engineOf } from '../../../domain/operation/engine.ts'
 import { Guard } from '../../../http/guard.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 import { expectOwnInterceptor } from './controller-check.ts'
-import { type Decoration, guardsByDecoration, optionsByDecoration } from './decorated-handlers.ts'
+import { type Decoration, guardsByDecoration, optionsByDecoration } from './decorated-handler-registry.ts'
 import { interceptor, type NestInterceptor, type NestRequest, send } from './interceptor.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
@@ -25,7 +25,7 @@ export type {
   LiveRouteContext,
   RunHandlerContext,
 } from '../../../http/exchange.ts'
-export { onceOf } from '../../../http/handler/context.ts'
+export { onceOf } from '../../../http/handler/attach-context.ts'
 export type * from '../../../http/options.ts'
 export type { HeaderList, WholeResponse } from '../../../http/response/response.ts'
 export type { StatusOptions } from '../../../http/status.ts'

@@ -7,7 +7,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Observable, type Subscription, tap, type Unsubscribable } from 'rxjs'
 import type { Guard } from '../../../http/guard.ts'
-import { lendContext } from '../../../http/handler/context.ts'
+import { lendContext } from '../../../http/handler/attach-context.ts'
 import { guardNode } from '../../../http/node/exchange.ts'
 import { type FastifyReply, isReplay, sendReplay, sendReply } from '../../../http/node/fastify-reply.ts'
 import { sendWhole } from '../../../http/node/whole-response.ts'

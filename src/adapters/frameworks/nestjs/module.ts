@@ -4,13 +4,13 @@
  * @module
  */
 
-import { isIdle } from '../../../domain/job/stop.ts'
+import { isIdle } from '../../../domain/job/graceful-shutdown.ts'
 import { engineOf } from '../../../domain/operation/engine.ts'
 import { Guard } from '../../../http/guard.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { readPolicy } from '../../../http/policy.ts'
-import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/routes/declared-routes.ts'
-import type { Once } from '../../../once/released-type.ts'
+import { namingRoute, requireTables, WRITING_METHODS } from '../../../http/routes/declared-route-setup.ts'
+import type { Once } from '../../../once/released-interface.ts'
 import { booleanOption, describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import { PREPARER, type Preparer } from './controller-check.ts'
 import {
@@ -19,7 +19,7 @@ import {
   decorationsOf,
   guardsByDecoration,
   optionsByDecoration,
-} from './decorated-handlers.ts'
+} from './decorated-handler-registry.ts'
 import { interceptor, type NestInterceptor, type NestRequest } from './interceptor.ts'
 import { methodOf } from './metadata.ts'
 

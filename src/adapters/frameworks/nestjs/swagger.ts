@@ -6,7 +6,7 @@
 
 import { GuardedOperations } from '../../../http/openapi/document.ts'
 import { describe } from '../../../shared/options.ts'
-import { type Controller, methodsOf } from './decorated-handlers.ts'
+import { type Controller, methodsOf } from './decorated-handler-registry.ts'
 import { optionsOfInterceptor } from './interceptor.ts'
 import { addExtension, interceptorsOf, isRoute } from './metadata.ts'
 

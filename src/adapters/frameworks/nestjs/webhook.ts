@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { nodeExchange } from '../../../http/webhook/request-adapters.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 import { type NestRequest, send } from './interceptor.ts'
 
 const MOUNT_FIX = 'Mount the route with app.use(path, route) in main.ts, above every body parser and app.listen()'

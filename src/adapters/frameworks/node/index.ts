@@ -13,7 +13,7 @@ import { sendWhole } from '../../../http/node/whole-response.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { failureProblem } from '../../../http/response/problem.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'

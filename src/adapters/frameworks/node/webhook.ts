@@ -9,7 +9,7 @@ import { sendWhole } from '../../../http/node/whole-response.ts'
 import type { LiveWebhookHandlers, WebhookOptions } from '../../../http/webhook/options.ts'
 import { HOST_FIX, nodeExchange } from '../../../http/webhook/request-adapters.ts'
 import { type WebhookEndpoint, WebhookRoute } from '../../../http/webhook/route.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 
 const PARSER_FIX = `Call this route before any code that reads the request. ${HOST_FIX}`
 

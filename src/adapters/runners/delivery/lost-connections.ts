@@ -12,7 +12,7 @@
 import { EVENT_NAME } from '../../../domain/operation/call-event.ts'
 import { identify } from '../../../domain/operation/identity.ts'
 import type { Operation } from '../../../domain/operation/operation.ts'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../shared/waiting.ts'
 

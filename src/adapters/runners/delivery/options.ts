@@ -4,15 +4,15 @@
  * @module
  */
 
-import type { LeaseOptions } from '../../../domain/job/settings.ts'
-import { LEASE_OPTIONS } from '../../../domain/job/settings.ts'
+import type { LeaseOptions } from '../../../domain/job/options.ts'
+import { LEASE_OPTIONS } from '../../../domain/job/options.ts'
 import type { ScopeInput } from '../../../domain/operation/identity.ts'
 import type { TransactionOptions } from '../../../domain/operation/options.ts'
 import { likelyKeyTimeMs } from '../../../domain/retention/key-age.ts'
 import type { LateRepeatOptions } from '../../../domain/retention/late-repeat-options.ts'
 import { checkedPaths } from '../../../fingerprint/members/ignore-members-option.ts'
 import { choiceOption, functionOption, integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
-import type { Poison } from './poison.ts'
+import type { Poison } from './permanent-errors.ts'
 
 /** Names the work of a job. */
 export interface IntentOptions<Job> {

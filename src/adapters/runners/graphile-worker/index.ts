@@ -13,10 +13,9 @@
  */
 
 import { performance } from 'node:perf_hooks'
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 import { integerOption } from '../../../shared/options.ts'
 import { type AnyHandler, deliver, type FullHandler, type FullLeasedHandler } from '../delivery/deliver.ts'
-import { stateHorizon } from '../delivery/horizon.ts'
 import {
   type AtomicOptions,
   guarded,
@@ -24,6 +23,7 @@ import {
   type LeasedOptions,
   type OnPoison,
 } from '../delivery/options.ts'
+import { stateHorizon } from '../delivery/register-retry-horizon.ts'
 
 export type { AtomicHandler, LeasedHandler } from '../delivery/deliver.ts'
 export type { AtomicOptions, IntentOptions, LeasedOptions, OnPoison } from '../delivery/options.ts'

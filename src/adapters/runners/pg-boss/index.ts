@@ -16,7 +16,7 @@
  * @module
  */
 
-import type { Once } from '../../../once/released-type.ts'
+import type { Once } from '../../../once/released-interface.ts'
 import { integerOption, shown } from '../../../shared/options.ts'
 import { pause } from '../../../shared/waiting.ts'
 import {
@@ -27,7 +27,6 @@ import {
   type FullHandler,
   type FullLeasedHandler,
 } from '../delivery/deliver.ts'
-import { stateHorizon } from '../delivery/horizon.ts'
 import {
   type AtomicOptions,
   guarded,
@@ -35,6 +34,7 @@ import {
   type LeasedOptions,
   type OnPoison,
 } from '../delivery/options.ts'
+import { stateHorizon } from '../delivery/register-retry-horizon.ts'
 
 export type { AtomicHandler, LeasedHandler } from '../delivery/deliver.ts'
 export type { AtomicOptions, IntentOptions, LeasedOptions, OnPoison } from '../delivery/options.ts'

@@ -16,7 +16,7 @@ import type {
 import type { OperationPart } from '../../../contracts/store/partial-store.ts'
 import type { OperationVerdict } from '../../../contracts/store/transaction/guarded-transaction.ts'
 import { base64 } from '../documents/rows.ts'
-import type { Account } from './connection/account.ts'
+import type { Account } from './connection/call-runner.ts'
 import { Partition } from './connection/partition.ts'
 import { bytesOf, FORMAT, idOf, type RecordStamp, readable, type Stored, ttlOf } from './documents.ts'
 import type { CosmosTx } from './transaction/handle.ts'

@@ -5,7 +5,7 @@
  */
 
 import { AS_GIVEN, OptionTable } from '../../../shared/option-table.ts'
-import type { CosmosContainer, CosmosFeedStart } from './client.ts'
+import type { CosmosContainer, CosmosFeedStart } from './driver-types.ts'
 
 export interface CosmosOptions {
   /** A second container of the same account, for waiting and quarantined messages and for the relay. `migrate` creates it. */

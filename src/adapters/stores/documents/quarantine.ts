@@ -9,9 +9,9 @@
 
 import { randomUUID } from 'node:crypto'
 import { pause } from '../../../shared/waiting.ts'
+import { contended, type HeldMessages, TURNS_MAX } from './chunked-message-storage.ts'
+import type { HoldingDocuments, Read } from './compare-and-set-interface.ts'
 import type { BegunAct, Content, QuarantineDocument } from './documents.ts'
-import type { HoldingDocuments, Read } from './holding-documents.ts'
-import { contended, type HeldMessages, TURNS_MAX } from './messages.ts'
 
 export type WholeEntry = Read<QuarantineDocument> & Content
 type NewEntry = Omit<QuarantineDocument, 'id' | 'act'> & Content

@@ -7,11 +7,11 @@
 import { integer, OptionTable } from '../../../shared/option-table.ts'
 import { processWide } from '../../../shared/process-wide.ts'
 import { DEAD_AFTER_MS } from './connection/heartbeat/documents.ts'
-import { type DriverDb, type MongoDb, type MongooseConnection, type MongoTx, VERSIONS } from './driver.ts'
+import { type DriverDb, type MongoDb, type MongooseConnection, type MongoTx, VERSIONS } from './driver-types.ts'
 import { type MongoStore, storeOn } from './store.ts'
 
 export { outside } from '../../../domain/transaction/outside.ts'
-export type { MongoDb, MongooseConnection, MongoSession, MongoTx } from './driver.ts'
+export type { MongoDb, MongooseConnection, MongoSession, MongoTx } from './driver-types.ts'
 export type { MongoStore } from './store.ts'
 export { type JoinMongooseOptions, joinMongoose } from './transaction/mongoose.ts'
 

@@ -5,7 +5,7 @@
  * - `documents.ts`: the type and format number of each document, and a `CollectionDeclaration` for `COLLECTIONS` below.
  * - its class, which takes the `TransactionHost` and gets a line in `storeOn` and in `MongoStore`.
  *
- * It reaches MongoDB through `host.database` (./connection/database.ts): `run` for single calls, `transaction` for several.
+ * It reaches MongoDB through `host.database` (./connection/call-runner.ts): `run` for single calls, `transaction` for several.
  * Users' code runs in `openTransaction` with the part's `MongoHooks`, and the `…In` methods use `inCallersTransaction`.
  * Instants are BSON dates from `NOW` (./connection/expressions.ts); the tests move every date to let time pass. Users' text is
  * never the name of a field, and in a pipeline it needs `literal`. Acts of operators call `audit`.
@@ -16,17 +16,17 @@
 import type { InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
 import type { OutboxStore } from '../../../contracts/store/outbox/outbox-store.ts'
 import type { OperationPart, PartialStore } from '../../../contracts/store/partial-store.ts'
-import type { ProgressStore } from '../../../contracts/store/progress.ts'
+import type { ProgressStore } from '../../../contracts/store/stream-and-schedule-progress.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
-import { ADMIN_COLLECTIONS } from './admin/documents.ts'
-import { mongoReferences, mongoRoutes } from './admin/references-and-routes.ts'
 import { mongoRepairs } from './admin/repair/store.ts'
-import { MongoDatabase } from './connection/database.ts'
+import { ADMIN_COLLECTIONS } from './admin/secret-and-route-documents.ts'
+import { mongoReferences, mongoRoutes } from './admin/secret-and-route-names.ts'
+import { MongoDatabase } from './connection/call-runner.ts'
 import type { HeartbeatSettings } from './connection/heartbeat/heartbeat.ts'
 import { withHeartbeat } from './connection/heartbeat/registry.ts'
 import { contenders } from './contention/contenders.ts'
 import { CONTROLS } from './control/documents.ts'
-import type { DriverDb, MongoTx } from './driver.ts'
+import type { DriverDb, MongoTx } from './driver-types.ts'
 import { INBOX_COLLECTIONS } from './inbox/documents.ts'
 import { MongoInbox } from './inbox/store.ts'
 import { dependentDocuments } from './job/dependent-documents.ts'
@@ -40,9 +40,9 @@ import { OutboxCalls } from './outbox/snapshot-calls.ts'
 import { mongoOutbox } from './outbox/store.ts'
 import { PROGRESS } from './progress/documents.ts'
 import { MongoProgress } from './progress/store.ts'
-import { AUDIT } from './schema/audit.ts'
+import { AUDIT } from './schema/audit-log-documents.ts'
 import { checkDeployment, checkSchema } from './schema/check.ts'
-import { type CollectionDeclaration, merged } from './schema/declaration.ts'
+import { type CollectionDeclaration, merged } from './schema/collection-declaration.ts'
 import type { TransactionHost } from './transaction/transaction.ts'
 
 /** The store that `mongodb` returns. It has no `once.statement`. */
@@ -107,17 +107,17 @@ export function storeOn(
     finder: async () => (await import('./admin/search/finder.ts')).mongoFinder(database),
     callFinder: async () => (await import('./admin/search/calls.ts')).mongoCallFinder(database),
     contents: async () => (await import('./admin/contents.ts')).mongoContents(database),
-    history: async () => (await import('./admin/history.ts')).mongoHistory(database),
+    history: async () => (await import('./admin/outbox-history.ts')).mongoHistory(database),
     jobPages: async () => (await import('./admin/inspection/job-pages.ts')).mongoJobPages(database),
     checks: async () => (await import('./admin/checks.ts')).mongoChecks(database, COLLECTIONS),
     processes: async () => (await import('./admin/processes.ts')).mongoProcesses(database),
     controls: async () => (await import('./control/store.ts')).mongoControls(database),
     repeats: async () => (await import('./admin/repeats.ts')).mongoRepeats(database),
-    evidence: async () => (await import('./admin/evidence.ts')).mongoEvidence(database),
+    evidence: async () => (await import('./admin/repair-evidence.ts')).mongoEvidence(database),
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),
     bulk: async () => (await import('./admin/bulk/store.ts')).mongoBulk(outbox, inbox),
     calls: async () => (await import('./admin/compared-calls.ts')).mongoCalls(database),
-    wiper: async () => (await import('./admin/wiper.ts')).mongoWiper(database, COLLECTIONS),
+    wiper: async () => (await import('./admin/test-data-wiper.ts')).mongoWiper(database, COLLECTIONS),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),
   }

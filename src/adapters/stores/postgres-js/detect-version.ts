@@ -4,8 +4,8 @@
  * @module
  */
 
-import { hasMethod, memberOf } from '../postgres/connection/read-member.ts'
-import type { Sql, Version } from './driver.ts'
+import { hasMethod, memberOf } from '../postgres/connection/read-property.ts'
+import type { Sql, Version } from './driver-types.ts'
 import { version3 } from './version-3.ts'
 import { version4 } from './version-4.ts'
 

@@ -1,7 +1,7 @@
 /**
  * The PostgreSQL store on the driver postgres.js, versions 3 and 4.
  *
- * Reading order: ./guarded-sql.ts (decides where a query goes), ./nested-transactions.ts (`sql.begin`), ./run.ts (a query becomes statements),
+ * Reading order: ./guarded-sql.ts (decides where a query goes), ./nested-transactions.ts (`sql.begin`), ./send-query.ts (a query becomes statements),
  * ./client.ts (sends them), ./version-3.ts and ./version-4.ts (the driver's internals).
  *
  * @module
@@ -12,7 +12,7 @@ import { processWide } from '../../../shared/process-wide.ts'
 import type { PgClient, PgPool } from '../postgres/connection/driver-types.ts'
 import { type PostgresOptions, postgres } from '../postgres/index.ts'
 import { versionOf } from './detect-version.ts'
-import type { Sql } from './driver.ts'
+import type { Sql } from './driver-types.ts'
 import { SqlWrapper } from './guarded-sql.ts'
 
 /** The result of `postgres()` of postgres.js. */

@@ -10,8 +10,8 @@
 
 import { OnceError } from '../../../shared/errors.ts'
 import { sqlState } from '../postgres/connection/classify.ts'
-import { driverError, type Query, type Sql, type Version } from './driver.ts'
-import { type Queries, run, settle } from './run.ts'
+import { driverError, type Query, type Sql, type Version } from './driver-types.ts'
+import { type Queries, run, settle } from './send-query.ts'
 import type { Send } from './sql-proxy.ts'
 
 export interface Viewer {

@@ -8,7 +8,7 @@
 import type { PgResult } from '../postgres/connection/driver-types.ts'
 import { ownParser } from '../postgres/connection/type-parsers.ts'
 import { bytesText } from '../postgres/connection/wire/array.ts'
-import type { Rows, Sql } from './driver.ts'
+import type { Rows, Sql } from './driver-types.ts'
 
 export function valueText(value: unknown): string | null {
   if (value === null || value === undefined) return null

@@ -6,7 +6,7 @@
 
 import { readFile } from 'node:fs/promises'
 import { withoutWork } from '../../../domain/transaction/current-work.ts'
-import type { Query, Sql } from './driver.ts'
+import type { Query, Sql } from './driver-types.ts'
 
 export type Send = (query: Query) => void
 

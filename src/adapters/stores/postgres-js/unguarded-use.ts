@@ -7,7 +7,7 @@
  */
 
 import { processWide } from '../../../shared/process-wide.ts'
-import type { Query, Sql } from './driver.ts'
+import type { Query, Sql } from './driver-types.ts'
 
 /** By the handler of a `sql`. The driver's classes of queries are in it too, once they are wrapped. */
 const watched = /* @__PURE__ */ processWide('watched postgres.js', () => new WeakMap<object, () => void>())

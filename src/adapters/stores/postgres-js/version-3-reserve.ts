@@ -7,7 +7,7 @@
  * @module
  */
 
-import { driverError, type Query, type Sql } from './driver.ts'
+import { driverError, type Query, type Sql } from './driver-types.ts'
 
 export interface Connection {
   readonly id: number

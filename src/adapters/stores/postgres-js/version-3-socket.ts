@@ -5,7 +5,7 @@
  */
 
 import { Socket } from 'node:net'
-import type { Query } from './driver.ts'
+import type { Query } from './driver-types.ts'
 import type { Connection } from './version-3-reserve.ts'
 
 /** `terminate` only ends the socket. If the server is silent, the pool would lack the connection until TCP gives up. */

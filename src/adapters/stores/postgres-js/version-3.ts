@@ -6,11 +6,20 @@
  * @module
  */
 
-import { soon } from '../../../shared/timer.ts'
+import { soon } from '../../../shared/fake-timer-safe-waits.ts'
 import { sqlState } from '../postgres/connection/classify.ts'
-import { memberOf } from '../postgres/connection/read-member.ts'
+import { memberOf } from '../postgres/connection/read-property.ts'
 import { isConnectionLoss } from '../postgres/transaction/failure.ts'
-import { driverError, type End, type Link, type Query, type Rows, type Sql, UNKNOWN, type Version } from './driver.ts'
+import {
+  driverError,
+  type End,
+  type Link,
+  type Query,
+  type Rows,
+  type Sql,
+  UNKNOWN,
+  type Version,
+} from './driver-types.ts'
 import { type Connection, watch } from './version-3-reserve.ts'
 import { destroy, executeWithoutDelay } from './version-3-socket.ts'
 

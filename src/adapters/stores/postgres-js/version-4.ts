@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type End, type Link, type Query, type Rows, type Sql, UNKNOWN, type Version } from './driver.ts'
+import { type End, type Link, type Query, type Rows, type Sql, UNKNOWN, type Version } from './driver-types.ts'
 
 interface Query4 extends Query {
   built: { readonly text: string; readonly values: readonly unknown[]; readonly dynamic: boolean }

@@ -11,16 +11,16 @@ import { processWide } from '../../../shared/process-wide.ts'
 import { PostgresMoves } from './admin/move/store.ts'
 import { PostgresRepairs } from './admin/repair/store.ts'
 import type { ClientOf, PgClient, PgPool } from './connection/driver-types.ts'
-import type { PostgresSettings } from './connection/settings.ts'
-import { connectionsOf } from './connection/store-connections.ts'
+import { connectionsOf } from './connection/shared-connection-limit.ts'
+import type { PostgresSettings } from './connection/store-settings.ts'
 import { wireOf } from './connection/wire/strategies.ts'
 import { forOtherDriver, storePool } from './guarded/guarded-pool.ts'
 import { PostgresInbox } from './inbox/store.ts'
-import { PostgresProgress } from './job/progress.ts'
 import { PostgresJobs } from './job/store.ts'
-import { PostgresReferences } from './operation/references.ts'
-import { PostgresRoutes } from './operation/routes.ts'
+import { PostgresProgress } from './job/stream-and-schedule-progress.ts'
+import { PostgresRoutes } from './operation/route-names.ts'
 import { PostgresOperations } from './operation/store.ts'
+import { PostgresReferences } from './operation/url-reference-secret.ts'
 import { type PostgresOptions, poolMax, poolOption, postgresOptions } from './options.ts'
 import { PostgresOutbox } from './outbox/store.ts'
 import { migrate } from './schema/migrate.ts'
@@ -35,7 +35,7 @@ export {
   type MadeOrExistingOptions,
   madeOrExisting,
   uniqueViolation,
-} from './operation/unique-violation.ts'
+} from './operation/dedupe-by-unique-constraint.ts'
 export type { PostgresOptions } from './options.ts'
 export type { PostgresMigrateOptions } from './schema/migrate.ts'
 
@@ -97,7 +97,7 @@ function storeOn<P extends PgPool>(pool: P, options: PostgresOptions): Store<Cli
     calls: async () => (await import('./admin/comparison/calls.ts')).callStore(connections, settings),
     contents: async () => (await import('./admin/content/store.ts')).contentStore(connections, settings),
     history: async () => (await import('./outbox/history.ts')).historyStore(connections, settings),
-    wiper: async () => (await import('./admin/move/wiper.ts')).wiper(moves, settings.schema),
+    wiper: async () => (await import('./admin/move/test-data-wiper.ts')).wiper(moves, settings.schema),
     shortage: () => connections.shortage(),
     fullAt: () => connections.fullAt,
     callerLeft: () => connections.callerLeft(),

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { environmentName } from '../../../shared/environment.ts'
+import { environmentName } from '../../../shared/environment-name.ts'
 import { SCHEMA_DEFAULT, schemaName } from '../../../shared/identifier.ts'
 import { boolean, integer, OptionTable } from '../../../shared/option-table.ts'
 

@@ -14,7 +14,7 @@ import type { Isolation, WorkFailure } from '../operation/operation-store.ts'
 import type { PurgeBatch, Purged } from '../purge.ts'
 import type { InboxTransaction } from '../transaction/guarded-transaction.ts'
 import type { LegacyInbox } from '../transaction/legacy.ts'
-import type { Opens } from '../transaction/open.ts'
+import type { Opens } from '../transaction/opener-interface.ts'
 
 /** Identifies a message and its content for one consumer. */
 export interface InboxMark {

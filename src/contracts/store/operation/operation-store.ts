@@ -14,7 +14,7 @@ import type { OutboxRow } from '../outbox/outbox-store.ts'
 import type { PurgeBatch, Purged } from '../purge.ts'
 import type { GuardedTransaction, OperationVerdict } from '../transaction/guarded-transaction.ts'
 import type { LegacyOperation, OTHER_TRANSACTION } from '../transaction/legacy.ts'
-import type { Opens } from '../transaction/open.ts'
+import type { Opens } from '../transaction/opener-interface.ts'
 
 /** Names an operation inside a store. */
 export interface OperationIdentity {

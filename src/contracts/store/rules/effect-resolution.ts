@@ -19,7 +19,7 @@ import {
   type StepState,
 } from '../job/job-store.ts'
 import { areOfOtherTexts, idHashOf, NO_TEXT } from './call-hashes.ts'
-import { isEncryptedResult } from './result-version.ts'
+import { isEncryptedResult } from './is-result-encrypted.ts'
 
 /** A stored effect and its operation, read at one moment. */
 export interface EffectFacts {

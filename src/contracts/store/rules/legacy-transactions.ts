@@ -15,7 +15,7 @@ import type {
   StepVerdict,
 } from '../transaction/guarded-transaction.ts'
 import type { LegacyInbox, LegacyOperation, LegacyStep, Unchanged } from '../transaction/legacy.ts'
-import { endByVerdict } from './verdict-end.ts'
+import { endByVerdict } from './transaction-early-end.ts'
 
 /** Old word: end. Note the two meanings of `fenced`. */
 const COMMON = { retry: 'conflict', unresolved: 'unresolved' } as const

@@ -11,7 +11,7 @@ import type {
   StepVerdict,
 } from '../transaction/guarded-transaction.ts'
 import type { LegacyInbox, LegacyOperation, LegacyStep } from '../transaction/legacy.ts'
-import type { Opens } from '../transaction/open.ts'
+import type { Opens } from '../transaction/opener-interface.ts'
 import { fromLegacyInbox, fromLegacyOperation, fromLegacyStep } from './legacy-transactions.ts'
 
 export function openOperation<Tx, R, S, O>(

@@ -6,7 +6,7 @@
 
 import { REJECTION_POSITION, REJECTION_STEP } from '../job/job-store.ts'
 import { END_POSITION, SIGNALS_MAX, type Signal, type Signalled } from '../job/signal.ts'
-import type { StepRow } from './step-row.ts'
+import type { StepRow } from './step-row-transitions.ts'
 import { signalName } from './wait-names.ts'
 
 /** A job of the signal's kind that has not expired. */

@@ -6,7 +6,7 @@
 
 import type { LeftCause, UnaccountedEffect } from '../effect/unaccounted-calls.ts'
 import { type NewStep, REJECTION_POSITION } from '../job/job-store.ts'
-import type { StepRow } from './step-row.ts'
+import type { StepRow } from './step-row-transitions.ts'
 
 export type LeftEntry = Pick<UnaccountedEffect, 'effect' | 'providerKey' | 'applied' | 'cause'>
 

@@ -5,8 +5,8 @@
  * @module
  */
 
-export { type AnswerHeaders, type Classified, classifyAnswer, type ProviderAnswer } from './classify.ts'
-export { answerOf, classifyFailure } from './failure.ts'
+export { type AnswerHeaders, type Classified, classifyAnswer, type ProviderAnswer } from './classify-answer.ts'
+export { answerOf, classifyFailure } from './classify-thrown-error.ts'
 export { KEY_FITS, providerKey } from './key.ts'
 export {
   type AnswerKind,

@@ -3,7 +3,7 @@
  *
  * A profile has the facts that decide whether a call may be repeated: the place, form and lifetime of the key, the
  * markers of a replay, the answers that mean "not yet" or "never", and the way to look up a call without an answer.
- * Everything else is code that reads profiles: `./key.ts` and `./classify.ts`.
+ * Everything else is code that reads profiles: `./key.ts` and `./classify-answer.ts`.
  *
  * Yours differs from one of ours? `{ ...providers.paypal, keyLifetimeMs: 21_600_000 }`.
  *

@@ -8,7 +8,7 @@
 import { inOwnWords } from '../../../shared/error-name.ts'
 import type { StandardSchema } from '../../../shared/standard-schema.ts'
 import { bounded } from '../../../shared/waiting.ts'
-import type { StopSource } from '../../transaction/flow.ts'
+import type { StopSource } from '../../transaction/run-transaction.ts'
 import type { Envelope } from '../message/envelope.ts'
 
 export interface SchemaSettings {

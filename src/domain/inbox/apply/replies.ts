@@ -18,7 +18,7 @@ import type { OutboxLimits } from '../../outbox/options.ts'
 import type { Envelope } from '../message/envelope.ts'
 import { markId } from '../message/identity.ts'
 import { ERASED_RESULT, jsonOfResult, storedResult, UNREADABLE_RESULT } from '../message/stored-result.ts'
-import { asUuid } from './already-done.ts'
+import { asUuid } from './dedupe-by-unique-constraint.ts'
 
 type ResultStore = Pick<InboxStore<unknown>, 'readResult'>
 

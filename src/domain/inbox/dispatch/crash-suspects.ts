@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isPartitionThrottled } from '../../../contracts/store/rules/throttled-partition.ts'
+import { isPartitionThrottled } from '../../../contracts/store/rules/partition-throttled-error.ts'
 import { type Disposition, DUPLICATE } from '../fallback/disposition.ts'
 import type { Fallback } from '../fallback/fallback.ts'
 import type { Envelope } from '../message/envelope.ts'

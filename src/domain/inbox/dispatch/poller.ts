@@ -15,7 +15,7 @@ import type {
   InboxStore,
   WaitingClaim,
 } from '../../../contracts/store/inbox/inbox-store.ts'
-import type { Loop } from '../../../shared/loop.ts'
+import type { Loop } from '../../../shared/loop-lifecycle.ts'
 import { SharedPoll } from '../../../shared/shared-poll.ts'
 import { backoffMs, lookAgainMs, pause } from '../../../shared/waiting.ts'
 

@@ -15,7 +15,7 @@
  * | resting | a claim without batches has just found nothing, and messages are in line | is not hurried by `wantsMore` |
  *
  * The rest ends after `PREFETCH_MS`, or when the last message of a key leaves the queue. Even while `#size()` is 0, a claim may
- * take whole batches, or further rows of a busy key (./busy-keys.ts). In every state, `BYTES_MAX` bounds the prefetched bodies.
+ * take whole batches, or further rows of a busy key (./claims-per-key.ts). In every state, `BYTES_MAX` bounds the prefetched bodies.
  *
  * A prefetched row is *in line* until it starts. It is given back if it has not started after `STALE_MS`, and the prefetcher then
  * measures again. Without batches, it is also given back if an earlier message of its key must wait. It is `returning` until the
@@ -27,7 +27,7 @@
 import type { ClaimDueOptions, WaitingClaim } from '../../../contracts/store/inbox/inbox-store.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
 import type { Envelope } from '../message/envelope.ts'
-import { BusyKeys } from './busy-keys.ts'
+import { BusyKeys } from './claims-per-key.ts'
 import type { LocalQueue } from './local-queue.ts'
 
 /** Work for this long is prefetched, milliseconds. */

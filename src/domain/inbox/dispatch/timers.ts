@@ -4,7 +4,7 @@
  * @module
  */
 
-import { after } from '../../../shared/timer.ts'
+import { after } from '../../../shared/fake-timer-safe-waits.ts'
 import { LINGER_MS } from './next-work.ts'
 
 export class Timers {

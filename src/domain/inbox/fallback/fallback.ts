@@ -14,7 +14,7 @@ import type {
   NewWaiting,
 } from '../../../contracts/store/inbox/inbox-store.ts'
 import { failureText, placeIn, withPlace } from '../../../contracts/store/rules/failure-text.ts'
-import { isPartitionThrottled } from '../../../contracts/store/rules/throttled-partition.ts'
+import { isPartitionThrottled } from '../../../contracts/store/rules/partition-throttled-error.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
 import { detailsOf } from '../../../shared/error-details.ts'

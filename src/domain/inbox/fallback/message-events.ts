@@ -8,13 +8,13 @@
 import type { InboxQuarantineReason } from '../../../contracts/store/inbox/inbox-store.ts'
 import type { Difference } from '../../../fingerprint/difference.ts'
 import { causeOf } from '../../../shared/error-text.ts'
-import { reasonOf } from '../../../shared/events/reason.ts'
+import { reasonOf } from '../../../shared/events/error-code.ts'
 import type { Repeats } from '../../repeat/report-repeats.ts'
 import type { AttemptResult } from '../apply/attempt.ts'
 import { type ConsumerReport, FAILURES } from '../events.ts'
 import type { Envelope, Refusal } from '../message/envelope.ts'
 import type { WaitDecision } from './decide.ts'
-import type { MessageStream } from './message-stream.ts'
+import type { MessageStream } from './subscriber-events.ts'
 
 export class MessageEvents {
   readonly stream: MessageStream

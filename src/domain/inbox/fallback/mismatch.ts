@@ -8,7 +8,7 @@
 import type { InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
 import { type Difference, notKnown } from '../../../fingerprint/difference.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
-import { sameBytes } from '../../../shared/bytes.ts'
+import { sameBytes } from '../../../shared/bytes-equal.ts'
 import type { Envelope } from '../message/envelope.ts'
 
 type Store = Pick<InboxStore<unknown>, 'lookup' | 'firstContent'>

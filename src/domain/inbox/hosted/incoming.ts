@@ -5,7 +5,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import { deliveryOf, headerText, ofString } from '../../../contracts/broker/headers.ts'
+import { deliveryOf, headerText, ofString } from '../../../contracts/broker/read-relay-headers.ts'
 import { stringifyExactly } from '../../../shared/exact-json.ts'
 import { describe, refuseUnknownOptions } from '../../../shared/options.ts'
 import type { InboxMessage } from './options.ts'

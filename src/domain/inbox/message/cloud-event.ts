@@ -6,7 +6,7 @@
  */
 
 import { CLOUD_EVENT_PREFIXES, isJsonType } from '../../../contracts/broker/cloud-events.ts'
-import { headerText } from '../../../contracts/broker/headers.ts'
+import { headerText } from '../../../contracts/broker/read-relay-headers.ts'
 import { asUtf8Type } from '../../../shared/charset.ts'
 import { describe } from '../../../shared/options.ts'
 import { memberBytes, readJson, UndecodableBody } from './body.ts'

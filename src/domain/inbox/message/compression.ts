@@ -7,7 +7,7 @@
 import { isUtf8 } from 'node:buffer'
 import { brotliDecompressSync, crc32, inflateRawSync, unzipSync } from 'node:zlib'
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import { headerText } from '../../../contracts/broker/headers.ts'
+import { headerText } from '../../../contracts/broker/read-relay-headers.ts'
 import { charsetOf } from '../../../shared/charset.ts'
 import { readJson, UndecodableBody } from './body.ts'
 

@@ -14,7 +14,7 @@ import { type Content, jsonOrOpaque } from '../../../fingerprint/members/digest-
 import { jsonOfBytes, withoutMembers } from '../../../fingerprint/members/json.ts'
 import { ignoredOf, NOTHING_IGNORED } from '../../../fingerprint/members/path.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
-import { sameBytes } from '../../../shared/bytes.ts'
+import { sameBytes } from '../../../shared/bytes-equal.ts'
 import { charsetOf, inUtf8 } from '../../../shared/charset.ts'
 import { hash } from '../../../shared/crypto.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'

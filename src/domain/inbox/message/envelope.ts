@@ -24,7 +24,7 @@ import { type ContentSettings, type MessageContent, messageContent } from './con
 import { type ExpiredMessage, type ExpirySettings, expiredInStore, expiredOnArrival } from './expired.ts'
 import { type Framed, framedOf } from './framework-envelopes.ts'
 import { headersMatter, type Identify, identityOf, idsOf, type MessageIdentity, markId, shortened } from './identity.ts'
-import { STAND_IN_SOURCE } from './is-stand-in.ts'
+import { STAND_IN_SOURCE } from './is-stand-in-id.ts'
 import { DeliveredMessage, type ReceivedMessage } from './message.ts'
 import { retoStored, storable, storedAgeMs, toStored } from './stored-delivery.ts'
 import { utf8Body } from './text.ts'

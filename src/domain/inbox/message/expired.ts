@@ -8,9 +8,9 @@
  */
 
 import type { ClaimedWaiting } from '../../../contracts/store/inbox/inbox-store.ts'
-import { duration } from '../../../shared/duration.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
-import { nowOf } from '../../operation/optional-members.ts'
+import { duration } from '../../../shared/format-duration.ts'
+import { nowOf } from '../../operation/optional-store-methods.ts'
 import { isPastRetention } from '../../retention/key-age.ts'
 import type { ReceivedMessage } from './message.ts'
 

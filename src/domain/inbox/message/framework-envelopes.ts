@@ -5,7 +5,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import { headerText } from '../../../contracts/broker/headers.ts'
+import { headerText } from '../../../contracts/broker/read-relay-headers.ts'
 import { jsonOf, memberBytes } from './body.ts'
 import { cloudEventAttribute, type Data, dataOfEvent, isOwnEvent, type StructuredEvent } from './cloud-event.ts'
 import type { BodySettings } from './compression.ts'

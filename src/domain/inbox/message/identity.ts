@@ -9,7 +9,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import { headerText } from '../../../contracts/broker/headers.ts'
+import { headerText } from '../../../contracts/broker/read-relay-headers.ts'
 import { hash } from '../../../shared/crypto.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import {

@@ -1,5 +1,5 @@
 /**
- * Stored result: the names of the request (./name-digests.ts), a line break, and the handler's result as JSON. The request itself is
+ * Stored result: the names of the request (./erasure-digests.ts), a line break, and the handler's result as JSON. The request itself is
  * not stored, because its headers may hold credentials.
  *
  * @module
@@ -7,7 +7,7 @@
 
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
 import type { Envelope } from './envelope.ts'
-import { namesOf } from './name-digests.ts'
+import { namesOf } from './erasure-digests.ts'
 
 /** In place of a result that was erased. */
 export const ERASED_RESULT = ''

@@ -8,7 +8,7 @@
  */
 
 import type { Delivery } from '../../../contracts/broker/contract.ts'
-import { headerText } from '../../../contracts/broker/headers.ts'
+import { headerText } from '../../../contracts/broker/read-relay-headers.ts'
 import { likelyKeyTimeMs, plausible } from '../../retention/key-age.ts'
 import { cloudEventAttribute } from './cloud-event.ts'
 import type { Framed } from './framework-envelopes.ts'

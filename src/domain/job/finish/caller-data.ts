@@ -1,15 +1,15 @@
 /**
- * Reads the data and the steps that a caller has left (../../operation/stored-caller.ts).
+ * Reads the data and the steps that a caller has left (../../operation/unfinished-request-data.ts).
  *
  * @module
  */
 
 import type { JobRecord, StepRecord } from '../../../contracts/store/job/job-store.ts'
-import { isEncryptedResult } from '../../../contracts/store/rules/result-version.ts'
+import { isEncryptedResult } from '../../../contracts/store/rules/is-result-encrypted.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted } from '../../../encryption/text.ts'
 import { OnceError } from '../../../shared/errors.ts'
-import { type CallerData, callerPlace, type StoredCaller } from '../../operation/stored-caller.ts'
+import { type CallerData, callerPlace, type StoredCaller } from '../../operation/unfinished-request-data.ts'
 import { stepPlace } from '../encrypted.ts'
 
 /** Empty if an earlier release stored the operation. @throws {OnceError} RESULT_UNAVAILABLE. */

@@ -7,7 +7,7 @@
 
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
-import { EffectRefused } from '../../effect/failure.ts'
+import { EffectRefused } from '../../effect/refused-error.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'
 import {
   isFinalStatus,
@@ -18,8 +18,8 @@ import {
   type ResponseMeta,
   type WholeResponse,
 } from '../../operation/response.ts'
-import type { ResponseRules } from '../../operation/stored-caller.ts'
 import { encodeResponse } from '../../operation/stored-response.ts'
+import type { ResponseRules } from '../../operation/unfinished-request-data.ts'
 import { Ending, endingOf } from '../../operation/work-result.ts'
 
 /** The largest `responseBytesMax` of a route. */

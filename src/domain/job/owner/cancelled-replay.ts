@@ -9,7 +9,7 @@ import type { Ending } from '../../operation/work-result.ts'
 import type { LiveOp } from '../step/op.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { Rejection } from '../step/rejection-row.ts'
-import { type Rejecting, replayAndReject } from './reject.ts'
+import { type Rejecting, replayAndReject } from './reject-and-compensate.ts'
 
 /** How often the replay is looked at, milliseconds. */
 const LOOK_MS = 1_000

@@ -8,15 +8,15 @@ import type { OperationRecord } from '../../../contracts/store/operation/operati
 import { keeperOf } from '../../lease/lease.ts'
 import { type Call, fromWork } from '../../operation/call-event.ts'
 import type { Engine } from '../../operation/engine.ts'
-import type { RequestedJob } from '../../operation/requested-job.ts'
-import type { RunSettings } from '../settings.ts'
+import type { RequestedJob } from '../../operation/new-job-record.ts'
+import type { RunSettings } from '../options.ts'
 import type { LiveOp } from '../step/op.ts'
 import { runClaimed } from './attempt.ts'
 import { claim } from './claim.ts'
 import type { Attempted } from './claimed.ts'
 import { followsEndedLease } from './detect-takeover.ts'
+import { Stopping } from './lease-release-errors.ts'
 import { KindPaused, pausedError } from './pause-and-limit.ts'
-import { Stopping } from './stopping.ts'
 
 export async function claimAndRun<Tx>(
   engine: Engine<Tx>,

@@ -10,7 +10,7 @@ import type { OnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import type { Subject } from '../../operation/warning-subject.ts'
-import type { LeaseSettings } from '../settings.ts'
+import type { LeaseSettings } from '../options.ts'
 import type { Waiting } from '../step/suspend-for-wait.ts'
 
 /** A claimed operation. */

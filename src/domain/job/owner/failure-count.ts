@@ -8,7 +8,7 @@
  */
 
 import type { Excused, JobRecord, Lease, Release } from '../../../contracts/store/job/job-store.ts'
-import type { LeaseSettings } from '../settings.ts'
+import type { LeaseSettings } from '../options.ts'
 
 /** Half of a day, which is a common lifetime of a provider's key, so that a person has time to redrive. */
 export const WAIT_MAX_MS: number = 12 * 3_600_000

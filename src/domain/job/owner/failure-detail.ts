@@ -11,9 +11,9 @@ import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { detailsOf } from '../../../shared/error-details.ts'
 import { sourceOf } from '../../../shared/error-source.ts'
 import { originalOf } from '../../../shared/on-error.ts'
-import { EffectRefused } from '../../effect/failure.ts'
+import { EffectRefused } from '../../effect/refused-error.ts'
 import { Suspended } from '../../effect/suspended.ts'
-import { LeftToCaller } from '../../operation/stored-caller.ts'
+import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
 import { isGivenBack } from './release-without-failure.ts'
 
 /** Leaves room for the place in an encrypted summary. */

@@ -6,16 +6,16 @@
 
 import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { isOnceError } from '../../../shared/errors.ts'
-import { type Activity, during } from '../../../shared/events/activity.ts'
-import { reasonOf } from '../../../shared/events/reason.ts'
+import { type Activity, during } from '../../../shared/events/activity-span.ts'
+import { reasonOf } from '../../../shared/events/error-code.ts'
 import { carriersOfTrace } from '../../../shared/events/stored-trace.ts'
 import type { Engine } from '../../operation/engine.ts'
-import { LeftToCaller } from '../../operation/stored-caller.ts'
+import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
 import type { Attempted, Claimed } from './claimed.ts'
 import { followsEndedLease } from './detect-takeover.ts'
 import { attemptNumber } from './failure-count.ts'
+import { Stopping } from './lease-release-errors.ts'
 import { isGivenBack } from './release-without-failure.ts'
-import { Stopping } from './stopping.ts'
 
 /** Runs the attempt of a defined kind as an activity. */
 export async function runAsActivity<Tx>(

@@ -6,7 +6,7 @@
 
 import type { KindControls } from '../../../contracts/store/job/limits.ts'
 import { OnceError } from '../../../shared/errors.ts'
-import type { CallGate } from '../../lease/call-gate.ts'
+import type { CallGate } from '../../lease/pause-and-limit-interface.ts'
 import { GivenBack } from './release-without-failure.ts'
 
 /** One response must not stop all other jobs for hours. Its own job waits for the whole time. */

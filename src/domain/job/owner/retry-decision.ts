@@ -7,19 +7,19 @@
 
 import type { JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
 import { nameOfError, stored } from '../../../shared/error-name.ts'
-import { hasReason, isFailover } from '../../../shared/error-reason.ts'
+import { hasReason, isFailover } from '../../../shared/error-subtype.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import { backoffMs } from '../../../shared/waiting.ts'
 import { Suspended } from '../../effect/suspended.ts'
-import { afterOutage } from '../../lease/late-release.ts'
 import type { HeldLease } from '../../lease/lease.ts'
-import { LeftToCaller } from '../../operation/stored-caller.ts'
-import type { LeaseSettings } from '../settings.ts'
+import { afterOutage } from '../../lease/release-after-outage.ts'
+import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
+import type { LeaseSettings } from '../options.ts'
 import { Waiting } from '../step/suspend-for-wait.ts'
 import { countAfterFailure, countAfterProgress, excusedOf, WAIT_MAX_MS } from './failure-count.ts'
+import { PutBack, Stopping } from './lease-release-errors.ts'
 import { isGivenBack } from './release-without-failure.ts'
-import { PutBack, Stopping } from './stopping.ts'
 
 /** An operation that this process cannot decrypt is due again after this time, for a process that can. Milliseconds. */
 const UNREADABLE_MS = 5_000

@@ -5,7 +5,7 @@
  */
 
 import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
-import { finisherOf } from '../../operation/stored-caller.ts'
+import { finisherOf } from '../../operation/unfinished-request-data.ts'
 
 /** A signal or a cancel can end a wait at any time, so its deadline is no time for a retry. */
 export const WAIT_RETRY_MS = 5_000

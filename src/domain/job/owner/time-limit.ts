@@ -4,7 +4,7 @@
  * @module
  */
 
-import { withReason } from '../../../shared/error-reason.ts'
+import { withReason } from '../../../shared/error-subtype.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 

@@ -10,7 +10,7 @@
 import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
-import { nextTurn } from '../../../shared/timer.ts'
+import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import type { Delivery } from '../../effect/options.ts'
 import type { EffectPort } from '../../effect/step-writes.ts'
 import type { HeldLease } from '../../lease/lease.ts'

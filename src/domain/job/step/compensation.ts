@@ -1,5 +1,5 @@
 /**
- * Compensation: the works that a handler has registered with `op.onRejected` in one attempt. ../owner/reject.ts runs them.
+ * Compensation: the works that a handler has registered with `op.onRejected` in one attempt. ../owner/reject-and-compensate.ts runs them.
  *
  * A work uses the handler's own `op`. Only its async context separates its steps from those of a branch of the handler that
  * still runs, which must not go forward any more.

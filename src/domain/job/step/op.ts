@@ -7,9 +7,9 @@
 
 import type { EffectOptions } from '../../effect/options.ts'
 import type { HeldLease } from '../../lease/lease.ts'
-import type { StepResult } from '../../operation/storable.ts'
+import type { StepResult } from '../../operation/storable-types.ts'
 import type { LiveWorkContext, WorkContext } from '../../transaction/context.ts'
-import type { StepTransactionOptions } from '../settings.ts'
+import type { StepTransactionOptions } from '../options.ts'
 
 /** The argument of a handler: the steps of an operation, which {@link OpMembers} lists. Later releases add members. */
 export type LiveOp<Tx> = Required<OpMembers<Tx>>

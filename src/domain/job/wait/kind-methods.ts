@@ -4,17 +4,17 @@
  * @module
  */
 
-import type { LibraryTransaction } from '../../../contracts/store/transaction/library-transaction.ts'
+import type { LibraryTransaction } from '../../../contracts/store/transaction/orm-transaction-types.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { identify } from '../../operation/identity.ts'
 import { handleOf } from '../../operation/in-callers-transaction.ts'
-import { withSavepointToken } from '../../operation/optional-members.ts'
+import { withSavepointToken } from '../../operation/optional-store-methods.ts'
 import { joinedOf, refuseOwnClaim, workInTransaction } from '../../transaction/current-work.ts'
 import type { JobName } from '../cancel/cancel.ts'
 import type { SignalName } from '../step/op.ts'
-import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal.ts'
+import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal-value-and-answers.ts'
 import type { WorkerWakeups } from '../worker-wakeups.ts'
 import { send, sendJoined } from './send-signal.ts'
 

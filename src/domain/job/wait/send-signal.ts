@@ -5,7 +5,7 @@
  */
 
 import { SIGNAL_VERSION, SIGNALS_MAX, type StoredEnd } from '../../../contracts/store/job/signal.ts'
-import { isEncryptedResult } from '../../../contracts/store/rules/result-version.ts'
+import { isEncryptedResult } from '../../../contracts/store/rules/is-result-encrypted.ts'
 import { signalName } from '../../../contracts/store/rules/wait-names.ts'
 import { decryptText } from '../../../encryption/text.ts'
 import { isDeepEqual } from '../../../shared/deep-equal.ts'
@@ -13,10 +13,10 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { unsupportedByStore } from '../../../shared/unsupported-by-store.ts'
 import type { Engine } from '../../operation/engine.ts'
-import { writeJoined } from '../../operation/optional-members.ts'
+import { writeJoined } from '../../operation/optional-store-methods.ts'
 import { joinedOf, type WorkInTransaction } from '../../transaction/current-work.ts'
 import { encryptedResult, stepPlace } from '../encrypted.ts'
-import { decodeSignal, isSignal, isStored, type Sending, type SignalAnswer } from '../step/signal.ts'
+import { decodeSignal, isSignal, isStored, type Sending, type SignalAnswer } from '../step/signal-value-and-answers.ts'
 import { checkName } from '../step/step-name.ts'
 
 export async function send<Tx>(engine: Engine<Tx>, sending: Sending, tx?: Tx): Promise<SignalAnswer> {

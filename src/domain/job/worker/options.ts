@@ -6,7 +6,7 @@
 
 import { AS_GIVEN, CALLBACK, integer, OptionTable, type Settings } from '../../../shared/option-table.ts'
 import type { Kind } from '../kind.ts'
-import { STOP_OPTIONS, type StopOptions } from '../settings.ts'
+import { STOP_OPTIONS, type StopOptions } from '../options.ts'
 import type { WorkerEvent } from './events.ts'
 
 /** A kind with any payload and result. */

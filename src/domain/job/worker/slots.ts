@@ -6,7 +6,7 @@
 
 import type { ClaimableKind } from '../../../contracts/store/job/job-store.ts'
 import { controlName } from '../../../contracts/store/rules/job-limits.ts'
-import { finishingKind } from '../../operation/stored-caller.ts'
+import { finishingKind } from '../../operation/unfinished-request-data.ts'
 import type { DefinedKind } from '../kind.ts'
 import { claimLimit } from '../limit.ts'
 

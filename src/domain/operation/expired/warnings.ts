@@ -6,9 +6,9 @@
 
 import type { Attempt } from '../../../contracts/store/operation/operation-store.ts'
 import { commandOf, LIST } from '../../../shared/cli-command.ts'
-import { duration } from '../../../shared/duration.ts'
-import { withReason } from '../../../shared/error-reason.ts'
+import { withReason } from '../../../shared/error-subtype.ts'
 import { OnceError } from '../../../shared/errors.ts'
+import { duration } from '../../../shared/format-duration.ts'
 import type { ExpirySettings } from '../../retention/late-repeat-options.ts'
 import type { Engine } from '../engine.ts'
 import { factsOf, named } from '../warning-subject.ts'

@@ -5,7 +5,7 @@ import type { Dialect, IncomingRecord } from '../../../../src/adapters/brokers/k
 import { type KafkaClient, kafka, kafkaTopic } from '../../../../src/adapters/brokers/kafka/index.ts'
 import { kafkajsDialect } from '../../../../src/adapters/brokers/kafka/kafkajs.ts'
 import { type Fetched, hideAborted } from '../../../../src/adapters/brokers/kafka/kafkajs-workarounds.ts'
-import { Partition } from '../../../../src/adapters/brokers/kafka/partition.ts'
+import { Partition } from '../../../../src/adapters/brokers/kafka/partition-offsets.ts'
 import { createPartitioner } from '../../../../src/adapters/brokers/kafka/partitioner.ts'
 import { deliveryOfRecord } from '../../../../src/adapters/brokers/kafka/record.ts'
 import { kafkaSender } from '../../../../src/adapters/brokers/kafka/sender.ts'

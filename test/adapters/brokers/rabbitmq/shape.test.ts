@@ -4,7 +4,7 @@
 import type amqp from 'amqplib'
 import { describe, expect, expectTypeOf, test } from 'vitest'
 import type { AmqpConfirmChannel, AmqpConnection } from '../../../../src/adapters/brokers/rabbitmq/amqp.ts'
-import { blameOf, consumerTimeoutMs } from '../../../../src/adapters/brokers/rabbitmq/classify.ts'
+import { blameOf, consumerTimeoutMs } from '../../../../src/adapters/brokers/rabbitmq/classify-error.ts'
 import { countWarning, deadLettersOf, startWarning } from '../../../../src/adapters/brokers/rabbitmq/delivery-limit.ts'
 import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from '../../../../src/adapters/brokers/rabbitmq/index.ts'
 import { decode, encode } from '../../../../src/adapters/brokers/rabbitmq/message.ts'

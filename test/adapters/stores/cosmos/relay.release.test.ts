@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { Account } from '../../../../src/adapters/stores/cosmos/connection/account.ts'
+import { Account } from '../../../../src/adapters/stores/cosmos/connection/call-runner.ts'
 import { InternalPartition } from '../../../../src/adapters/stores/cosmos/connection/internal-partitions.ts'
 import type { Broker, OutgoingMessage, PublishResult, RelayEvent } from '../../../../src/index.ts'
 import { memoryBroker } from '../../../../tools/testing/index.ts'

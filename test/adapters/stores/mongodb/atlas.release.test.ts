@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { STEPS } from '../../../../src/adapters/stores/mongodb/job/documents.ts'
 import { OPERATIONS } from '../../../../src/adapters/stores/mongodb/operation/documents.ts'
-import { AUDIT } from '../../../../src/adapters/stores/mongodb/schema/audit.ts'
+import { AUDIT } from '../../../../src/adapters/stores/mongodb/schema/audit-log-documents.ts'
 import { failCommand, freshDatabase, openDatabase, STRICT } from '../../../support/mongodb.ts'
 import { ORDER, onceOn } from '../../../support/scenes/mongodb-shop.ts'
 import { installedServer } from '../../../support/services/installed.ts'

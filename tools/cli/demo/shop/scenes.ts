@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto'
 import { found, stillUnknown } from '../../../../src/domain/effect/options.ts'
 import { engineOf } from '../../../../src/domain/operation/engine.ts'
-import { References } from '../../../../src/http/routes/references.ts'
+import { References } from '../../../../src/http/routes/operation-url-references.ts'
 import { type App, COUNTED, CUSTOMERS, definePay, orderOf, PAID, type Shop, startApp } from './app.ts'
 import { Backdating } from './backdate.ts'
 import { localTime, startOfDay } from './local-time.ts'

@@ -8,7 +8,7 @@
 import type { Act } from '../../../../contracts/store/admin-act.ts'
 import { hash } from '../../../../shared/crypto.ts'
 import { FORMAT, NEVER } from '../documents.ts'
-import type { Account } from './account.ts'
+import type { Account } from './call-runner.ts'
 import { Partition, put, type Write } from './partition.ts'
 
 /** Keeps the name of a partition below the 101 bytes of a small key. */

@@ -5,11 +5,11 @@
  * @module
  */
 
-import { ofThrottledPartition } from '../../../../contracts/store/rules/throttled-partition.ts'
+import { ofThrottledPartition } from '../../../../contracts/store/rules/partition-throttled-error.ts'
 import { type Backoff, backoffMs, pause } from '../../../../shared/waiting.ts'
-import type { CosmosContainer, CosmosQuery } from '../client.ts'
 import { ID_PREFIX } from '../documents.ts'
-import type { Account } from './account.ts'
+import type { CosmosContainer, CosmosQuery } from '../driver-types.ts'
+import type { Account } from './call-runner.ts'
 import {
   errorOf,
   isCertain,

@@ -6,7 +6,7 @@
 
 import type { InboxMark } from '../../../../contracts/store/inbox/inbox-store.ts'
 import { base64 } from '../../documents/rows.ts'
-import type { Account } from '../connection/account.ts'
+import type { Account } from '../connection/call-runner.ts'
 import { Partition } from '../connection/partition.ts'
 import { idOf, type MarkStamp, readable, type Stored } from '../documents.ts'
 import { idFault } from '../limits.ts'

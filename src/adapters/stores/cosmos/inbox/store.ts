@@ -16,9 +16,9 @@ import type { Purged } from '../../../../contracts/store/purge.ts'
 import type { InboxTransaction, InboxVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { hash, randomUUID } from '../../../../shared/crypto.ts'
 import { inGroups } from '../../documents/bounded-concurrency.ts'
-import { Holding } from '../../documents/holding.ts'
 import { base64 } from '../../documents/rows.ts'
-import type { Account } from '../connection/account.ts'
+import { Holding } from '../../documents/waiting-and-quarantine.ts'
+import type { Account } from '../connection/call-runner.ts'
 import { InternalPartition } from '../connection/internal-partitions.ts'
 import {
   bytesOf,
@@ -34,8 +34,8 @@ import {
 import { refusal } from '../limits.ts'
 import type { CosmosTx } from '../transaction/handle.ts'
 import { BatchTransaction, refuseSerializable } from '../transaction/transaction.ts'
-import { CosmosHoldingDocuments } from './holding-documents.ts'
 import { Marks, type MarkVerdict, NO_PARTITION } from './marks.ts'
+import { CosmosHoldingDocuments } from './waiting-and-quarantine.ts'
 
 /** A mark stays this long after its retention, so that a late repeat is reported as `expired` and not applied again. */
 const GRACE_MS = 7 * 86_400_000

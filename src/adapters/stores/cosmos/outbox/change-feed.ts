@@ -9,14 +9,14 @@
  */
 
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import { isPartitionThrottled } from '../../../../contracts/store/rules/throttled-partition.ts'
+import { isPartitionThrottled } from '../../../../contracts/store/rules/partition-throttled-error.ts'
 import { inGroups } from '../../documents/bounded-concurrency.ts'
-import type { CosmosFeed, CosmosFeedStart } from '../client.ts'
-import type { Account } from '../connection/account.ts'
+import type { Account } from '../connection/call-runner.ts'
 import { errorOf } from '../connection/classify.ts'
 import type { InternalPartition } from '../connection/internal-partitions.ts'
 import { Partition, type Write } from '../connection/partition.ts'
 import { idOf, type Messages, readable, type Stored } from '../documents.ts'
+import type { CosmosFeed, CosmosFeedStart } from '../driver-types.ts'
 import { bytesIn, WRITES_MAX } from '../limits.ts'
 import { type Entry, type FeedProgress, messageId } from './documents.ts'
 import { firstPosition, NOT_MODIFIED, nextPage } from './feed-start.ts'

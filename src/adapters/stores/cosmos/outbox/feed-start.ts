@@ -8,10 +8,10 @@
  * @module
  */
 
-import type { CosmosFeed, CosmosFeedStart } from '../client.ts'
-import type { Account } from '../connection/account.ts'
+import type { Account } from '../connection/call-runner.ts'
 import { statusOf } from '../connection/classify.ts'
 import { idOf } from '../documents.ts'
+import type { CosmosFeed, CosmosFeedStart } from '../driver-types.ts'
 
 export const NOT_MODIFIED = 304
 /** Without `top`, the gateway serves it across partitions. The index of `id` cannot be switched off alone. */

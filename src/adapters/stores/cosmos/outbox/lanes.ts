@@ -13,11 +13,11 @@ import type {
 } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
-import type { Account } from '../connection/account.ts'
+import type { Account } from '../connection/call-runner.ts'
 import { AGAIN } from '../connection/partition.ts'
 import type { ChangeFeed } from './change-feed.ts'
+import type { Move, ParkedList, Table } from './document-access.ts'
 import type { Lease } from './documents.ts'
-import type { Move, ParkedList, Table } from './table.ts'
 
 export interface Plan<Result> {
   readonly result: Result

@@ -7,8 +7,8 @@
  */
 
 import type { Parking, Quarantining, StoppedKey } from '../../../../contracts/store/outbox/outbox-store.ts'
+import type { Move } from './document-access.ts'
 import { type Entry, type Lease, moved } from './documents.ts'
-import type { Move } from './table.ts'
 
 /** The lowest entry of each key that holds later messages back. */
 export function headsOf(entries: readonly Entry[]): Map<string | null, Entry> {

@@ -10,7 +10,7 @@
 
 import type { Isolation } from '../../../../contracts/store/operation/operation-store.ts'
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import { endByVerdict } from '../../../../contracts/store/rules/verdict-end.ts'
+import { endByVerdict } from '../../../../contracts/store/rules/transaction-early-end.ts'
 import type {
   AnyVerdict,
   CommitEnd,
@@ -20,9 +20,9 @@ import { randomUUID } from '../../../../shared/crypto.ts'
 import { inOwnWords } from '../../../../shared/error-name.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
-import type { Account } from '../connection/account.ts'
+import type { Account } from '../connection/call-runner.ts'
 import { AGAIN, type BatchEnd, type Body, isRace, Partition, put, type Write } from '../connection/partition.ts'
-import type { Layout } from '../connection/settings.ts'
+import type { Layout } from '../connection/settings-check.ts'
 import { FORMAT, idOf, type Messages, NEVER, readable, type Stamp, type Stored } from '../documents.ts'
 import { BATCH_BYTES_MAX, bytesIn, refusal, WRITES_MAX } from '../limits.ts'
 import { type CosmosTx, Handle, tooManyWrites } from './handle.ts'

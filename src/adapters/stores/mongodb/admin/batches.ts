@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { MongoDatabase } from '../connection/database.ts'
-import type { MongoSession } from '../driver.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
+import type { MongoSession } from '../driver-types.ts'
 
 /** A transaction must fit into the server's cache, also with large outcomes. */
 const PER_TRANSACTION_MAX = 250

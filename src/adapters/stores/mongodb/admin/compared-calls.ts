@@ -5,15 +5,15 @@
  */
 
 import type { CallQuery, CallStore, StoredCall } from '../../../../contracts/store/admin/compared-calls.ts'
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
-import type { Document } from '../driver.ts'
+import type { Document } from '../driver-types.ts'
+import { JobRecords } from '../job/document-access.ts'
 import { type EffectFields, STEP_FORMAT, STEPS, type StepDocument, UNACCOUNTED } from '../job/documents.ts'
-import { JobRecords } from '../job/records.ts'
 import { stepKey } from '../job/rows.ts'
-import { inAct } from '../job/transactions.ts'
+import { inAct } from '../job/short-transactions.ts'
 import { type FinishedDocument, OPERATIONS } from '../operation/documents.ts'
-import { audit } from '../schema/audit.ts'
+import { audit } from '../schema/audit-log-documents.ts'
 
 type CallDocument = StepDocument & { readonly effect: EffectFields }
 

@@ -5,16 +5,16 @@
  */
 
 import type { ContentStore } from '../../../../contracts/store/admin/message-contents.ts'
-import { HeldMessages } from '../../documents/messages.ts'
+import { HeldMessages } from '../../documents/chunked-message-storage.ts'
 import { toDelivery } from '../../documents/rows.ts'
 import { adminCommand } from '../connection/admin-command.ts'
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { QUARANTINE, WAITING } from '../inbox/documents.ts'
-import { MongoHolding } from '../inbox/holding.ts'
+import { MongoHolding } from '../inbox/waiting-and-quarantine.ts'
 import { MESSAGE_FORMAT, MESSAGES } from '../outbox/documents.ts'
-import { audit } from '../schema/audit.ts'
-import type { CollectionDeclaration } from '../schema/declaration.ts'
+import { audit } from '../schema/audit-log-documents.ts'
+import type { CollectionDeclaration } from '../schema/collection-declaration.ts'
 
 const READING = 'reading a message'
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { distinct } from '../connection/distinct.ts'
 import { PIECES, QUARANTINE, WAITING } from '../inbox/documents.ts'
 

@@ -7,9 +7,9 @@
  */
 
 import type { ProcessStore } from '../../../../contracts/store/process-rows.ts'
-import type { MongoDatabase } from '../connection/database.ts'
-import type { Document } from '../driver.ts'
-import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
+import type { Document } from '../driver-types.ts'
+import { type CollectionDeclaration, PREFIX } from '../schema/collection-declaration.ts'
 
 interface ProcessDocument {
   /** The time in ISO form, a space, and the id of the process. */

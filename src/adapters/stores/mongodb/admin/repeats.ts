@@ -7,10 +7,10 @@
  */
 
 import type { NewRepeats, RepeatStore } from '../../../../contracts/store/repeat-counts.ts'
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { fromNow } from '../connection/expressions.ts'
-import type { Document } from '../driver.ts'
-import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+import type { Document } from '../driver-types.ts'
+import { type CollectionDeclaration, PREFIX } from '../schema/collection-declaration.ts'
 
 interface RepeatDocument {
   /** Id, part, event and name, with spaces between them. */

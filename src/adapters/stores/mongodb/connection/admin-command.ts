@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Document, DriverDb } from '../driver.ts'
+import type { Document, DriverDb } from '../driver-types.ts'
 import { codeOf } from './classify.ts'
 import { copyOf, OUTSIDE_STABLE_API } from './heartbeat/clients.ts'
 

@@ -10,7 +10,7 @@
 import { detached } from '../../../../shared/detach-async-context.ts'
 import type { Reporter } from '../../../../shared/reporter.ts'
 import { bounded } from '../../../../shared/waiting.ts'
-import type { Document, DriverDb, MongoSession } from '../driver.ts'
+import type { Document, DriverDb, MongoSession } from '../driver-types.ts'
 import { nameOf } from './classify.ts'
 import { placeOf } from './errors.ts'
 

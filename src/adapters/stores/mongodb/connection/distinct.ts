@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Collection, Document } from '../driver.ts'
+import type { Collection, Document } from '../driver-types.ts'
 
 /** Each document that matches must have a string in `field`. Throws the driver's errors. */
 export async function distinct<T>(collection: Collection<T>, field: string, $match: Document = {}): Promise<string[]> {

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Document } from '../driver.ts'
+import type { Document } from '../driver-types.ts'
 
 /** Database time, in a pipeline, in `$expr` and in a projection. An index serves `{ $expr: { $lte: ['$dueAt', NOW] } }`. */
 export const NOW = '$$NOW'

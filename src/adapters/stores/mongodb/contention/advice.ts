@@ -5,7 +5,7 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
-import type { Sent } from '../transaction/contender.ts'
+import type { Sent } from '../transaction/contention-interface.ts'
 import { JOURNAL_CALLS_MAX } from '../transaction/journal.ts'
 
 const FIND_HOLDER = 'If an idle transaction holds it, `effectively-once doctor` names its session.'

@@ -9,19 +9,19 @@
 
 import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
 import type { OnceError } from '../../../../shared/errors.ts'
+import { soon } from '../../../../shared/fake-timer-safe-waits.ts'
 import type { Reporter } from '../../../../shared/reporter.ts'
-import { soon } from '../../../../shared/timer.ts'
-import type { MongoDatabase } from '../connection/database.ts'
-import type { Document, MongoSession } from '../driver.ts'
-import type { Contender, Party, Sending, Sent } from '../transaction/contender.ts'
-import { changedNothing } from '../transaction/writes.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
+import type { Document, MongoSession } from '../driver-types.ts'
+import type { Contender, Party, Sending, Sent } from '../transaction/contention-interface.ts'
+import { changedNothing } from '../transaction/write-detection.ts'
 import { documentOverloaded, longWait, storeOverloaded, whyLost } from './advice.ts'
+import { WaitList } from './cross-process-wait-list.ts'
 import { changes, namesIn, targetsOf } from './lock-names.ts'
 import { Queue } from './queue.ts'
 import { ReadConflicts } from './read-conflicts.ts'
 import { RouteStatistics } from './route-statistics.ts'
-import { WaitList } from './wait-list.ts'
-import { type Arena, Waits, type Wanted } from './waits.ts'
+import { type Arena, Waits, type Wanted } from './wait-for-locks.ts'
 
 const LONG_WAIT_MS = 5_000
 

@@ -7,8 +7,8 @@
  */
 
 import { hash } from 'node:crypto'
-import type { Document } from '../driver.ts'
-import type { Sent } from '../transaction/contender.ts'
+import type { Document } from '../driver-types.ts'
+import type { Sent } from '../transaction/contention-interface.ts'
 import { filtersOf } from '../transaction/filters.ts'
 import { isPlain, textOf } from '../transaction/journal.ts'
 

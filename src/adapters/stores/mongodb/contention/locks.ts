@@ -9,13 +9,13 @@
 
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { failureOf } from '../connection/classify.ts'
-import type { MongoDatabase } from '../connection/database.ts'
-import { Session } from '../connection/session.ts'
+import { Session } from '../connection/start-commit-abort.ts'
+import type { Poll, WaitList } from './cross-process-wait-list.ts'
 import { type Blocked, isPromised, withInheritedAge } from './precedence.ts'
 import { type Entry, Queue, type Wait } from './queue.ts'
 import { insertClaims } from './read-conflicts.ts'
-import type { Poll, WaitList } from './wait-list.ts'
 
 /** Only the first of a queue polls. */
 const POLL = { minMs: 2, maxMs: 50 }

@@ -8,8 +8,8 @@
  * @module
  */
 
-import type { MongoDatabase } from '../connection/database.ts'
-import type { MongoSession } from '../driver.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
+import type { MongoSession } from '../driver-types.ts'
 import { OPERATION_FORMAT, OPERATIONS } from '../operation/documents.ts'
 
 /** The turns of one transaction. Its methods throw the driver's errors. */

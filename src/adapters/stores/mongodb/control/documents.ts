@@ -6,8 +6,8 @@
 
 import type { ControlPart } from '../../../../contracts/store/pauses-and-limits.ts'
 import { NOW } from '../connection/expressions.ts'
-import type { Document } from '../driver.ts'
-import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+import type { Document } from '../driver-types.ts'
+import { type CollectionDeclaration, PREFIX } from '../schema/collection-declaration.ts'
 
 export const CONTROL_FORMAT = 1
 

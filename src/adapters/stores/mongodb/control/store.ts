@@ -5,10 +5,10 @@
  */
 
 import type { ControlStore, StoredPause } from '../../../../contracts/store/pauses-and-limits.ts'
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { fromNow, literals, msUntil, NOW } from '../connection/expressions.ts'
-import { audit } from '../schema/audit.ts'
+import { audit } from '../schema/audit-log-documents.ts'
 import { CONTROL_FORMAT, CONTROLS, controlId, IS_PAUSED } from './documents.ts'
 
 /** BSON has no infinite date. */

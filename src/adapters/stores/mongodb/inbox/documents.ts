@@ -5,7 +5,7 @@
  */
 
 import type { Content, PieceDocument, QuarantineDocument, WaitingDocument } from '../../documents/documents.ts'
-import { BY_ID, type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+import { BY_ID, type CollectionDeclaration, PREFIX } from '../schema/collection-declaration.ts'
 
 export const MARK_FORMAT = 1
 export const VERSION_FORMAT = 1

@@ -6,14 +6,14 @@
 
 import type { InboxMark } from '../../../../contracts/store/inbox/inbox-store.ts'
 import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
-import { sameBytes } from '../../../../shared/bytes.ts'
+import { sameBytes } from '../../../../shared/bytes-equal.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { failureOf } from '../connection/classify.ts'
-import type { MongoDatabase } from '../connection/database.ts'
 import { distinct } from '../connection/distinct.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
-import { Session } from '../connection/session.ts'
-import type { Document, MongoSession } from '../driver.ts'
+import { Session } from '../connection/start-commit-abort.ts'
+import type { Document, MongoSession } from '../driver-types.ts'
 import { MARK_FORMAT, MARKS, type MarkDocument, QUARANTINE, WAITING } from './documents.ts'
 
 export type Known = 'duplicate' | 'mismatch' | 'expired'

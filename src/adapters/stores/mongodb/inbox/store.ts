@@ -16,16 +16,16 @@ import type { WorkFailure } from '../../../../contracts/store/operation/operatio
 import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
 import { asLegacyInbox } from '../../../../contracts/store/rules/legacy-transactions.ts'
 import type { InboxTransaction } from '../../../../contracts/store/transaction/guarded-transaction.ts'
-import { Holding } from '../../documents/holding.ts'
+import { Holding } from '../../documents/waiting-and-quarantine.ts'
 import { failureOf } from '../connection/classify.ts'
 import { CONTROLS, controlId, IS_PAUSED } from '../control/documents.ts'
-import type { MongoTx } from '../driver.ts'
+import type { MongoTx } from '../driver-types.ts'
 import { openTransaction, type TransactionHost } from '../transaction/transaction.ts'
-import { NamedIndexes } from './constraints.ts'
 import { MARKS, type MarkDocument, WAITING } from './documents.ts'
-import { LATEST, MongoHolding } from './holding.ts'
 import { type Known, MongoMarks } from './marks.ts'
-import { InboxHooks, type InboxParts } from './open.ts'
+import { InboxHooks, type InboxParts } from './message-transaction.ts'
+import { NamedIndexes } from './unique-constraint-lookup.ts'
+import { LATEST, MongoHolding } from './waiting-and-quarantine.ts'
 
 export class MongoInbox extends Holding implements InboxStore<MongoTx> {
   readonly #host: TransactionHost

@@ -9,14 +9,14 @@
 
 import type { Cancel, CancelAnswer } from '../../../../contracts/store/job/cancel.ts'
 import { answerOfRuns, isCancelled, whileCancelling } from '../../../../contracts/store/rules/cancel.ts'
-import { isRunOf, runIdsOf } from '../../../../contracts/store/rules/job-runs.ts'
-import { withheldStepRows } from '../../../../contracts/store/rules/step-row.ts'
+import { isRunOf, runIdsOf } from '../../../../contracts/store/rules/job-runs-per-key.ts'
+import { withheldStepRows } from '../../../../contracts/store/rules/step-row-transitions.ts'
 import { literal } from '../connection/expressions.ts'
-import type { MongoSession } from '../driver.ts'
-import { audit } from '../schema/audit.ts'
+import type { MongoSession } from '../driver-types.ts'
+import { audit } from '../schema/audit-log-documents.ts'
+import type { JobRecords } from './document-access.ts'
 import { LATEST, STEPS, type StepDocument, UNFINISHED } from './documents.ts'
-import type { JobRecords } from './records.ts'
-import { unlistRefused } from './refused.ts'
+import { unlistRefused } from './refused-work-list.ts'
 import {
   hasChanged,
   holdsKey,

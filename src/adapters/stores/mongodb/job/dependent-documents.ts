@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import type { LeasedParts } from '../operation/documents.ts'
+import { listUnlistedSignals } from './backfill-unread-signals.ts'
 import { LATEST, STEPS, UNACCOUNTED } from './documents.ts'
-import { listUnlistedSignals } from './unlisted-signals.ts'
 
 export function dependentDocuments(database: MongoDatabase): LeasedParts {
   return {

@@ -8,9 +8,9 @@
 import type { RefusedState } from '../../../../contracts/store/effect/refused-work.ts'
 import type { UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
 import type { JobEvent } from '../../../../contracts/store/job/job-store.ts'
-import type { EffectRow, StepRow } from '../../../../contracts/store/rules/step-row.ts'
+import type { EffectRow, StepRow } from '../../../../contracts/store/rules/step-row-transitions.ts'
 import { OPERATIONS, type OperationDocument, type UnfinishedDocument } from '../operation/documents.ts'
-import { type CollectionDeclaration, PREFIX, wherePresent } from '../schema/declaration.ts'
+import { type CollectionDeclaration, PREFIX, wherePresent } from '../schema/collection-declaration.ts'
 
 export const STEP_FORMAT = 1
 export const UNACCOUNTED_FORMAT = 1
@@ -58,7 +58,7 @@ export interface JobFields {
   readonly lateSignals?: readonly string[] | undefined
   /** A verdict may leave a step, so the outcome needs a transaction. */
   readonly hasLeft?: true | undefined
-  /** Set while it is listed as refused (./refused.ts). */
+  /** Set while it is listed as refused (./refused-work-list.ts). */
   readonly refused?: { readonly state: RefusedState; readonly at: Date } | undefined
   /** The run that a redrive has started for this refused job. */
   readonly rerun?: string | undefined
@@ -82,7 +82,7 @@ export const HAS_DUE_TIME = { 'job.dueAt': { $type: 'date' } } as const
 /** The branches of an `$or`. */
 export const HAS_FAILED = [{ 'job.failures': { $gt: 0 } }, { 'job.claims': { $gt: 2 } }] as const
 
-/** The filter of the index `signals` (./unlisted-signals.ts). */
+/** The filter of the index `signals` (./backfill-unread-signals.ts). */
 export const ENDED_WITH_SIGNALS = { 'job.signals': { $gt: 0 }, state: { $in: ['succeeded', 'rejected'] } } as const
 
 /** These indexes leave ordinary finished records out, and `troubled` also healthy jobs. */

@@ -15,14 +15,14 @@ import type { OverdueKind } from '../../../../contracts/store/job/overdue.ts'
 import { controlName, nextLook } from '../../../../contracts/store/rules/job-limits.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { msUntil } from '../connection/expressions.ts'
-import type { Document } from '../driver.ts'
+import type { Document } from '../driver-types.ts'
+import type { JobRecords } from './document-access.ts'
 import { HAS_DUE_TIME, JOBS } from './documents.ts'
 import type { MongoLeases } from './leases.ts'
 import type { LimitUse, MongoLimits } from './limits.ts'
-import { lockedAmong } from './locks.ts'
-import type { JobRecords } from './records.ts'
 import { isHeld, isUnfinished, type ReadJob } from './rows.ts'
 import { runRecordOf, WITH_LATEST } from './runs.ts'
+import { lockedAmong } from './write-lock-probe.ts'
 
 /** Other workers may take the oldest jobs, so this many are read for each one that is wanted. */
 const CANDIDATES_EACH = 8

@@ -14,7 +14,7 @@ import {
   TURN_MIN_MS,
 } from '../../../../contracts/store/rules/job-limits.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { fromNow, literals, NOW } from '../connection/expressions.ts'
 import {
   CONTROL_FORMAT,

@@ -5,12 +5,12 @@
  */
 
 import type { Lease, RenewAnswer } from '../../../../contracts/store/job/job-store.ts'
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { msUntil } from '../connection/expressions.ts'
+import { unlessExpired, WAIT_GROWTH } from './document-access.ts'
 import { JOBS } from './documents.ts'
-import { lockedAmong } from './locks.ts'
-import { unlessExpired, WAIT_GROWTH } from './records.ts'
 import { leasedFor, ownedBy } from './update-expressions.ts'
+import { lockedAmong } from './write-lock-probe.ts'
 
 type Renewal = { readonly lease: Lease; readonly leaseMs: number }
 

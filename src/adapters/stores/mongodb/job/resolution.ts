@@ -30,17 +30,17 @@ import {
   listedStepRow,
   provenStepRow,
   type StepRow,
-} from '../../../../contracts/store/rules/step-row.ts'
-import type { MongoDatabase } from '../connection/database.ts'
-import type { MongoSession } from '../driver.ts'
-import { audit } from '../schema/audit.ts'
-import { UNDO, type UndoDocument } from '../schema/undo.ts'
+} from '../../../../contracts/store/rules/step-row-transitions.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
+import type { MongoSession } from '../driver-types.ts'
+import { audit } from '../schema/audit-log-documents.ts'
+import { UNDO, type UndoDocument } from '../schema/undo-documents.ts'
+import type { JobRecords } from './document-access.ts'
 import { type FormerJob, type JobFields, STEPS, type StepDocument } from './documents.ts'
-import type { JobRecords } from './records.ts'
 import { hasChanged, isHeld, isUnfinished, type ReadOperation, stepDocumentOf, stepKey, stepRowOf } from './rows.ts'
-import { inAct } from './transactions.ts'
-import type { MongoUnaccounted } from './unaccounted.ts'
-import { remember, withoutRequest } from './undo-state.ts'
+import { inAct } from './short-transactions.ts'
+import { remember, withoutRequest } from './state-before-repair.ts'
+import type { MongoUnaccounted } from './unaccounted-provider-calls.ts'
 import { dueIn, dueNow, happened, jobFields } from './update-expressions.ts'
 
 type CallResult = Pick<StepRecord, 'result' | 'resultVersion'>

@@ -6,7 +6,7 @@
 
 import type { VersionedAct } from '../../../../contracts/store/admin-act.ts'
 import type { JobRecord } from '../../../../contracts/store/job/job-store.ts'
-import type { StepRow } from '../../../../contracts/store/rules/step-row.ts'
+import type { StepRow } from '../../../../contracts/store/rules/step-row-transitions.ts'
 import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
 import { hash } from '../../../../shared/crypto.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'

@@ -5,11 +5,11 @@
  */
 
 import type { JobRecord, Lease } from '../../../../contracts/store/job/job-store.ts'
-import type { RunWait } from '../../../../contracts/store/job/runs.ts'
-import { isRunOf, runIdsOf, withRunFacts } from '../../../../contracts/store/rules/job-runs.ts'
-import type { Document, MongoSession } from '../driver.ts'
+import type { RunWait } from '../../../../contracts/store/job/runs-per-key.ts'
+import { isRunOf, runIdsOf, withRunFacts } from '../../../../contracts/store/rules/job-runs-per-key.ts'
+import type { Document, MongoSession } from '../driver-types.ts'
+import type { JobRecords } from './document-access.ts'
 import { LATEST, UNFINISHED } from './documents.ts'
-import type { JobRecords } from './records.ts'
 import { isUnfinished, jobRecordOf, type ReadJob, type ReadOperation } from './rows.ts'
 import { dueIn, jobFields, ownedBy } from './update-expressions.ts'
 

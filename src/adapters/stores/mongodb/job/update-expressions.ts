@@ -10,7 +10,7 @@ import { ATTEMPT_ENDS, detailsIn, failureText, summaryIn } from '../../../../con
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'
-import type { Document } from '../driver.ts'
+import type { Document } from '../driver-types.ts'
 import { finishedFields, OPERATION_FORMAT } from '../operation/documents.ts'
 import { EVENTS_MAX, type JobDocument, type JobFields } from './documents.ts'
 

@@ -8,8 +8,8 @@ import type { NewRecord } from '../../../../contracts/store/operation/operation-
 import type { StoredFingerprint } from '../../../../fingerprint/stored.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'
-import type { Document, MongoSession } from '../driver.ts'
-import { BY_ID, type CollectionDeclaration, PREFIX, wherePresent } from '../schema/declaration.ts'
+import type { Document, MongoSession } from '../driver-types.ts'
+import { BY_ID, type CollectionDeclaration, PREFIX, wherePresent } from '../schema/collection-declaration.ts'
 
 export const OPERATION_FORMAT = 1
 

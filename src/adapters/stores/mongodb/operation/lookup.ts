@@ -5,10 +5,10 @@
  */
 
 import type { FoundRecord } from '../../../../contracts/store/operation/operation-store.ts'
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
-import type { MongoSession } from '../driver.ts'
+import type { MongoSession } from '../driver-types.ts'
 import { type FinishedDocument, HOLDS_KEY, OPERATION_FORMAT, OPERATIONS, type UnfinishedDocument } from './documents.ts'
 
 type Found = (FinishedDocument | UnfinishedDocument<{ readonly leaseUntil: Date | null }>) & { readonly now: Date }

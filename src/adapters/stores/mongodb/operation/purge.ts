@@ -8,8 +8,8 @@
 
 import type { PurgedOperations } from '../../../../contracts/store/operation/operation-store.ts'
 import type { PurgeBatch } from '../../../../contracts/store/purge.ts'
-import type { MongoDatabase } from '../connection/database.ts'
-import type { MongoSession } from '../driver.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
+import type { MongoSession } from '../driver-types.ts'
 import { type LeasedParts, OPERATIONS } from './documents.ts'
 
 /** A transaction must fit into the server's cache, also with large responses. */

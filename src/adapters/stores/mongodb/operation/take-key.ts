@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { MongoDatabase } from '../connection/database.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { literals, NOW } from '../connection/expressions.ts'
-import type { Document, MongoSession } from '../driver.ts'
+import type { Document, MongoSession } from '../driver-types.ts'
 import { HOLDS_KEY, type LeasedParts, OPERATION_FORMAT, OPERATIONS } from './documents.ts'
 
 const BEFORE = { holdsKey: HOLDS_KEY, wasLeased: { $gt: ['$job', null] } }

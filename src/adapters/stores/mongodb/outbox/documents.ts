@@ -5,7 +5,7 @@
  */
 
 import type { ParkReason, QuarantineReason } from '../../../../contracts/store/outbox/outbox-store.ts'
-import { type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+import { type CollectionDeclaration, PREFIX } from '../schema/collection-declaration.ts'
 import { SEQ_FITS, type Stamp } from './seq.ts'
 
 export const MESSAGE_FORMAT = 1

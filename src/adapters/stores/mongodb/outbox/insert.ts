@@ -7,7 +7,7 @@
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { codeOf } from '../connection/classify.ts'
 import { placeOf, refuseTooLarge, unavailable } from '../connection/errors.ts'
-import type { MongoSession } from '../driver.ts'
+import type { MongoSession } from '../driver-types.ts'
 import { MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
 import type { OutboxCalls } from './snapshot-calls.ts'
 

@@ -14,8 +14,8 @@ import type {
 } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { fromNow, literal, msUntil, NOW } from '../connection/expressions.ts'
-import type { CallOptions, Document } from '../driver.ts'
-import { audit } from '../schema/audit.ts'
+import type { CallOptions, Document } from '../driver-types.ts'
+import { audit } from '../schema/audit-log-documents.ts'
 import { BY, LANE_FORMAT, LANES, type LaneDocument } from './documents.ts'
 import type { OutboxCalls } from './snapshot-calls.ts'
 

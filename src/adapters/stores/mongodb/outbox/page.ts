@@ -6,7 +6,7 @@
  */
 
 import type { ParkedRow, PendingRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import type { CallOptions } from '../driver.ts'
+import type { CallOptions } from '../driver-types.ts'
 import { BY, MESSAGE_FORMAT, type MessageDocument } from './documents.ts'
 import { seqOf } from './seq.ts'
 import type { OutboxCalls } from './snapshot-calls.ts'

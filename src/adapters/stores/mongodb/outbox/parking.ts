@@ -15,7 +15,7 @@ import type {
   StoppedKey,
 } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { literals, msUntil } from '../connection/expressions.ts'
-import type { CallOptions, Document } from '../driver.ts'
+import type { CallOptions, Document } from '../driver-types.ts'
 import { BY, type MessageDocument } from './documents.ts'
 import { type HeldLane, type MongoLanes, workingOn } from './lanes.ts'
 import { fetchRows, pageOf } from './page.ts'

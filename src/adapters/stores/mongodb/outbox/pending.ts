@@ -11,7 +11,7 @@
 import type { LaneLease, LaneStep, NextRead, ReadResult } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { unavailable } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
-import type { CallOptions, Document } from '../driver.ts'
+import type { CallOptions, Document } from '../driver-types.ts'
 import { BY, type MessageDocument } from './documents.ts'
 import { type MongoLanes, workingOn } from './lanes.ts'
 import { fetchRows, type Page, type Place, pageOf } from './page.ts'

@@ -9,7 +9,7 @@
  * @module
  */
 
-import type { Document } from '../driver.ts'
+import type { Document } from '../driver-types.ts'
 
 /** BSON's Timestamp. That of the drivers 5 and early 6 has only its signed halves, and that of the driver 8 only `t` and `i`. */
 export type Stamp = StampParts | { readonly high: number; readonly low: number }

@@ -7,8 +7,8 @@
  * @module
  */
 
-import { type MongoDatabase, OWN_OPTIONS } from '../connection/database.ts'
-import type { CallOptions, Collection, Document, MongoSession } from '../driver.ts'
+import { type MongoDatabase, OWN_OPTIONS } from '../connection/call-runner.ts'
+import type { CallOptions, Collection, Document, MongoSession } from '../driver-types.ts'
 import { LANES, type LaneDocument, MESSAGES, type MessageDocument } from './documents.ts'
 import { isAfter, type Stamp, type StampParts, stampParts } from './seq.ts'
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { BY_ID, type CollectionDeclaration, PREFIX } from '../schema/declaration.ts'
+import { BY_ID, type CollectionDeclaration, PREFIX } from '../schema/collection-declaration.ts'
 
 export const PROGRESS_FORMAT = 1
 

@@ -10,11 +10,11 @@ import {
   type ProgressRecord,
   type ProgressStore,
   SCHEDULE_SCOPE_START,
-} from '../../../../contracts/store/progress.ts'
-import type { MongoDatabase } from '../connection/database.ts'
+} from '../../../../contracts/store/stream-and-schedule-progress.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
 import { literals, NOW } from '../connection/expressions.ts'
-import type { MongoTx } from '../driver.ts'
+import type { MongoTx } from '../driver-types.ts'
 import { inCallersTransaction } from '../transaction/callers-transaction.ts'
 import { PROGRESS, PROGRESS_FORMAT } from './documents.ts'
 

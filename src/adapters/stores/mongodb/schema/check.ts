@@ -5,12 +5,12 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
+import { type MongoDatabase, OWN_OPTIONS } from '../connection/call-runner.ts'
 import { classify, codeOf } from '../connection/classify.ts'
-import { type MongoDatabase, OWN_OPTIONS } from '../connection/database.ts'
+import { withSessionCheck } from '../connection/driver-internals-check.ts'
 import { placeOf } from '../connection/errors.ts'
-import { withSessionCheck } from '../connection/session-check.ts'
-import { type Document, VERSIONS } from '../driver.ts'
-import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './declaration.ts'
+import { type Document, VERSIONS } from '../driver-types.ts'
+import { type CollectionDeclaration, type IndexDeclaration, PREFIX } from './collection-declaration.ts'
 
 /** Raise it with each new collection or index. */
 export const SCHEMA_VERSION = 5

@@ -11,11 +11,11 @@ import { askedIndexes } from '../../../../contracts/store/rules/migration-plan.t
 import { booleanOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { adminCommand } from '../connection/admin-command.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { codeOf } from '../connection/classify.ts'
-import type { MongoDatabase } from '../connection/database.ts'
-import type { Document } from '../driver.ts'
+import type { Document } from '../driver-types.ts'
 import { COMPATIBLE_FROM, MIGRATION, missingIndexes, readDeployment, SCHEMA_VERSION } from './check.ts'
-import type { CollectionDeclaration } from './declaration.ts'
+import type { CollectionDeclaration } from './collection-declaration.ts'
 
 /** A new index reads its whole collection. */
 const COMMAND_MS_MAX = 3_600_000

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { MongoSession } from '../driver.ts'
-import { tagIfTransactionError } from './unawaited.ts'
+import type { MongoSession } from '../driver-types.ts'
+import { tagIfTransactionError } from './unhandled-rejection-filter.ts'
 
 /** One call of the work on a collection. */
 export interface Call {

@@ -5,12 +5,12 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { hasLabel } from '../connection/classify.ts'
-import type { MongoDatabase } from '../connection/database.ts'
-import type { MongoSession } from '../driver.ts'
+import type { MongoSession } from '../driver-types.ts'
 import { handleBehind, type Repeat } from './handle.ts'
 import { refusalFor } from './refusals.ts'
-import { tagIfTransactionError } from './unawaited.ts'
+import { tagIfTransactionError } from './unhandled-rejection-filter.ts'
 
 /**
  * Like `database.run`, but a transient error of the driver is thrown as it is, so that `withTransaction` tries again. After

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Document } from '../driver.ts'
-import type { Sent } from './contender.ts'
+import type { Document } from '../driver-types.ts'
+import type { Sent } from './contention-interface.ts'
 import { isPlain } from './journal.ts'
 
 export function filtersOf(call: Sent): Document[] {

@@ -8,13 +8,13 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import { usedLate } from '../../../../shared/used-after-end.ts'
 import { classify, isDriverError } from '../connection/classify.ts'
-import type { Document, DriverDb, MongoSession, MongoTx } from '../driver.ts'
+import type { Document, DriverDb, MongoSession, MongoTx } from '../driver-types.ts'
 import { boundCollection, type Call, withSession } from './bound-collection.ts'
-import type { Contender, Sent } from './contender.ts'
-import { warnOfIdsAsText } from './ids-as-text.ts'
+import type { Contender, Sent } from './contention-interface.ts'
 import { type Copy, JOURNAL_CALLS_MAX, Journal, type Send } from './journal.ts'
 import { lentSession } from './lent-session.ts'
-import { isWrite, Writes } from './writes.ts'
+import { warnOfIdsAsText } from './string-id-warning.ts'
+import { isWrite, Writes } from './write-detection.ts'
 
 /** By `tx` and by each lent session. */
 const handles = /* @__PURE__ */ processWide('mongodb handles', () => new WeakMap<object, Handle>())

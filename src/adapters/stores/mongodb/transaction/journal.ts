@@ -8,7 +8,7 @@
  */
 
 import { inspect, types } from 'node:util'
-import type { MongoSession } from '../driver.ts'
+import type { MongoSession } from '../driver-types.ts'
 
 /** Sends one call of the work with these arguments. */
 export type Send = (given: readonly unknown[], session: MongoSession) => Promise<unknown>

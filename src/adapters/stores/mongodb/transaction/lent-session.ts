@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { Internals } from '../connection/session-check.ts'
-import type { MongoSession } from '../driver.ts'
-import type { Writes } from './writes.ts'
+import type { Internals } from '../connection/driver-internals-check.ts'
+import type { MongoSession } from '../driver-types.ts'
+import type { Writes } from './write-detection.ts'
 
 export interface Lender {
   readonly isOpen: boolean

@@ -6,14 +6,14 @@
 
 import { type WorkInTransaction, workInTransaction } from '../../../../domain/transaction/current-work.ts'
 import { OnceError } from '../../../../shared/errors.ts'
-import { nextTurn } from '../../../../shared/timer.ts'
+import { nextTurn } from '../../../../shared/fake-timer-safe-waits.ts'
 import { failureOf } from '../connection/classify.ts'
-import type { CallOptions } from '../driver.ts'
+import type { CallOptions } from '../driver-types.ts'
 import { BUILDERS, type Call, type Method, withSession } from './bound-collection.ts'
 import { type Handle, handleBehind } from './handle.ts'
 import { refusalFor } from './refusals.ts'
-import { tagIfTransactionError } from './unawaited.ts'
-import { isWrite } from './writes.ts'
+import { tagIfTransactionError } from './unhandled-rejection-filter.ts'
+import { isWrite } from './write-detection.ts'
 
 export interface Joined {
   readonly work: WorkInTransaction

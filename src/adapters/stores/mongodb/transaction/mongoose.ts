@@ -10,15 +10,15 @@
 
 import { boolean, OptionTable } from '../../../../shared/option-table.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
-import type { CallOptions, MongooseConnection, MongoSession } from '../driver.ts'
+import type { CallOptions, MongooseConnection, MongoSession } from '../driver-types.ts'
 import { BUILDERS, CALLS, type Method } from './bound-collection.ts'
 import { handleBehind } from './handle.ts'
 import { type Joined, joinedOn, sendJoined } from './mongoose-calls.ts'
-import { type Classes, checkMongoose } from './mongoose-check.ts'
+import { type Classes, checkMongoose } from './mongoose-compatibility-check.ts'
 import { beforeSave, type MongooseDocument } from './mongoose-documents.ts'
-import { type DriverClasses, watchDriver } from './mongoose-driver.ts'
-import { joinSession, type OwnSession } from './mongoose-session.ts'
-import { allowFilter } from './unawaited.ts'
+import { type DriverClasses, watchDriver } from './mongoose-raw-driver-calls.ts'
+import { joinSession, type OwnSession } from './mongoose-user-session.ts'
+import { allowFilter } from './unhandled-rejection-filter.ts'
 
 export interface JoinMongooseOptions {
   /**

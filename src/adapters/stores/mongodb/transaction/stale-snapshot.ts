@@ -7,9 +7,9 @@
  * @module
  */
 
-import type { MongoDatabase } from '../connection/database.ts'
-import type { Document } from '../driver.ts'
-import type { Sent } from './contender.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
+import type { Document } from '../driver-types.ts'
+import type { Sent } from './contention-interface.ts'
 import { filtersOf } from './filters.ts'
 
 /** Whether the call has found no document although the primary has one. True also if the second read fails. */

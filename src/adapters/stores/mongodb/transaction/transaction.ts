@@ -8,7 +8,7 @@
  */
 
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import { endByVerdict } from '../../../../contracts/store/rules/verdict-end.ts'
+import { endByVerdict } from '../../../../contracts/store/rules/transaction-early-end.ts'
 import type {
   AnyVerdict,
   CommitEnd,
@@ -18,12 +18,12 @@ import { withConflictFacts } from '../../../../domain/transaction/contention.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { usedLate } from '../../../../shared/used-after-end.ts'
 import { bounded } from '../../../../shared/waiting.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
 import { classify, failureOf, nameOf } from '../connection/classify.ts'
-import type { MongoDatabase } from '../connection/database.ts'
 import { mayBeStale, placeOf, toOnceError, unavailable } from '../connection/errors.ts'
-import { Session } from '../connection/session.ts'
-import type { MongoSession, MongoTx } from '../driver.ts'
-import type { Contender, Party } from './contender.ts'
+import { Session } from '../connection/start-commit-abort.ts'
+import type { MongoSession, MongoTx } from '../driver-types.ts'
+import type { Contender, Party } from './contention-interface.ts'
 import { Handle, type Handled } from './handle.ts'
 import { hasMissed } from './stale-snapshot.ts'
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { soon } from '../../../../shared/timer.ts'
+import { soon } from '../../../../shared/fake-timer-safe-waits.ts'
 import { handled } from '../../../../shared/unawaited.ts'
 
 type Callback = (error: unknown, ...answer: unknown[]) => void

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { memberOf } from './read-member.ts'
+import { memberOf } from './read-property.ts'
 
 /**
  * - `connection`: no answer, or the server ended the session. Statements in flight are undecided.

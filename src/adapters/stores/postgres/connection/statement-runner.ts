@@ -9,12 +9,12 @@
 
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify } from './classify.ts'
-import type { Connections } from './connections.ts'
+import type { Connections } from './connection-limiter.ts'
 import type { PgClient, PgResult, PgStatement } from './driver-types.ts'
 import { actError, toStoreError } from './errors.ts'
 import { unlessBusy } from './lock-timeout.ts'
-import { inReadCommitted, isSerializationFailure } from './read-committed.ts'
-import { type PostgresSettings, withoutName } from './settings.ts'
+import { inReadCommitted, isSerializationFailure } from './serialization-failure-retry.ts'
+import { type PostgresSettings, withoutName } from './store-settings.ts'
 import { wireOf } from './wire/strategies.ts'
 
 /** Tries of a statement that the database has rolled back. */

@@ -7,11 +7,11 @@
 import type { ControlPart, ControlStore } from '../../../../contracts/store/pauses-and-limits.ts'
 import { PREFETCH_MS } from '../../../../contracts/store/rules/job-prefetch.ts'
 import { pause } from '../../../../shared/waiting.ts'
-import { Connections } from '../connection/connections.ts'
+import { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient, PgPool, PgStatement } from '../connection/driver-types.ts'
 import { withDataIfAllowed } from '../connection/restricted-role.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
 import { StatementRunner } from '../connection/statement-runner.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { statements } from './control.sql.ts'
 
 /** A limit of its own, because a pause is needed most while hanging handlers hold all transaction slots. */

@@ -13,7 +13,7 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
-import { after, nextTurn } from '../../../../shared/timer.ts'
+import { after, nextTurn } from '../../../../shared/fake-timer-safe-waits.ts'
 
 /** How long an owner must be silent to let in a caller that came after its BEGIN, and so was probably called by it. */
 const SILENCE_MS = 10

@@ -8,8 +8,8 @@
  */
 
 import { mayWrite } from '../transaction/write-detection.ts'
-import type { Catalog } from './catalog.ts'
 import { type Statements, statements } from './deferred-constraints.sql.ts'
+import type { Catalog } from './triggers-and-setters-lookup.ts'
 
 const sql: Statements = /* @__PURE__ */ statements('')
 

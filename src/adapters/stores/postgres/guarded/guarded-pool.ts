@@ -2,7 +2,7 @@
  * Guarded pool: the application's own pool, whose queries belong to the transaction of the work that runs.
  *
  * Reading order: ./current-transaction.ts (finds the transaction), ./lent-client.ts (the client that the application gets),
- * ./shared-transaction.ts (savepoints), ./connection-mutex.ts (the order on the one connection), ./sessions.ts (settings),
+ * ./shared-transaction.ts (savepoints), ./connection-mutex.ts (the order on the one connection), ./settings-swap-and-cleanup.ts (settings),
  * ./deferred-constraints.ts (deferred triggers), ./late-queries.ts (queries after the work).
  *
  * @module
@@ -11,13 +11,13 @@
 import { RELEASE } from '../../../../shared/process-wide.ts'
 import { answered, textOf } from '../connection/callback-or-promise.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
-import { catalogOf } from './catalog.ts'
 import { currentTransaction } from './current-transaction.ts'
 import { watchedClient } from './late-queries.ts'
 import { lentClient } from './lent-client.ts'
 import type { LibraryExpectations } from './library-expectations.ts'
 import { inOwnContext, type PlainPool, plainPool } from './plain-pool.ts'
 import { withMembers } from './pool-proxy.ts'
+import { catalogOf } from './triggers-and-setters-lookup.ts'
 
 /** How a store finds the pool inside, also that of another copy of this release. */
 const INSIDE = Symbol.for(`${RELEASE} guarded pool`)

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Locals, Session } from './session.ts'
+import type { Locals, Session } from './client-settings.ts'
 
 const SAVEPOINT =
   /^\s*(savepoint|release(?:\s+savepoint)?|rollback(?:\s+(?:work|transaction))?\s+to(?:\s+savepoint)?)\s+([^\s;]+)/i

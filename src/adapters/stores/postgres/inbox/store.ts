@@ -1,5 +1,5 @@
 /**
- * Inbox on PostgreSQL: the statements that run outside the transaction of a message. That transaction is in ./open.ts.
+ * Inbox on PostgreSQL: the statements that run outside the transaction of a message. That transaction is in ./message-transaction.ts.
  *
  * @module
  */
@@ -30,23 +30,22 @@ import type { WorkFailure } from '../../../../contracts/store/operation/operatio
 import type { PurgeBatch, Purged } from '../../../../contracts/store/purge.ts'
 import { asLegacyInbox } from '../../../../contracts/store/rules/legacy-transactions.ts'
 import { SchemaLocks } from '../connection/advisory-locks.ts'
-import type { Connections } from '../connection/connections.ts'
+import type { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'
 import { actError, readOnly, toOnceError } from '../connection/errors.ts'
 import { unlessBusy } from '../connection/lock-timeout.ts'
 import { withDataIfAllowed } from '../connection/restricted-role.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
 import { repeated } from '../connection/statement-runner.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { wireOf } from '../connection/wire/strategies.ts'
 import { PostgresRetention } from '../retention/batch.ts'
-import type { MoveChecks } from '../schema/moved-database.ts'
-import { sessionError } from '../schema/session-settings.ts'
+import { sessionError } from '../schema/incompatible-settings.ts'
+import type { MoveChecks } from '../schema/move-check-types.ts'
 import { failureOf } from '../transaction/failure.ts'
-import { NamedConstraints } from './constraints.ts'
 import * as nextSql from './listener-claim.sql.ts'
 import { claimNext } from './listener-claim.ts'
 import * as marksSql from './marks.sql.ts'
-import { InboxOpener, sameBytes } from './open.ts'
+import { InboxOpener, sameBytes } from './message-transaction.ts'
 import * as quarantineSql from './quarantine.sql.ts'
 import {
   claimColumns,
@@ -59,6 +58,7 @@ import {
   toQuarantineEntry,
   toWaitingEntry,
 } from './rows.ts'
+import { NamedConstraints } from './unique-constraint-lookup.ts'
 import * as waitingSql from './waiting.sql.ts'
 
 /** Rows that one statement of a claim puts to sleep, and its statements. The last one only passes over such rows. */

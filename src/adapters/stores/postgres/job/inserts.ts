@@ -6,8 +6,8 @@
 
 import { sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { PgClient, PgResult } from '../connection/driver-types.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
 import type { StatementRunner } from '../connection/statement-runner.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { type Statements, statements } from './inserts.sql.ts'
 import { columnsOf, type JobValues } from './parameters.ts'
 import { flagsOf } from './rows.ts'

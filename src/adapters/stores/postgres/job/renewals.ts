@@ -7,7 +7,7 @@
 import type { Lease, RenewAnswer } from '../../../../contracts/store/job/job-store.ts'
 import { isEmbedded } from '../connection/database-address.ts'
 import type { PgPool, PgResult, PgStatement } from '../connection/driver-types.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { type LeaseConnection, leaseConnectionOf } from './lease-connection.ts'
 import type { Statements } from './leases.sql.ts'
 import { columnsOf, leaseValues } from './parameters.ts'

@@ -15,7 +15,7 @@ import type {
 } from '../../../../contracts/store/job/job-store.ts'
 import type { EffectFacts } from '../../../../contracts/store/rules/effect-resolution.ts'
 import { keyInPayload } from '../../../../contracts/store/rules/job-key-in-payload.ts'
-import { withRunFacts } from '../../../../contracts/store/rules/job-runs.ts'
+import { withRunFacts } from '../../../../contracts/store/rules/job-runs-per-key.ts'
 import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
 import type { DatabaseAddress } from '../connection/database-address.ts'
 import type { PgResult } from '../connection/driver-types.ts'

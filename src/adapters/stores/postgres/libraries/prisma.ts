@@ -11,7 +11,7 @@
 
 import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
 import type { PgPool } from '../connection/driver-types.ts'
-import { hasMethod, memberOf } from '../connection/read-member.ts'
+import { hasMethod, memberOf } from '../connection/read-property.ts'
 import { poolFor, poolInside } from '../guarded/guarded-pool.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 

@@ -8,7 +8,7 @@
  */
 
 import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'
-import { hasMethod, memberOf } from '../connection/read-member.ts'
+import { hasMethod, memberOf } from '../connection/read-property.ts'
 import { bytesText } from '../connection/wire/array.ts'
 import { serverErrorIn } from '../transaction/library-causes.ts'
 import { type HasExecutor, hasSeenEnd, watchEnd } from './kysely-late-queries.ts'

@@ -12,7 +12,7 @@ import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.
 import { OnceError } from '../../../../shared/errors.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import type { PgClient } from '../connection/driver-types.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { setSavepointToken, writeOutbox } from '../outbox/insert.ts'
 import { inYourTransaction, requireClient, requireTransaction } from '../transaction/transaction-check.ts'

@@ -8,10 +8,10 @@
 import type { NewRecord, UserStatement } from '../../../../contracts/store/operation/operation-store.ts'
 import { classify } from '../connection/classify.ts'
 import type { PgClient } from '../connection/driver-types.ts'
-import { withoutName } from '../connection/settings.ts'
+import { withoutName } from '../connection/store-settings.ts'
 import { wireOf } from '../connection/wire/strategies.ts'
+import { highestPlaceholder } from './count-placeholders.ts'
 import type { Statements } from './operation.sql.ts'
-import { highestPlaceholder } from './placeholders.ts'
 import { recordInsert } from './record.ts'
 
 /** A process that freezes between the two statements must not keep the user's locks. */

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { soon } from '../../../../shared/timer.ts'
+import { soon } from '../../../../shared/fake-timer-safe-waits.ts'
 
 /** Most ids in one statement. */
 const IDS_MAX = 500

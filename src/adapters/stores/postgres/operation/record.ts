@@ -12,7 +12,7 @@ import type {
 } from '../../../../contracts/store/operation/operation-store.ts'
 import type { PgStatement } from '../connection/driver-types.ts'
 import { readOnly } from '../connection/errors.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { asBytes } from '../connection/type-parsers.ts'
 import type { Statements } from './operation.sql.ts'
 

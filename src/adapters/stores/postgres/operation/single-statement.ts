@@ -7,7 +7,7 @@
 import type { NewRecord, UserStatement } from '../../../../contracts/store/operation/operation-store.ts'
 import { statementName } from '../../../../shared/sql-statement.ts'
 import type { PgStatement } from '../connection/driver-types.ts'
-import { highestPlaceholder } from './placeholders.ts'
+import { highestPlaceholder } from './count-placeholders.ts'
 import { isUsual } from './record.ts'
 
 /** Texts of the user that are prepared on each connection. Further ones are sent without a name. */

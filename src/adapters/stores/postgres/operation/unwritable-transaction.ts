@@ -8,7 +8,7 @@ import { workInTransaction } from '../../../../domain/transaction/current-work.t
 import { sqlState } from '../connection/classify.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { owned } from '../connection/type-parsers.ts'
-import { joinedClient } from '../guarded/joined-client.ts'
+import { joinedClient } from '../guarded/client-for-nested-calls.ts'
 import { statements } from '../transaction/transaction.sql.ts'
 import { type HandledTransaction, transactionBehind } from '../transaction/user-handle.ts'
 

@@ -11,7 +11,7 @@ import type { Attempt, CommitVerdict } from '../../../../contracts/store/operati
 import { bounded, pause } from '../../../../shared/waiting.ts'
 import type { Locks } from '../connection/advisory-locks.ts'
 import { classify } from '../connection/classify.ts'
-import type { Connections } from '../connection/connections.ts'
+import type { Connections } from '../connection/connection-limiter.ts'
 import type { DatabaseAddress } from '../connection/database-address.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { toOnceError } from '../connection/errors.ts'

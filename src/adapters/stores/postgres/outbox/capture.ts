@@ -7,9 +7,9 @@
 import type { CaptureState, CaptureStore, Slot } from '../../../../contracts/store/outbox/debezium-capture.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { toStoreError } from '../connection/errors.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
 import type { StatementRunner } from '../connection/statement-runner.ts'
-import type { MoveChecks } from '../schema/moved-database.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
+import type { MoveChecks } from '../schema/move-check-types.ts'
 import { type Statements, statements } from './capture.sql.ts'
 
 const BATCH_MAX = 500

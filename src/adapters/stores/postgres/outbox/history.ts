@@ -5,11 +5,11 @@
  */
 
 import type { HistoryRow, HistoryStore } from '../../../../contracts/store/admin/outbox-history.ts'
-import type { Connections } from '../connection/connections.ts'
+import type { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { unlessBusy } from '../connection/lock-timeout.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
 import { StatementRunner } from '../connection/statement-runner.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { statements } from './history.sql.ts'
 
 type Row = Record<string, unknown>

@@ -6,7 +6,7 @@
 
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'
-import { withoutName } from '../connection/settings.ts'
+import { withoutName } from '../connection/store-settings.ts'
 import { owned } from '../connection/type-parsers.ts'
 import * as capturedSql from './captured.sql.ts'
 import * as insertSql from './insert.sql.ts'

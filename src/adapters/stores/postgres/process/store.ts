@@ -5,10 +5,10 @@
  */
 
 import type { ProcessStore } from '../../../../contracts/store/process-rows.ts'
-import { Connections } from '../connection/connections.ts'
+import { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient, PgPool, PgStatement } from '../connection/driver-types.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
 import { StatementRunner } from '../connection/statement-runner.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { statements } from './process.sql.ts'
 
 /** A limit of its own, so that a process still writes its row while hanging handlers hold all transaction slots. */

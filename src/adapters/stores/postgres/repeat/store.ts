@@ -5,11 +5,11 @@
  */
 
 import type { RepeatStore } from '../../../../contracts/store/repeat-counts.ts'
-import { Connections } from '../connection/connections.ts'
+import { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { toStoreError } from '../connection/errors.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
 import { StatementRunner } from '../connection/statement-runner.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { poolMax, poolOption } from '../options.ts'
 import { PostgresRetention } from '../retention/batch.ts'

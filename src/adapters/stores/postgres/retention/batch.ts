@@ -6,10 +6,10 @@
 
 import type { PurgedOperations } from '../../../../contracts/store/operation/operation-store.ts'
 import type { PurgeBatch } from '../../../../contracts/store/purge.ts'
-import type { Connections } from '../connection/connections.ts'
+import type { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient, PgStatement } from '../connection/driver-types.ts'
 import { toStoreError } from '../connection/errors.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { type Statements, statements } from './batch.sql.ts'
 

@@ -1,5 +1,5 @@
 /**
- * Builds the indexes of ./indexes.ts without blocking writers.
+ * Builds the indexes of ./concurrent-indexes.ts without blocking writers.
  *
  * A concurrent build waits for every older transaction of the database, so a small table is locked for an instant instead.
  * Two builds on one table end in a deadlock that one of them survives; the other looks again. The tables work without these
@@ -15,8 +15,8 @@ import { sqlState } from '../connection/classify.ts'
 import { isEmbedded } from '../connection/database-address.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { owned } from '../connection/type-parsers.ts'
-import { statements } from './indexes.sql.ts'
-import { type LackingIndex, lackingIndexes } from './indexes.ts'
+import { statements } from './concurrent-indexes.sql.ts'
+import { type LackingIndex, lackingIndexes } from './concurrent-indexes.ts'
 import { type SchemaAddress, withClient } from './schema.ts'
 
 export interface IndexPlan {

@@ -10,14 +10,14 @@ import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
 import { bounded } from '../../../../shared/waiting.ts'
 import { classify } from '../connection/classify.ts'
-import { Connections } from '../connection/connections.ts'
+import { Connections } from '../connection/connection-limiter.ts'
 import { type DatabaseAddress, serverAt } from '../connection/database-address.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { hiddenRows, notMigrated, readOnly, toOnceError } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { incompatibleDatabaseError } from './incompatible-databases.ts'
+import { sessionError } from './incompatible-settings.ts'
 import { statements } from './migrate.sql.ts'
-import { sessionError } from './session-settings.ts'
 
 /** The state of a schema at one moment. */
 export interface SchemaLook {

@@ -6,7 +6,7 @@
 
 import type { WorkFailure } from '../../../../contracts/store/operation/operation-store.ts'
 import { classify, sqlState } from '../connection/classify.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { causesOf } from './library-causes.ts'
 
 /** The transaction took longer than a limit that the application has set on its server: it would again. */

@@ -5,7 +5,7 @@
  */
 
 import { sqlState } from '../connection/classify.ts'
-import { memberOf } from '../connection/read-member.ts'
+import { memberOf } from '../connection/read-property.ts'
 
 /** Causes can form a circle. */
 const CAUSES_MAX = 8

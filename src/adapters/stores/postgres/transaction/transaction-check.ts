@@ -4,7 +4,7 @@
  * @module
  */
 
-import { withReason } from '../../../../shared/error-reason.ts'
+import { withReason } from '../../../../shared/error-subtype.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 import { type DatabaseAddress, serverAt } from '../connection/database-address.ts'

@@ -8,7 +8,7 @@
 
 import type { Isolation } from '../../../../contracts/store/operation/operation-store.ts'
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import { endByVerdict } from '../../../../contracts/store/rules/verdict-end.ts'
+import { endByVerdict } from '../../../../contracts/store/rules/transaction-early-end.ts'
 import type {
   AnyVerdict,
   CommitEnd,
@@ -16,10 +16,10 @@ import type {
 } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify, sqlState } from '../connection/classify.ts'
-import type { Connections } from '../connection/connections.ts'
+import type { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'
 import { insideAnother, toOnceError } from '../connection/errors.ts'
-import type { PostgresSettings } from '../connection/settings.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
 import { outboxWrites } from '../outbox/insert.ts'
 import { failureOf } from './failure.ts'
 import { type CommitResult, GatedTransaction } from './gated-transaction.ts'

@@ -4,8 +4,8 @@ import {
   raiseLimit,
   readSilent,
 } from '../../../../../src/adapters/stores/mongodb/connection/heartbeat/documents.ts'
-import { Sessions } from '../../../../../src/adapters/stores/mongodb/connection/heartbeat/sessions.ts'
-import type { DriverDb } from '../../../../../src/adapters/stores/mongodb/driver.ts'
+import { Sessions } from '../../../../../src/adapters/stores/mongodb/connection/heartbeat/session-pool.ts'
+import type { DriverDb } from '../../../../../src/adapters/stores/mongodb/driver-types.ts'
 import { rejected } from '../../../../../src/index.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { failCommand, openDatabase } from '../../../../support/mongodb.ts'

@@ -186,7 +186,7 @@ test('statements are sent unprepared if their names are taken', async () => {
       void client.query(`prepare ${preparedName(`job.${name}`)} as select 1`)
     }
   })
-  const { Connections } = await import('../../../../../src/adapters/stores/postgres/connection/connections.ts')
+  const { Connections } = await import('../../../../../src/adapters/stores/postgres/connection/connection-limiter.ts')
   const { PostgresJobs } = await import('../../../../../src/adapters/stores/postgres/job/store.ts')
   const connections = new Connections<pg.PoolClient>(pool, { limit: 4, acquireTimeoutMs: 5_000, waitersMax: 10 })
   const settings = { schema: '"effectively_once"', answerTimeoutMs: 5_000, prepare: true }

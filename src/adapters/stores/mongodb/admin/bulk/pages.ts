@@ -6,8 +6,8 @@
 
 import { type BulkPage, type BulkRow, type BulkShelf, NO_ACT } from '../../../../../contracts/store/admin/bulk.ts'
 import { isRedriveFor } from '../../../../../contracts/store/rules/repair.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
-import type { Document } from '../../driver.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
+import type { Document } from '../../driver-types.ts'
 import { WAITING } from '../../inbox/documents.ts'
 import { HAS_DUE_TIME, HAS_FAILED, JOBS, type JobDocument } from '../../job/documents.ts'
 import { versionOf } from '../../job/rows.ts'
@@ -15,7 +15,7 @@ import { BY, type MessageDocument } from '../../outbox/documents.ts'
 import { WITHOUT_CONTENT } from '../../outbox/parking.ts'
 import { seqOf } from '../../outbox/seq.ts'
 import type { OutboxCalls } from '../../outbox/snapshot-calls.ts'
-import { AUDIT } from '../../schema/audit.ts'
+import { AUDIT } from '../../schema/audit-log-documents.ts'
 
 const DOING = 'reading rows for an act on many'
 const SORTED_MAX = 10_000

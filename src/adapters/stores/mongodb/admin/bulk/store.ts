@@ -11,18 +11,18 @@ import type { Act } from '../../../../../contracts/store/admin-act.ts'
 import { isRedriveFor } from '../../../../../contracts/store/rules/repair.ts'
 import { randomUUID } from '../../../../../shared/crypto.ts'
 import { HOLDING_FORMAT, type WaitingDocument } from '../../../documents/documents.ts'
-import type { Holding } from '../../../documents/holding.ts'
 import { withEvent } from '../../../documents/rows.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
+import type { Holding } from '../../../documents/waiting-and-quarantine.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
-import type { Document } from '../../driver.ts'
+import type { Document } from '../../driver-types.ts'
 import { QUARANTINE, type Stored, WAITING } from '../../inbox/documents.ts'
-import { inAct } from '../../job/transactions.ts'
+import { inAct } from '../../job/short-transactions.ts'
 import { BY, IS_PARKED_OR_QUARANTINED, LANES, MESSAGE_FORMAT } from '../../outbox/documents.ts'
 import { WITHOUT_CONTENT } from '../../outbox/parking.ts'
 import type { OutboxCalls } from '../../outbox/snapshot-calls.ts'
-import { audit } from '../../schema/audit.ts'
-import { hold } from '../repair/undoing.ts'
+import { audit } from '../../schema/audit-log-documents.ts'
+import { hold } from '../repair/undo-checks.ts'
 import { pageOf } from './pages.ts'
 
 export function mongoBulk(calls: OutboxCalls, holding: Pick<Holding, 'removeHeld'>): BulkStore {
@@ -38,7 +38,7 @@ export function mongoBulk(calls: OutboxCalls, holding: Pick<Holding, 'removeHeld
     async setAside(box, ids, by) {
       if (box === 'outbox') return await quarantineEvents(calls, ids, by)
       const lastError = setAsideError(by.reason)
-      // The first step of a row that leaves (../../../documents/waiting.ts).
+      // The first step of a row that leaves (../../../documents/waiting-messages.ts).
       const leaving = { key: null, shelf: 'claimed', reason: 'claimed', lastError }
       const decided = await changeFreeRows(database, 'inbox.quarantine', ids, by, ({ key }, now) => {
         // A poll finishes the move only if this call dies. A second mover could write the entry again after its discard.

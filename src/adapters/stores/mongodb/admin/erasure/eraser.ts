@@ -6,16 +6,16 @@
 
 import type { Eraser } from '../../../../../contracts/store/admin/eraser.ts'
 import { OnceError } from '../../../../../shared/errors.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
 import { LATEST, LATEST_FORMAT } from '../../job/documents.ts'
 import { PROGRESS, PROGRESS_FORMAT } from '../../progress/documents.ts'
-import { audit } from '../../schema/audit.ts'
+import { audit } from '../../schema/audit-log-documents.ts'
 import { removeOrphanedPieces } from '../orphaned-pieces.ts'
-import { forgetActs } from './acts.ts'
 import { MessageEraser } from './messages.ts'
 import { eraseOperations, searchOperations } from './operations.ts'
 import { pageById, SEARCHING } from './pages.ts'
+import { forgetActs } from './undo-records.ts'
 
 interface Line {
   readonly _id: string

@@ -12,11 +12,11 @@ import type {
   StoredMessage,
 } from '../../../../../contracts/store/admin/eraser.ts'
 import type { Act } from '../../../../../contracts/store/admin-act.ts'
+import { HeldMessages } from '../../../documents/chunked-message-storage.ts'
 import { HOLDING_FORMAT, type QuarantineDocument, type WaitingDocument } from '../../../documents/documents.ts'
-import { HeldMessages } from '../../../documents/messages.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { distinct } from '../../connection/distinct.ts'
-import type { MongoSession } from '../../driver.ts'
+import type { MongoSession } from '../../driver-types.ts'
 import {
   type FormerEntry,
   MARK_FORMAT,
@@ -26,12 +26,12 @@ import {
   type Stored,
   WAITING,
 } from '../../inbox/documents.ts'
-import { MongoHolding } from '../../inbox/holding.ts'
+import { MongoHolding } from '../../inbox/waiting-and-quarantine.ts'
 import { BY, type FormerMessage, MESSAGE_FORMAT, MESSAGES, type MessageDocument } from '../../outbox/documents.ts'
 import { seqOf } from '../../outbox/seq.ts'
 import { OutboxCalls } from '../../outbox/snapshot-calls.ts'
-import { audit } from '../../schema/audit.ts'
-import { UNDO, UNDO_FORMAT, type UndoDocument } from '../../schema/undo.ts'
+import { audit } from '../../schema/audit-log-documents.ts'
+import { UNDO, UNDO_FORMAT, type UndoDocument } from '../../schema/undo-documents.ts'
 import { eraseCopies } from '../repair/store.ts'
 import { isWanted, onlyWhere, pageById, readPage, SEARCHING, SIZED, type Sized } from './pages.ts'
 

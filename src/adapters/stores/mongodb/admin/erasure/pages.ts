@@ -6,10 +6,10 @@
  */
 
 import type { ErasePage, Searched } from '../../../../../contracts/store/admin/eraser.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
-import type { Cursor, Document } from '../../driver.ts'
-import type { CollectionDeclaration } from '../../schema/declaration.ts'
+import type { Cursor, Document } from '../../driver-types.ts'
+import type { CollectionDeclaration } from '../../schema/collection-declaration.ts'
 
 export const SEARCHING = 'searching for data to erase'
 

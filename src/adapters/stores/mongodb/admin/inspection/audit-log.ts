@@ -5,9 +5,9 @@
  */
 
 import type { AuditQuestion, AuditRow } from '../../../../../contracts/store/admin/inspector.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
-import { AUDIT, AUDIT_FORMAT } from '../../schema/audit.ts'
+import { AUDIT, AUDIT_FORMAT } from '../../schema/audit-log-documents.ts'
 
 export function auditLog(database: MongoDatabase, question: AuditQuestion): Promise<readonly AuditRow[]> {
   const { fromMs, toMs, actor, act, subject, after, limit } = question

@@ -6,15 +6,15 @@
 
 import type { Backlog, BacklogName, LaneState } from '../../../../../contracts/store/admin/inspector.ts'
 import { controlName } from '../../../../../contracts/store/rules/job-limits.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { mongoControls } from '../../control/store.ts'
-import type { Document } from '../../driver.ts'
+import type { Document } from '../../driver-types.ts'
 import { QUARANTINE, WAITING } from '../../inbox/documents.ts'
 import { HAS_DUE_TIME, JOBS, UNACCOUNTED } from '../../job/documents.ts'
 import { BY, MESSAGES } from '../../outbox/documents.ts'
 import { MongoLanes } from '../../outbox/lanes.ts'
 import { OutboxCalls } from '../../outbox/snapshot-calls.ts'
-import type { CollectionDeclaration } from '../../schema/declaration.ts'
+import type { CollectionDeclaration } from '../../schema/collection-declaration.ts'
 
 /** A range of the index `hint`, in which `order` is the next field. */
 interface Range {

@@ -7,10 +7,10 @@
 
 import { CALL_FAILS_MS, LEASE_SIGHT_MS } from '../../../../../contracts/store/admin/inspector.ts'
 import { LOOKS_PROVEN } from '../../../../../contracts/store/job/job-store.ts'
-import type { Document } from '../../driver.ts'
+import type { Document } from '../../driver-types.ts'
 import { HAS_DUE_TIME, HAS_FAILED, JOBS, STEPS } from '../../job/documents.ts'
 import { kindsWithDueTime } from './backlogs.ts'
-import { aggregated, firstRows, type Look } from './groups.ts'
+import { aggregated, firstRows, type Look } from './grouping-stages.ts'
 
 type Bound = Pick<Look, 'database' | 'now' | 'rowsMax'>
 

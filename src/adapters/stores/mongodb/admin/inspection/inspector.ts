@@ -5,16 +5,16 @@
  */
 
 import type { Inspector, StandstillPlace } from '../../../../../contracts/store/admin/inspector.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
-import { AUDIT, AUDIT_FORMAT } from '../../schema/audit.ts'
+import { AUDIT, AUDIT_FORMAT } from '../../schema/audit-log-documents.ts'
 import { auditLog } from './audit-log.ts'
 import { backlogs, laneStates } from './backlogs.ts'
 import { candidateCount } from './candidates.ts'
-import { type Group, type Look, toStandstill } from './groups.ts'
-import { effects, operations } from './jobs.ts'
+import { type Group, type Look, toStandstill } from './grouping-stages.ts'
 import { lineages } from './lineage.ts'
-import { inbox, outbox } from './messages.ts'
+import { effects, operations } from './stuck-jobs.ts'
+import { inbox, outbox } from './stuck-messages.ts'
 
 /** The newest acts on one operation that are shown. */
 const AUDIT_MAX = 1_000

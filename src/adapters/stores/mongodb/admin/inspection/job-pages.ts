@@ -10,9 +10,9 @@ import {
   PAYLOAD_START_CHARS,
   type PagedJob,
 } from '../../../../../contracts/store/admin/job-pages.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { NOW } from '../../connection/expressions.ts'
-import type { Document } from '../../driver.ts'
+import type { Document } from '../../driver-types.ts'
 import { HAS_DUE_TIME, JOBS } from '../../job/documents.ts'
 import { HOLDS_KEY } from '../../operation/documents.ts'
 import { kindsWithDueTime } from './backlogs.ts'

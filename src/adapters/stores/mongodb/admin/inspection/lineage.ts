@@ -5,9 +5,9 @@
  */
 
 import type { Lineages } from '../../../../../contracts/store/admin/lineage.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
+import { JobRecords } from '../../job/document-access.ts'
 import { JOBS, STEPS } from '../../job/documents.ts'
-import { JobRecords } from '../../job/records.ts'
 
 const DOING = 'reading the links of an operation'
 const WITHOUT_DATA = { projection: { result: 0, 'effect.request': 0 } }

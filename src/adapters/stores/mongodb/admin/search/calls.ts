@@ -5,8 +5,8 @@
  */
 
 import type { CallFinder, CallRow, HashedPart } from '../../../../../contracts/store/admin/call-finder.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
-import type { Document } from '../../driver.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
+import type { Document } from '../../driver-types.ts'
 import { HAS_FACTS, HAS_RESULT, STEPS, UNFINISHED } from '../../job/documents.ts'
 import { LAST_PURGED_FIRST, OPERATIONS } from '../../operation/documents.ts'
 import { mongoFinder, reader } from './finder.ts'

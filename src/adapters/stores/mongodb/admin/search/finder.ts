@@ -5,13 +5,13 @@
  */
 
 import type { Finder, OperationRow } from '../../../../../contracts/store/admin/finder.ts'
-import type { MongoDatabase } from '../../connection/database.ts'
-import type { Document } from '../../driver.ts'
+import type { MongoDatabase } from '../../connection/call-runner.ts'
+import type { Document } from '../../driver-types.ts'
 import { LATEST, STEPS, UNFINISHED } from '../../job/documents.ts'
 import { HOLDS_KEY, LAST_PURGED_FIRST, OPERATIONS } from '../../operation/documents.ts'
 import { missingIndexes } from '../../schema/check.ts'
-import type { CollectionDeclaration } from '../../schema/declaration.ts'
-import { ROUTES } from '../documents.ts'
+import type { CollectionDeclaration } from '../../schema/collection-declaration.ts'
+import { ROUTES } from '../secret-and-route-documents.ts'
 import { messageFinder, type Read } from './messages.ts'
 
 /** A record of a transaction has only the time of its end, and none if an earlier release wrote it. */

@@ -5,11 +5,11 @@
  */
 
 import type { Finder, InboxPlace, MessageRow, Recipient } from '../../../../../contracts/store/admin/finder.ts'
-import type { Document } from '../../driver.ts'
+import type { Document } from '../../driver-types.ts'
 import { MARKS, QUARANTINE, WAITING } from '../../inbox/documents.ts'
 import { BY, IS_PARKED_OR_QUARANTINED, MESSAGES } from '../../outbox/documents.ts'
-import { AUDIT } from '../../schema/audit.ts'
-import type { CollectionDeclaration } from '../../schema/declaration.ts'
+import { AUDIT } from '../../schema/audit-log-documents.ts'
+import type { CollectionDeclaration } from '../../schema/collection-declaration.ts'
 
 const ms = (field: string) => ({ $toDouble: `$${field}` })
 const HELD = { topic: 1, reason: 1, attempts: 1, lastError: 1 }

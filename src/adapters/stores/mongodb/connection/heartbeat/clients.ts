@@ -8,7 +8,7 @@
 
 import { hash } from '../../../../../shared/crypto.ts'
 import { bounded } from '../../../../../shared/waiting.ts'
-import type { Document, DriverDb } from '../../driver.ts'
+import type { Document, DriverDb } from '../../driver-types.ts'
 import { codeOf, nameOf } from '../classify.ts'
 import { unavailable } from '../errors.ts'
 

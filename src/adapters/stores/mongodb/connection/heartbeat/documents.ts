@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Collection, Document, DriverDb } from '../../driver.ts'
+import type { Collection, Document, DriverDb } from '../../driver-types.ts'
 import { fromNow, msUntil, NOW } from '../expressions.ts'
 
 export const HEARTBEATS = 'effectively_once.heartbeat'

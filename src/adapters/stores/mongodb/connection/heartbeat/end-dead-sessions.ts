@@ -8,7 +8,7 @@
  */
 
 import type { Reporter } from '../../../../../shared/reporter.ts'
-import type { Document } from '../../driver.ts'
+import type { Document } from '../../driver-types.ts'
 import { nameOf } from '../classify.ts'
 import { type Clients, WRITE_BOUND } from './clients.ts'
 import { heartbeats, readSilent, SILENCE_MS_MAX, type Silent } from './documents.ts'

@@ -6,8 +6,8 @@
  */
 
 import { performance } from 'node:perf_hooks'
+import { nextTurn } from '../../../../../shared/fake-timer-safe-waits.ts'
 import { processWide } from '../../../../../shared/process-wide.ts'
-import { nextTurn } from '../../../../../shared/timer.ts'
 
 /** The listener neither keeps the process alive nor changes the effect of the signal. */
 export function watchPauses(): { readonly continuedMs: number } {

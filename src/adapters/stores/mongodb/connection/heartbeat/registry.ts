@@ -5,7 +5,7 @@
  */
 
 import { detached } from '../../../../../shared/detach-async-context.ts'
-import type { DriverDb } from '../../driver.ts'
+import type { DriverDb } from '../../driver-types.ts'
 import { isOpen } from './clients.ts'
 import { BEAT_MS, DEAD_AFTER_MS } from './documents.ts'
 import { Heartbeat, type HeartbeatSettings } from './heartbeat.ts'

@@ -13,12 +13,12 @@ import {
   RELAY_MARGIN_MS,
   setAsideError,
 } from '../../../../../contracts/store/admin/bulk.ts'
-import type { Connections } from '../../connection/connections.ts'
+import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgStatement } from '../../connection/driver-types.ts'
 import { unlessBusy } from '../../connection/lock-timeout.ts'
 import { withDataIfAllowed } from '../../connection/restricted-role.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { type Statements, statements } from './bulk.sql.ts'
 
 const FIRST_ID = '00000000-0000-0000-0000-000000000000'

@@ -5,10 +5,10 @@
  */
 
 import type { CallStore, StoredCall } from '../../../../../contracts/store/admin/compared-calls.ts'
-import type { Connections } from '../../connection/connections.ts'
+import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient } from '../../connection/driver-types.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { statements } from './calls.sql.ts'
 
 const LOWEST_ID = '00000000-0000-0000-0000-000000000000'

@@ -12,11 +12,11 @@ import type {
   MessagePlace,
   StoredMessage,
 } from '../../../../../contracts/store/admin/eraser.ts'
-import type { Connections } from '../../connection/connections.ts'
+import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgStatement } from '../../connection/driver-types.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
-import { auditedErrors } from './audit.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
+import { auditedErrors } from './audit-error-texts.ts'
 import { statements } from './eraser.sql.ts'
 import { eraseSearch, FIRST_ID, LAST_ID } from './search.ts'
 

@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { EvidenceStore, FoundResults } from '../../../../../contracts/store/admin/evidence.ts'
-import { runIdsOf } from '../../../../../contracts/store/rules/job-runs.ts'
-import type { Connections } from '../../connection/connections.ts'
+import type { EvidenceStore, FoundResults } from '../../../../../contracts/store/admin/repair-evidence.ts'
+import { runIdsOf } from '../../../../../contracts/store/rules/job-runs-per-key.ts'
+import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient } from '../../connection/driver-types.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { statements } from './evidence.sql.ts'
 
 export function evidenceStore<C extends PgClient>(

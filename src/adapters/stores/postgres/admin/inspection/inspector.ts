@@ -14,11 +14,11 @@ import {
   type StandstillPlace,
 } from '../../../../../contracts/store/admin/inspector.ts'
 import { keyInPayload } from '../../../../../contracts/store/rules/job-key-in-payload.ts'
-import type { Connections } from '../../connection/connections.ts'
+import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgResult, PgStatement } from '../../connection/driver-types.ts'
 import { withDataIfAllowed } from '../../connection/restricted-role.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { inlined } from '../../connection/wire/inline-values.ts'
 import * as auditSql from './audit-log.sql.ts'
 import * as backlogsSql from './backlogs.sql.ts'

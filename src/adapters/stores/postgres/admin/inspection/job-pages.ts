@@ -5,11 +5,11 @@
  */
 
 import { type JobPages, PAYLOAD_START_CHARS, type PagedJob } from '../../../../../contracts/store/admin/job-pages.ts'
-import type { Connections } from '../../connection/connections.ts'
+import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgStatement } from '../../connection/driver-types.ts'
 import { withDataIfAllowed } from '../../connection/restricted-role.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { statements } from './job-pages.sql.ts'
 
 export function jobPages<C extends PgClient>(connections: Connections<C>, settings: PostgresSettings): JobPages {

@@ -7,16 +7,16 @@
  * @module
  */
 
-import type { Adoption, CopyReset, MoveStore } from '../../../../../contracts/store/admin/database-move.ts'
+import type { Adoption, CopyReset, MoveStore } from '../../../../../contracts/store/admin/after-database-move.ts'
 import type { Act } from '../../../../../contracts/store/admin-act.ts'
-import { Connections } from '../../connection/connections.ts'
+import { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgPool, PgResult } from '../../connection/driver-types.ts'
 import { actError, otherEnvironment, toStoreError } from '../../connection/errors.ts'
 import { unlessBusy } from '../../connection/lock-timeout.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { owned } from '../../connection/type-parsers.ts'
-import type { MoveChecks, Send, Tables } from '../../schema/moved-database.ts'
+import type { MoveChecks, Send, Tables } from '../../schema/move-check-types.ts'
 import { withClient } from '../../schema/schema.ts'
 import { type Statements, statements } from './move.sql.ts'
 

@@ -18,11 +18,11 @@ import type { Act, PartAct, VersionedAct } from '../../../../../contracts/store/
 import type { ResolveAnswer } from '../../../../../contracts/store/job/job-store.ts'
 import type { NewRecord } from '../../../../../contracts/store/operation/operation-store.ts'
 import type { PurgeBatch, Purged } from '../../../../../contracts/store/purge.ts'
-import type { Connections } from '../../connection/connections.ts'
+import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgStatement } from '../../connection/driver-types.ts'
 import { unlessBusy } from '../../connection/lock-timeout.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { PostgresRetention } from '../../retention/batch.ts'
 import { type Statements, statements } from './repair.sql.ts'
 

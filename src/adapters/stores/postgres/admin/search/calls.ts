@@ -5,10 +5,10 @@
  */
 
 import type { CallFinder, CallRow } from '../../../../../contracts/store/admin/call-finder.ts'
-import type { Connections } from '../../connection/connections.ts'
+import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgStatement } from '../../connection/driver-types.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { statements } from './calls.sql.ts'
 import { finder } from './finder.ts'
 

@@ -5,11 +5,11 @@
  */
 
 import type { Finder, OperationRow, Sample } from '../../../../../contracts/store/admin/finder.ts'
-import type { Connections } from '../../connection/connections.ts'
+import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgStatement } from '../../connection/driver-types.ts'
 import { withDataIfAllowed } from '../../connection/restricted-role.ts'
-import type { PostgresSettings } from '../../connection/settings.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
+import type { PostgresSettings } from '../../connection/store-settings.ts'
 import * as messagesSql from './messages.sql.ts'
 import * as operationsSql from './operations.sql.ts'
 

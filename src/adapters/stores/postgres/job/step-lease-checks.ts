@@ -1,0 +1,51 @@
+/**
+ * The hooks of a job step: the gate checks the lease; the seal checks it again and blocks a takeover until COMMIT.
+ *
+ * @module
+ */
+
+import type { Lease, NewStep } from '../../../../contracts/store/job/job-store.ts'
+import type { Isolation } from '../../../../contracts/store/operation/operation-store.ts'
+import type { StepVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
+import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
+import type { PostgresSettings } from '../connection/store-settings.ts'
+import type { PostgresHooks } from '../transaction/transaction.ts'
+import { stepValues } from './parameters.ts'
+import type { Statements as StepStatements } from './steps.sql.ts'
+
+/** The heartbeat renews the lease while the step works. At a higher level the seal would fail after every renewal. */
+export const STEP_ISOLATION: Isolation = 'read committed'
+
+const STEP_CONSTRAINT = 'step_pkey'
+const LEASE_LOST = 'EO008'
+const DOING = { ask: 'opening a step', commit: 'storing a step' }
+
+export function stepHooks(
+  lease: Lease,
+  sql: StepStatements,
+  { schema }: PostgresSettings,
+): PostgresHooks<StepVerdict, NewStep> {
+  return {
+    doing: DOING,
+    asksBeforeCommit: false,
+    verdictOfRow: () => 'held',
+    verdictOfError: fencedBy,
+    record(step, transactionId) {
+      const values = Object.assign(stepValues(lease, step), {
+        transactionId: transactionId ?? null,
+        links: step.links ?? null,
+      })
+      // `op.transaction` stores only usual steps, but the contract accepts any.
+      const isUsual = step.type === 'transaction' && step.state === 'done' && step.effect === undefined
+      return isUsual ? [sql.sealStep(values)] : [sql.seal(values), sql.storeStep(values)]
+    },
+    endOfError(error) {
+      const constraint = violatedConstraint(error, schema.replaceAll('"', ''))
+      return classify(error) === 'conflict' && constraint === STEP_CONSTRAINT ? 'exists' : fencedBy(error)
+    },
+  }
+}
+
+function fencedBy(error: unknown): 'fenced' | undefined {
+  return sqlState(error) === LEASE_LOST ? 'fenced' : undefined
+}

@@ -1,0 +1,18 @@
+/**
+ * Test data wiper: changes the database of a test. Only `resetData` and `passTime` call it, after their checks.
+ *
+ * @module
+ */
+
+export interface Wiper {
+  /** The name that the option `environment` has given to the database. */
+  environment?(): Promise<string | undefined>
+  /**
+   * Deletes all records. Lanes, sequences, secrets and the names of routes stay, because running processes remember them.
+   *
+   * @param keptStreams - Ids of lines of progress that stay too.
+   */
+  wipe(keptStreams: readonly string[]): Promise<void>
+  /** @internal Makes the unfinished jobs older, and those without an owner due so much earlier. */
+  ageJobs?(ms: number): Promise<void>
+}

@@ -1,0 +1,184 @@
+/**
+ * Step row transitions: how a step changes, for stores that read it, decide in the process and write it back. Instants are the store's.
+ *
+ * @module
+ */
+
+import type { ProofAct } from '../admin-act.ts'
+import type { Verdict } from '../effect/uncompensated-steps.ts'
+import {
+  type EffectChange,
+  type EffectIntent,
+  type EffectProof,
+  LOOKS_PROVEN,
+  type NewStep,
+  REJECTION_STEP,
+  type StepRecord,
+  type StoredEffect,
+  type UnknownEffect,
+} from '../job/job-store.ts'
+import { idHashOf, referenceHashOf } from './call-hashes.ts'
+import { type EffectFacts, isInDoubt, type ProvenCall, withProof } from './effect-resolution.ts'
+
+/** The state of an effect in addition to its step, with instants instead of ages. */
+export interface EffectRow extends Omit<StoredEffect, 'firstAttemptAgeMs' | 'lastAttemptAgeMs' | 'unknownAgeMs'> {
+  readonly firstAttemptAtMs: number
+  readonly lastAttemptAtMs: number
+  /** A new attempt does not reset it, so the age of the doubt counts from its start. */
+  readonly unknownSinceMs: number | null
+  /** The next attempt is the first with its key. */
+  readonly unused: boolean
+  /** Keys that were sent before the present one. */
+  readonly formerKeys: readonly string[]
+  /** The attempt whose call gave the result; null if the result came from a proof, or there is none. */
+  readonly answeredAttempt: number | null
+}
+
+export interface StepRow extends Omit<NewStep, 'effect'> {
+  readonly fence: bigint
+  readonly effect?: EffectRow | undefined
+  readonly verdict?: Verdict | undefined
+  /** The hashes of the ids whose proofs have listed the call. */
+  readonly extraHashes?: readonly number[] | undefined
+}
+
+/** An effect's first attempt is counted with its intent. */
+export function newStepRow({ effect: intent, ...step }: NewStep, fence: bigint, nowMs: number): StepRow {
+  if (intent === undefined) return { ...step, fence }
+  const counts = { attempts: 1, keyGeneration: 0, looks: 0, unused: false, formerKeys: [], answeredAttempt: null }
+  const unknownSinceMs = step.state === 'unknown' ? nowMs : null
+  const request = step.state === 'done' || step.state === 'refused' ? 'null' : intent.request
+  const instants = { firstAttemptAtMs: nowMs, lastAttemptAtMs: nowMs, unknownSinceMs }
+  const effect = { ...intent, request, referenceHash: referenceHashOf(intent), ...counts, ...instants }
+  return { ...step, fence, idHash: idHashOf(step), effect }
+}
+
+/** The step after its owner's change, or why it stays as it is. */
+export function changedStepRow(
+  step: StepRow,
+  effect: EffectRow,
+  change: EffectChange,
+  nowMs: number,
+): StepRow | 'decided' | 'expired' {
+  const isOverProof =
+    'overProofOf' in change && change.overProofOf === effect.providerKey && effect.answeredAttempt === null
+  if ((step.state === 'done' && !isOverProof) || step.state === 'refused') return 'decided'
+  switch (change.to) {
+    case 'attempt': {
+      const firstAttemptAtMs = effect.unused ? nowMs : effect.firstAttemptAtMs
+      if (change.keyAgeMaxMs !== null && !effect.unused && nowMs - firstAttemptAtMs > change.keyAgeMaxMs)
+        return 'expired'
+      const started = { unused: false, firstAttemptAtMs, lastAttemptAtMs: nowMs }
+      const counted = { attempts: Math.max(effect.attempts, change.attempt), looks: 0 }
+      // The doubt keeps its age, unless the last look ended it.
+      const unknownSinceMs = effect.looks > 0 ? null : effect.unknownSinceMs
+      return { ...step, state: 'intended', effect: { ...effect, ...started, ...counted, unknownSinceMs } }
+    }
+    case 'newKey': {
+      const { providerKey } = change
+      const keyGeneration = effect.keyGeneration + 1
+      const fresh = { providerKey, keyGeneration, looks: 0, unused: true, unknownSinceMs: null }
+      return { ...step, state: 'intended', effect: { ...effect, ...fresh, formerKeys: keysBefore(effect) } }
+    }
+    case 'looked':
+      return { ...step, effect: { ...effect, ...evidenceOf(change), looks: change.looks } }
+    case 'unknown':
+      return {
+        ...step,
+        state: 'unknown',
+        effect: { ...effect, ...evidenceOf(change), unknownSinceMs: effect.unknownSinceMs ?? nowMs },
+      }
+    case 'done':
+    case 'refused': {
+      const { to: state, result, resultVersion, attempt: answeredAttempt = null } = change
+      const { evidence: _evidence, ...kept } = effect
+      const answered = { ...kept, request: 'null', answeredAttempt, unknownSinceMs: null }
+      return { ...step, state, result, resultVersion, idHash: idHashOf(change), effect: answered }
+    }
+  }
+}
+
+/** The step after `reopen` (../effect/refused-work.ts). A key that stays keeps its age. */
+export function reopenedStepRow(step: StepRow, intent: EffectIntent, fence: bigint): StepRow {
+  if (step.state !== 'refused' || step.effect === undefined) return step
+  const { facts: _facts, ...effect } = step.effect
+  const newKey = { keyGeneration: effect.keyGeneration + 1, unused: true, formerKeys: keysBefore(effect) }
+  const open = { ...effect, ...intent, looks: LOOKS_PROVEN, ...(intent.providerKey !== effect.providerKey && newKey) }
+  const hashed = { ...open, referenceHash: referenceHashOf(intent) }
+  return { ...step, state: 'intended', result: null, resultVersion: 1, idHash: null, fence, effect: hashed }
+}
+
+/** The calls that a cancel with `withholds` changes, after that change. */
+export function withheldStepRows(steps: readonly StepRow[], nowMs: number): StepRow[] {
+  const rejectedAt = steps.find(({ name }) => name === REJECTION_STEP)?.position ?? Number.POSITIVE_INFINITY
+  return steps.flatMap((step) => {
+    const { position, state, effect } = step
+    if (
+      position > rejectedAt ||
+      effect?.delivery !== 'keyed' ||
+      state !== 'intended' ||
+      !isInDoubt(state, effect.looks)
+    )
+      return []
+    return [{ ...step, state: 'unknown', effect: { ...effect, unknownSinceMs: effect.unknownSinceMs ?? nowMs } }]
+  })
+}
+
+/** The step after a proof with the verdict `store`. */
+export function provenStepRow(
+  step: StepRow,
+  effect: EffectRow,
+  facts: EffectFacts,
+  proof: EffectProof,
+  call: ProvenCall,
+  act: ProofAct,
+): StepRow {
+  const { state, result, resultVersion, idHash, ...changes } = withProof(facts, proof, call, act)
+  const formerKeys = call.providerKey === effect.providerKey ? effect.formerKeys : keysBefore(effect)
+  const unknownSinceMs = state === 'unknown' ? effect.unknownSinceMs : null
+  return {
+    ...step,
+    state,
+    result,
+    resultVersion,
+    idHash,
+    effect: { ...effect, ...changes, formerKeys, unknownSinceMs },
+  }
+}
+
+/** The step after a proof has listed its call; undefined unless the proof has a new id. */
+export function listedStepRow(step: StepRow, extraHash: number | undefined): StepRow | undefined {
+  const { extraHashes = [] } = step
+  if (extraHash === undefined || extraHashes.includes(extraHash)) return undefined
+  return { ...step, extraHashes: [...extraHashes, extraHash] }
+}
+
+export function stepRecordOf(row: StepRow, nowMs: number): StepRecord {
+  const { effect, verdict, idHash: _idHash, extraHashes: _extraHashes, ...step } = row
+  if (effect === undefined) return step
+  const { formerKeys: _formerKeys, answeredAttempt: _answeredAttempt, referenceHash: _hash, ...known } = effect
+  const { firstAttemptAtMs, lastAttemptAtMs, unknownSinceMs, unused, ...visible } = known
+  const ages = {
+    firstAttemptAgeMs: unused ? 0 : nowMs - firstAttemptAtMs,
+    lastAttemptAgeMs: nowMs - lastAttemptAtMs,
+    unknownAgeMs: step.state === 'unknown' && unknownSinceMs !== null ? nowMs - unknownSinceMs : null,
+  }
+  return { ...step, effect: { ...visible, ...ages, ...(verdict === 'settled' && { mayStay: true }) } }
+}
+
+/** The calls without a known result. An intent counts only if the operation has no owner. */
+export function unknownEffectsOf(steps: readonly StepRow[], isHeld: boolean, nowMs: number): UnknownEffect[] {
+  return steps.flatMap(({ name, state, effect }) => {
+    if (effect === undefined || !isInDoubt(state, effect.looks) || (isHeld && state !== 'unknown')) return []
+    return [{ name, ageMs: nowMs - (effect.unknownSinceMs ?? effect.lastAttemptAtMs), providerKey: effect.providerKey }]
+  })
+}
+
+function evidenceOf({ evidence }: Pick<EffectRow, 'evidence'>): Pick<EffectRow, 'evidence'> {
+  return evidence === undefined ? {} : { evidence }
+}
+
+/** The keys that were sent so far: one without an attempt was not. */
+function keysBefore({ formerKeys, providerKey, unused }: EffectRow): readonly string[] {
+  return unused ? formerKeys : [...formerKeys, providerKey]
+}

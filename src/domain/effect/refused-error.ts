@@ -1,0 +1,42 @@
+/**
+ * Refused error: the provider's refusal of an effect.
+ *
+ * @module
+ */
+
+const REFUSED = Symbol.for('effectively-once.EffectRefused')
+
+/**
+ * The provider refused the effect permanently. The refusal is stored, and thrown again whenever the operation continues. A
+ * handler may catch it and go on. If it leaves the handler, the operation ends as rejected, with a `RefusedEffect`.
+ */
+export class EffectRefused extends Error {
+  readonly effect: string
+  readonly refusal: Refusal
+
+  constructor(effect: string, refusal: Refusal) {
+    super(`effect "${effect}" was refused${refusal.status === null ? '' : ` with status ${refusal.status}`}`)
+    this.name = 'EffectRefused'
+    this.effect = effect
+    this.refusal = refusal
+    Object.defineProperty(this, REFUSED, { value: true })
+  }
+
+  /** True for errors of another installed copy of the package as well. */
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return typeof value === 'object' && value !== null && REFUSED in value
+  }
+}
+
+/** The stored part of a refusal. It has no text of the provider, because that may contain personal data. */
+export interface Refusal {
+  readonly status: number | null
+  readonly codes: readonly string[]
+  /** The provider's id of the refused object, such as a declined PaymentIntent, if the profile has `refusedIdAt`. */
+  readonly id?: string
+}
+
+/** The rejection of an operation whose handler did not catch a provider's refusal. */
+export interface RefusedEffect extends Refusal {
+  readonly effect: string
+}

@@ -1,0 +1,133 @@
+/**
+ * Receive messages: a consumer for a loop or a function that another program runs. Each call is a short consumer (./one-call-consumer.ts).
+ *
+ * @module
+ */
+
+import { waitOptions } from '../../../shared/drain-and-stop-options.ts'
+import { checkAtStart } from '../../../shared/loop-lifecycle.ts'
+import { describe } from '../../../shared/options.ts'
+import { Reporter } from '../../../shared/reporter.ts'
+import { callSafely, failureOf } from '../../../shared/safe-callback.ts'
+import { reportersOf } from '../../standstill/connection-warnings.ts'
+import { refuseNesting } from '../../transaction/current-work.ts'
+import { allDecoded, isDecoding } from '../dispatch/pending-decodes.ts'
+import { type Envelope, examine, type Refusal } from '../message/envelope.ts'
+import type { ConsumerHost } from '../options.ts'
+import type { ConsumerSettings } from '../settings.ts'
+import { probeStore } from '../store-checks.ts'
+import { ConsumerWarnings, consumerPart } from '../warnings.ts'
+import { incoming } from './incoming.ts'
+import { type CallHost, OneCallConsumer } from './one-call-consumer.ts'
+import type { FailedReceipt, Inbox, InboxCallOptions, InboxMessage, Receipt } from './options.ts'
+import { InboxWarnings } from './warnings.ts'
+
+export class InboxShell<Tx> implements Inbox {
+  readonly #shared: CallHost<Tx>
+  readonly #warnings: InboxWarnings
+  #isProbed = false
+
+  constructor(given: ConsumerSettings<Tx>, host: ConsumerHost<Tx>) {
+    // Within one call the sender's keys always keep their order. Only `orderBy` also makes a key wait in the store.
+    const settings = { ...given, secrets: host.secrets, orderBy: given.orderBy ?? true }
+    const part = consumerPart(settings.consumer, 'Inbox')
+    const reporters = reportersOf(host.reporter ?? new Reporter({ quiet: true }), settings.onEvent)
+    const warnings = new ConsumerWarnings(reporters, part, settings)
+    const onEventFailed = failureOf(`onEvent of ${part.subject}`, reporters.always)
+    this.#warnings = new InboxWarnings(reporters.always, part.subject, settings, host)
+    this.#shared = {
+      settings,
+      host,
+      warnings,
+      emit(event) {
+        warnings.onEvent(event)
+        callSafely(settings.onEvent, event, onEventFailed)
+      },
+    }
+  }
+
+  async receive(message: InboxMessage, options?: InboxCallOptions): Promise<Receipt> {
+    const [receipt] = await this.#receive('inbox.receive', [message], options)
+    if (receipt === undefined || receipt.outcome === 'failed') throw receipt?.error
+    return receipt
+  }
+
+  async receiveAll(
+    messages: readonly InboxMessage[],
+    options?: InboxCallOptions,
+  ): Promise<(Receipt | FailedReceipt)[]> {
+    if (!Array.isArray(messages)) throw new TypeError(`inbox.receiveAll takes a list, got ${describe(messages)}`)
+    const receipts = await this.#receive('inbox.receiveAll', messages, options)
+    const failed = receipts.filter((receipt) => receipt.outcome === 'failed')
+    // The host of such an inbox moves on after the call, and would skip the message.
+    if (failed[0] !== undefined && this.#shared.settings.whenFailed === 'store') throw failed[0].error
+    for (const { error } of failed) this.#warnings.failed(error)
+    return receipts
+  }
+
+  async receiveSome(
+    messages: readonly InboxMessage[],
+    options?: InboxCallOptions,
+  ): Promise<(Receipt | FailedReceipt)[]> {
+    const receipts = await this.#receive('inbox.receiveAll', messages, options, 'receiveSome')
+    for (const receipt of receipts) if (receipt.outcome === 'failed') this.#warnings.failed(receipt.error)
+    return receipts
+  }
+
+  async drain(options?: InboxCallOptions): Promise<void> {
+    const signal = await this.#begin('inbox.drain', options)
+    await new OneCallConsumer(this.#shared).drain(signal)
+  }
+
+  async #receive(
+    where: string,
+    messages: readonly InboxMessage[],
+    options: InboxCallOptions | undefined,
+    how: 'receive' | 'receiveSome' = 'receive',
+  ) {
+    const deliveries = messages.map((message) => incoming(where, message))
+    const signal = await this.#begin(where, options)
+    const { settings } = this.#shared
+    const first = deliveries.map((delivery) => examine(delivery, settings))
+    const examined = first.some(isDecoding) ? await allDecoded(first, settings, signal) : first
+    const receipts = await new OneCallConsumer(this.#shared, this.#withSuspects(examined))[how](signal)
+    await unlessAborted(signal, () => this.#warnings.lookForOverdue())
+    return receipts
+  }
+
+  async #begin(where: string, options: InboxCallOptions | undefined): Promise<AbortSignal | undefined> {
+    const { signal } = waitOptions(where, options, ['signal'])
+    refuseNesting(where)
+    await unlessAborted(signal, () => this.#probeOnce())
+    return signal
+  }
+
+  async #probeOnce(): Promise<void> {
+    const { host, settings } = this.#shared
+    if (!this.#isProbed) await checkAtStart(() => probeStore(host.store, settings))
+    this.#isProbed = true
+  }
+
+  /**
+   * A suspect is stored before it runs, and after a crash only `drain` runs it again. So with `throw` the host has
+   * `attemptsMax` deliveries to itself. Its count includes outages, so the count alone never quarantines a message. (I15)
+   */
+  #withSuspects(all: readonly (Envelope | Refusal)[]): (Envelope | Refusal)[] {
+    const { settings } = this.#shared
+    // Suspects run first, so one must not overtake an ordinary message of its key. (I8)
+    const ordinaryKeys = new Set<string | undefined>()
+    return all.map((examined) => {
+      if ('reason' in examined) return examined
+      if (settings.whenFailed === 'throw')
+        examined.suspect = (examined.delivery?.deliveryCount ?? 0) >= settings.attemptsMax
+      if (ordinaryKeys.has(examined.key)) examined.suspect = false
+      if (!examined.suspect && examined.key !== undefined) ordinaryKeys.add(examined.key)
+      return examined
+    })
+  }
+}
+
+/** After its signal a call starts no check of the store, because the time of its host may be nearly over. */
+async function unlessAborted(signal: AbortSignal | undefined, check: () => Promise<unknown>): Promise<void> {
+  if (signal?.aborted !== true) await check()
+}

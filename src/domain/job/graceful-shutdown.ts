@@ -1,0 +1,33 @@
+/**
+ * Graceful shutdown: no handler of `once.run` begins any more; those that run are waited for, then aborted, and their leases given back.
+ *
+ * @module
+ */
+
+import { pause } from '../../shared/waiting.ts'
+import type { Engine } from '../operation/engine.ts'
+import { STOP_OPTIONS, type StopOptions } from './options.ts'
+import { Stopping } from './owner/lease-release-errors.ts'
+import { owner } from './run.ts'
+
+const STOP_POLL_MS = 20
+/** How long aborted handlers, calls that ignore their signal, and claims without an answer are waited for. */
+const STOP_ABORTED_MS = 2_000
+
+export async function stopRuns<Tx>(engine: Engine<Tx>, options: StopOptions = {}): Promise<void> {
+  const { stopTimeoutMs } = STOP_OPTIONS.read('once.stop', options)
+  engine.runs.stop()
+  await untilIdle(engine, stopTimeoutMs)
+  owner.value?.keeperOf(engine).stop(new Stopping())
+  await untilIdle(engine, STOP_ABORTED_MS)
+}
+
+/** A lease outlives its run while the outcome is still to be saved, and a call that was given up outlives both. */
+export function isIdle<Tx>(engine: Engine<Tx>): boolean {
+  const keeper = owner.value?.keeperOf(engine)
+  return engine.runs.size === 0 && (keeper === undefined || (keeper.size === 0 && keeper.pending.size === 0))
+}
+
+async function untilIdle<Tx>(engine: Engine<Tx>, boundMs: number): Promise<void> {
+  for (let waitedMs = 0; !isIdle(engine) && waitedMs < boundMs; waitedMs += STOP_POLL_MS) await pause(STOP_POLL_MS)
+}

@@ -1,0 +1,10 @@
+/**
+ * Lazily loaded code: the code that claims and runs an operation. Loaded at its first use.
+ *
+ * @module
+ */
+
+export { keeperOf } from '../../lease/lease.ts'
+export { encodeCaller } from '../../operation/unfinished-request-data.ts'
+export { decryptedRecord, encryptedPayload } from '../encrypted.ts'
+export { claimAndRun } from './claim-and-run.ts'

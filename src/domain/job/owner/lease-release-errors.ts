@@ -1,0 +1,21 @@
+/**
+ * Lease release errors: the ends of an attempt that give the lease back and count no failure.
+ *
+ * @module
+ */
+
+/** Thrown through handlers when the process gives its leases back. */
+export class Stopping extends Error {
+  constructor() {
+    super('the process is stopping and releases its operations')
+    this.name = 'Stopping'
+  }
+}
+
+/** Thrown in place of the error with which a handler returns its job to its runner. */
+export class PutBack extends Error {
+  constructor(cause: unknown) {
+    super('the handler put its job back', { cause })
+    this.name = 'PutBack'
+  }
+}

@@ -1,0 +1,177 @@
+/**
+ * Reject and compensate: from the decision to reject an operation to the end of its compensation.
+ *
+ * The rejection is stored with the names of the registered works before the first of them runs. From then on the handler only
+ * replays: it passes its stored steps to register those works again, and its own result does not count. So an operation never
+ * goes forward or succeeds beside its refund. (I12)
+ *
+ * @module
+ */
+
+import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import { isDecline } from '../../effect/payment-decline.ts'
+import { EffectRefused } from '../../effect/refused-error.ts'
+import { encodeDone } from '../../operation/irreversible-outcome.ts'
+import type { Ending } from '../../operation/work-result.ts'
+import { StepHistory } from '../step/history.ts'
+import type { LiveOp } from '../step/op.ts'
+import type { OpRun } from '../step/op-run.ts'
+import {
+  type Grounds,
+  REJECTION_POSITION,
+  Rejection,
+  type RejectionCause,
+  rejectionRow,
+} from '../step/rejection-row.ts'
+import { StepVerdicts } from './compensation-verdicts.ts'
+import type { Judgement } from './uncompensated-steps.ts'
+
+/** The parts of an attempt (./attempt.ts) that a rejection needs. */
+export interface Rejecting<Tx> {
+  /** The steps of the handler. */
+  readonly run: OpRun<Tx>
+  /** All rows of the operation, as this attempt found them. */
+  readonly rows: readonly StepRecord[]
+  readonly outcomeBytesMax: number
+  readonly open: (history: StepHistory) => OpRun<Tx>
+  /** Rejects after `timeoutMs`, at a stop, and when the lease is lost. */
+  readonly inTime: (handle: () => unknown) => Promise<unknown>
+  readonly isCancelled: boolean
+  readonly onStored: () => void
+  /** Called last, before the outcome is stored. */
+  readonly onJudged?: (judgement: Judgement) => unknown
+}
+
+/** A new step throws this while its handler only replays. */
+class Halted extends Error {
+  constructor() {
+    super('the operation is rejected, so its handler takes no new step')
+    this.name = 'Halted'
+  }
+}
+
+/**
+ * Runs the handler through its stored steps, settles calls in doubt, and stops it at its first new step. Then the operation ends
+ * with `ending`, which is a stored rejection or one from outside.
+ */
+export async function replayAndReject<Tx>(
+  attempt: Rejecting<Tx>,
+  handler: (op: LiveOp<Tx>) => unknown,
+  ending: Ending,
+): Promise<Ending> {
+  const { run } = attempt
+  run.halt(new Halted())
+  let thrown: { readonly error: unknown } | undefined
+  try {
+    await attempt.inTime(() => handler(run.op))
+  } catch (error) {
+    if (!(error instanceof Halted)) thrown = { error }
+  }
+  await windDown(attempt)
+  try {
+    if (ending instanceof Rejection) refuseMissing(ending.works, run.compensation.names)
+    else run.history.end(true)
+  } catch (error) {
+    // The handler's own error is the reason why it did not get further.
+    throw thrown === undefined ? error : thrown.error
+  }
+  const stored = ending instanceof Rejection ? ending.grounds : undefined
+  run.uncaught = thrown?.error ?? run.uncaught
+  const cause = attempt.isCancelled ? 'cancelled' : causeOf(run.uncaught)
+  return await compensate(attempt, ending, stored ?? { cause, late: [] })
+}
+
+/**
+ * The handler has ended with a rejection.
+ *
+ * @param isRefusal - It has thrown an EffectRefused. That may leave stored steps out, unless a compensation depends on them.
+ */
+export async function reject<Tx>(attempt: Rejecting<Tx>, ending: Ending, isRefusal: boolean): Promise<Ending> {
+  const { history, compensation, finished, uncaught } = attempt.run
+  const grounds = { cause: causeOf(uncaught), late: finished.late() }
+  await windDown(attempt)
+  if (!isRefusal || compensation.names.length > 0) history.end()
+  return await compensate(attempt, ending, grounds)
+}
+
+function causeOf(uncaught: unknown): RejectionCause {
+  if (!(uncaught instanceof EffectRefused)) return 'handler'
+  return isDecline(uncaught) ? 'declined' : 'refused'
+}
+
+/** A parallel branch may still wait for a charge, and registers its refund only after it. */
+async function windDown<Tx>({ run, inTime }: Rejecting<Tx>): Promise<void> {
+  try {
+    await inTime(() => run.windDown())
+  } catch (error) {
+    throw run.suspended ?? error
+  } finally {
+    run.end()
+  }
+  if (run.suspended !== undefined) throw run.suspended
+}
+
+async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: Grounds): Promise<Ending> {
+  const { compensation, port, finished } = attempt.run
+  const works = ending instanceof Rejection ? ending.works : compensation.names
+  compensation.decide(works)
+  const verdicts = new StepVerdicts(port, grounds, finished.ended, attempt.rows)
+  const isDecided = works.length === 0 || ending instanceof Rejection
+  const rejection = isDecided ? ending : await decide(attempt, ending, works, grounds)
+  if (works.length > 0) await runWorks(attempt, works, verdicts)
+  await attempt.run.waits?.settle(grounds.cause === 'handler')
+  const judgement = await verdicts.close(attempt.isCancelled)
+  await attempt.onJudged?.(judgement)
+  return rejection
+}
+
+async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], verdicts: StepVerdicts): Promise<void> {
+  const { run, rows, inTime } = attempt
+  const { compensation } = run
+  const own = rows.filter(({ position }) => position > REJECTION_POSITION)
+  const later = attempt.open(new StepHistory(own, run.history.isOrdered, run.history.isShared, run.history))
+  try {
+    await inTime(async () => {
+      for (const name of works.toReversed()) {
+        later.check()
+        await compensation.run(name, later.op)
+        await later.idle()
+        later.check()
+        await verdicts.workFinished(name, later.finished.ended.splice(0))
+      }
+    })
+    later.check()
+    later.history.end()
+    await later.waits?.settle(true)
+  } catch (error) {
+    later.end()
+    // An answer that arrives now saves the next owner from reconciling it.
+    await inTime(() => later.idle()).catch(() => {})
+    if (later.suspended !== undefined) throw later.suspended
+    await later.threw(error)
+    throw error
+  } finally {
+    later.end()
+  }
+}
+
+async function decide<Tx>(
+  attempt: Rejecting<Tx>,
+  ending: Ending,
+  works: readonly string[],
+  grounds: Grounds,
+): Promise<Rejection> {
+  const rejection = new Rejection(encodeDone(ending.value, attempt.outcomeBytesMax), works, ending.response, grounds)
+  await attempt.run.store(rejectionRow(rejection))
+  attempt.onStored()
+  return rejection
+}
+
+function refuseMissing(works: readonly string[], registered: readonly string[]): void {
+  const missing = works.find((name) => !registered.includes(name))
+  if (missing === undefined) return
+  const what = `the operation is rejected, but the code ended without op.onRejected("${missing}")`
+  const hint = 'Deploy the code that started it. Wait for parallel steps with Promise.allSettled.'
+  throw new OnceError('STEP_CHANGED', what, { hint })
+}

@@ -1,0 +1,15 @@
+/**
+ * Pause and limit interface: the control of a kind, as the calls of its jobs see it.
+ *
+ * @module
+ */
+
+export interface CallGate {
+  readonly kind: string
+  /** As in `KindControls`. */
+  isPaused(claimedMs?: number): Promise<boolean>
+  /** The error that gives the job back without a failure. */
+  paused(): Error
+  /** Never rejects. */
+  holdBack(forMs: number): Promise<void>
+}

@@ -1,0 +1,111 @@
+/**
+ * Retry horizon check: how late a repeat can come at each entry point of this process, compared with its retention. (R39)
+ *
+ * @module
+ */
+
+import { OnceError } from '../../shared/errors.ts'
+import { duration } from '../../shared/format-duration.ts'
+import type { HorizonSource } from '../../shared/late-retry-cause.ts'
+import { choice, integer, OptionTable, type Settings } from '../../shared/option-table.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import { RETENTION_MAX_MS } from './bounds.ts'
+
+/** Facts about your senders. An entry point with a `horizonMs` of its own ignores the two times. */
+export interface HorizonOptions {
+  /**
+   * Longest time after which a client sends a request again, milliseconds. For routes, operations and jobs. Default 0; 0 to
+   * 10 years.
+   */
+  readonly clientOfflineMs?: number | undefined
+  /**
+   * Longest time after which a person resubmits a dead letter, a quarantined message or a failed job, milliseconds. For
+   * consumers, listeners, runners, operations and jobs. Default 0; 0 to 10 years.
+   */
+  readonly resubmitMs?: number | undefined
+  /** If a retention is below its horizon: `report` (default) warns once, `refuse` throws HORIZON_TOO_SHORT. */
+  readonly whenShort?: 'report' | 'refuse' | undefined
+}
+
+export const HORIZON_OPTIONS: OptionTable<HorizonOptions> = /* @__PURE__ */ new OptionTable(() => ({
+  clientOfflineMs: integer(0, RETENTION_MAX_MS, 0),
+  resubmitMs: integer(0, RETENTION_MAX_MS, 0),
+  whenShort: choice(['report', 'refuse'], 'report'),
+}))
+
+/** The horizon of one entry point. Its retention is too short if `retentionMs < horizonMs`. */
+export interface Horizon {
+  /** For example `Consumer "billing"`. */
+  readonly entryPoint: string
+  readonly retentionMs: number
+  /** 0 if no source is known. */
+  readonly horizonMs: number
+  readonly sources: readonly HorizonSource[]
+}
+
+type Sender = 'clientOfflineMs' | 'resubmitMs'
+
+interface Times {
+  readonly retentionMs: number
+  readonly horizonMs?: number | undefined
+  /** Set for consumers and listeners, which the outbox may send a message again. */
+  readonly takesMessages?: true | undefined
+}
+
+type StatedHorizon = Horizon & Pick<Times, 'takesMessages'>
+
+export const ALL_SENDERS: readonly Sender[] = ['clientOfflineMs', 'resubmitMs']
+/** A program may compute its options for each call. */
+const STATED_MAX = 1_000
+
+export class Horizons {
+  readonly stated: Map<string, StatedHorizon> = new Map()
+  readonly #settings: Settings<HorizonOptions>
+  readonly #reporter: Reporter
+
+  constructor(options: HorizonOptions | undefined, reporter: Reporter) {
+    this.#settings = HORIZON_OPTIONS.read('horizon', options ?? {}, 'horizon.')
+    this.#reporter = reporter
+  }
+
+  /**
+   * Lists an entry point, and reports a retention below its horizon.
+   *
+   * @param senders - The options of `createOnce` that apply, unless the entry point has its own `horizonMs`.
+   * @param known - Sources that the entry point knows by itself, such as the retry schedule of a provider.
+   * @throws {OnceError} HORIZON_TOO_SHORT, with `whenShort: 'refuse'`.
+   */
+  state(entryPoint: string, times: Times, senders: readonly Sender[], known: readonly HorizonSource[] = []): void {
+    const { retentionMs, horizonMs: own, takesMessages } = times
+    const given =
+      own === undefined ? senders.map((name) => ({ name, ms: this.#settings[name] })) : [{ name: 'horizonMs', ms: own }]
+    const sources = [...given, ...known].filter(({ ms }) => ms > 0)
+    const horizonMs = horizonOf(sources)
+    if (retentionMs < horizonMs) {
+      const from = sources.map(({ name }) => name).join(', ')
+      const cause = `${entryPoint}: retentionMs is ${duration(retentionMs)}, but a repeat can come after ${duration(horizonMs)}, from ${from}`
+      if (this.#settings.whenShort === 'refuse') throw new OnceError('HORIZON_TOO_SHORT', cause)
+      this.#reporter.report('retention-short', `${cause}. Raise retentionMs`)
+    }
+    if (this.stated.size >= STATED_MAX) return
+    this.stated.set(`${entryPoint} ${retentionMs} ${own}`, {
+      entryPoint,
+      retentionMs,
+      horizonMs,
+      sources,
+      takesMessages,
+    })
+  }
+
+  /** `state` for a call that brings its options each time. It costs nothing unless a horizon was given. */
+  stateCall(call: string, times: Times): void {
+    const { clientOfflineMs, resubmitMs } = this.#settings
+    if ((times.horizonMs ?? clientOfflineMs + resubmitMs) === 0) return
+    if (!this.stated.has(`${call} ${times.retentionMs} ${times.horizonMs}`)) this.state(call, times, ALL_SENDERS)
+  }
+}
+
+export function horizonOf(sources: readonly HorizonSource[]): number {
+  const resendMs = Math.max(0, ...sources.map(({ ms, adds }) => (adds === true ? 0 : ms)))
+  return sources.reduce((sum, { ms, adds }) => (adds === true ? sum + ms : sum), resendMs)
+}

@@ -1,0 +1,61 @@
+/**
+ * The type of `once` that may grow. Applications have built test doubles of `Once` and of its contexts, so a new member of
+ * those types would break them. The members here differ from those of ./released-interface.ts only in the types that they hand out.
+ *
+ * @module
+ */
+
+import type { LiveAdmin } from '../admin/admin-type.ts'
+import type { RefusedEffect } from '../domain/effect/refused-error.ts'
+import type { Inbox, LiveInboxOptions } from '../domain/inbox/hosted/options.ts'
+import type { Consumer, LiveConsumerOptions } from '../domain/inbox/options.ts'
+import type { LiveKind, LiveKindOptions } from '../domain/job/kind.ts'
+import type { RunOptions } from '../domain/job/options.ts'
+import type { LiveOp } from '../domain/job/step/op.ts'
+import type { Listeners, ListenOptions, LiveListener } from '../domain/listener/options.ts'
+import type { Operation, Outcome, RejectionOf } from '../domain/operation/operation.ts'
+import type { TransactionOptions } from '../domain/operation/options.ts'
+import type { Rejected } from '../domain/operation/rejected.ts'
+import type { Storable } from '../domain/operation/storable-types.ts'
+import type { Chunk, ChunkOptions, LiveChunkContext } from '../domain/progress/chunk.ts'
+import type { LiveWorkContext } from '../domain/transaction/context.ts'
+import type { InputOf, StandardSchema } from '../shared/standard-schema.ts'
+import type { Once } from './released-interface.ts'
+
+/**
+ * The object from `createOnce`. Later releases add members, so type a test double with `Pick`.
+ *
+ * - Writes to your database: `transaction`, `statement`, `in`, `chunk`, `checkpoint`.
+ * - Calls to other services, and jobs: `run`, `define`, `worker`, `schedule`, `stop`.
+ * - Messages: `listen`, `relay`, `consumer`, `wake`.
+ * - Setup and operations: `migrate`, `check`, `health`, `close`, `subscribe`, `admin`.
+ */
+export interface LiveOnce<Tx> extends Once<Tx> {
+  readonly admin: LiveAdmin
+  transaction<W>(
+    operation: Operation,
+    work: (context: LiveWorkContext<Tx>) => Storable<W>,
+    options?: TransactionOptions,
+  ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RejectionOf<W>>>
+  run<W>(
+    operation: Operation,
+    handler: (op: LiveOp<Tx>) => Storable<W>,
+    options?: RunOptions,
+  ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RefusedEffect | RejectionOf<W>>>
+  define<Payload, Result, Schema = undefined>(
+    name: string,
+    options: LiveKindOptions<Tx, Payload, Storable<Result>, LiveOp<Tx>, Schema extends undefined ? Payload : never> & {
+      readonly schema?: (Schema & StandardSchema<unknown, Payload>) | undefined
+    },
+  ): LiveKind<Tx, InputOf<Schema, Payload>, Awaited<Result>>
+  chunk<Position>(
+    options: ChunkOptions,
+    work: (context: LiveChunkContext<Tx, Position>) => Promise<Position | undefined> | Position | undefined,
+  ): Promise<Chunk<Position>>
+  consumer<Body = unknown>(options: LiveConsumerOptions<Tx, Body>): Required<Consumer>
+  inbox<Body = unknown>(options: LiveInboxOptions<Tx, Body>): Inbox
+  listen<Bodies extends Record<string, unknown>>(
+    listeners: { readonly [Name in keyof Bodies]: LiveListener<Tx, Bodies[Name]> },
+    options?: ListenOptions,
+  ): Promise<Listeners>
+}

@@ -1,0 +1,211 @@
+/**
+ * Once: the one object that an application uses. New members go into ./live-interface.ts, and ./create-once.ts implements both.
+ *
+ * @module
+ */
+
+import type { OnceAdmin } from '../admin/admin-type.ts'
+import type { MigrateOptions, MigrationReport } from '../contracts/store/migration.ts'
+import type { UserStatement } from '../contracts/store/operation/operation-store.ts'
+import type { LibraryTransaction } from '../contracts/store/transaction/orm-transaction-types.ts'
+import type { RefusedEffect } from '../domain/effect/refused-error.ts'
+import type { Inbox, InboxOptions } from '../domain/inbox/hosted/options.ts'
+import type { Consumer, ConsumerOptions } from '../domain/inbox/options.ts'
+import type { FullKind, LiveKindOptions } from '../domain/job/kind.ts'
+import type { RunOptions, StopOptions } from '../domain/job/options.ts'
+import type { Op } from '../domain/job/step/op.ts'
+import type { WorkerOptions } from '../domain/job/worker/options.ts'
+import type { Worker } from '../domain/job/worker/worker.ts'
+import type { CloseOptions } from '../domain/lifecycle/close-and-health.ts'
+import type { OnceHealth } from '../domain/lifecycle/health.ts'
+import type { Listener, Listeners, ListenOptions } from '../domain/listener/options.ts'
+import type { InTransaction } from '../domain/operation/in-callers-transaction.ts'
+import type { Operation, Outcome, RejectionOf } from '../domain/operation/operation.ts'
+import type { StatementOptions, TransactionOptions } from '../domain/operation/options.ts'
+import type { Rejected } from '../domain/operation/rejected.ts'
+import type { Storable } from '../domain/operation/storable-types.ts'
+import type { Checkpoint, Chunk, ChunkContext, ChunkOptions, StreamReference } from '../domain/progress/chunk.ts'
+import type { RelayOptions } from '../domain/relay/options.ts'
+import type { Relay } from '../domain/relay/relay.ts'
+import type { Scheduler, SchedulerOptions } from '../domain/schedule/index.ts'
+import type { WorkContext } from '../domain/transaction/context.ts'
+import type { OnceEvent } from '../shared/events/event.ts'
+import type { DeprecatedMembers } from './deprecated-members.ts'
+
+/** The members that `LiveOnce` had in 0.3.0. Adapters take this type. */
+export interface Once<Tx> extends DeprecatedMembers {
+  /** Functions for operators: list and repair stuck work, and delete expired data. */
+  readonly admin: OnceAdmin
+  /**
+   * Runs `work` in a database transaction and stores its outcome in the same transaction. Later calls with the same
+   * scope, key and payload return that outcome without running `work`.
+   *
+   * At most one outcome commits, together with the writes of `work` and its messages. `work` itself may start more than
+   * once: it starts again in a new transaction after a deadlock or a crash, and for a duplicate the code before its
+   * first statement may run. So write through `tx`, and call other services with `once.run`.
+   *
+   * @returns `state` is `succeeded`, with `value`, or `rejected`, with `rejection`. `replayed` is true if the outcome
+   *   was already stored.
+   * @throws {OnceError} `IDEMPOTENCY_KEY_REUSED`: the key was used with another payload. `OPERATION_IN_PROGRESS`:
+   *   another process works on it. `COMMIT_UNRESOLVED`, `STORE_UNAVAILABLE`, `TOO_BUSY`: retry with the same key.
+   *   `OUTCOME_NOT_REPRESENTABLE`, `OUTCOME_TOO_LARGE`: the result cannot be stored. `NOT_A_TRANSACTION`,
+   *   `NESTED_OPERATION`: wrong use of `tx` or `once` in `work`. `IDEMPOTENCY_KEY_MISSING`, `IDEMPOTENCY_KEY_INVALID`,
+   *   `SCHEMA_MISSING`, `REPLICA_REFUSED`. In all these cases nothing is committed, except perhaps after
+   *   `COMMIT_UNRESOLVED`. Errors of `work` reach the caller unchanged, and everything is rolled back.
+   * @example
+   * const operation = { scope: 'orders.create', key: 'tap-1', payload: { cents: 4200 } }
+   * const { value, replayed } = await once.transaction(operation, async ({ tx }) => {
+   *   const { rows } = await tx.query<{ id: number }>('insert into orders (cents) values ($1) returning id', [4200])
+   *   return rows[0]
+   * })
+   */
+  transaction<W>(
+    operation: Operation,
+    work: (context: Required<WorkContext<Tx>>) => Storable<W>,
+    options?: TransactionOptions,
+  ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RejectionOf<W>>>
+  /**
+   * Runs one SQL statement and stores its outcome with it, in a single round trip. This is the fastest form. The
+   * outcome is the list of rows that the statement returns, as JSON; cast types that JSON cannot keep, such as bigint
+   * and numeric, to text.
+   *
+   * A duplicate runs the statement again, but the database rolls it back.
+   *
+   * @throws {OnceError} The errors of `transaction`.
+   */
+  statement<Row = Record<string, unknown>>(
+    operation: Operation,
+    statement: UserStatement,
+    options?: StatementOptions,
+  ): Promise<Outcome<Row[]>>
+  /**
+   * Runs work that calls other services. This process holds the operation while the handler runs. If the process
+   * crashes, another caller takes the operation over and continues after the last completed step of `op`.
+   *
+   * At most one outcome is stored. A process that lost the operation cannot store anything more. The handler may start
+   * more than once. An unfinished operation only continues if it is called again with the same key; if it must
+   * continue by itself, use `define` and `worker`.
+   *
+   * @returns As `transaction`. If a provider refuses an effect and the handler does not catch that, the outcome is
+   *   `rejected`, so check `state` before you use `value`.
+   * @throws {OnceError} `OUTCOME_UNKNOWN`: a call may or may not have taken effect. `OPERATION_PARKED`: it crashed or
+   *   failed too often. `LEASE_LOST`: this process lost the operation. `STEP_CHANGED`: the code does not match the
+   *   stored steps. `IDEMPOTENCY_KEY_REUSED`, `OPERATION_IN_PROGRESS`, `NOT_APPLIED`, `RESULT_UNAVAILABLE`,
+   *   `STORE_UNAVAILABLE`, `NESTED_OPERATION`, ... Errors of the handler reach the caller unchanged; a later call
+   *   continues the operation.
+   */
+  run<W>(
+    operation: Operation,
+    handler: (op: Required<Op<Tx>>) => Storable<W>,
+    options?: RunOptions,
+  ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RefusedEffect | RejectionOf<W>>>
+  /**
+   * Defines a kind of job: a handler with a name and a version. Its payloads are stored, so that any process with this
+   * definition can run and continue its jobs.
+   *
+   * @throws {TypeError} An invalid name, or an option out of range.
+   */
+  // A union with `LiveOnce` is callable only if both have the same type parameters.
+  define<Payload, Result, _Schema = undefined>(
+    name: string,
+    options: LiveKindOptions<Tx, Payload, Storable<Result>, Required<Op<Tx>>>,
+  ): FullKind<Tx, Payload, Awaited<Result>>
+  /** A worker that starts and continues jobs of these kinds until it is stopped. */
+  worker(options: WorkerOptions<Tx>): Worker
+  /**
+   * Starts one job of `kind` for each tick of a schedule. Run it in every process: each tick still gets one job. Ticks
+   * follow the clock of the database.
+   *
+   * @throws {TypeError} An invalid name, cron expression or time zone, or an option out of range.
+   */
+  schedule<Payload>(name: string, options: SchedulerOptions<Tx, Payload>): Scheduler
+  /**
+   * Processes the next part of a stream, such as an import. `work` gets the position that the previous chunk returned,
+   * and returns the next position as plain JSON data. The position commits together with the writes and messages of
+   * `work`. If there is nothing to do, return undefined: then everything is rolled back and the position stays.
+   *
+   * Chunks of one stream commit one after the other, whichever process runs them. `work` may start more than once for a
+   * chunk.
+   *
+   * @throws {OnceError} The errors of `transaction`; OPERATION_IN_PROGRESS while another process works on this stream.
+   */
+  chunk<Position>(
+    options: ChunkOptions,
+    work: (context: Required<ChunkContext<Tx, Position>>) => Promise<Position | undefined> | Position | undefined,
+  ): Promise<Chunk<Position>>
+  /** Returns the position of a stream. */
+  checkpoint<Position>(stream: StreamReference): Promise<Checkpoint<Position>>
+  /**
+   * Stops `run` in this process. No new handler starts. Running handlers get up to `stopTimeoutMs` (default 10_000) to
+   * finish, then they are aborted and their operations released. Their callers, and all later callers of `run`, get
+   * LEASE_LOST. It stops no other part; `close` does.
+   */
+  stop(options?: StopOptions): Promise<void>
+  /**
+   * Stops everything that this object has started: schedules, consumers, listeners and workers, then `run`, and last the relays,
+   * which get 5 seconds to publish the last messages. Close your server before, and end your pool afterwards. Further calls wait
+   * for the first, and no part starts any more. If a part does not stop in time, it warns and resolves. It waits for handlers, so
+   * a handler must not await it.
+   *
+   * @throws {TypeError} An unknown option, or a value out of range.
+   */
+  close(options?: CloseOptions): Promise<void>
+  /**
+   * For a readiness check. It answers within 2 seconds, asks the database at most once a second, and never rejects. The
+   * answer holds only codes and the names of parts.
+   */
+  health(): Promise<OnceHealth>
+  /** Guards work inside a transaction that you opened yourself: claims, outcomes and messages. */
+  in(tx: Tx | LibraryTransaction): InTransaction
+  /**
+   * A relay, which publishes the messages of committed transactions to a broker. Several relays share the work.
+   *
+   * @throws {TypeError} An unknown option, or a value out of range.
+   */
+  relay(options: RelayOptions): Relay
+  /**
+   * A consumer, which processes each message once. The message id, the writes of the handler and the messages it adds
+   * commit together; after that the message is acknowledged.
+   *
+   * @throws {TypeError} An unknown option, or a value out of range.
+   * @throws {OnceError} HORIZON_TOO_SHORT if messages can be delivered again after the consumer has forgotten them.
+   */
+  consumer(options: ConsumerOptions<Tx>): Required<Consumer>
+  /**
+   * A consumer without a loop, for a host that delivers the messages: a function, a framework or your own loop. It shares
+   * marks and quarantine with a consumer of the same name.
+   *
+   * @throws {TypeError} An unknown option, or a value out of range.
+   * @throws {OnceError} HORIZON_TOO_SHORT if messages can be delivered again after the inbox has forgotten them.
+   */
+  inbox(options: InboxOptions<Tx>): Inbox
+  /**
+   * Delivers the messages of the outbox to these listeners, without a broker. Call it in every process: each listener
+   * still gets a message once. Keep the names, because subscriptions and waiting messages are stored under them.
+   *
+   * @returns The running listeners. They get every message of their topics that commits from then on.
+   * @throws {TypeError} An invalid listener or option, or a relay already publishes this outbox and `broker` is missing.
+   * @throws {OnceError} SCHEMA_MISSING, STORE_UNAVAILABLE.
+   */
+  listen(listeners: Readonly<Record<string, Listener<Tx>>>, options?: ListenOptions): Promise<Listeners>
+  /**
+   * Makes relays look for messages now. Useful after you committed a transaction of your own; without it they find
+   * the messages at their next poll.
+   */
+  wake(): void
+  /**
+   * Calls `listener` with the events of all parts. It changes neither warnings nor `onEvent` callbacks. If it throws, that is
+   * reported once, and the work continues.
+   *
+   * @returns A function that unsubscribes.
+   */
+  subscribe(listener: (event: OnceEvent) => unknown): () => void
+  /** Creates or updates the tables. Safe to call in several processes at once. */
+  migrate(options?: MigrateOptions): Promise<MigrationReport>
+  /**
+   * Checks the database.
+   *
+   * @throws {OnceError} SCHEMA_MISSING, SCHEMA_NEWER or REPLICA_REFUSED if this release cannot work with it.
+   */
+  check(): Promise<void>
+}

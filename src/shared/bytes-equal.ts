@@ -1,0 +1,9 @@
+/**
+ * Bytes equal: equality of fingerprints.
+ *
+ * @module
+ */
+
+export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
+  return Buffer.compare(a, b) === 0
+}

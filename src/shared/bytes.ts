@@ -1,9 +1,0 @@
-/**
- * Bytes: equality of fingerprints.
- *
- * @module
- */
-
-export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return Buffer.compare(a, b) === 0
-}

@@ -1,0 +1,12 @@
+/**
+ * Format duration: milliseconds in words, for warnings and errors.
+ *
+ * @module
+ */
+
+const DAY_MS = 86_400_000
+
+/** For example `1209600000 ms (14 days)`. The exact number is the one that an option takes. */
+export function duration(ms: number): string {
+  return ms < DAY_MS ? `${ms} ms` : `${ms} ms (${+(ms / DAY_MS).toFixed(1)} days)`
+}
