@@ -1,5 +1,6 @@
 /**
- * Recognises the id that ./envelope.ts gives to a message without one. It is a file of its own because the core needs it, and making one loads the decoders.
+ * Recognises the id that ./envelope.ts gives to a message without one. It is a file of its own because the core needs it,
+ * and making one loads the decoders.
  *
  * @module
  */
