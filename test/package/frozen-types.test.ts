@@ -35,7 +35,8 @@ test.for(Object.entries(frozen.doubles))(
 
 test('a method or part of a store that 0.3.0 did not have is optional and tagged as internal', () => {
   const released: Readonly<Record<string, string>> = frozen.stores
-  const added = readdirSync('src/contracts/store')
+  const added = readdirSync('src/contracts/store', { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts'))
     .flatMap((file) => membersIn(`src/contracts/store/${file}`))
     .filter(({ owner, isMethod }) => isMethod || owner in released)
     .filter(({ owner, name }) => released[owner]?.split(' ').includes(name) !== true)

@@ -6,7 +6,7 @@
 
 const FRAME = /^ {4}at (?:.*? \()?(.+:\d+):\d+\)?$/
 /** This file among the sources, or in a chunk of the built package. */
-const OWN_FILE = /(?:http\/reports\/place\.[jt]s|shared\/chunks\/[\w-]+\.c?js):\d+$/
+const OWN_FILE = /(?:http\/reports\/call-site\.[jt]s|shared\/chunks\/[\w-]+\.c?js):\d+$/
 
 /** For example `src/app.ts:12`. undefined in the application's bundle, or if a framework makes the guard. */
 export function callSite(): string | undefined {
