@@ -82,7 +82,7 @@ const STATES: Readonly<Record<StandstillState | FindingState, Watched>> = {
 /** `list` shows these one by one, and sums them up. Any other state needs a table of groups. */
 const ENTRIES = ['unknown', 'parked', 'refused', 'needs-caller', 'unaccounted', 'quarantined']
 
-const titles = /const TROUBLES[^}]+/.exec(readFileSync('console/parts/states.tsx', 'utf8'))?.[0]
+const titles = /const PROBLEM_TITLES[^}]+/.exec(readFileSync('console/parts/states.tsx', 'utf8'))?.[0]
 
 describe.each(Object.entries(STATES))('%s', (state, { of, gauge, alert, series = { [gauge]: '0+60x10' } }) => {
   const group = { of, state, name: 'pay', count: 1, oldestMs: 1, groups: 1, first: { id: '1' } }
