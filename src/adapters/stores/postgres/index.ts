@@ -40,8 +40,7 @@ export type { PostgresOptions } from './options.ts'
 export type { PostgresMigrateOptions } from './schema/migrate.ts'
 
 /**
- * Stores everything in PostgreSQL, through your `pg.Pool`. Create the pool with `pipeline: true` for full speed; it also works
- * without.
+ * Stores everything in PostgreSQL, through your `pg.Pool`, with or without `pipeline: true`.
  *
  * @throws {TypeError} `pool` is not a `pg.Pool`, or an option is unknown or out of range.
  * @example
