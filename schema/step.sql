@@ -36,7 +36,7 @@ create table :schema.step (
   former_keys text[],
   -- The attempt whose call gave the result. Null: reconcile, a webhook or a person has told it, or the previous release wrote it.
   answered_attempt smallint,
-  -- JSON without data of users (src/domain/effect/evidence.ts).
+  -- JSON without data of users (src/domain/effect/repair-evidence.ts).
   evidence text,
   -- The option `facts` of an effect, for a comparison with a statement (R51): JSON text, encrypted like the request.
   facts text,

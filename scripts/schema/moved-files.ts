@@ -14,6 +14,7 @@ const MOVED: Readonly<Record<string, string>> = {
   [`${STORE}/repair.ts`]: `${STORE}/admin/repair.ts`,
   [`${STORE}/signal-answer.ts`]: `${STORE}/rules/signal-answer.ts`,
   [`${STORE}/signal.ts`]: `${STORE}/job/signal.ts`,
+  'src/domain/effect/evidence.ts': 'src/domain/effect/repair-evidence.ts',
   'src/domain/inbox/stored-result.ts': 'src/domain/inbox/message/stored-result.ts',
   'src/fingerprint/members/sealed.ts': 'src/fingerprint/members/encrypted-digests.ts',
 }

@@ -1,7 +1,7 @@
 /** A later release: each Live type has one more member. */
 import type {} from 'effectively-once'
 
-declare module '../../../dist/types/src/once/live-type.js' {
+declare module '../../../dist/types/src/once/live-interface.js' {
   interface LiveOnce<Tx> {
     readonly newOnce: 1
   }
