@@ -83,7 +83,8 @@ const STATEMENTS: readonly (readonly [name: string, index: string, statement: Pg
 
 describe(`at ${ROWS} rows`, () => {
   test.each(STATEMENTS)('R40: %s reads a few pages when nothing is due', async (_name, index, statement) => {
-    const { plan, pages } = await ran(statement, 0)
+    // An hour back, because the first rows become due while a slow machine still fills the tables.
+    const { plan, pages } = await ran(statement, -3_600_000)
     expect(plan).toMatch(new RegExp(index))
     expect(plan).not.toMatch(/Seq Scan on (operation|inbox|outbox_history|undo|repeat)/)
     expect(pages).toBeLessThan(300)
