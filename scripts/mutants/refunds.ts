@@ -11,8 +11,12 @@ export const refundMutants: readonly Mutant[] = [
       TEST,
       'always rejects',
     ],
-    'look-counts-as-refund': ['if (hasOnlyLooked(finished.ended)) return', '', TEST, 'looks once'],
     'capture-refunded-twice': ['undone?.refunds ?? declared', 'declared', TEST, 'the kind that undoes its capture'],
+  }),
+  ...inFile('src/domain/job/owner/settle-refund.ts', {
+    'look-counts-as-refund': ['hasSucceeded && hasRefunded', 'hasSucceeded', TEST, 'looks once'],
+    'caught-refusal-settles': ['tried.length > 0 && made.length === 0', 'false', TEST, 'catches a refusal'],
+    'small-refund-settles': ['!isTooLittle(made, paid)', 'true', TEST, 'refunds too little'],
   }),
   ...inFile('src/domain/job/step/other-refunds.ts', {
     'other-refund-allowed': [

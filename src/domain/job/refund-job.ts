@@ -1,23 +1,24 @@
 /**
  * Refund job: how `whenUnused` and the `undo` of an effect reach the job of a refund kind (./refund-kind.ts).
  *
- * `undo` starts that job although nothing may have been paid, and a person can cancel it. So a payment that has arrived is also
- * sent to it as a signal. Like any signal it is listed when the job ends, unless the owner has settled it after a refund
- * (./owner/unused-payments.ts).
+ * That job may end without a refund, for example because a person cancels it. So each sender also gives it a signal. Like any signal
+ * it is listed when the job ends, unless the owner has settled it (./owner/settle-refund.ts).
  *
  * @module
  */
 
 import { inOwnWords } from '../../shared/error-name.ts'
+import type { Money } from '../effect/payment-facts.ts'
 import type { RefundKind } from '../effect/undo-options.ts'
 import { type ScopeInput, scopeParts } from '../operation/identity.ts'
 import { definedKind, type LiveKind } from './kind.ts'
 import type { LeaseSettings, Refunds } from './options.ts'
 import { isClosedByOperator } from './start.ts'
-import { isStored } from './step/signal-value-and-answers.ts'
 import { checkName } from './step/step-name.ts'
 
-/** The name of the signal. */
+/** The signal of `undo`, for a payment that may have been made. */
+export const UNDONE_CALL = 'undone-call'
+/** The signal for a payment that has arrived. */
 export const UNUSED_PAYMENT = 'unused-payment'
 
 /** Checks the option `whenUnused`. @throws {TypeError} */
@@ -48,21 +49,19 @@ export function refundsThrough(
   const need = ownStore === store ? needOf(settings, payer) : 'the same store'
   if (need !== undefined) throw inOwnWords(new TypeError(`${where}: the kind ${name} needs ${need}`))
   const kind = given as RefundKind & LiveKind<unknown, unknown, unknown>
-  const start = async (id: string, scope: ScopeInput, tx?: unknown) => {
+  const send = async (signal: string, value: { id: string; paid?: Money }, scope: ScopeInput, tx?: unknown) => {
+    const { id } = value
     const job = kind.job(settings.naming?.hasTenants ? { id, tenant: tenantOf(scopeParts(scope), payer) } : { id })
     await (tx === undefined ? kind.start(job) : kind.startIn(tx, job)).catch((error: unknown) => {
       if (!isClosedByOperator(error)) throw error
     })
-    return job
+    const answer = await (tx === undefined ? kind.signal(job, signal, value) : kind.signalIn(tx, job, signal, value))
+    return answer !== 'ended' && answer !== 'succeeded' && answer !== 'notFound'
   }
   return {
     kind: name,
-    start,
-    async handOver(id, scope, tx) {
-      const signal = [await start(id, scope, tx), UNUSED_PAYMENT, { id }] as const
-      const answer = await (tx === undefined ? kind.signal(...signal) : kind.signalIn(tx, ...signal))
-      return isStored(answer) || answer === 'repeated' || answer === 'erased'
-    },
+    undo: (id, scope, paid) => send(UNDONE_CALL, { id, ...(paid && { paid }) }, scope),
+    handOver: (id, scope, tx) => send(UNUSED_PAYMENT, { id }, scope, tx),
   }
 }
 

@@ -11,16 +11,25 @@ import { DAY_MS } from './wait/wait.cases.ts'
 type Op = LiveOp<unknown>
 
 const LISTED = 'lists unused-payment#signal signal'
+const UNDONE = 'lists undone-call#signal signal'
 const wait = (op: Op) => op.waitFor('paid', { timeoutMs: DAY_MS })
 const nap = (op: Op) => op.sleep('nap', DAY_MS)
 const look = call('look', { delivery: 'at-least-once' })
 const reject = () => rejected('NO')
+const half = { facts: { ...MONEY.facts, amount: MONEY.facts.amount / 2 } }
+const refused = call('refund', { call: () => Response.json({}, { status: 400 }) })
 
 const REFUNDS = {
   refunds: inOrder(look, call('createRefund')),
   'refunds later': inOrder(look, nap, call('give-back', MONEY)),
   'credits a wallet': inOrder(look, (op) => op.transaction('refund', () => {})),
+  'refunds in two parts': inOrder(call('first', half), call('second', half)),
+  'refunds too little': call('refund', half),
+  'is refused': refused,
+  'catches a refusal': (op: Op) => refused(op).catch(() => null),
+  'is declined': (op: Op) => call('refund', { declined: () => true })(op).catch(reject),
   'looks once': look,
+  'looks with the amount': call('look', { ...MONEY, delivery: 'at-least-once' }),
   'looks with a key': inOrder(call('close'), call('check-refundable'), call('refund-mail', { mayStay: true })),
   'looks and naps': inOrder(look, nap),
   rejects: reject,
@@ -33,6 +42,16 @@ const STORIES: readonly (readonly [keyof typeof REFUNDS, string, string])[] = [
   ['refunds', 'work erase A', 'succeeded'],
   ['refunds later', 'work A day A', 'succeeded'],
   ['credits a wallet', 'work A', 'succeeded'],
+  ['refunds in two parts', 'work A', 'succeeded'],
+  ['refunds too little', 'A work A', `succeeded, ${UNDONE}`],
+  ['is refused', 'work', 'parked'],
+  ['is refused', 'work cancel work', `rejected, ${UNDONE}`],
+  ['is refused', 'work resolve', `rejected, ${UNDONE}`],
+  ['catches a refusal', 'work', `succeeded, ${UNDONE}`],
+  ['is declined', 'work', `rejected, ${UNDONE}`],
+  ['refunds', 'cancel work', `rejected, ${UNDONE}`],
+  ['looks with the amount', 'A work', `succeeded, ${LISTED}`],
+  ['rejects', 'work', 'rejected'],
   ['looks once', 'work', 'succeeded'],
   ['looks once', 'work A A', 'succeeded, throws notRefunded, throws notRefunded'],
   ['looks once', 'A work A', `succeeded, ${LISTED}`],
@@ -40,15 +59,18 @@ const STORIES: readonly (readonly [keyof typeof REFUNDS, string, string])[] = [
   ['looks and naps', 'work A day', `succeeded, ${LISTED}`],
   ['rejects', 'work A', 'rejected, throws notRefunded'],
   ['rejects', 'A work', `rejected, ${LISTED}`],
-  ['refunds later', 'work cancel work A', 'rejected, throws notRefunded'],
-  ['refunds later', 'work A cancel work A', `rejected, ${LISTED}`],
-  ['refunds later', 'work resolve A', 'rejected, throws notRefunded'],
-  ['refunds later', 'work A resolve', `rejected, ${LISTED}`],
+  ['refunds later', 'work cancel work A', `rejected, throws notRefunded, ${UNDONE}`],
+  ['refunds later', 'work A cancel work A', `rejected, ${UNDONE}, ${LISTED}`],
+  ['refunds later', 'work resolve A', `rejected, throws notRefunded, ${UNDONE}`],
+  ['refunds later', 'work A resolve', `rejected, ${UNDONE}, ${LISTED}`],
 ]
 
 async function listedOf({ once }: Shop, job: string | undefined): Promise<string[]> {
   const entries = await once.admin.unaccounted({ limit: 1_000 })
-  return entries.filter(({ id }) => id === job).map(({ effect, cause }) => `lists ${effect} ${cause}`)
+  return entries
+    .filter(({ id }) => id === job)
+    .map(({ effect, cause }) => `lists ${effect} ${cause}`)
+    .sort()
 }
 
 export function refundJobCases(open: () => Shop): void {
@@ -104,6 +126,14 @@ export function refundJobCases(open: () => Shop): void {
     await kind.deliver(key, 'paid', 'A')
     await workAll(shop)
     expect(await listed(shop)).toEqual(['paid#signal signal'])
+  })
+
+  test('that a person has cancelled before the undo parks the checkout', async () => {
+    const { shop, refund, kind } = shopWith((op, refund) => charge(refund)(op).then(reject))
+    await refund.add({ id: 'A' })
+    await refund.cancel('A')
+    await expect(kind.run(kind.job(null))).rejects.toThrow('has ended without a refund')
+    expect(await shop.once.admin.show(shop.name)).toMatchObject({ state: 'parked' })
   })
 
   test('of a payment belongs to the kind that undoes its capture', async () => {

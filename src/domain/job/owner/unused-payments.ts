@@ -1,19 +1,15 @@
 /**
- * Unused payments: a rejected job hands the signals of `whenUnused` to their refund jobs, and those settle them. ../wait/deliver.ts
- * hands over the payments that the job does not get.
+ * Unused payments: a rejected job hands the signals of `whenUnused` to their refund jobs. ../wait/deliver.ts hands over the
+ * payments that the job does not get.
  *
  * @module
  */
 
 import type { Verdict, Verdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
-import { SIGNAL_VERSION } from '../../../contracts/store/job/signal.ts'
 import { signalName } from '../../../contracts/store/rules/wait-names.ts'
-import { namesRefund } from '../../effect/payment-decline.ts'
-import { readAgain, writeStep, writeVerdicts } from '../../effect/step-writes.ts'
-import { UNUSED_PAYMENT } from '../refund-job.ts'
-import type { EndedStep } from '../step/finished-steps.ts'
+import { readAgain, writeStep } from '../../effect/step-writes.ts'
 import type { OpRun } from '../step/op-run.ts'
-import { decodeSignal, encodeSignal, isSignal, paymentIdIn } from '../step/signal-value-and-answers.ts'
+import { decodeSignal, isSignal, paymentIdIn } from '../step/signal-value-and-answers.ts'
 import { timeOutRow } from '../step/waits.ts'
 
 /**
@@ -38,22 +34,4 @@ export async function refundUnused<Tx>(run: OpRun<Tx>, hasRefunded: boolean): Pr
     verdicts.set(name, isTaken ? 'settled' : 'signal')
   }
   return verdicts
-}
-
-/**
- * The handler of a refund job has succeeded. If it has refunded, this settles the payment's signal, or stores it so that a later
- * sender gets `repeated`. Otherwise a stored signal is listed, and a later sender learns that the job has ended without it.
- */
-export async function settleRefund<Tx>({ port, op, finished }: OpRun<Tx>): Promise<void> {
-  if (hasOnlyLooked(finished.ended)) return
-  const name = signalName(UNUSED_PAYMENT)
-  const signal = { ...timeOutRow(name), result: encodeSignal({ id: op.key }), resultVersion: SIGNAL_VERSION }
-  if ((await writeStep(port, signal)) === 'exists') await writeVerdicts(port, new Map([[name, 'settled']]))
-}
-
-/** A job without calls cannot have learnt that nothing was paid, so it is trusted. */
-function hasOnlyLooked(steps: readonly EndedStep[]): boolean {
-  const refunds = ({ name, end, money, mayStay }: EndedStep) =>
-    end === 'done' && (money !== undefined || (namesRefund(name) && !mayStay))
-  return steps.some(({ isCall }) => isCall) && !steps.some(refunds)
 }

@@ -48,10 +48,14 @@ export function undoEffect<Tx>(run: Run<Tx>, open: OpenStep, kind: RefundKind): 
   const refunds = refundsThrough('undo of op.effect', kind, run.settings, run.engine.flow.origin?.store)
   open.refunds = refunds
   undoTransaction(run, open, {
-    undo(_context, result) {
+    async undo(_context, result) {
       const id = paymentIdIn(result)
-      if (id !== undefined) return refunds.start(id, run.op.scope)
-      throw inOwnWords(new TypeError(`the stored result of "${open.name}" has no id for its undo; refund it by hand`))
+      if (id === undefined)
+        throw inOwnWords(new TypeError(`the stored result of "${open.name}" has no id for its undo; refund it by hand`))
+      if (!(await refunds.undo(id, run.op.scope, open.money)))
+        throw inOwnWords(
+          new Error(`the refund job for "${open.name}" has ended without a refund; check at the provider`),
+        )
     },
   })
 }
