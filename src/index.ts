@@ -165,7 +165,7 @@ export type {
 export type { LiveRefundKind, RefundOptions } from './domain/job/refund-kind.ts'
 export type { OutcomeOfRun } from './domain/job/run.ts'
 export type { StartedMany, StartManyOptions } from './domain/job/start-many.ts'
-export type { LiveOp, Op, SignalName, Waited } from './domain/job/step/op.ts'
+export type { LiveOp, Op, SignalName, Waited, WaitForOptions } from './domain/job/step/op.ts'
 export type { SignalAnswer } from './domain/job/step/signal-value-and-answers.ts'
 export type { WorkerEvent } from './domain/job/worker/events.ts'
 export type { DrainOptions, WorkableKind, WorkerOptions, WorkOptions } from './domain/job/worker/options.ts'

@@ -118,7 +118,7 @@ function Problems({ attention }: { readonly attention: Attention }) {
               </span>
               <div>
                 <h2>
-                  {state === 'quarantined' && of === 'outbox' ? 'Events in quarantine' : problemTitleOf(state)}{' '}
+                  {problemTitleOf(state, of)}{' '}
                   <Badge tone={tone}>
                     {number(count)}
                     {(hidden > 0 || groups.some(({ isCut }) => isCut)) && '+'}
@@ -209,7 +209,7 @@ function Findings({ findings, since }: { readonly findings: readonly Finding[]; 
   if (findings[0]?.pause) return <Pauses rows={findings.flatMap(({ pause }) => pause ?? [])} />
   return (
     <Table
-      label={problemTitleOf(findings[0]?.state ?? '')}
+      label={problemTitleOf(findings[0]?.state ?? '', findings[0]?.of)}
       rows={findings}
       keyOf={({ name, process }) => `${name} ${process}`}
       columns={[

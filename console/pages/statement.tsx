@@ -176,6 +176,11 @@ function ColumnsCard({ columns, options }: { readonly columns: Columns; readonly
             checked={options.minorUnits}
             onChange={(is) => set({ minorUnits: is || undefined })}
           />
+          <Check
+            label="A failed row settles its call"
+            checked={options.acceptFailed}
+            onChange={(is) => set({ acceptFailed: is || undefined })}
+          />
         </details>
         {reading && <ReadingNotes {...reading} />}
       </div>

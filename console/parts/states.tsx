@@ -105,7 +105,9 @@ export const WHY_LISTED = {
   changed: 'Its request has changed, and it may be refunded already',
 } as const
 
-export function problemTitleOf(state: string): string {
+export function problemTitleOf(state: string, of?: string): string {
+  if (state === 'quarantined' && of === 'outbox') return 'Events in quarantine'
+  if (state === 'no-handler' && of === 'operations') return 'Waiting jobs without a handler'
   return lookUp(PROBLEM_TITLES, state) ?? visible(state)
 }
 

@@ -65,7 +65,8 @@ declare const add: (tx: pg.PoolClient, cents: number) => Promise<void>`,
   'docs/guides/waits.md': `
 import { type KeyedKind, type LiveOp, type RefundKind, rejected, type SignalName } from 'effectively-once'
 declare const DAY: number, key: string, op: LiveOp<unknown>, expense: KeyedKind<unknown, null, null>
-declare const refund: RefundKind, ship: () => Promise<void>, recall: () => Promise<void>`,
+declare const refund: RefundKind, ship: () => Promise<void>, recall: () => Promise<void>
+declare const trialEndsAt: string, reminder: import('effectively-once').EffectOptions<null, null>`,
   'docs/reference/compensation.md': `
 import type { EffectOptions, LiveOp } from 'effectively-once'
 type Call = (of: string) => EffectOptions<string, { id: string }>
@@ -74,8 +75,9 @@ declare const op: LiveOp<unknown>, order: string, chargeOf: Call, refundOf: Call
 import { type ExploreOptions, explore, type FakeProvider } from 'effectively-once/testing'
 type Shop = { once: object; onPaidWebhook(event: { id: string; payment: string }): Promise<void> }
 declare const options: ExploreOptions<Shop, FakeProvider>, openNextShop: (pool: pg.Pool, url: string) => Shop`,
+  'docs/guides/deploys.md': `
+declare const handler: ${HANDLER}, former: ${HANDLER}`,
   'docs/guides/jobs.md': `
-declare const handlerOfVersion2: ${HANDLER}, handlerOfVersion1: ${HANDLER}
 declare const sendInvoice: ${HANDLER}, checkOut: ${HANDLER}
 type User = { id: number; company: string }
 declare const user: User, sendMail: (user: User) => Promise<void>, handler: ${HANDLER}

@@ -64,7 +64,7 @@ export function hasOtherCode({ reason }: { readonly reason: string | null }): bo
 
 export function changedStep(id = 'ID'): Advice {
   return [
-    'STEP_CHANGED needs the code that started the operation. It also occurs if the handler decides by a value that it reads outside a step. If a deploy has changed only a request, but not its amount or reference, accept the change. Otherwise deploy the former code, or cancel',
+    'STEP_CHANGED needs the code that started the operation. It also occurs if the handler decides by a value that it reads outside a step. If a deploy has changed only a request, but not its amount or reference, accept the change. If it has changed the steps of a job, raise its version, give the former version both handlers, as in earlier: { 1: [handler, former] }, and redrive. Otherwise deploy the former code, or cancel',
     act(`redrive ${id} --accept-changed`),
     act(`cancel ${id}`),
   ]

@@ -190,7 +190,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorFacts>> = {
     false,
     false,
     'The code of the operation does not match the steps that an earlier attempt stored.',
-    'The handler may decide by a value that it reads outside a step, such as a row or the time: read that in `op.memo` or `op.transaction`. After a deploy, go back to the code that started the operation, and give the changed code a new `version`.',
+    'The handler may decide by a value that it reads outside a step, such as a row or the time: read that in `op.memo` or `op.transaction`. After a deploy that changed the steps, raise `version`, and give the former version both handlers, as in `earlier: { 1: [handler, former] }`. For `once.run` or a route, go back to the former code.',
   ),
   RESPONSE_NOT_STORABLE: facts(
     null,
@@ -326,7 +326,7 @@ export class OnceError extends Error {
     this.hint = hint
     this.docs = `${DOCS}#${code.toLowerCase()}`
     if (options.differences) this.differences = options.differences
-    Object.defineProperty(this, BRAND, { value: true })
+    asOnceError(this)
   }
 
   /** The members with the message, which `JSON.stringify` would drop. Without `cause`, because that may quote data. */
@@ -338,6 +338,11 @@ export class OnceError extends Error {
   static override [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && BRAND in value
   }
+}
+
+/** Makes `instanceof OnceError` true, also for the stored copy of one. */
+export function asOnceError(error: object): object {
+  return Object.defineProperty(error, BRAND, { value: true })
 }
 
 /** Whether `error` is a OnceError, optionally with that code. */

@@ -73,6 +73,8 @@ type Hook = () => unknown
 const HOOKS_MS = 2_000
 
 export class Registry {
+  /** For each running worker, also that of a listener: the versions of its kinds. */
+  readonly workers: Set<() => readonly { readonly name: string; readonly versions: readonly number[] }[]> = new Set()
   readonly #parts: Set<Entry> = new Set()
   /** The parts whose start has succeeded. */
   readonly #started: Set<Entry> = new Set()

@@ -66,6 +66,8 @@ const SHORT_EVENTS = [
   'deliver rolled back',
   'deliver after the time-out',
   'deliver after a cancel',
+  'reminded',
+  'continued by the former handler',
 ]
 const EXTRA_SEASONS_MAX = 20
 
@@ -156,7 +158,9 @@ describe(`the books balance, or a person is told (SEED=${SEED})`, { timeout: 1_2
   }
 })
 
-describe(`they also balance with add, undo, declined and whenUnused (SEED=${SEED})`, { timeout: 1_200_000 }, () => {
+describe(`they also balance with add, undo, declined, whenUnused and loops (SEED=${SEED})`, {
+  timeout: 1_200_000,
+}, () => {
   const short = { isShort: true, orders: sized(16, 16, 48) }
 
   test('in memory', async () => {

@@ -40,6 +40,12 @@ test('its job, its refund and its webhook route have fewer than 80 lines togethe
   expect(blocks?.join('\n').split('\n').length).toBeLessThan(80)
 })
 
+test('the job and the webhook of a subscription have fewer than 60 lines together', () => {
+  const blocks = readFileSync('docs/guides/subscriptions.md', 'utf8').match(/(?<=#(?:job|webhook)\n).*?(?=\n```)/gs)
+  expect(blocks).toHaveLength(2)
+  expect(blocks?.join('\n').split('\n').length).toBeLessThan(60)
+})
+
 test('CONTRIBUTING.md has at most 800 words', () => {
   expect(wordsOf(['CONTRIBUTING.md'])).toBeLessThanOrEqual(800)
 })

@@ -16,6 +16,7 @@ export const THREE_SIZES: readonly string[] = [
   'http/fuzz.heavy',
   'tools/explore/right-job.heavy',
   'package/explored-manual.heavy',
+  'package/explored-subscriptions.heavy',
 ].map((name) => `test/${name}.test.ts`)
 
 /** Test files that `npm test` runs with a sample, and the heavy run with more (./sized.ts). */

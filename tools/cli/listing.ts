@@ -12,7 +12,7 @@ import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
 import { stepsForEntries } from './list/bulk-commands.ts'
 import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
-import { findingTable, pauseTable } from './list/findings.ts'
+import { findingTable, type PausedJobs, pauseTable } from './list/findings.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
 import { processesText } from './list/processes.ts'
 import { refusedText } from './list/refused.ts'
@@ -29,6 +29,7 @@ interface View {
   /** A list of this length may be cut off. */
   readonly limit?: number
   readonly isOnMongo?: boolean
+  readonly pausedJobs?: PausedJobs
 }
 
 const NOT_CHECKED_ON_MONGO =
@@ -46,7 +47,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
   }
   const { standstills = [], findings = [], unread = [] } = listed
   const text = paragraphs([
-    tableText(pauseTable(findings, view.limit)),
+    tableText(pauseTable(findings, view.limit, view.pausedJobs)),
     ...ENTRY_LISTS.map((of) => entriesText(listed, of, view)),
     refusedText(listed.refused ?? [], standstills, view.limit),
     ...groupTables(standstills, view.isOnMongo).map(tableText),

@@ -17,6 +17,7 @@ export interface DueJob {
   readonly isLeased: boolean
   /** For a signal, or in a sleep. */
   readonly waits: boolean
+  readonly failures: number
 }
 
 /** PostgreSQL's own objects have smaller ids. */
@@ -124,7 +125,7 @@ export class Database {
 
   dueJobs(): Promise<DueJob[]> {
     return this.#run(`select ceil(extract(epoch from due_at) * 1000)::float8 as "dueAtMs",
-      lease_until is not null as "isLeased", waits_until is not distinct from due_at as waits
+      lease_until is not null as "isLeased", waits_until is not distinct from due_at as waits, failures
       from ${this.#schema}.operation where due_at is not null`)
   }
 

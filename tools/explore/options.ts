@@ -84,6 +84,8 @@ export interface ExploreOptions<App extends ExploredApp, Provider extends Explor
   readonly check: (end: ExploredEnd<App, Provider>) => unknown
   /** The response with which your provider declines a payment. Default: Stripe's 402. */
   readonly decline?: { readonly status: number; readonly body: unknown } | undefined
+  /** For work that never ends, such as a subscription: jobs that wait beyond this time after the start are left waiting. */
+  readonly forMs?: number | undefined
   /** Faults in one schedule, 1 or 2. Default 2. */
   readonly faultsMax?: 1 | 2 | undefined
   /** `explore` fails if it needs more schedules. Default 10_000; 1 to 1_000_000. */
@@ -99,8 +101,8 @@ export interface ExploreOptions<App extends ExploredApp, Provider extends Explor
 type Options = ExploreOptions<ExploredApp, ExploreProviders | undefined>
 export type Settings = Options & { readonly faultsMax: number; readonly schedulesMax: number }
 
-const NAMES = `tables provider app next start expected possible check decline faultsMax schedulesMax only extensions
-  signal`.split(/\s+/)
+const NAMES = `tables provider app next start expected possible check decline forMs faultsMax schedulesMax only
+  extensions signal`.split(/\s+/)
 /** A schedule is written with spaces and commas. */
 const EVENT_NAME = /^[A-Za-z][\w.-]*$/
 
@@ -114,6 +116,7 @@ export function settingsOf(options: Options): Settings {
   refuseType('extensions', options.extensions, 'object')
   signalOption('explore signal', options.signal)
   checkEvents(options)
+  integerOption('explore forMs', options.forMs, { min: 1, max: Number.MAX_SAFE_INTEGER, default: 1 })
   if (options.decline !== undefined) {
     refuseUnknownOptions('explore decline', options.decline, ['status', 'body'])
     integerOption('explore decline.status', options.decline.status ?? Number.NaN, { min: 200, max: 499, default: 0 })

@@ -67,6 +67,7 @@ export class Run {
   #version: string | undefined
   #hasChanged = false
   #jumps = 0
+  #endAtMs: number = Number.POSITIVE_INFINITY
   #error: unknown
   /** The expected events that could have been put off. */
   readonly #offered = new Set<Sender>()
@@ -107,6 +108,7 @@ export class Run {
   /** @throws {Problem} */
   play(): Promise<void> {
     return this.#inWorld(async () => {
+      this.#endAtMs = this.#world.clock.nowMs + (this.#settings.forMs ?? Number.POSITIVE_INFINITY)
       this.#main = await this.#boot()
       if (this.#settings.next !== undefined) await this.#apply(this.#choose(['deploy']))
       for (let goesOn = true; goesOn && this.#jumps < JUMPS_MAX; ) goesOn = await this.#round()
@@ -155,7 +157,9 @@ export class Run {
     if (!(await this.#drain(main)) || main.isWorking) return true
 
     // The worker has left the jobs that were due before, so it has no handler for them.
-    const jobs = (await database.dueJobs()).filter(({ dueAtMs }) => dueAtMs > sinceMs)
+    const jobs = (await database.dueJobs()).filter(
+      ({ dueAtMs, isLeased, failures }) => dueAtMs > sinceMs && (dueAtMs <= this.#endAtMs || isLeased || failures > 0),
+    )
     const nextMs = Math.min(...[...jobs, ...trying()].map(({ dueAtMs }) => dueAtMs))
     const isOver = nextMs === Number.POSITIVE_INFINITY
     // A lease can only be that of a crashed process.
@@ -356,6 +360,7 @@ export class Run {
         senders: [this.#start, ...this.#events],
         error: this.#error,
         isCutShort,
+        leftMs: this.#endAtMs - this.#world.clock.nowMs,
         isNotUndone: notUndone !== undefined,
       }),
     )

@@ -19,6 +19,8 @@ export interface Ended extends Omit<ExploredEnd<ExploredApp, ExploreProviders | 
   readonly error: unknown
   /** Work was still due when the run was ended. */
   readonly isCutShort: boolean
+  /** Of the option `forMs`. A job may wait for longer. */
+  readonly leftMs: number
   /** The provider has refused to undo something, so the books cannot be right. */
   readonly isNotUndone: boolean
 }
@@ -32,7 +34,7 @@ const ACCEPT = 'If that is the right end, call accept() on this entry of `listed
  */
 export async function judge(
   check: Settings['check'],
-  { senders, error, isCutShort, isNotUndone, ...end }: Ended,
+  { senders, error, isCutShort, leftMs, isNotUndone, ...end }: Ended,
 ): Promise<boolean> {
   const { admin } = end.app.once
   const lastError = error === undefined ? '' : ` The last error of a handler was: ${messageOf(error)}`
@@ -54,13 +56,16 @@ export async function judge(
     const message = `"${failed.name}" still fails after ${TRIES_MAX} tries: ${messageOf(failed.error)}`
     throw new Problem(message, { cause: failed.error })
   }
-  const endless = unfinished.find(({ state }) => state === 'processing')
+  const endless = unfinished.find(
+    ({ state, dueInMs, failures }) =>
+      state === 'processing' && !(failures === 0 && (dueInMs ?? 0) > Math.max(0, leftMs)),
+  )
   if (endless !== undefined) {
     const { kind, version, dueInMs } = endless
     const why =
       dueInMs === 0 && !isCutShort
         ? ` It is due, but \`app\` does not define its version ${version}, or leaves it out of \`kinds\`.`
-        : lastError
+        : lastError || ' If it is meant to go on, give explore the option forMs.'
     throw new Problem(`${nameOf(kind)} never ends.${why}`, { cause: error })
   }
   if (isNotUndone && listed.length > 0) return false

@@ -27,10 +27,6 @@ export interface StatementOptions {
   readonly currency?: string | undefined
   /** Amounts are in cents, or whatever ISO 4217 gives as the currency's smallest unit. */
   readonly minorUnits?: boolean | undefined
-}
-
-/** The console lacks these. */
-export interface CommandOptions extends StatementOptions {
   /** A row that shows a payment as failed settles the call with its id. */
   readonly acceptFailed?: boolean | undefined
 }

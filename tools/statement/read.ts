@@ -12,7 +12,7 @@ import type { Cells, Table } from './cells.ts'
 import { chooseColumns, exportAgain, knownNames, requireIds } from './columns.ts'
 import { withIdColumn } from './id-column.ts'
 import { linesOf } from './lines.ts'
-import { type CommandOptions, ROLES, type Role, type StatementOptions } from './options.ts'
+import { ROLES, type Role, type StatementOptions } from './options.ts'
 import { Payments } from './payments.ts'
 import { type LeftOut, paymentTest } from './skipping.ts'
 import { tableOf } from './table.ts'
@@ -48,7 +48,7 @@ const LACKING = {
 /** Reads up to the header. The caller closes `bytes`. */
 export async function openStatement(
   bytes: AsyncIterable<Uint8Array>,
-  options: CommandOptions = {},
+  options: StatementOptions = {},
 ): Promise<Statement> {
   return statementOf(await openTable(bytes, options, false), options, false)
 }
@@ -58,7 +58,7 @@ export function openTable(bytes: AsyncIterable<Uint8Array>, options: StatementOp
   return tableOf(linesOf(bytes, isCut), knownNames(options), isCut)
 }
 
-export function statementOf(table: Table, options: CommandOptions, isCut: boolean): Statement {
+export function statementOf(table: Table, options: StatementOptions, isCut: boolean): Statement {
   const values = new Values(table.header, chooseColumns(table.header, options), options)
   // The stored ids can show their column. But a file with neither of these names needs a person to look at it.
   if (!('amount' in values.columns.at)) requireIds(table.header, values.columns, options)

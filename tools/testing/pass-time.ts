@@ -4,8 +4,10 @@
  * @module
  */
 
-import type { JobPages } from '../../src/contracts/store/admin/job-pages.ts'
+import type { Position } from '../../src/contracts/store/admin/finder.ts'
+import type { JobPages, PagedJob } from '../../src/contracts/store/admin/job-pages.ts'
 import type { Wiper } from '../../src/contracts/store/admin/test-data-wiper.ts'
+import { notePassed } from '../../src/domain/job/passed-time.ts'
 import { type Engine, engineOf } from '../../src/domain/operation/engine.ts'
 import type { Tick } from '../../src/domain/schedule/cron-ticks.ts'
 import type { Scheduler } from '../../src/domain/schedule/scheduler.ts'
@@ -19,7 +21,8 @@ const PAGE_ROWS = 1_000
 
 /**
  * Makes all unfinished jobs `ms` older. Running workers of this `once` continue each job when it becomes due, so waits that follow
- * each other pass in one call. `Date.now()` and messages are not affected. See also `ageKeys`, `endLeases` and `passTick`.
+ * each other pass in one call. The dates of `op.sleepUntil` come nearer too, but `Date.now()` and messages are not affected.
+ * See also `ageKeys`, `endLeases` and `passTick`.
  *
  * @throws {TypeError} Outside a test or its database, as with `resetData`.
  * @throws {Error} Work was still running after ten seconds.
@@ -34,7 +37,13 @@ export async function passTime(once: object, ms: number): Promise<void> {
   if (pages === undefined) throw unsupported('passTime', engine)
   await idle('passTime', engine)
   while (leftMs > 0) {
-    const stepMs = Math.min(leftMs, await untilNextMs(pages))
+    const { jobs, nowMs } = await queuedJobs(pages)
+    const stepMs = Math.min(leftMs, untilNextMs(jobs, nowMs))
+    notePassed(
+      engine,
+      jobs.map(({ id }) => id),
+      stepMs,
+    )
     await wiper.ageJobs(stepMs)
     leftMs -= stepMs
     await idle('passTime', engine)
@@ -101,14 +110,23 @@ function unsupported(caller: string, { store }: Engine<unknown>): TypeError {
   return new TypeError(`${caller} does not support the store "${store.name}"`)
 }
 
-/** A failing job does not count, because days of backoff are hundreds of attempts. */
-async function untilNextMs(pages: JobPages): Promise<number> {
+async function queuedJobs(pages: JobPages): Promise<{ jobs: PagedJob[]; nowMs: number }> {
   const { queues, nowMs } = await pages.queues()
-  let untilMs = Number.POSITIVE_INFINITY
+  const jobs: PagedJob[] = []
   for (const queue of queues) {
-    const later = await pages.page(queue, { atMicros: (nowMs + 1) * 1_000, id: FIRST_ID }, PAGE_ROWS)
-    const next = later.find(({ state, failures, isHeld }) => state === 'processing' && failures === 0 && !isHeld)
-    if (next !== undefined) untilMs = Math.min(untilMs, Math.max(1, Math.floor(next.atMicros / 1_000) - nowMs))
+    for (let after: Position | undefined = { atMicros: 0, id: FIRST_ID }; after !== undefined; ) {
+      const page: readonly PagedJob[] = await pages.page(queue, after, PAGE_ROWS)
+      jobs.push(...page)
+      after = page[PAGE_ROWS - 1]
+    }
   }
-  return untilMs
+  return { jobs, nowMs }
+}
+
+/** A failing job does not count, because days of backoff are hundreds of attempts. */
+function untilNextMs(jobs: readonly PagedJob[], nowMs: number): number {
+  return jobs
+    .filter(({ state, failures, isHeld }) => state === 'processing' && failures === 0 && !isHeld)
+    .filter(({ atMicros }) => atMicros >= (nowMs + 1) * 1_000)
+    .reduce((untilMs, { atMicros }) => Math.min(untilMs, Math.floor(atMicros / 1_000) - nowMs), Infinity)
 }

@@ -6,6 +6,7 @@
 
 import type { Wiper } from '../../src/contracts/store/admin/test-data-wiper.ts'
 import { isIdle } from '../../src/domain/job/graceful-shutdown.ts'
+import { notePassed } from '../../src/domain/job/passed-time.ts'
 import { subscriptionsId } from '../../src/domain/listener/subscriptions.ts'
 import { type Engine, engineOf } from '../../src/domain/operation/engine.ts'
 import { isUnderTest } from '../../src/domain/standstill/background-checks-allowed.ts'
@@ -46,6 +47,7 @@ export async function resetData(once: object): Promise<void> {
     await idle('resetData', engine)
     await wipe(engine, wiper)
   }
+  notePassed(engine, [], 0)
 }
 
 async function wipe({ store, registry, repeats }: Engine<unknown>, wiper: Wiper): Promise<void> {

@@ -235,6 +235,15 @@ groups:
           summary: The schedule {{ $labels.name }} is {{ $value | humanizeDuration }} late.
           runbook: docs/operate/prometheus.md#onceschedulelate
 
+      # A new process reports its kinds only after a minute.
+      - alert: OnceJobsStranded
+        expr: max without (instance, pod) (effectively_once_standstills{place="operations", state="no-handler"}) > 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: Jobs wait for a later time, and no running worker has their kind in their version.
+          runbook: docs/operate/prometheus.md#oncejobsstranded
+
       # Paused work raises no other alert.
       - alert: OncePauseForgotten
         expr: max without (instance, pod) (effectively_once_paused_seconds) > 3600

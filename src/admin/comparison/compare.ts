@@ -9,6 +9,7 @@
 
 import type { AccountedRows, CallStore } from '../../contracts/store/admin/compared-calls.ts'
 import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
+import { numbered, withoutNumber } from '../../domain/job/step/round-names.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { RETENTION_DEFAULT_MS } from '../../domain/retention/bounds.ts'
 import { nextTurn } from '../../shared/fake-timer-safe-waits.ts'
@@ -71,6 +72,7 @@ export async function compare(
   let farCalls = 0
   for await (const { page, isFar } of readCalls(store, {
     ...settings,
+    effects: await withLaterRounds(store, effects),
     rings,
     onUnreadable: () => counts.unreadable++,
   })) {
@@ -107,8 +109,19 @@ export async function compare(
   return counts.report(known.length > 0, matching.remarks(), [...unchecked, ...matching.unchecked()])
 }
 
+/** A call in a loop is stored as `NAME`, `NAME::2` and so on. */
+async function withLaterRounds(store: CallStore, names: readonly string[]): Promise<string[]> {
+  const all = new Set(names)
+  for (const name of names) {
+    for (let use = 2; (await store.keptSinceMs(numbered(name, use), 0)) !== undefined; use++)
+      all.add(numbered(name, use))
+  }
+  return [...all]
+}
+
 export async function effectNames({ store }: Engine<unknown>): Promise<readonly string[] | undefined> {
-  return store.calls && ((await (await store.calls()).names?.(EFFECT_NAMES_MAX)) ?? [])
+  const names = store.calls && ((await (await store.calls()).names?.(EFFECT_NAMES_MAX)) ?? [])
+  return names?.filter((name) => name === withoutNumber(name) || !names.includes(withoutNumber(name)))
 }
 
 export async function accountForRows(

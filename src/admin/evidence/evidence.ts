@@ -8,7 +8,7 @@ import type { EffectProof, JobRecord, StepRecord } from '../../contracts/store/j
 import { isOpenCall } from '../../contracts/store/rules/repair.ts'
 import { isReconciled, type Reconciled } from '../../domain/effect/options.ts'
 import { evidenceOf } from '../../domain/effect/repair-evidence.ts'
-import { lacksResult } from '../../domain/effect/result.ts'
+import { callResultBytesMax, lacksResult } from '../../domain/effect/result.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../domain/operation/outcome.ts'
 import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
@@ -72,7 +72,11 @@ export function effectProof<Tx>(engine: Engine<Tx>, who: string, proof: Reconcil
     throw new TypeError(`once.admin.${who} takes found(value) or notApplied() as proof`)
   }
   if (proof.kind !== 'found') return { state: 'notApplied' }
-  return { state: 'done', result: encodeOutcome(proof.value, engine.outcomeBytesMax), resultVersion: OUTCOME_VERSION }
+  return {
+    state: 'done',
+    result: encodeOutcome(proof.value, callResultBytesMax(engine)),
+    resultVersion: OUTCOME_VERSION,
+  }
 }
 
 export interface Named {

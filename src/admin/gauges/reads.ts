@@ -10,6 +10,7 @@ import { ALL_RUNNING, formerRows, processes } from '../../domain/process/read.ts
 import { scheduleLateness } from '../../domain/schedule/lateness.ts'
 import { CAPTURE_STATES, captureFindings } from '../../domain/standstill/capture-findings.ts'
 import { pausesIn } from '../../domain/standstill/pauses.ts'
+import { strandedFindings } from '../../domain/standstill/stranded-jobs.ts'
 import { findingsIn } from '../inspection/handler-and-queue-findings.ts'
 import { backlogsOf, queuesIn } from '../inspection/overview.ts'
 import { purgeLag } from '../purge/lag.ts'
@@ -29,6 +30,7 @@ export const READS: readonly Read[] = [
   schedules,
   queues,
   pauses,
+  stranded,
   debezium,
   judged('operations', ['needs-caller', 'job-fails', 'call-fails']),
   judged('transactions', ['blocking', 'left-open', 'read-only']),
@@ -76,6 +78,14 @@ async function debezium({ store }: Engine<unknown>): Promise<Reading[]> {
     const age = seconds('standstill_oldest_seconds', { place: 'outbox', state }, oldestMs)
     return [age, { gauge: 'standstills', labels: age.labels, value: found[0]?.count ?? found.length }]
   })
+}
+
+async function stranded({ store }: Engine<unknown>): Promise<Reading[]> {
+  const found = await strandedFindings(store, await processes(store, ALL_RUNNING))
+  const oldestMs = Math.max(0, ...found.map((finding) => finding.oldestMs ?? 0))
+  const count = found.reduce((sum, finding) => sum + (finding.count ?? 0), 0)
+  const age = seconds('standstill_oldest_seconds', { place: 'operations', state: 'no-handler' }, oldestMs)
+  return [age, { gauge: 'standstills', labels: age.labels, value: Math.min(count, COUNT_MAX) }]
 }
 
 async function purge({ store }: Engine<unknown>): Promise<Reading[]> {

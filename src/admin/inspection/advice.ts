@@ -108,6 +108,9 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
     'A due tick has not been started. Start the schedule; if it runs, read its log. If you have removed it on purpose',
     command('retire NAME'),
   ],
+  'no-handler': [
+    'These jobs wait for a later time, and no running worker has their kind in their version. Deploy one before they are due: after a rollback the newer handler, and after a rename the former kind. A version that you have removed belongs in earlier',
+  ],
   'work-hangs': [
     'A handler of this process has not ended. Its log names it. Check what it waits for, or restart the process: its work is then retried. If it is meant to take so long, raise its warnAfterMs',
   ],
@@ -163,6 +166,7 @@ export function adviceFor({ standstills, findings = [] }: Standstills, storeName
     const steps: Record<string, NextStep | undefined> = {
       ...(storeName === 'mongodb' ? GROUP_STEPS_ON_MONGO : GROUP_STEPS),
       ...FINDING_STEPS,
+      'no-handler': (of === 'operations' ? FINDING_STEPS : GROUP_STEPS)['no-handler'],
       unknown: inFull(resolveStep()),
       parked: parkedStep(standstills),
       refused: inFull(refusedStep()),

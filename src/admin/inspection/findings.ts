@@ -21,6 +21,7 @@ import {
   standstills,
   withinLimit,
 } from '../../domain/standstill/standstills.ts'
+import { strandedFindings } from '../../domain/standstill/stranded-jobs.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../purge/lag.ts'
 import { refusedGroups } from '../refused/list.ts'
@@ -101,8 +102,10 @@ async function lateSchedules(store: Store<unknown>): Promise<Finding[]> {
     }))
 }
 
-async function ofProcesses(store: Store<unknown>, { stillMs = HANGING_MS }: StandstillFilter): Promise<Finding[]> {
-  return findingsIn(await processes(store, ALL_RUNNING), await formerRows(store), stillMs)
+async function ofProcesses(store: Store<unknown>, { of, stillMs = HANGING_MS }: StandstillFilter): Promise<Finding[]> {
+  const running = await processes(store, ALL_RUNNING)
+  const stranded = of === 'inbox' ? [] : await strandedFindings(store, running)
+  return [...findingsIn(running, await formerRows(store), stillMs), ...stranded]
 }
 
 async function paused(store: Store<unknown>): Promise<Finding[]> {

@@ -6,6 +6,7 @@
 
 import type { Pausable } from '../../domain/standstill/pauses.ts'
 import { age } from '../age-text.ts'
+import type { WaitingJobs } from './waiting-jobs.ts'
 
 const NAMES_MAX = 20
 
@@ -15,11 +16,20 @@ const EFFECTS: Readonly<Record<Pausable['part'], string>> = {
   consumer: 'From its next poll on, its messages wait at the broker. Running handlers finish.',
 }
 
-export const RESUMED = 'Its work continues at the next poll of each process.'
-
-export function pauseLines({ part }: Pausable, forMs: number | undefined): string[] {
+export function pauseLines({ part }: Pausable, forMs: number | undefined, jobs?: WaitingJobs): string[] {
   const end = forMs === undefined ? 'The pause lasts until a resume.' : `The pause ends by itself in ${age(forMs)}.`
-  return [EFFECTS[part], end]
+  return [EFFECTS[part], end, ...jobLines(jobs, 'list shows that command with the present time.')]
+}
+
+export function resumeLines(jobs?: WaitingJobs): string[] {
+  const continues = 'Its work continues at the next poll of each process.'
+  return [continues, ...jobLines(jobs, 'They are starting now, so pause the kind again first.')]
+}
+
+function jobLines(jobs: WaitingJobs | undefined, remark: string): string[] {
+  if (jobs === undefined) return []
+  const [task, ...commands] = jobs.onlyNewest ?? []
+  return [`Jobs that wait to run: ${jobs.count}.`, ...(task === undefined ? [] : [`${task}:`, ...commands, remark])]
 }
 
 export function unknownLines({ part, name }: Pausable, known: readonly string[]): string[] {

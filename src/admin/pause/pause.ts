@@ -12,7 +12,8 @@ import { unsupportedByStore } from '../../shared/unsupported-by-store.ts'
 import { type ActOptions, checkAct } from '../actor-and-reason.ts'
 import { explain } from '../repair/read-state-for-notice.ts'
 import { knownNames } from './known-names.ts'
-import { notPausedLine, pauseLines, RESUMED, unknownLines } from './notices.ts'
+import { notPausedLine, pauseLines, resumeLines, unknownLines } from './notices.ts'
+import { type WaitingJobs, waitingJobs } from './waiting-jobs.ts'
 
 /** The name that `once.define`, `once.listen` or `once.consumer` got. */
 export type PauseReference = { readonly kind: string } | { readonly listener: string } | { readonly consumer: string }
@@ -41,8 +42,9 @@ export async function pause(
   await controls.pause(controlOf(target), forMs, { act: `${target.part}.pause`, actor, reason })
   const known = await knownNames(engine, target.part)
   const answer = known.includes(target.name) ? 'paused' : 'unknownName'
-  const lines = answer === 'paused' ? pauseLines(target, forMs) : unknownLines(target, known)
-  await explain(engine, options, { answer }, async () => lines)
+  const lines = async () =>
+    answer === 'paused' ? pauseLines(target, forMs, await jobsOf(engine, target, options)) : unknownLines(target, known)
+  await explain(engine, options, { answer }, lines)
   return answer
 }
 
@@ -57,11 +59,22 @@ export async function resume(
   refuseUnknownOptions(where, options, ['actor', 'reason', 'onNotice'])
   const { actor, reason } = options
   const controls = await controlsOf(where, engine)
+  // Before the workers take them.
+  const jobs = await jobsOf(engine, target, options)
   const wasPaused = await controls.resume(controlOf(target), { act: `${target.part}.resume`, actor, reason })
   const answer = wasPaused ? 'resumed' : 'notPaused'
-  const lines = async () => [wasPaused ? RESUMED : notPausedLine(target, await pausesIn(engine.store))]
+  const lines = async () => (wasPaused ? resumeLines(jobs) : [notPausedLine(target, await pausesIn(engine.store))])
   await explain(engine, options, { answer }, lines)
   return answer
+}
+
+/** Only for the notice, so a failure must not stop the act. */
+async function jobsOf(
+  { store }: Engine<unknown>,
+  { part, name }: Pausable,
+  { onNotice }: ActOptions,
+): Promise<WaitingJobs | undefined> {
+  return part === 'kind' && onNotice !== undefined ? await waitingJobs(store, name).catch(() => undefined) : undefined
 }
 
 function targetOf(where: string, reference: PauseReference): Pausable {

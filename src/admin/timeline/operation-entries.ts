@@ -6,11 +6,13 @@
 
 import type { StepLineage } from '../../contracts/store/admin/lineage.ts'
 import {
+  ENCRYPTED,
   LOOKS_PROVEN,
   REJECTION_STEP,
   type StepRecord,
   type StoredEffect,
 } from '../../contracts/store/job/job-store.ts'
+import { ROUND_VERSION } from '../../contracts/store/job/signal.ts'
 import { isRunOf } from '../../contracts/store/rules/job-runs-per-key.ts'
 import { isEndOfWait, withWait } from '../../contracts/store/rules/wait-names.ts'
 import { isSignal } from '../../domain/job/step/signal-value-and-answers.ts'
@@ -96,7 +98,10 @@ function stepEntries(operation: LinkedOperation, step: StepRecord, times: StepLi
   const atMs = times?.createdAtMs
   if (effect !== undefined) return callEntries(operation, step, effect, times)
   const { wait } = withWait(name) ?? {}
-  if (wait?.for === 'signal' && !isSignal(step))
+  if (
+    wait !== undefined &&
+    (wait.for === 'signal' ? !isSignal(step) : step.resultVersion % ENCRYPTED === ROUND_VERSION % ENCRYPTED)
+  )
     return [entryOf(operation, 'timedOut', `the wait of ${operation.noun} for "${wait.name}" timed out`, { atMs })]
   if (name === REJECTION_STEP)
     return [entryOf(operation, 'compensating', `${operation.noun} began its compensation`, { atMs })]

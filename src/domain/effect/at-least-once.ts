@@ -58,7 +58,7 @@ export async function repeatEffect<Request, Result>(
     if (answer.kind === 'result' || existingId !== undefined) {
       // If the provider names an existing object, the effect was applied.
       const value = answer.kind === 'result' ? answer.value : { id: existingId }
-      const result = await resultOf(name, settings, value as Result, resultBytesMax)
+      const result = await resultOf(name, settings, value as Result, port)
       if (result.decline !== undefined) return await refuse(result.decline)
       if (await store({ state: 'done', ...result.stored })) return result.give()
       const first = await readAgain(port, name)

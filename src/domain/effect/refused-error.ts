@@ -11,6 +11,7 @@ const REFUSED = Symbol.for('effectively-once.EffectRefused')
  * handler may catch it and go on. If it leaves the handler, the operation ends as rejected, with a `RefusedEffect`.
  */
 export class EffectRefused extends Error {
+  /** The name that the handler gave the step, also in a later round of a loop. */
   readonly effect: string
   readonly refusal: Refusal
 
@@ -26,6 +27,18 @@ export class EffectRefused extends Error {
   static override [Symbol.hasInstance](value: unknown): boolean {
     return typeof value === 'object' && value !== null && REFUSED in value
   }
+}
+
+const storedNames = /* @__PURE__ */ new WeakMap<EffectRefused, string>()
+
+/** The handler compares `effect` with its own name of the step, which lacks the number of the round. */
+export function showAs(error: EffectRefused, name: string): void {
+  storedNames.set(error, error.effect)
+  Object.assign(error, { effect: name })
+}
+
+export function storedNameOf(error: EffectRefused): string {
+  return storedNames.get(error) ?? error.effect
 }
 
 /** The stored part of a refusal. It has no text of the provider, because that may contain personal data. */

@@ -73,7 +73,7 @@ export class Answers<Request, Result> {
   async keep(known: CallState, value: Result, isFound = false): Promise<unknown> {
     const { providerKey } = known
     const attempt = isFound ? undefined : known.attempts
-    const result = await resultOf(this.#name, this.#settings, value, this.#port.resultBytesMax)
+    const result = await resultOf(this.#name, this.#settings, value, this.#port)
     if (result.decline !== undefined) return await this.refuse(known, result.decline)
     const change = { to: 'done', ...result.stored, attempt } as const
     if ((await changeEffect(this.#port, this.#name, change)) === 'stored') return result.give()
@@ -102,7 +102,7 @@ export class Answers<Request, Result> {
 
   /** Submits an answer that this owner cannot store, so that the effect does not stay unknown. */
   async submit(known: CallState, value: Result): Promise<void> {
-    const { stored, decline } = await resultOf(this.#name, this.#settings, value, this.#port.resultBytesMax)
+    const { stored, decline } = await resultOf(this.#name, this.#settings, value, this.#port)
     if (decline !== undefined) await submitFinding(this.#port, this.callOf(known), 'refused')
     else await submitAnswer(this.#port, this.callOf(known), stored)
   }

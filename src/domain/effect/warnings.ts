@@ -82,6 +82,13 @@ export function reportRefusalInDoubt({ reporter, operationId }: Caller, name: st
   reporter.failed('refusal-in-doubt', `${cause}. ${next}`, name, { operationId, effect: name })
 }
 
+export function reportResultDropped({ reporter, operationId }: Caller, effect: string, bytesMax: number): void {
+  const cause = `The result of effect "${effect}" of operation ${operationId} has more than ${bytesMax} bytes, and is not stored`
+  const next =
+    'After a wait or a crash the operation needs `reconcile` or a person. Select the fields that you need with keep'
+  reporter.failed('result-dropped', `${cause}. ${next}`, effect, { operationId, effect })
+}
+
 export function reportSuccess({ reporter }: Caller, { name }: Effect): void {
   if (failing.get(reporter)?.delete(name) !== true) return
   reporter.recovered('provider-failed', `Calls of effect "${name}" succeed again`, name)

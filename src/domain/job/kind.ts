@@ -23,6 +23,7 @@ import type { JobReference, NamingOptions } from './naming.ts'
 import { LEASE_OPTIONS, type LeaseOptions, type LeaseSettings, type RunOptions, type StartOptions } from './options.ts'
 import type { Started } from './start.ts'
 import type { StartedMany, StartManyOptions } from './start-many.ts'
+import { checkErrorClasses, type ErrorClasses } from './step/error-classes.ts'
 import type { LiveOp, Op } from './step/op.ts'
 import type { Deliveries } from './wait/deliver.ts'
 import type { Signals } from './wait/kind-methods.ts'
@@ -35,9 +36,15 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   readonly handler: KindHandler<Tx, Payload, Result>
   /**
    * Handlers of earlier versions, by version, for jobs that were started with them. A job whose version has no handler
-   * here waits for a process that has one.
+   * here waits for a process that has one. If a deploy has changed the steps without a new version, give that version a list of
+   * handlers, the newest first. Each job then continues with the first one that takes all its stored steps.
    */
   readonly earlier?: Readonly<Record<number, KindHandler<Tx, Payload, unknown>>> | undefined
+  /**
+   * The classes of the errors that the handler catches from its steps, as `{ OutOfStock }`. After a wait or a crash the handler gets
+   * a stored copy of such an error, which then has its class again. Default: only the classes of JavaScript and `OnceError`.
+   */
+  readonly errors?: ErrorClasses | undefined
   /**
    * Backoff between failed attempts, with random jitter, as `{ minMs, maxMs }`. Each may be up to 30 days. Default 1 s to 5 min.
    */
@@ -93,8 +100,10 @@ export interface LiveKindOptions<Tx, Payload, Result, Given = LiveOp<Tx>, Earlie
   extends Omit<KindOptions<Tx, Payload, Result>, 'handler' | 'earlier'>,
     NamingOptions<Input> {
   readonly handler: (op: Given, payload: Payload) => Result
-  readonly earlier?: Readonly<Record<number, (op: Given, payload: Earlier) => unknown>> | undefined
+  readonly earlier?: Readonly<Record<number, OneOrList<(op: Given, payload: Earlier) => unknown>>> | undefined
 }
+
+type OneOrList<T> = T | readonly T[]
 
 /** 30 days. */
 const BACKOFF_MS_MAX = 2_592_000_000
@@ -104,6 +113,7 @@ export const KIND_OPTIONS: OptionTable<
   | 'concurrency'
   | 'earlier'
   | 'encryption'
+  | 'errors'
   | 'horizonMs'
   | 'ignoreMembers'
   | 'limit'
@@ -117,6 +127,7 @@ export const KIND_OPTIONS: OptionTable<
   scope: CALLBACK,
   exactScope: AS_GIVEN,
   earlier: AS_GIVEN,
+  errors: { default: undefined, check: checkErrorClasses },
   schema: { default: undefined, check: schemaOption },
   backoff: backoff(BACKOFF_DEFAULT, { minMs: BACKOFF_MS_MAX, maxMs: BACKOFF_MS_MAX }),
   encryption: AS_GIVEN,

@@ -14,6 +14,7 @@ import { Suspended } from '../effect/suspended.ts'
 import { LeftToCaller } from '../operation/unfinished-request-data.ts'
 import { factsOf, named, type Subject } from '../operation/warning-subject.ts'
 import { isGivenBack } from './owner/release-without-failure.ts'
+import { TooManySteps } from './step/too-many-steps.ts'
 
 const NOT_APPLIED =
   '--not-applied instead of --found allows a second call: use it only if the first did not happen and can no longer arrive'
@@ -35,13 +36,15 @@ export function reportWaiting(
     reporter.failed('job-parked', message, `${subject.kind} ${release.reason}`, factsOf(subject, cause))
     return
   }
+  if (state === 'parked') reportParked(reporter, subject, whyStopped(cause) + advice, cause)
+  else reportGivenUp(reporter, subject, whyStopped(cause), cause)
+}
+
+function whyStopped(cause: unknown): string {
+  if (cause instanceof EffectRefused) return refusalWords({ effect: cause.effect, ...cause.refusal })
+  if (cause instanceof TooManySteps) return cause.message
   const limit = cause instanceof Suspended && cause.isOutage ? ' or waited 12 hours for its provider' : ''
-  const why =
-    cause instanceof EffectRefused
-      ? refusalWords({ effect: cause.effect, ...cause.refusal })
-      : `it failed too often (failuresMax)${limit}, last with: ${cause instanceof Suspended ? cause.message : thrownWords(cause)}`
-  if (state === 'parked') reportParked(reporter, subject, why + advice, cause)
-  else reportGivenUp(reporter, subject, why, cause)
+  return `it failed too often (failuresMax)${limit}, last with: ${cause instanceof Suspended ? cause.message : thrownWords(cause)}`
 }
 
 function reportGivenUp(reporter: Reporter, job: Subject, why: string, error: unknown): void {
@@ -155,6 +158,12 @@ export function reportUnclaimed(
       : `This worker knows version ${known.join(' and ')}. ${cure}`
   const cause = `Jobs "${controlName(kind)}" of version ${version} are due, and no worker takes them`
   reporter.failed('job-unclaimed', `${cause}. ${next}`, `${kind} ${version}`, { kind: controlName(kind) })
+}
+
+export function reportStranded(reporter: Reporter, kind: string, version: number): void {
+  const cause = `Jobs "${kind}" of version ${version} wait for a later time, and this worker lacks that version`
+  const next = 'Unless another worker has it, they can neither continue nor be compensated. Deploy a handler for it'
+  reporter.report('job-stranded', `${cause}. ${next}`, `${kind} ${version}`, { kind })
 }
 
 export function reportOutcomeLost(reporter: Reporter, id: string): void {

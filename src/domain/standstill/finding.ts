@@ -11,6 +11,7 @@ import type { Pause } from './pauses.ts'
 export type FindingState =
   | 'purge-overdue'
   | 'schedule-late'
+  | 'no-handler'
   | 'work-hangs'
   | 'queue-unread'
   | 'queue-stalled'
@@ -26,9 +27,9 @@ export type FindingSource = 'purge' | 'schedules' | 'processes' | 'pauses' | 'de
 export interface Finding {
   readonly of: StandstillPlace
   readonly state: FindingState
-  /** The kind of rows, the schedule, the part with its name, the queue, or Debezium's slot. */
+  /** The kind of rows, the schedule, a kind with its version, the part with its name, the queue, or Debezium's slot. */
   readonly name: string
-  /** Late schedules of this name, or messages. Absent if it is not known. */
+  /** Late schedules of this name, jobs or messages. Absent if it is not known. */
   readonly count?: number | undefined
   /** Milliseconds for which the oldest row, tick or handler has waited. */
   readonly oldestMs?: number | undefined

@@ -30,12 +30,20 @@ export function declinedCases(open: () => Shop): void {
     return { shop, kind, run, end }
   }
 
+  test('metrics get a decline as a refused call', async () => {
+    const { shop, run } = order({})
+    const events: object[] = []
+    await run().finally(shop.once.subscribe((event) => void events.push(event)))
+    expect(events).toContainEqual(expect.objectContaining({ event: 'effect.refused', declined: true }))
+    expect(events).not.toContainEqual(expect.objectContaining({ event: 'effect.succeeded' }))
+  })
+
   test.for<[string, Options]>([
     ['in the response', {}],
     ['after a lost response', { call: (_, { attempt }) => (attempt === 1 ? lost() : FAILED) }],
     ['from reconcile', { delivery: 'reconciled', call: lost, reconcile: () => found(FAILED) }],
     ['of an at-least-once call', { delivery: 'at-least-once' }],
-    ['that is too large to store', { call: () => ({ ...FAILED, log: 'x'.repeat(300_000) }) }],
+    ['that is too large to store', { call: () => ({ ...FAILED, log: 'x'.repeat(9_000_000) }) }],
     ['that keep has moved', { call: () => ({ id: 'tr_1', card: FAILED }), keep: ({ card }) => card }],
   ])('a decline %s is stored as a refusal, and not listed', async ([, options]) => {
     expect(await order(options).end()).toMatchObject([DECLINED, 'refused', []])

@@ -84,23 +84,32 @@ const ENTRIES = ['unknown', 'parked', 'refused', 'needs-caller', 'unaccounted', 
 
 const titles = /const PROBLEM_TITLES[^}]+/.exec(readFileSync('console/parts/states.tsx', 'utf8'))?.[0]
 
-describe.each(Object.entries(STATES))('%s', (state, { of, gauge, alert, series = { [gauge]: '0+60x10' } }) => {
-  const group = { of, state, name: 'pay', count: 1, oldestMs: 1, groups: 1, first: { id: '1' } }
-  const standstills = [group as Standstill]
+/** This state means jobs in one place, and messages in the other. */
+const STRANDED = level('operations', 'standstills{place="operations",state="no-handler"}', 1, 'OnceJobsStranded')
 
-  test('has a row in list, and a card with a title and advice', () => {
-    const ofGroups = ENTRIES.includes(state) ? [totalTable(standstills.filter(isEntryGroup))] : groupTables(standstills)
-    const tables = state in FINDING_STEPS ? [findingTable([group as Finding], undefined)] : ofGroups
-    expect(tables.flatMap(({ rows }) => rows.map(([first]) => first))).toEqual([state])
-    expect(titles).toMatch(new RegExp(`^  '?${state}'?: '`, 'm'))
-    expect(adviceFor({ standstills, unread: [] }, 'postgres')).toHaveLength(1)
-  })
+describe.each([...Object.entries(STATES), ['no-handler', STRANDED] as const])(
+  '%s',
+  (state, { of, gauge, alert, series = { [gauge]: '0+60x10' } }) => {
+    const group = { of, state, name: 'pay', count: 1, oldestMs: 1, groups: 1, first: { id: '1' } }
+    const standstills = [group as Standstill]
 
-  test.skipIf(!canStartPrometheus)('has a gauge, and an alert within ten minutes', async (context) => {
-    const registry = new Registry()
-    const { once } = await (alert === 'OnceDebeziumStopped' ? onPostgres(context) : inMemory())
-    prometheus(once, registry)
-    await vi.waitFor(async () => expect(await registry.metrics()).toContain(`effectively_once_${gauge} `), UNTIL)
-    expect(await testRules(series, { 9: [alert] })).toBe('')
-  })
-})
+    test('has a row in list, and a card with a title and advice', () => {
+      const ofGroups = ENTRIES.includes(state)
+        ? [totalTable(standstills.filter(isEntryGroup))]
+        : groupTables(standstills)
+      const isFinding = state === 'no-handler' ? of === 'operations' : state in FINDING_STEPS
+      const tables = isFinding ? [findingTable([group as Finding], undefined)] : ofGroups
+      expect(tables.flatMap(({ rows }) => rows.map(([first]) => first))).toEqual([state])
+      expect(titles).toMatch(new RegExp(`^  '?${state}'?: '`, 'm'))
+      expect(adviceFor({ standstills, unread: [] }, 'postgres')).toHaveLength(1)
+    })
+
+    test.skipIf(!canStartPrometheus)('has a gauge, and an alert within ten minutes', async (context) => {
+      const registry = new Registry()
+      const { once } = await (alert === 'OnceDebeziumStopped' ? onPostgres(context) : inMemory())
+      prometheus(once, registry)
+      await vi.waitFor(async () => expect(await registry.metrics()).toContain(`effectively_once_${gauge} `), UNTIL)
+      expect(await testRules(series, { 9: [alert] })).toBe('')
+    })
+  },
+)

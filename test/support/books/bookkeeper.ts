@@ -7,8 +7,8 @@ const DAY_MS = 86_400_000
 const PLANTED = 'charged by hand'
 
 export async function compareStatements(world: World, admin: LiveAdmin): Promise<void> {
-  const charges = world.provider.record.filter(({ name }) => name === 'charge')
-  const options = { effect: 'charge', fromMs: Date.now() - DAY_MS, toMs: Date.now() + DAY_MS }
+  const charges = world.provider.record.filter(isCompared)
+  const options = { effect: ['charge', 'instalment'], fromMs: Date.now() - DAY_MS, toMs: Date.now() + DAY_MS }
   const cut = charges.filter(({ round }) => (world.round % 2 === 0 ? round < world.round : round > 0))
   for (const listed of [cut, charges]) {
     const last = listed.at(-1)
@@ -22,6 +22,10 @@ export async function compareStatements(world: World, admin: LiveAdmin): Promise
   }
 }
 
+/** `compare` has to find both rounds of a loop under its one name. */
+const isCompared = ({ name, order }: Applied) =>
+  name === 'charge' || (name === 'voucher' && order.shape === 'instalments')
+
 /** The database's clock moves by making its records older. */
 function rowOf(world: World, { id, key, order, round, atMs }: Applied): StatementRow {
   const ageMs = (world.round - round) * ROUND_MS + SETTLE_MS
@@ -30,7 +34,7 @@ function rowOf(world: World, { id, key, order, round, atMs }: Applied): Statemen
 
 async function follow(world: World, admin: LiveAdmin, { kind, call, row, proof }: Difference): Promise<void> {
   const order = world.orderOf(call?.reference ?? row?.reference)
-  const charges = world.provider.record.filter((one) => one.order === order && one.name === 'charge')
+  const charges = world.provider.record.filter((one) => one.order === order && isCompared(one))
   const isTrue = {
     missing: !charges.some(({ id }) => id === call?.providerId),
     unknown: false,

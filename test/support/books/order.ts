@@ -36,6 +36,8 @@ const TWISTS = {
   charges: 0.5,
   /** The support desk asks for a refund that the provider has already made. */
   complains: 0.5,
+  /** The checkout waits once with `keepOpen`, and then sends its mail again. */
+  reminds: 0.5,
 }
 export type Twist = keyof typeof TWISTS
 
@@ -55,7 +57,7 @@ const CHECKOUT: readonly Twist[] = [
 ]
 
 /** These use `add`, `undo`, `declined` and `whenUnused`. */
-export const SHORT_SHAPES = ['shortSaga', 'shortParallel', 'shortCheckout'] as const
+export const SHORT_SHAPES = ['shortSaga', 'shortParallel', 'shortCheckout', 'instalments'] as const
 
 /** The handlers of ./shop.ts. */
 export type Shape =
@@ -98,7 +100,8 @@ const TWISTS_OF: Record<Shape, readonly Twist[]> = {
   checkout: CHECKOUT,
   shortSaga: [...SALE, 'soldOut', 'refundRefused', 'changedRequest', 'complains'],
   shortParallel: [...JOB, 'cancel', 'soldOut', 'refundRefused', 'complains'],
-  shortCheckout: [...CHECKOUT, 'charges', 'refundRefused', 'complains'],
+  shortCheckout: [...CHECKOUT, 'charges', 'refundRefused', 'complains', 'reminds'],
+  instalments: [...JOB, 'cancel', 'soldOut', 'refundRefused', 'complains'],
 }
 
 export type Feature = Shape | Twist

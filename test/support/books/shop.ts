@@ -6,7 +6,7 @@ import type { Crashes } from './crashes.ts'
 import { type Payload, SHAPES, SHORT_SHAPES, type Shape } from './order.ts'
 import type { Result } from './provider.ts'
 import { type Refund, Steps } from './steps.ts'
-import { LONG_MS, REFUND_KIND, type World } from './world.ts'
+import { LONG_MS, REFUND_KIND, ROUND_MS, type World } from './world.ts'
 
 const FAILURES_MAX = 3
 const RETENTION_MS = 400 * 86_400_000
@@ -113,10 +113,19 @@ const HANDLERS: Record<Shape, (steps: Steps, refund: Refund) => Promise<unknown>
   /** It does not wait for the voucher after a declined charge. */
   shortParallel: async (steps, refund) =>
     deliver(steps, await Promise.all([steps.payWithUndo(refund), steps.payWithUndo(refund, 'voucher')])),
+  /** One step in a loop. Its deploy adds a step, and has listed both handlers for the first version. */
+  async instalments(steps, refund) {
+    const payments: Result[] = []
+    for (const name of ['voucher', 'charge']) {
+      await steps.op.sleep('rest', name === 'voucher' ? 0 : 0.75 * ROUND_MS)
+      payments.push(await steps.payWithUndo(refund, name, 'instalment'))
+    }
+    return await deliver(steps, payments)
+  },
   async shortCheckout(steps, refund) {
     await steps.holdSeat()
     await (steps.order.has('charges') ? steps.payWithUndo(refund) : steps.mail())
-    const payment = await steps.awaitTransfer()
+    const payment = await (steps.order.has('reminds') ? steps.awaitTransferPatiently() : steps.awaitTransfer())
     if (payment === undefined) return rejected({ code: 'UNPAID' })
     await steps.sleepOneRound()
     return steps.order.has('soldOut') ? soldOut() : await steps.book([payment])
@@ -141,12 +150,16 @@ export function openShop(world: World, crashes: Crashes, once: LiveOnce<unknown>
       if (world.mustRest(steps.order)) steps.order.faults.add('ran during a pause')
       crashes.follow(op.id, steps.order)
       if (version === 2) await op.memo('added-by-the-deploy', () => true)
+      else if (shape === 'instalments' && world.isDeployed) steps.order.count('continued by the former handler')
+      if (shape === 'shortCheckout' && !world.isDeployed) await op.memo('dropped-by-the-deploy', () => true)
       return await HANDLERS[shape](steps, kinds.refund)
     }
+  const earlierOf = (shape: Shape) =>
+    shape === 'instalments' ? [handlerOf(shape, 2), handlerOf(shape, 1)] : handlerOf(shape, 1)
   const define = (shape: Shape, more: object = {}) =>
     once.define(shape, {
       ...(world.isDeployed && shape !== 'request'
-        ? { version: 2, handler: handlerOf(shape, 2), earlier: { 1: handlerOf(shape, 1) } }
+        ? { version: 2, handler: handlerOf(shape, 2), earlier: { 1: earlierOf(shape) } }
         : { handler: handlerOf(shape, 1) }),
       ...(world.plan.parksRefused && !isOld && { whenRefused: 'park' as const }),
       ...SLOW,

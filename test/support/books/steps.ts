@@ -71,9 +71,9 @@ export class Steps {
     return this.#refundIfRejected(name, await this.pay(name))
   }
 
-  async payWithUndo(undo: Refund, name = 'charge'): Promise<Result> {
+  async payWithUndo(undo: Refund, name = 'charge', step = name): Promise<Result> {
     const options = this.#optionsOf(name, { cents: 4_200 })
-    const payment = await this.op.effect(name, { ...options, keep, undo, declined: ({ isPaid }) => isPaid === false })
+    const payment = await this.op.effect(step, { ...options, keep, undo, declined: ({ isPaid }) => isPaid === false })
     this.order.count('registered a refund')
     return payment
   }
@@ -89,6 +89,15 @@ export class Steps {
     return this.order.isShort ? payment : this.#refundIfRejected('transfer', payment)
   }
 
+  /** The same after one round, with a reminder. */
+  async awaitTransferPatiently(): Promise<Result | undefined> {
+    const paid = await this.op.waitFor<Result>('paid', { timeoutMs: 0.75 * ROUND_MS, keepOpen: true })
+    this.order.note(paid.timedOut ? 'reminded' : `got ${paid.value.id}`)
+    if (!paid.timedOut) return { id: paid.value.id, isPaid: true }
+    await this.mail()
+    return await this.awaitTransfer()
+  }
+
   async sleepOneRound(): Promise<void> {
     const rounds = this.#roundsIn('cooling-off')
     await this.op.sleep('cooling-off', 0.75 * ROUND_MS)
@@ -99,7 +108,8 @@ export class Steps {
   async mail(): Promise<void> {
     const call = { order: this.order, name: 'mail', edition: this.#edition }
     await this.op.effect('mail', {
-      request: null,
+      // A corrected subject stops no job.
+      request: this.order.isShort && this.#world.isDeployed ? 'corrected' : null,
       delivery: 'at-least-once',
       timeoutMs: LONG_MS,
       patienceMs: this.#patienceMs,

@@ -11,6 +11,7 @@ import type { JobRecord } from '../../../src/contracts/store/job/job-store.ts'
 import { NO_INSPECTOR, PLACES, type Standstills } from '../../../src/domain/standstill/standstills.ts'
 import type { LiveOnce } from '../../../src/once/live-interface.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
+import { pausedJobs } from '../list/findings.ts'
 import { runningProcesses } from '../list/processes.ts'
 import { withSameTarget } from '../list/target-flags.ts'
 import { type Listed, printList } from '../listing.ts'
@@ -48,6 +49,7 @@ export function list(program: Command, io: CliIo): void {
           isWhole,
           limit,
           isOnMongo: isOnMongo(once),
+          pausedJobs: await pausedJobs(once, json ? [] : listed.findings),
         })
         if (failures(listed).length > 0) throw new ToldError()
       }

@@ -15,7 +15,7 @@ import type {
 } from '../../../src/admin/comparison/options-and-report-types.ts'
 import { keepFirst } from '../../statement/differences.ts'
 import { checkSize } from '../../statement/lines.ts'
-import type { CommandOptions } from '../../statement/options.ts'
+import type { StatementOptions } from '../../statement/options.ts'
 import { openStatement } from '../../statement/read.ts'
 import { zoneOf } from '../../statement/zone.ts'
 import { type CliIo, DifferencesFound, ToldError, UsageError } from '../io.ts'
@@ -30,7 +30,7 @@ const SHOWN_MAX = 20
 
 export interface CompareFlags
   extends OnceFlags,
-    CommandOptions,
+    StatementOptions,
     Pick<CompareOptions, 'effect' | 'resultField' | 'sign' | 'edgeMs'> {
   readonly from?: string
   readonly to?: string

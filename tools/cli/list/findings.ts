@@ -5,8 +5,12 @@
  */
 
 import { FINDING_STEPS } from '../../../src/admin/inspection/advice.ts'
+import { type WaitingJobs, waitingJobs } from '../../../src/admin/pause/waiting-jobs.ts'
+import { engineOf } from '../../../src/domain/operation/engine.ts'
 import type { Finding } from '../../../src/domain/standstill/finding.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
+
+export type PausedJobs = ReadonlyMap<string, WaitingJobs | undefined>
 
 export function findingTable(all: readonly Finding[], limit: number | undefined): Table {
   const findings = all.filter(({ pause }) => pause === undefined)
@@ -32,15 +36,37 @@ export function findingTable(all: readonly Finding[], limit: number | undefined)
   }
 }
 
-export function pauseTable(findings: readonly Finding[], limit: number | undefined): Table {
+/** The jobs of each paused kind, as far as the role may read them. */
+export async function pausedJobs(once: object, findings: readonly Finding[] = []): Promise<PausedJobs> {
+  const jobs = new Map<string, WaitingJobs | undefined>()
+  for (const { pause } of findings) {
+    if (pause?.part === 'kind')
+      jobs.set(pause.name, await waitingJobs(engineOf('list', once).store, pause.name).catch(() => undefined))
+  }
+  return jobs
+}
+
+export function pauseTable(findings: readonly Finding[], limit: number | undefined, jobs?: PausedJobs): Table {
   const pauses = findings.flatMap(({ pause }) => pause ?? [])
   return {
     title: `Pauses: ${pauses.length === limit ? 'the first ' : ''}${pauses.length}`,
-    columns: ['STATE', 'PART', 'NAME', 'AGE', 'ENDS', 'ACTOR', 'REASON'],
+    columns: ['STATE', 'PART', 'NAME', 'JOBS', 'AGE', 'ENDS', 'ACTOR', 'REASON'],
     rows: pauses.map(({ part, name, ageMs, endsInMs, actor, reason }) => {
       const end = endsInMs === null ? 'at resume' : `in ${age(endsInMs)}`
-      return ['paused', part, name, age(ageMs), end, actor, reason ?? undefined]
+      return [
+        'paused',
+        part,
+        name,
+        part === 'kind' ? jobs?.get(name)?.count : undefined,
+        age(ageMs),
+        end,
+        actor,
+        reason ?? undefined,
+      ]
     }),
-    next: [FINDING_STEPS.paused],
+    next: [
+      ...[...(jobs?.values() ?? [])].flatMap((one) => (one?.onlyNewest ? [one.onlyNewest] : [])),
+      FINDING_STEPS.paused,
+    ],
   }
 }

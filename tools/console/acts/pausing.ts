@@ -7,7 +7,7 @@
 import type { ActOptions } from '../../../src/admin/actor-and-reason.ts'
 import type { LiveAdmin, OnceAdmin } from '../../../src/admin/admin-type.ts'
 import { age } from '../../../src/admin/age-text.ts'
-import { pauseLines, RESUMED } from '../../../src/admin/pause/notices.ts'
+import { pauseLines, resumeLines } from '../../../src/admin/pause/notices.ts'
 import type { PauseReference } from '../../../src/admin/pause/pause.ts'
 import type { Pause } from '../../../src/domain/standstill/pauses.ts'
 import type { PauseAct, Preview } from '../protocol.ts'
@@ -17,7 +17,7 @@ const forMsOf = ({ minutes }: PauseAct) => (minutes === undefined ? undefined : 
 export function foreseePause(act: PauseAct, pause: Pause | undefined): Pick<Preview, 'effect'> & Partial<Preview> {
   const evidence = pause ? [`Paused for ${age(pause.ageMs)}, by ${pause.actor}. Reason: ${pause.reason}`] : []
   if (act.act === 'pause') return { effect: pauseLines(act, forMsOf(act)), evidence }
-  return pause ? { effect: [RESUMED], evidence } : { effect: [], objections: ['It is not paused.'] }
+  return pause ? { effect: resumeLines(), evidence } : { effect: [], objections: ['It is not paused.'] }
 }
 
 export function sendPause(admin: OnceAdmin, act: PauseAct, { actor, reason, onNotice }: ActOptions): Promise<string> {

@@ -40,7 +40,15 @@ export const compare: Upload<'compare'> = async ({ admin, signal }, given, bytes
     const report = await admin.compare(statement.rows, { ...settings, onDifference, signal })
     const differences = [...shown.values()].flat().map((one) => withAct(one, settings.resultField))
     const reading = forPage(statement.reading())
-    return { ...report, differences, reading, csv, csvRows, command: commandOf(comparing) }
+    return {
+      ...report,
+      notes: report.notes.map(inPageWords),
+      differences,
+      reading,
+      csv,
+      csvRows,
+      command: commandOf(comparing),
+    }
   } catch (error) {
     if (!(error instanceof StatementError)) throw error
     throw new StatementError(inPageWords(error.message), { option: error.place.option })
@@ -61,7 +69,7 @@ function withAct(difference: Difference, resultField = 'id'): Compared['differen
 }
 
 function commandOf({ fileName, effect, fromMs, toMs, resultField, sign, edgeMs, options }: Comparing): string {
-  const { column = {}, where = [], minorUnits, sign: _, ...others } = options
+  const { column = {}, where = [], minorUnits, acceptFailed, sign: _, ...others } = options
   const [from, to] = [new Date(fromMs).toJSON(), new Date(toMs).toJSON()]
   const flags = [
     ...Object.entries({ effect, from, to, resultField, sign, edgeMs, ...others }),
@@ -71,6 +79,7 @@ function commandOf({ fileName, effect, fromMs, toMs, resultField, sign, edgeMs, 
   ].flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name.replace(/[A-Z]/g, '-$&').toLowerCase()}`, `${value}`],
   )
-  const words = ['compare', fileName.replace(/^-/, './-'), ...flags, ...(minorUnits ? ['--minor-units'] : [])]
+  const switches = [...(minorUnits ? ['--minor-units'] : []), ...(acceptFailed ? ['--accept-failed'] : [])]
+  const words = ['compare', fileName.replace(/^-/, './-'), ...flags, ...switches]
   return command(words.map(shellWord).join(' '))
 }

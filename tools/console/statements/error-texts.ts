@@ -24,6 +24,7 @@ const LABELS: Readonly<Record<string, string>> = {
   '--zone': 'Time zone',
   '--currency': 'Currency of rows without one',
   '--minor-units': 'Amounts are in cents',
+  '--accept-failed to the command': 'A failed row settles its call',
 }
 /** Text in quotes comes from the file, and stays as it is. */
 const FLAG = new RegExp(`"[^"]*"|(?:--column )?(${Object.keys(LABELS).join('|')})`, 'g')

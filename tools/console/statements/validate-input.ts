@@ -35,6 +35,7 @@ const OPTIONS = new OptionTable<StatementOptions, keyof StatementOptions>(() => 
   currency: optional(text),
   // Without it, the name of the column decides.
   minorUnits: optional(boolean(false).check),
+  acceptFailed: optional(boolean(false).check),
 }))
 
 export function checkedStart(given: Uploads['columns']['given']): Uploads['columns']['given'] {

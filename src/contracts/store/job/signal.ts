@@ -13,6 +13,11 @@ import type { VersionedAct } from '../admin-act.ts'
 export const WAIT_VERSION = 2_003
 /** `resultVersion` of a signal, which still distinguishes it from a time-out after an erasure. */
 export const SIGNAL_VERSION = 2_004
+/**
+ * `resultVersion` of `NAME#time`, the time-out of one of several waits for a signal. Release 0.4.0 gives such a job back, or it
+ * would close the signal.
+ */
+export const ROUND_VERSION = 2_005
 /** The end of a wait is no part of the handler's path, because a signal may come first. */
 export const END_POSITION = -1
 /** For one job. */

@@ -332,3 +332,9 @@ export const gocardless: ProviderProfile = {
     { fact: 'creations, failed requests may be repeated', at: 'https://gocardless.com/blog/idempotency-keys/' },
   ],
 }
+
+/** One of this file, a copy of one, or a profile of the application with `pay` in its name. */
+export function isPaymentProfile({ name, rules }: ProviderProfile): boolean {
+  const known = [stripeV1, stripeV2, paypal, adyen, mollie, square, braintree, gocardless]
+  return /pay/i.test(name) || known.some((one) => one.name === name || one.rules === rules)
+}

@@ -8,6 +8,7 @@ import type { Cancel, CancelAnswer } from '../../../contracts/store/job/cancel.t
 import type { Engine } from '../../operation/engine.ts'
 import { joinedOf, workInTransaction } from '../../transaction/current-work.ts'
 import type { JobReference, Naming } from '../naming.ts'
+import { reportOtherKind } from '../other-kind.ts'
 import { cancelAlone, cancelCommitted, cancelJoined, cancelOfJob } from './cancel.ts'
 
 /** A job always has a worker. */
@@ -29,9 +30,13 @@ export function cancelJob<Tx>(
     workers.notify()
   }
   const call = async (turn?: Promise<unknown>) => {
-    cancel = cancelOfJob(kind, retentionMs, naming.ofReference(job))
+    const name = naming.ofReference(job)
+    cancel = cancelOfJob(kind, retentionMs, name)
     await turn
-    return (await (work ? cancelJoined(engine, cancel, work) : cancelAlone(engine, cancel))) as JobAnswer
+    const answer = await (work ? cancelJoined(engine, cancel, work) : cancelAlone(engine, cancel))
+    const report = answer === 'notFound' ? reportOtherKind(engine, kind, name) : undefined
+    if (work === undefined) await report
+    return answer as JobAnswer
   }
   if (work === undefined) return call().finally(() => workers.notify())
   const isMade = (answer: JobAnswer) => answer.startsWith('cancel')

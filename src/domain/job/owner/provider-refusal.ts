@@ -11,7 +11,7 @@ import { stored } from '../../../shared/error-name.ts'
 import { refusedReason } from '../../../shared/refused-reason.ts'
 import { isDecline } from '../../effect/payment-decline.ts'
 import { statusAndCodes } from '../../effect/provider/failure-text.ts'
-import { EffectRefused } from '../../effect/refused-error.ts'
+import { EffectRefused, storedNameOf } from '../../effect/refused-error.ts'
 import { isAcceptedJob } from '../accepted-by-route.ts'
 import type { LeaseSettings } from '../options.ts'
 import type { OpRun } from '../step/op-run.ts'
@@ -27,7 +27,7 @@ export function isDeclinedPayment(error: EffectRefused, { isRefund }: LeaseSetti
 /** A handler that has taken a step in its `catch` has built on the refusal, so that call cannot succeed any more. */
 export function parksHandler(error: EffectRefused, { history }: Run, settings: LeaseSettings): boolean {
   const parks = settings.whenRefused === 'park' && !isDeclinedPayment(error, settings)
-  return parks && (!history.isOrdered || history.lastStarted === error.effect)
+  return parks && (!history.isOrdered || history.lastStarted === storedNameOf(error))
 }
 
 /** Further attempts would only replay the refusal. A finishing job is never parked, because that would lock its caller out. */
@@ -54,6 +54,7 @@ export function listingOf(
 }
 
 /** Processes without the keys have to recognise the reason, so with encryption it leaves out the provider's codes. */
-function reasonOf({ effect, refusal: { status, codes } }: EffectRefused, { encryption }: LeaseSettings): string {
-  return stored(refusedReason(effect, statusAndCodes(status, encryption === undefined ? codes : [])))
+function reasonOf(error: EffectRefused, { encryption }: LeaseSettings): string {
+  const { status, codes } = error.refusal
+  return stored(refusedReason(storedNameOf(error), statusAndCodes(status, encryption === undefined ? codes : [])))
 }

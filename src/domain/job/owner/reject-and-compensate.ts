@@ -24,6 +24,7 @@ import {
   type RejectionCause,
   rejectionRow,
 } from '../step/rejection-row.ts'
+import { withoutNumber } from '../step/round-names.ts'
 import { StepVerdicts } from './compensation-verdicts.ts'
 import { isDeclinedPayment } from './provider-refusal.ts'
 import { settleRefund } from './settle-refund.ts'
@@ -88,13 +89,13 @@ export async function replayAndReject<Tx>(
 /**
  * The handler has ended with a rejection.
  *
- * @param isRefusal - It has thrown an EffectRefused. That may leave stored steps out, unless a compensation depends on them.
+ * @param mayLeaveOut - It may end without some stored steps, as after an EffectRefused, unless a compensation depends on them.
  */
-export async function reject<Tx>(attempt: Rejecting<Tx>, ending: Ending, isRefusal: boolean): Promise<Ending> {
+export async function reject<Tx>(attempt: Rejecting<Tx>, ending: Ending, mayLeaveOut: boolean): Promise<Ending> {
   const { history, compensation, finished } = attempt.run
   const grounds = { cause: causeOf(attempt.run), late: finished.late() }
   await windDown(attempt)
-  if (!isRefusal || compensation.names.length > 0) history.end()
+  if (!mayLeaveOut || compensation.names.length > 0) history.end()
   return await compensate(attempt, ending, grounds)
 }
 
@@ -141,8 +142,15 @@ async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], ve
   later.unreadPayments = run.unreadPayments
   try {
     await inTime(async () => {
+      const ofRound = new Set<string>()
       for (const name of works.toReversed()) {
         later.check()
+        // The works of a loop have the same steps. The stored list of works fixes their numbers.
+        if (ofRound.has(withoutNumber(name))) {
+          later.history.nextRound()
+          ofRound.clear()
+        }
+        ofRound.add(withoutNumber(name))
         await compensation.run(name, later.op)
         await later.idle()
         later.check()

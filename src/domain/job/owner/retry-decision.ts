@@ -17,6 +17,7 @@ import { afterOutage } from '../../lease/release-after-outage.ts'
 import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
 import type { LeaseSettings } from '../options.ts'
 import { Waiting } from '../step/suspend-for-wait.ts'
+import { TooManySteps } from '../step/too-many-steps.ts'
 import { countAfterFailure, countAfterProgress, excusedOf, WAIT_MAX_MS } from './failure-count.ts'
 import { PutBack, Stopping } from './lease-release-errors.ts'
 import { isGivenBack } from './release-without-failure.ts'
@@ -69,7 +70,7 @@ function afterFailure(cause: unknown, { job, settings, held }: Releasing): Relea
   // A caller may have been away for those hours, and parking would lock it out.
   const isWorker = held.pausesMax !== undefined
   const reason = cause instanceof Suspended ? stored(cause.reason) : nameOfError(cause)
-  if (failures >= settings.failuresMax || (isOverdue && isWorker)) {
+  if (failures >= settings.failuresMax || ((isOverdue || cause instanceof TooManySteps) && isWorker)) {
     // The failures of a finishing job must not lock out the caller, whose own handler may work.
     return { state: settings.finishes === true ? 'processing' : 'parked', dueInMs: null, failed: true, reason, count }
   }

@@ -15,9 +15,11 @@ import type { Delivery } from '../../effect/options.ts'
 import type { EffectPort } from '../../effect/step-writes.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { refuseNestedStep } from '../../transaction/current-work.ts'
+import type { ErrorClasses } from './error-classes.ts'
 import { isFailure } from './failure-rows.ts'
 import { StepFailures } from './failures.ts'
 import type { StartedStep, StepHistory } from './history.ts'
+import { TooManySteps } from './too-many-steps.ts'
 
 export class StepAdmission {
   readonly failures: StepFailures
@@ -34,11 +36,11 @@ export class StepAdmission {
   readonly #held: HeldLease
   readonly #history: StepHistory
 
-  constructor(run: object, port: EffectPort, history: StepHistory) {
+  constructor(run: object, port: EffectPort, history: StepHistory, errors: ErrorClasses | undefined) {
     this.#run = run
     this.#held = port.held
     this.#history = history
-    this.failures = new StepFailures(port, history)
+    this.failures = new StepFailures(port, history, errors)
   }
 
   start(name: string, type: StepRecord['type']): StartedStep {
@@ -51,6 +53,8 @@ export class StepAdmission {
       started = this.#history.start(name, type)
     } catch (error) {
       if (this.#history.isShared && isOnceError(error)) this.suspended = error
+      // A loop that catches the error of each item would skip the rest. A cancel must still be able to end the job.
+      if (error instanceof TooManySteps && this.halt === undefined) this.suspended = error
       throw error
     }
     if (this.halt === undefined || started.stored !== undefined) return started

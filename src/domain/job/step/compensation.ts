@@ -13,10 +13,12 @@ import type { EffectPort } from '../../effect/step-writes.ts'
 import { currentWork, isInside, runStep } from '../../transaction/current-work.ts'
 import { STEPS_MAX } from './history.ts'
 import type { LiveOp } from './op.ts'
+import { RoundNames } from './round-names.ts'
 import { checkName } from './step-name.ts'
 
 export class Compensation<Tx> {
   readonly #port: EffectPort
+  readonly #names: RoundNames = new RoundNames()
   #works: Map<string, (op: LiveOp<Tx>) => Promise<unknown>> | undefined
   /** The works that belong to the rejection, after it is decided. */
   #decided: readonly string[] | undefined
@@ -36,14 +38,17 @@ export class Compensation<Tx> {
     return this.#running !== undefined && isInside(this.#running.context) ? this.#running.op : undefined
   }
 
-  /** @throws {TypeError} */
-  add(name: string, work: () => unknown): void {
+  /** @returns the name to store. @throws {TypeError} */
+  add(given: string, work: () => unknown): string {
     if (typeof work !== 'function') throw inOwnWords(new TypeError('op.onRejected takes a name and a function'))
-    checkName(name, 'the name of op.onRejected')
+    checkName(given, 'the name of op.onRejected')
     if (this.opOfCaller !== undefined) throw inOwnWords(new TypeError('op.onRejected was called inside such a work'))
     this.#works ??= new Map()
+    const name = this.#names.take(given)
     if (this.#works.has(name)) {
-      throw inOwnWords(new TypeError(`two works of op.onRejected have the name "${name}"; each name is used once`))
+      throw inOwnWords(
+        new TypeError(`two works of op.onRejected have the name "${given}"; each name is used once between two waits`),
+      )
     }
     if (this.#works.size >= STEPS_MAX) throw inOwnWords(new TypeError(`op.onRejected takes at most ${STEPS_MAX} works`))
     if (this.#decided?.includes(name) === false) reportTooLate(this.#port, name)
@@ -54,6 +59,12 @@ export class Compensation<Tx> {
       })
     // The work keeps the application's async context, such as its tenant or its trace.
     this.#works.set(name, AsyncResource.bind(start))
+    return name
+  }
+
+  /** A wait has ended. */
+  nextRound(): void {
+    this.#names.nextRound()
   }
 
   /** The operation ends as rejected, and no other works than these will run. */

@@ -10,9 +10,11 @@
 import type { StepRecord, StepType } from '../../../contracts/store/job/job-store.ts'
 import { isOnceError, OnceError } from '../../../shared/errors.ts'
 import { type EffectPort, writeStep } from '../../effect/step-writes.ts'
+import { type ErrorClasses, lostClassOf } from './error-classes.ts'
 import { failureRow } from './failure-rows.ts'
 import type { StartedStep, StepHistory } from './history.ts'
-import { decodeThrown, encodeThrown } from './stored-error.ts'
+import { withoutNumber } from './round-names.ts'
+import { decodeThrown, encodeThrown, lostFieldOf } from './stored-error.ts'
 
 interface Failure {
   readonly step: StartedStep
@@ -28,10 +30,12 @@ interface Failure {
 export class StepFailures {
   readonly #port: EffectPort
   readonly #history: StepHistory
+  readonly #classes: ErrorClasses | undefined
   readonly #all: Failure[] = []
   #rows: number
 
-  constructor(port: EffectPort, history: StepHistory) {
+  constructor(port: EffectPort, history: StepHistory, classes: ErrorClasses | undefined) {
+    this.#classes = classes
     this.#port = port
     this.#history = history
     this.#rows = history.failureRows
@@ -45,7 +49,7 @@ export class StepFailures {
   failed(step: StartedStep, type: StepType, error: unknown): void {
     const passes = (isOnceError(error) && error.retryable) || this.#port.held.stopped !== undefined
     // Encoded now, because the handler may change the error.
-    this.#add(step, error, passes ? undefined : { type, text: encodeThrown(error) })
+    this.#add(step, error, passes ? undefined : { type, text: encodeThrown(error, this.#classes) })
   }
 
   /** The history has refused to run the step. */
@@ -55,9 +59,22 @@ export class StepFailures {
 
   /** The error that an earlier attempt stored. @throws {OnceError} RESULT_UNAVAILABLE. */
   repeated(step: StartedStep, { result }: StepRecord): unknown {
-    const error = decodeThrown(result)
+    const error = decodeThrown(result, this.#classes)
     this.#add(step, error, undefined, Promise.resolve())
     return error
+  }
+
+  /** The job begins to wait, and will then get the stored copies of the errors that it has caught. */
+  reportLosses(): void {
+    for (const { step, error, row } of this.#all) {
+      if (row !== undefined)
+        reportLoss(
+          this.#port,
+          withoutNumber(step.name),
+          lostClassOf(error, this.#classes),
+          lostFieldOf(error, row.text),
+        )
+    }
   }
 
   /** Resolves when every failure so far is stored. The next step must not begin earlier. */
@@ -110,8 +127,19 @@ function runsNextTime(name: string): OnceError {
 
 function leftPath(failed: string, unreached: string): OnceError {
   const what = `step "${unreached}" is stored, but the code throws the stored failure of "${failed}" without reaching it`
-  const hint = 'A stored failure has lost its class: test its `code` or `name` instead of using instanceof.'
+  const hint =
+    'A stored failure has lost its class: name it in `errors` of once.define, or test its `code` instead of using instanceof.'
   return new OnceError('STEP_CHANGED', what, { hint })
+}
+
+function reportLoss({ reporter, operationId }: EffectPort, name: string, className?: string, field?: string): void {
+  if (className === undefined && field === undefined) return
+  const cause = `A job has caught an error of step "${name}", and now waits. After the wait that error`
+  const loss =
+    className === undefined
+      ? `lacks its field ${field}. Give it only JSON values, or return a value from the step`
+      : `fails instanceof ${className}. Add errors: { ${className} } to once.define`
+  reporter.report('error-class-lost', `${cause} ${loss}`, name, { operationId })
 }
 
 /** A `catch` block that refunds and throws the error again looks the same as a `finally` block. */

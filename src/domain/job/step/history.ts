@@ -3,21 +3,25 @@
  *
  * A step is known by its name and stored with its place. Code that was changed between two attempts, or that decides by
  * something it did not get from a step (the time, a random number, a flag), would skip a finished step or run it twice
- * under another name. It fails with STEP_CHANGED instead.
+ * under another name. It fails with STEP_CHANGED instead. Only a memo may be dropped, because it has changed nothing.
  *
  * @module
  */
 
 import type { StepRecord, StepType } from '../../../contracts/store/job/job-store.ts'
+import { WAIT_VERSION } from '../../../contracts/store/job/signal.ts'
 import { isInDoubt } from '../../../contracts/store/rules/effect-resolution.ts'
 import { isEndOfWait } from '../../../contracts/store/rules/wait-names.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import type { Delivery } from '../../effect/options.ts'
+import { OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { pathOf } from './failure-rows.ts'
 import { REJECTION_POSITION } from './rejection-row.ts'
+import { RoundNames } from './round-names.ts'
 import { checkName } from './step-name.ts'
+import { TooManySteps } from './too-many-steps.ts'
 
 /** Most steps of one handler. Its compensation may have as many again. */
 export const STEPS_MAX: number = REJECTION_POSITION
@@ -40,6 +44,12 @@ export class StepHistory {
   readonly #rows: readonly StepRecord[]
   readonly #unreached: Set<StepRecord> | undefined
   readonly #started: Set<string> = new Set()
+  readonly #names: RoundNames = new RoundNames()
+  /** The position of the wait that began this round. */
+  #roundAt: number = Number.POSITIVE_INFINITY
+  /** Stored memos that the code no longer has. They keep their positions. */
+  #dropped: Set<string> | undefined
+  #hasNewStep = false
   /** Started, but not run, because the operation is rejected. */
   #halted: Set<string> | undefined
   /** The steps of the handler, if these are the steps of its compensation. */
@@ -67,18 +77,32 @@ export class StepHistory {
     this.failureRows = failureRows
   }
 
+  /** The name under which `start` will store a step of this name. */
+  storedName(name: string): string {
+    return this.#names.storedName(name)
+  }
+
   /**
    * The handler starts a step.
    *
-   * @throws {TypeError} A malformed name, or one that was used before in this attempt.
+   * @throws {TypeError} A malformed name, or one that was used since the last wait.
    * @throws {OnceError} STEP_CHANGED.
    */
-  start(name: string, type: StepType): StartedStep {
+  start(given: string, type: StepType): StartedStep {
+    const name = this.#takeName(given)
+    this.#dropMemosBefore(this.#byName.get(name))
     const position = this.#takePosition(name)
     this.hasBegun ||= type !== 'memo'
     const stored = this.#match(name, type, position)
-    if (stored !== undefined) this.#unreached?.delete(stored)
+    if (stored === undefined) this.#hasNewStep = true
+    else this.#unreached?.delete(stored)
     return { name, position, stored }
+  }
+
+  /** A wait has ended, or a compensation repeats its work. Names may now be used again. */
+  nextRound(wait?: StartedStep): void {
+    this.#names.nextRound()
+    this.#roundAt = (wait?.stored ?? wait)?.position ?? Number.POSITIVE_INFINITY
   }
 
   /**
@@ -89,6 +113,7 @@ export class StepHistory {
    */
   end(isStrict = false): void {
     for (const [name, step] of this.#byName) {
+      if (this.#dropped?.has(name) === true) continue
       const isLeftOut = !this.#started.has(name) || (isStrict && this.#unreached?.has(step) === true)
       if (isLeftOut) throw changed(`step "${name}" is stored, but the code ended without it`)
     }
@@ -143,16 +168,40 @@ export class StepHistory {
     return (this.#before ?? this).#rows.find((row) => row.name === name)
   }
 
-  /** Uses up the name, and returns the place of its step. @throws {TypeError} */
+  /** @returns the name to store. @throws {TypeError} {OnceError} STEP_CHANGED. */
+  #takeName(given: string): string {
+    checkName(given, "a step's name")
+    const name = this.#names.take(given)
+    if (this.#started.has(name) || (this.#before !== undefined && this.#before.#hasUsed(name)))
+      throw inOwnWords(new TypeError(`two steps have the name "${given}"; each name is used once between two waits`))
+    // Without an order, a new first use would take the stored step, and the stored one would run again as the second.
+    const former = name === given ? undefined : this.#byName.get(this.#names.formerName(given) ?? '')
+    if (former !== undefined && former.position > this.#roundAt)
+      throw changed(`step "${former.name}" is stored after a wait, but the code runs it before`)
+    return name
+  }
+
+  /**
+   * Only on the way to a stored step, because a new step could be the memo under another name. Without an order, only a wait shows
+   * that the handler has started all steps before it.
+   */
+  #dropMemosBefore(next: StepRecord | undefined): void {
+    if (next === undefined || !(this.isOrdered || (next.resultVersion === WAIT_VERSION && !this.#hasNewStep))) return
+    for (const step of this.#unreached ?? []) {
+      if (step.position >= next.position) return
+      if (step.type !== 'memo' || step.resultVersion !== OUTCOME_VERSION || this.#started.has(step.name)) continue
+      this.#dropped ??= new Set()
+      this.#dropped.add(step.name)
+      this.#unreached?.delete(step)
+    }
+  }
+
+  /** @throws {TooManySteps} */
   #takePosition(name: string): number {
-    checkName(name, "a step's name")
-    const before = this.#before
-    if (this.#started.has(name) || (before !== undefined && before.#hasUsed(name)))
-      throw inOwnWords(new TypeError(`two steps have the name "${name}"; each name is used once`))
-    if (this.#started.size >= STEPS_MAX) throw inOwnWords(new TypeError(`an operation has at most ${STEPS_MAX} steps`))
-    const position = this.#started.size + (before === undefined ? 0 : REJECTION_POSITION + 1)
+    const taken = this.#started.size + (this.#dropped?.size ?? 0)
+    if (taken >= STEPS_MAX) throw new TooManySteps(STEPS_MAX)
     this.#started.add(name)
-    return position
+    return taken + (this.#before === undefined ? 0 : REJECTION_POSITION + 1)
   }
 
   /** The stored step that the code runs again; undefined for a new step. @throws {OnceError} STEP_CHANGED. */

@@ -24,14 +24,23 @@ export interface OpMembers<Tx> extends Required<Op<Tx>> {
   ): Promise<Awaited<W>>
   effect<Request, Result>(name: string, options: EffectOptions<Request, Result> & EffectUndo<Result>): Promise<Result>
   /**
-   * A step that ends with the `kind.signal` of this name, or after `timeoutMs` (0 to 366 days). Meanwhile the job has no process.
-   * `op.signal` aborts, no `catch` or `finally` runs, and the handler later starts again from the top.
+   * A step that ends with the `kind.signal` of this name, or with its time-out, at most 366 days from now. Meanwhile the job has no
+   * process. `op.signal` aborts, no `catch` or `finally` runs, and the handler later starts again from the top. After a wait, the
+   * names of steps may be used again.
    *
    * @throws {TypeError} Beside another step; in `once.run` or a route; in a job of `whenExists: 'latest'`.
    */
-  waitFor<T = unknown>(name: SignalName<T>, options: { readonly timeoutMs: number }): Promise<Waited<T>>
-  /** A step that ends after `ms` (0 to 366 days). The job waits as in `waitFor`. */
+  waitFor<T = unknown>(name: SignalName<T>, options: WaitForOptions): Promise<Waited<T>>
+  /** A step that ends after `ms`, at most 366 days. The job waits as in `waitFor`. */
   sleep(name: string, ms: number): Promise<void>
+  /** The same until a date. One that has passed ends it at once. A later attempt keeps the first date. */
+  sleepUntil(name: string, date: Date): Promise<void>
+}
+
+/** The time-out of `op.waitFor`, as a length or as a date. A later attempt keeps the first one. */
+export type WaitForOptions = ({ readonly timeoutMs: number } | { readonly until: Date }) & {
+  /** After a time-out the signal can still be sent, and the next wait of this name gets it. Default false. */
+  readonly keepOpen?: boolean | undefined
 }
 
 /** A name that types the value for the job and for its sender: `const PAID: SignalName<Payment> = 'paid'`. */
@@ -64,7 +73,7 @@ export interface Op<Tx> {
    * A step in the database. The writes of `work`, its messages and the result of the step commit together, once.
    *
    * If the handler catches its error and takes another step, the error is stored. A later attempt gets it again, with its
-   * plain fields but without its class. The same holds for `memo`.
+   * plain fields, and with its class if the kind names that in `errors`. The same holds for `memo`.
    *
    * @throws {OnceError} LEASE_LOST, STEP_CHANGED, COMMIT_UNRESOLVED, STORE_UNAVAILABLE, OUTCOME_NOT_REPRESENTABLE, ...
    */
@@ -101,7 +110,7 @@ export interface Op<Tx> {
    * before the outcome is stored. Call this directly after that step. `work` takes steps of this `op`, with names of their own,
    * and starts again after a crash or an error. An error of the handler is no rejection: it is retried.
    *
-   * @throws {TypeError} The name is used twice.
+   * @throws {TypeError} The name is used twice between two waits.
    * @throws {OnceError} NESTED_OPERATION inside a step.
    */
   onRejected?(name: string, work: () => unknown): void
@@ -122,6 +131,7 @@ export interface AttemptState {
   /** Set if it is not the signal of the lease. */
   readonly signal: AbortSignal | undefined
   readonly resource: string | undefined
+  readonly handlerIndex: number
   uncaught: unknown
 }
 
@@ -140,6 +150,7 @@ export class OpOf<Tx> implements LiveOp<Tx> {
   readonly onRejected: Acts<Tx>['onRejected']
   readonly waitFor: Acts<Tx>['waitFor']
   readonly sleep: Acts<Tx>['sleep']
+  readonly sleepUntil: Acts<Tx>['sleepUntil']
   readonly downstreamKey: Acts<Tx>['downstreamKey']
   readonly #held: HeldLease
   readonly #run: AttemptState
@@ -158,6 +169,7 @@ export class OpOf<Tx> implements LiveOp<Tx> {
     this.onRejected = acts.onRejected
     this.waitFor = acts.waitFor
     this.sleep = acts.sleep
+    this.sleepUntil = acts.sleepUntil
     this.downstreamKey = acts.downstreamKey
     this.#held = held
     this.#run = run
@@ -165,6 +177,10 @@ export class OpOf<Tx> implements LiveOp<Tx> {
 
   static isInEffect(op: object): boolean {
     return #run in op && op.#run.isInEffect
+  }
+
+  static handlerIndexOf(op: object): number {
+    return #run in op ? op.#run.handlerIndex : 0
   }
 
   static isBegun(op: object): boolean {

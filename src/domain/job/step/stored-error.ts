@@ -1,11 +1,12 @@
 /**
  * Stored error: the error of a step as JSON text, and back. A handler decides by fields such as `code` or `cause.code`, so plain
- * fields are kept. The class, the stack and objects of other classes are lost.
+ * fields are kept. The stack and objects of other classes are lost. ./error-classes.ts restores its own class.
  *
  * @module
  */
 
 import { OnceError } from '../../../shared/errors.ts'
+import { classNamesOf, type ErrorClasses, withClass } from './error-classes.ts'
 
 /** Largest text, UTF-8 bytes. Shallow fields are copied first, so the deep ones are those that do not fit. */
 export const THROWN_BYTES_MAX = 16_384
@@ -22,6 +23,12 @@ const LEFT_OUT = /^(__proto__|stack|config|headers|auth|authorization|password)$
 
 type Fields = Record<string, unknown>
 
+interface Stored {
+  readonly error?: Fields
+  readonly value?: object
+  readonly classes?: readonly string[]
+}
+
 interface Member {
   readonly into: Fields | unknown[]
   readonly name: string
@@ -29,10 +36,11 @@ interface Member {
 }
 
 /** Never throws. */
-export function encodeThrown(thrown: unknown): string {
-  const root: Fields = {}
+export function encodeThrown(thrown: unknown, known?: ErrorClasses): string {
+  const classes = classNamesOf(thrown, known)
+  const root: Fields = classes.length === 0 ? {} : { classes }
   const waiting: Member[] = [{ into: root, name: thrown instanceof Error ? 'error' : 'value', parents: [] }]
-  let bytesLeft = THROWN_BYTES_MAX - FRAME_BYTES
+  let bytesLeft = THROWN_BYTES_MAX - FRAME_BYTES - Buffer.byteLength(JSON.stringify(root))
   for (const { into, name, parents } of waiting) {
     try {
       const parent = parents.at(-1)
@@ -54,15 +62,28 @@ export function encodeThrown(thrown: unknown): string {
 }
 
 /** @throws {OnceError} RESULT_UNAVAILABLE. */
-export function decodeThrown(text: string | null): unknown {
+export function decodeThrown(text: string | null, known?: ErrorClasses): unknown {
   try {
-    const { error, value } = JSON.parse(text ?? '') as { readonly error?: Fields; readonly value?: unknown }
-    if (error === undefined) return value
+    const { error, value, classes } = JSON.parse(text ?? '') as Stored
+    if (error === undefined) return classes && value ? withClass(value, classes, known) : value
     const { name = 'Error', message, cause, ...fields } = error
     const made = new Error(typeof message === 'string' ? message : '', cause === undefined ? undefined : { cause })
-    return Object.assign(Object.defineProperty(made, 'name', { value: name, writable: true }), fields)
+    Object.assign(Object.defineProperty(made, 'name', { value: name, writable: true }), fields)
+    // Release 0.4.0 has stored no class.
+    return withClass(made, classes ?? (Object.hasOwn(known ?? {}, String(name)) ? [String(name)] : []), known)
   } catch {
     throw new OnceError('RESULT_UNAVAILABLE', 'The stored failure of a step cannot be read')
+  }
+}
+
+/** A field of the thrown object that its stored text lacks, such as a `Date`. Never throws. */
+export function lostFieldOf(thrown: unknown, text: string): string | undefined {
+  try {
+    const { error, value = error } = JSON.parse(text) as Stored
+    const lacks = (name: string) => !LEFT_OUT.test(name) && Reflect.get(Object(thrown), name) !== undefined
+    return Object.keys(Object(thrown)).find((name) => lacks(name) && !(name in Object(value)))
+  } catch {
+    return undefined
   }
 }
 

@@ -38,8 +38,7 @@ export function undoTransaction<Tx>(run: Run<Tx>, open: OpenStep, options: LiveS
     // The handler may change its result, and would get further in one attempt than in another.
     const result = structuredClone(given) as never
     const work = async (context: LiveWorkContext<Tx>) => void (await undo(context, result))
-    run.compensation.add(name, () => run.op.transaction(name, work, limits))
-    open.works.push(name)
+    open.works.push(run.compensation.add(name, () => run.op.transaction(name, work, limits)))
   }
 }
 

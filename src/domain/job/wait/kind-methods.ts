@@ -15,6 +15,7 @@ import { withSavepointToken } from '../../operation/optional-store-methods.ts'
 import { joinedOf, refuseOwnClaim, workInTransaction } from '../../transaction/current-work.ts'
 import type { JobName, JobReference, Naming } from '../naming.ts'
 import type { LeaseSettings } from '../options.ts'
+import { reportOtherKind } from '../other-kind.ts'
 import type { SignalName } from '../step/op.ts'
 import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal-value-and-answers.ts'
 import type { WorkerWakeups } from '../worker-wakeups.ts'
@@ -63,6 +64,10 @@ export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Sign
     refuseOwnClaim(id)
     return { id, kind, name, ring, isPayment, text: encodeSignal(value) }
   }
+  const inTransaction = (answer: SignalAnswer, job: JobReference) => {
+    if (answer === 'notFound') void reportOtherKind(engine, kind, naming.ofReference(job))
+    return answer
+  }
   return {
     signal(job, name, value) {
       const around = workInTransaction()
@@ -70,9 +75,10 @@ export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Sign
       const call = async (turn?: Promise<unknown>) => {
         const sending = sendingOf(job, name, value)
         await turn
-        if (work !== undefined) return await sendJoined(engine, sending, work)
+        if (work !== undefined) return inTransaction(await sendJoined(engine, sending, work), job)
         const answer = await send(engine, sending)
         if (isStored(answer)) afterCommit()
+        if (answer === 'notFound') await reportOtherKind(engine, kind, naming.ofReference(job))
         return answer
       }
       const change = { subject: `The signal to job "${kind}"`, isMade: isStored, afterCommit }
@@ -83,7 +89,7 @@ export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Sign
       const sending = sendingOf(job, name, value)
       const write = (savepointToken?: unknown) => send(engine, { ...sending, savepointToken }, tx)
       const answer = await withSavepointToken(engine.store, tx, write)
-      if (!isStored(answer)) return answer
+      if (!isStored(answer)) return inTransaction(answer, job)
       const work = workInTransaction()
       if (work?.open === true) joinedOf(work).afterCommit.push(afterCommit)
       else wake.notifySoon(kind)

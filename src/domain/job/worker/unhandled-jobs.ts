@@ -1,16 +1,19 @@
 /**
- * Unhandled jobs: finds due jobs that a worker has no handler for, and that no other worker takes.
+ * Unhandled jobs: finds due jobs that a worker has no handler for, and that no other worker takes. After its start it also looks for
+ * later jobs of its own kinds whose version it lacks.
  *
  * Workers do not register, so a busy worker elsewhere is only known by the leases that it holds.
  *
  * @module
  */
 
+import type { JobQueue } from '../../../contracts/store/admin/job-pages.ts'
 import type { ClaimableKind, JobStore } from '../../../contracts/store/job/job-store.ts'
 import type { Store as WholeStore } from '../../../contracts/store/store.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import { unheldKinds } from '../../standstill/pauses.ts'
-import { reportUnclaimed } from '../warnings.ts'
+import { laterJobs } from '../../standstill/stranded-jobs.ts'
+import { reportStranded, reportUnclaimed } from '../warnings.ts'
 import type { WorkerReport } from './events.ts'
 
 const LOOK_MS = 1_500
@@ -28,7 +31,8 @@ const SHARED_MS = 100
 const LATEST_LOOKS = new WeakMap<Store, { readonly atMs: number; readonly answer: ReturnType<Store['overdue']> }>()
 
 export class UnhandledJobs {
-  claimable: readonly ClaimableKind[]
+  #claimable: readonly ClaimableKind[]
+  #hasNewKinds = true
   readonly #store: Store
   readonly #whole: WholeStore<unknown>
   readonly #reporter: Reporter
@@ -46,9 +50,14 @@ export class UnhandledJobs {
   ) {
     this.#store = store.jobs
     this.#whole = store
-    this.claimable = claimable
+    this.#claimable = claimable
     this.#reporter = reporter
     this.#emit = emit
+  }
+
+  setKinds(claimable: readonly ClaimableKind[]): void {
+    this.#claimable = claimable
+    this.#hasNewKinds = true
   }
 
   get isDue(): boolean {
@@ -80,9 +89,20 @@ export class UnhandledJobs {
       if (!isJudged) continue
       othersWork ??= await this.#othersWork()
       if (!othersWork && overdueMs < REPEAT_MS) this.#emit({ event: 'unclaimed', kind, version, overdueMs })
-      if (!othersWork) reportUnclaimed(this.#reporter, kind, version, this.claimable)
+      if (!othersWork) reportUnclaimed(this.#reporter, kind, version, this.#claimable)
     }
     this.#judgeAtMs = next
+    // The role may lack the rights for this read, which is no outage.
+    if (this.#hasNewKinds) await this.#lookAhead().catch(() => {})
+  }
+
+  /** Other kinds may belong to other workers. */
+  async #lookAhead(): Promise<void> {
+    this.#hasNewKinds = false
+    const isLacking = (queue: JobQueue) =>
+      this.#claimable.some(({ kind }) => kind === queue.kind) && !this.#isOurs(queue)
+    for (const { kind, version } of await laterJobs(this.#whole, isLacking))
+      reportStranded(this.#reporter, kind, version)
   }
 
   #sharedLook(nowMs: number): ReturnType<Store['overdue']> | undefined {
@@ -104,6 +124,6 @@ export class UnhandledJobs {
   }
 
   #isOurs({ kind, version }: { readonly kind: string | null; readonly version: number }): boolean {
-    return this.claimable.some((one) => one.kind === kind && one.version === version)
+    return this.#claimable.some((one) => one.kind === kind && one.version === version)
   }
 }

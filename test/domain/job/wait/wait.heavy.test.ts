@@ -4,7 +4,7 @@ import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { createOnce, isOnceError, notApplied, type TransactionOptions } from '../../../../src/index.ts'
+import { createOnce, isOnceError, type LiveOp, notApplied, type TransactionOptions } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
@@ -14,8 +14,10 @@ import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { ACT, Gate, Shop } from '../cancel/cancel.cases.ts'
 import { idOf, inOrder, listed } from '../ending/left.cases.ts'
 import { refundJobCases } from '../refund-job.cases.ts'
+import { deployCases } from '../step/deploy.cases.ts'
 import { undoCases } from '../step/undo.cases.ts'
 import { deliverCases } from './deliver.cases.ts'
+import { loopCases } from './loop.cases.ts'
 import { awaitPayment, DAY_MS, event, PAID, PAYMENT, UNREAD, waitCases, waiting } from './wait.cases.ts'
 
 let setup: JobSetup
@@ -34,7 +36,7 @@ const shopOn = (store: unknown, isEncrypted = false) => new Shop(store as Store<
 const open = () => shopOn(postgres(pool))
 
 function storeCases(openShop: () => Shop): void {
-  for (const cases of [waitCases, deliverCases, undoCases]) cases(openShop)
+  for (const cases of [waitCases, deliverCases, undoCases, loopCases, deployCases]) cases(openShop)
   describe('the refund job', () => refundJobCases(openShop))
 }
 
@@ -104,6 +106,18 @@ function besideOldRelease(openShop: () => Shop, storeOf: (release: Stores) => un
     await kind.signal(fresh.name, PAID, PAYMENT)
     await runOld(fresh)
     expect([woken.done, await listed(woken), await listed(fresh)]).toEqual([[], UNREAD, UNREAD])
+  }, 300_000)
+
+  test('0.4.0 gives a job back whose signal is kept open, and leaves it open', async () => {
+    const release = await codeOf<Pick<Stores, 'mongodb'>>('8f26f7a', ['mongodb'])
+    const old = release.createOnce({ store: storeOf(release) as Store<unknown>, quiet: true })
+    const shop = openShop()
+    const keepOpen = (op: LiveOp<unknown>) => op.waitFor(PAID, { timeoutMs: 0, keepOpen: true })
+    const kind = await waiting(shop, inOrder(keepOpen, awaitPayment))
+    expect(await kind.signal(shop.name, PAID, PAYMENT)).toBe('delivered')
+    const running = old.define(kind.name, { handler: awaitPayment }).run(shop.job)
+    await expect(running).rejects.toMatchObject({ code: 'SECRET_MISSING' })
+    expect(await kind.run(shop.job, { whenInProgress: 'wait', waitMs: 60_000 })).toMatchObject({ value: 'pi_1' })
   }, 300_000)
 }
 

@@ -36,7 +36,10 @@ test('a wait without await fails its attempt, and causes no unhandled rejection'
 
 test.for<[string, (op: LiveOp<unknown>) => Promise<unknown>]>([
   ['needs timeoutMs', (op) => op.waitFor(PAID, { timeoutMs: Number.NaN })],
-  ['needs milliseconds', (op) => op.sleep('rest', -1)],
+  ['needs milliseconds', (op) => op.sleep('rest', Number.NaN)],
+  ['needs a Date', (op) => op.sleepUntil('rest', new Date(Date.now() / 1_000))],
+  ['needs a Date', (op) => op.sleepUntil('rest', new Date().toJSON() as never)],
+  ['needs timeoutMs', (op) => op.waitFor(PAID, { timeoutMs: 1, until: new Date() })],
   ["a step's name", (op) => op.waitFor('is paid', { timeoutMs: 1_000 })],
   ["a step's name", (op) => op.sleep('', 1_000)],
 ])(

@@ -1,0 +1,29 @@
+/**
+ * Wait length: checks the argument of a new wait. A stored wait has its deadline, and ignores the argument.
+ *
+ * @module
+ */
+
+import type { Wait } from '../../../contracts/store/job/signal.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
+
+/** 366 days. The same bound in the past refuses a date that was made from seconds, which would end the wait at once. */
+const WAIT_MS_MAX = 31_622_400_000
+
+/** The arguments of a wait, unchecked. */
+export interface WaitLength {
+  readonly timeoutMs?: number | undefined
+  readonly until?: Date | undefined
+  readonly keepOpen?: boolean | undefined
+}
+
+/** Milliseconds from now; 0 if the end has passed. @throws {TypeError} */
+export function msOf(wait: Wait, length: WaitLength, nowMs: number): number {
+  const { timeoutMs, until } = length
+  const isDate = timeoutMs === undefined && typeof until?.getTime === 'function'
+  const ms = isDate ? until.getTime() - nowMs : until === undefined ? timeoutMs : undefined
+  if (typeof ms === 'number' && Math.abs(ms) <= WAIT_MS_MAX) return Math.max(0, Math.ceil(ms))
+  const ofSleep = 'until' in length ? 'op.sleepUntil needs a Date' : 'op.sleep needs milliseconds'
+  const needs = wait.for === 'signal' ? 'op.waitFor needs timeoutMs, or a Date as until' : ofSleep
+  throw inOwnWords(new TypeError(`${needs}, within 366 days before or after now`))
+}
