@@ -27,8 +27,10 @@ test('each payment is booked or refunded', async ({ signal }) => {
       },
     },
     async check({ query, provider }) {
-      const refunded = provider.effects().flatMap(({ path, reference }) => (path === '/refunds' ? [reference] : []))
-      const booked = (await query('select payment from invoices')).map(({ payment }) => payment)
+      const refunded = provider
+        .effects()
+        .flatMap(({ path, reference }) => (path === '/refunds' ? [String(reference)] : []))
+      const booked = (await query<{ payment: string }>('select payment from invoices')).map(({ payment }) => payment)
       const paid = provider.effects().flatMap(({ path, id }) => (path === '/charges' ? [id] : []))
       assert.deepEqual([...booked, ...refunded].sort(), paid.sort())
     },

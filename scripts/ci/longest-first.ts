@@ -4,6 +4,9 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 /** The drill of the checkout example: the longest test, in one of the smallest files. */
 export const LONGEST = 'test/package/checkout.release.test.ts'
 
+/** Seeded tests that take ten minutes or more. */
+const LONG = /\/(nothing-is-left|books-balance|explored-checkout)\./
+
 /** A smaller test file only registers a suite of other files, which often has hundreds of cases. */
 const SUITE_BYTES_MAX = 1_000
 
@@ -12,7 +15,8 @@ export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number => {
       if (moduleId.endsWith(LONGEST)) return 0
-      return statSync(moduleId).size <= SUITE_BYTES_MAX ? 1 : 2
+      if (LONG.test(moduleId)) return 1
+      return statSync(moduleId).size <= SUITE_BYTES_MAX ? 2 : 3
     }
     return (await super.sort(files)).toSorted((one, other) => rank(one) - rank(other))
   }

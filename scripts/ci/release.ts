@@ -2,7 +2,7 @@
  * `npm run check:release -- [AREA]...`: the slow checks that .ci/run leaves out, for all areas (./areas.ts) or the named
  * ones. It resumes by the rule of ./resume.ts.
  *
- * `--all` every mutant, version and window, and only passes on the same source count · `--no-mutants` ·
+ * `--all` every mutant, version, window and seeded case, and only passes on the same source count · `--no-mutants` ·
  * `--dry-run` only prints what would run, and why. The last line is `N passed, N failed`.
  */
 import { execFileSync } from 'node:child_process'

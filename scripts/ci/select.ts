@@ -9,7 +9,7 @@ import type { Step } from './run-steps.ts'
 
 export interface Selection {
   readonly areas: readonly string[]
-  /** Also every part of the other versions, and every window of the checkout. */
+  /** Also every part of the other versions, every window of the checkout, every seeded case, and the longer soaks. */
   readonly isAll: boolean
   /** The files of Vitest's project `release`. */
   readonly releaseTests: readonly string[]
@@ -19,14 +19,33 @@ export interface Selection {
 
 const LIBRARY = ['core', 'postgres', 'http', 'messages']
 
-/** Commands that pass or fail as a whole. `folder` has their own code. */
-export const PROOFS: readonly { script: string; flags: string; folder: string; areas: readonly string[] }[] = [
+/** A command that passes or fails as a whole. */
+interface Proof {
+  readonly script: string
+  readonly flags: string
+  /** In place of `flags`, with `--all`. */
+  readonly allFlags?: string
+  /** Has its own code. */
+  readonly folder: string
+  readonly areas: readonly string[]
+}
+
+/** The stand-ins throttle, so their soaks need several times longer for each kill. */
+const onStandIn = (broker: string, area: string): Proof => ({
+  script: 'soak',
+  flags: `--broker ${broker} --kills 30`,
+  allFlags: `--broker ${broker} --kills 100`,
+  folder: 'scripts/soak/',
+  areas: [area],
+})
+
+export const PROOFS: readonly Proof[] = [
   { script: 'soak', flags: '--kills 300', folder: 'scripts/soak/', areas: LIBRARY },
   { script: 'windows', flags: '', folder: 'scripts/windows/', areas: LIBRARY },
   { script: 'soak', flags: '--store mongodb --kills 100', folder: 'scripts/soak/', areas: ['mongodb'] },
   { script: 'soak', flags: '--broker kafka --kills 100', folder: 'scripts/soak/', areas: ['kafka'] },
-  { script: 'soak', flags: '--broker sqs --kills 100', folder: 'scripts/soak/', areas: ['aws'] },
-  { script: 'soak', flags: '--broker service-bus --kills 100', folder: 'scripts/soak/', areas: ['azure'] },
+  onStandIn('sqs', 'aws'),
+  onStandIn('service-bus', 'azure'),
   // The times of the zoo depend on the machine.
   { script: 'drill:zoo', flags: '--untimed', folder: 'scripts/drill-zoo/', areas: ['drill'] },
 ]
@@ -43,7 +62,7 @@ function releaseTests({ areas, isAll, releaseTests: files }: Selection): Step {
     name: isAll ? 'release tests with every window' : 'release tests',
     units: files.filter((file) => areasOfTest(file, textOf(file)).some(among(areas))).map((file) => testFile(file)),
     command: (open) => npm('test:release', ...REPORTERS, ...open),
-    env: isAll ? { CHECKOUT_WINDOWS: 'all' } : {},
+    env: isAll ? { CHECKOUT_WINDOWS: 'all', SEEDED_CASES: 'all' } : {},
   }
 }
 
@@ -58,8 +77,9 @@ function versions({ areas, isAll }: Selection): readonly Step[] {
     }))
 }
 
-function proofs({ areas: asked }: Selection): readonly Step[] {
-  return PROOFS.filter(({ areas }) => areas.some(among(asked))).map(({ script, flags, folder, areas }) => {
+function proofs({ areas: asked, isAll }: Selection): readonly Step[] {
+  return PROOFS.filter(({ areas }) => areas.some(among(asked))).map(({ script, folder, areas, ...proof }) => {
+    const flags = isAll ? (proof.allFlags ?? proof.flags) : proof.flags
     const name = `${script} ${flags}`.trim()
     const command = npm(script, ...flags.split(' ').filter(Boolean))
     return { name, units: [unit(name, areas, [folder])], isWhole: true, command: () => command }

@@ -147,8 +147,9 @@ Completed steps stay done. A job then runs by itself; an HTTP request or a \`onc
 **Cause.** The code has changed since the operation started: a step was renamed, removed or moved, or a call now has another request.
 Or the handler has left the path that it took after [a failed step](guides/compensation.md#catch-the-error-of-a-step).
 
-**What to do.** Deploy the former code until its operations are finished. For jobs, raise \`version\` and keep the former handler
-in \`earlier\`. If steps run in parallel, set \`unordered: true\`. If only [a request has changed](reference/endings.md#changed-requests),
+**What to do.** For jobs, raise \`version\`, and give the former version [both handlers](guides/deploys.md#if-you-forgot-the-version), as in
+\`earlier: { 1: [handler, former] }\`. Otherwise deploy the former code until its operations are finished. If steps run in parallel, set
+\`unordered: true\`. If only [a request has changed](reference/endings.md#changed-requests),
 \`redrive --accept-changed\` lets the operation continue, and \`cancel\` ends it and runs its refunds.`,
 
   RESPONSE_NOT_STORABLE: `

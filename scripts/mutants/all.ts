@@ -20,6 +20,7 @@ import { kafkaMutants } from './kafka.ts'
 import { lateMutants } from './late.ts'
 import { leasedMutants } from './leased.ts'
 import { listenerMutants } from './listeners.ts'
+import { longLivedMutants } from './long-lived.ts'
 import { messageMutants } from './messages.ts'
 import { mongodbMutants } from './mongodb.ts'
 import type { Mutant } from './mutant.ts'
@@ -67,6 +68,7 @@ export const mutants: readonly Mutant[] = [
   ...endingMutants,
   ...waitMutants,
   ...refundMutants,
+  ...longLivedMutants,
   ...refusedMutants,
   ...exportMutants,
   ...comparisonMutants,

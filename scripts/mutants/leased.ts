@@ -274,8 +274,8 @@ export const leasedMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/effect/result.ts', {
     'large-result-fails-the-effect': [
-      'const { stored, told } = encodeDone(plain, bytesMax)',
-      'const stored = { outcome: encodeOutcome(plain, bytesMax), outcomeVersion: 1 }; const told = stored',
+      'const { stored, told } = encodeDone(plain, port.resultBytesMax)',
+      'const stored = { outcome: encodeOutcome(plain, port.resultBytesMax), outcomeVersion: 1 }; const told = stored',
       'test/domain/job/large-results.test.ts',
       'I11, at-most-once: a result that is too large to be kept is no failure: the operation goes on with it',
     ],

@@ -18,7 +18,7 @@ import { holdClock } from '../support/held-clock.ts'
 import { keyOf } from '../support/scenes/card.ts'
 import { ACT, useShop } from '../support/scenes/encrypted-shop.ts'
 import { fc } from '../support/seeded-fast-check.ts'
-import { sized } from '../support/sized.ts'
+import { caseCount, sized } from '../support/sized.ts'
 import { advance, empty } from '../support/tables.ts'
 import { Customer } from './customer.ts'
 import { ENCODINGS, FEATURES, JOB_CONTROLS, keyFor, type Stored, WAITS } from './features.ts'
@@ -62,7 +62,7 @@ const shop = useShop()
 let count = 0
 
 test('T7: after a complete erasure nothing is left, the other customer has everything, and no retry runs', async () => {
-  await checkAll(placeOf, sized(6, 10, 300))
+  await checkAll(placeOf, caseCount(6, 10, 300))
 }, 1_200_000)
 
 test('T7: the steps for an unmatched job with a listed call lead to its removal', async () => {
@@ -195,7 +195,7 @@ if (sized(false, true)) {
         ...(await placeOf({ ...drawn, isInMemory: false })),
         store: postgresJs(sql),
       })
-      await checkAll(open, sized(0, 2, 100))
+      await checkAll(open, caseCount(0, 2, 100))
     },
   )
 }
@@ -213,14 +213,17 @@ if (mongo?.sharedMongo !== undefined) {
     async ([, url, runs]) => {
       const { db } = await mongo.freshDatabase(url)
       const { mongodb } = await import('../../src/adapters/stores/mongodb/index.ts')
-      await checkAll(async () => {
-        for (const name of await mongo.ownCollections(db)) await db.collection(name).deleteMany({})
-        return {
-          store: mongodb(db, { answerTimeoutMs: 60_000 }) as unknown as Store<unknown>,
-          cellsWith: (marker) => mongoCellsWith(db, marker),
-          advance: (ms) => mongo.advance(db, ms),
-        }
-      }, runs)
+      await checkAll(
+        async () => {
+          for (const name of await mongo.ownCollections(db)) await db.collection(name).deleteMany({})
+          return {
+            store: mongodb(db, { answerTimeoutMs: 60_000 }) as unknown as Store<unknown>,
+            cellsWith: (marker) => mongoCellsWith(db, marker),
+            advance: (ms) => mongo.advance(db, ms),
+          }
+        },
+        caseCount(0, 0, runs),
+      )
     },
   )
 }

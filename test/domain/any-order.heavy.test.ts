@@ -17,15 +17,15 @@ import { SLEEP_PATHS, SleepingRows } from '../support/any-order/sleeping.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { memoryHarness } from '../support/harnesses/memory.ts'
 import { SEED } from '../support/seeded-random.ts'
-import { sized } from '../support/sized.ts'
+import { caseCount } from '../support/sized.ts'
 import { resetWatches } from '../support/watches.ts'
 
-const CASES = sized(8, 80, 3_000)
-const ROUTED_CASES = sized(5, 12, 375)
-const RUSHES = sized(0, 15, 1_500)
+const CASES = caseCount(8, 80, 3_000)
+const ROUTED_CASES = caseCount(5, 12, 375)
+const RUSHES = caseCount(0, 15, 1_500)
 /** Together these few rushes reach all paths. After a change of the product, others may have to follow them. */
 const TELLING_RUSHES = [1, 2, 4, 7, 8, 14, 18]
-const SLEEP_CASES = sized(1, 4, 300)
+const SLEEP_CASES = caseCount(1, 4, 300)
 /** A sample that has missed a path goes on for at most so many cases. */
 const EXTRA_CASES_MAX = 150
 /** Cases that find a fault which the sample misses. They stay the same as long as case.ts adds new draws at its end. */

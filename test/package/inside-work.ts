@@ -218,6 +218,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'op.transaction': refused('A step', () => op.transaction('a', () => 1)),
     'op.waitFor': refused('A step', () => op.waitFor('f', { timeoutMs: 1 })),
     'op.sleep': refused('A step', () => op.sleep('g', 1)),
+    'op.sleepUntil': refused('A step', () => op.sleepUntil('h', new Date())),
     'op.memo': refused('A step', () => op.memo('b', () => 1)),
     'op.resource': refused('A step', () => op.resource('order/7')),
     'op.effect': refused('A step', () => op.effect('c', { request: 1, delivery: 'at-most-once', call: async () => 1 })),

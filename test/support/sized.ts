@@ -8,3 +8,8 @@ export function sized<T>(sample: T, more: T, most: T = more): T {
   if (inject('release') === true) return most
   return inject('heavy') === true ? more : sample
 }
+
+/** The same for the cases of the longest seeded tests. Only `check:release -- --all` takes the most, and a release run a quarter. */
+export function caseCount(sample: number, more: number, most: number): number {
+  return sized(sample, more, process.env['SEEDED_CASES'] === 'all' ? most : Math.max(more, Math.ceil(most / 4)))
+}

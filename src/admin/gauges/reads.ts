@@ -5,12 +5,12 @@
  */
 
 import type { StandstillPlace, StandstillState } from '../../contracts/store/admin/inspector.ts'
+import { strandedFindings } from '../../domain/job/worker/stranded-jobs.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { ALL_RUNNING, formerRows, processes } from '../../domain/process/read.ts'
 import { scheduleLateness } from '../../domain/schedule/lateness.ts'
 import { CAPTURE_STATES, captureFindings } from '../../domain/standstill/capture-findings.ts'
 import { pausesIn } from '../../domain/standstill/pauses.ts'
-import { strandedFindings } from '../../domain/standstill/stranded-jobs.ts'
 import { findingsIn } from '../inspection/handler-and-queue-findings.ts'
 import { backlogsOf, queuesIn } from '../inspection/overview.ts'
 import { purgeLag } from '../purge/lag.ts'

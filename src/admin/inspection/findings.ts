@@ -7,6 +7,7 @@
 
 import type { StandstillPlace } from '../../contracts/store/admin/inspector.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import { strandedFindings } from '../../domain/job/worker/stranded-jobs.ts'
 import { ALL_RUNNING, formerRows, processes } from '../../domain/process/read.ts'
 import { scheduleLateness } from '../../domain/schedule/lateness.ts'
 import { captureFindings } from '../../domain/standstill/capture-findings.ts'
@@ -21,7 +22,6 @@ import {
   standstills,
   withinLimit,
 } from '../../domain/standstill/standstills.ts'
-import { strandedFindings } from '../../domain/standstill/stranded-jobs.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../purge/lag.ts'
 import { refusedGroups } from '../refused/list.ts'

@@ -54,7 +54,7 @@ async function formerKinds(engine: Engine<unknown>, kind: string): Promise<strin
 function kindsWithoutWorker({ store }: Engine<unknown>): Promise<readonly string[]> {
   const cached = orphans.get(store)
   if (cached !== undefined && performance.now() < cached.untilMs) return cached.kinds
-  const kinds = import('../standstill/stranded-jobs.ts').then((code) => code.kindsWithoutWorker(store)).catch(() => [])
+  const kinds = import('./worker/stranded-jobs.ts').then((code) => code.kindsWithoutWorker(store)).catch(() => [])
   orphans.set(store, { untilMs: performance.now() + CACHE_MS, kinds })
   return kinds
 }

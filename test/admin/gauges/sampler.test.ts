@@ -10,7 +10,7 @@ import { sized } from '../../support/sized.ts'
 
 const HOUR_MS = 3_600_000
 const ZEROS = Object.fromEntries([
-  ...['refused', 'needs-caller', 'job-fails', 'call-fails'].map((state) => [`operations ${state}`, 0]),
+  ...['refused', 'needs-caller', 'job-fails', 'call-fails', 'no-handler'].map((state) => [`operations ${state}`, 0]),
   ...['blocking', 'left-open', 'read-only'].map((state) => [`transactions ${state}`, 0]),
 ])
 const DEBEZIUM = { 'outbox not-captured': 0, 'outbox connector-stopped': 0 }
@@ -54,7 +54,7 @@ test.for(Object.entries(await sized(inQuickRun, onMongo)()))(
       const ages = await valuesOf(sampler, 'standstill_oldest_seconds')
       return 'transactions blocking' in ages && ages
     }, UNTIL)
-    expect(Object.values(empty)).toEqual(Array(name === 'PostgreSQL' ? 18 : 16).fill(0))
+    expect(Object.values(empty)).toEqual(Array(name === 'PostgreSQL' ? 19 : 17).fill(0))
 
     const failing = once.define('fail', { failuresMax: 1, handler: () => Promise.reject(new RangeError('private')) })
     await expect(failing.run(job('parked'))).rejects.toThrow()

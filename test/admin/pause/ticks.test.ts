@@ -22,14 +22,15 @@ test('pause, list and resume count the waiting jobs, and their command leaves th
 
   expect((await cli('pause', '--kind', 'digest', ...ACT)).out).toMatch(/wait to run: 6\..*only the newest/s)
   const { out } = await cli('list')
-  expect(out).toMatch(/^paused +kind +digest +6 /m)
+  expect(out).toContain('Jobs of digest that wait to run: 6')
   const words = /effectively-once (cancel --waiting .*) --actor/.exec(out)?.[1]?.split(' ') ?? []
   expect((await cli(...words, ...ACT)).code).toBe(0)
   expect((await cli('resume', '--kind', 'digest', ...ACT)).out).toMatch(/wait to run: 2\..*only the newest/s)
 
   const worker = once.worker({ kinds: [kind] })
   await worker.start()
-  await worker.drain().finally(() => once.close())
+  await worker.drain()
+  await once.close()
   expect(ran.toSorted()).toEqual(newest)
 })
 

@@ -17,13 +17,14 @@ test('other versions get only their quick parts, and with --all every part', () 
 
 test('a pass with fewer windows does not count for --all', () => {
   const [usual, all] = [false, true].map((isAll) => steps({ areas: ['checkout'], isAll })[0])
-  expect([usual?.env, all?.env]).toEqual([{}, { CHECKOUT_WINDOWS: 'all' }])
+  expect([usual?.env, all?.env]).toEqual([{}, { CHECKOUT_WINDOWS: 'all', SEEDED_CASES: 'all' }])
   expect(usual?.name).not.toBe(all?.name)
 })
 
 test('an area has its own steps and mutants, and `mutants` has the mutants alone', () => {
   expect(names({ areas: ['kafka'] })).toEqual(['soak --broker kafka --kills 100', 'mutants'])
-  expect(names({ areas: ['aws'] })).toEqual(['soak --broker sqs --kills 100'])
+  expect(names({ areas: ['aws'] })).toEqual(['soak --broker sqs --kills 30'])
+  expect(names({ areas: ['aws'], isAll: true })).toEqual(['soak --broker sqs --kills 100'])
   const [only, ...others] = steps({ areas: ['mutants'] })
   expect(others).toEqual([])
   expect(only?.command(only.units.map(({ name }) => name)).slice(-2)).toEqual(['--only', 'm'])

@@ -71,7 +71,7 @@ export class Steps {
     return this.#refundIfRejected(name, await this.pay(name))
   }
 
-  async payWithUndo(undo: Refund, name = 'charge', step = name): Promise<Result> {
+  async payWithUndo(undo: Refund, name = 'charge', step: string = name): Promise<Result> {
     const options = this.#optionsOf(name, { cents: 4_200 })
     const payment = await this.op.effect(step, { ...options, keep, undo, declined: ({ isPaid }) => isPaid === false })
     this.order.count('registered a refund')

@@ -50,23 +50,16 @@ export function pauseTable(findings: readonly Finding[], limit: number | undefin
   const pauses = findings.flatMap(({ pause }) => pause ?? [])
   return {
     title: `Pauses: ${pauses.length === limit ? 'the first ' : ''}${pauses.length}`,
-    columns: ['STATE', 'PART', 'NAME', 'JOBS', 'AGE', 'ENDS', 'ACTOR', 'REASON'],
+    columns: ['STATE', 'PART', 'NAME', 'AGE', 'ENDS', 'ACTOR', 'REASON'],
     rows: pauses.map(({ part, name, ageMs, endsInMs, actor, reason }) => {
       const end = endsInMs === null ? 'at resume' : `in ${age(endsInMs)}`
-      return [
-        'paused',
-        part,
-        name,
-        part === 'kind' ? jobs?.get(name)?.count : undefined,
-        age(ageMs),
-        end,
-        actor,
-        reason ?? undefined,
-      ]
+      return ['paused', part, name, age(ageMs), end, actor, reason ?? undefined]
     }),
-    next: [
-      ...[...(jobs?.values() ?? [])].flatMap((one) => (one?.onlyNewest ? [one.onlyNewest] : [])),
-      FINDING_STEPS.paused,
-    ],
+    next: [...[...(jobs ?? [])].flatMap(([kind, waiting]) => stepsFor(kind, waiting)), FINDING_STEPS.paused],
   }
+}
+
+function stepsFor(kind: string, jobs: WaitingJobs | undefined): NextStep[] {
+  if (jobs === undefined) return []
+  return [[`Jobs of ${kind} that wait to run: ${jobs.count}`], ...(jobs.onlyNewest ? [jobs.onlyNewest] : [])]
 }

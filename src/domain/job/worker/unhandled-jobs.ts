@@ -12,9 +12,9 @@ import type { ClaimableKind, JobStore } from '../../../contracts/store/job/job-s
 import type { Store as WholeStore } from '../../../contracts/store/store.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import { unheldKinds } from '../../standstill/pauses.ts'
-import { laterJobs } from '../../standstill/stranded-jobs.ts'
 import { reportStranded, reportUnclaimed } from '../warnings.ts'
 import type { WorkerReport } from './events.ts'
+import { laterJobs } from './stranded-jobs.ts'
 
 const LOOK_MS = 1_500
 /** An idle worker with the default `pollMs` takes a job sooner. */
@@ -31,8 +31,9 @@ const SHARED_MS = 100
 const LATEST_LOOKS = new WeakMap<Store, { readonly atMs: number; readonly answer: ReturnType<Store['overdue']> }>()
 
 export class UnhandledJobs {
+  /** `lookAhead` has not run for the present kinds. */
+  hasNewKinds = true
   #claimable: readonly ClaimableKind[]
-  #hasNewKinds = true
   readonly #store: Store
   readonly #whole: WholeStore<unknown>
   readonly #reporter: Reporter
@@ -57,7 +58,7 @@ export class UnhandledJobs {
 
   setKinds(claimable: readonly ClaimableKind[]): void {
     this.#claimable = claimable
-    this.#hasNewKinds = true
+    this.hasNewKinds = true
   }
 
   get isDue(): boolean {
@@ -92,16 +93,14 @@ export class UnhandledJobs {
       if (!othersWork) reportUnclaimed(this.#reporter, kind, version, this.#claimable)
     }
     this.#judgeAtMs = next
-    // The role may lack the rights for this read, which is no outage.
-    if (this.#hasNewKinds) await this.#lookAhead().catch(() => {})
   }
 
-  /** Other kinds may belong to other workers. */
-  async #lookAhead(): Promise<void> {
-    this.#hasNewKinds = false
+  /** Other kinds may belong to other workers. Never rejects: the role may lack the rights for this read. */
+  async lookAhead(): Promise<void> {
+    this.hasNewKinds = false
     const isLacking = (queue: JobQueue) =>
       this.#claimable.some(({ kind }) => kind === queue.kind) && !this.#isOurs(queue)
-    for (const { kind, version } of await laterJobs(this.#whole, isLacking))
+    for (const { kind, version } of await laterJobs(this.#whole, isLacking).catch(() => []))
       reportStranded(this.#reporter, kind, version)
   }
 

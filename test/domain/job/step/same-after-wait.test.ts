@@ -37,10 +37,14 @@ const VALUES = [0, 'a', null, undefined, { list: [1, { deep: true }] }]
 
 type Step = (op: LiveOp<unknown>, name: string) => Promise<unknown>
 
+const throwing = (make: () => unknown) => () => {
+  throw make()
+}
+
 const STEPS: [string, Step][] = [
   ...Object.entries({ ...KEPT, ...LOST }).flatMap(([what, make]): [string, Step][] => [
-    [what, (op, name) => op.transaction(name, () => Promise.reject(make()))],
-    [what, (op, name) => op.memo(name, () => Promise.reject(make()))],
+    [what, (op, name) => op.transaction(name, throwing(make))],
+    [what, (op, name) => op.memo(name, throwing(make))],
   ]),
   ...VALUES.flatMap((value): [string, Step][] => [
     ['value', (op, name) => op.transaction(name, () => value)],

@@ -18,7 +18,8 @@ export const stateOf = async ({ once, name }: Shop): Promise<string | undefined>
 /** The margin covers the time between two waits. */
 export async function passDays({ once }: Shop, days: number): Promise<void> {
   const working = await once.work()
-  await passTime(once, days * DAY_MS + 600_000).finally(() => working.stop())
+  await passTime(once, days * DAY_MS + 600_000)
+  await working.stop()
 }
 
 const repeated = (times: number, step: (op: Op, round: number) => unknown) => async (op: Op) => {
