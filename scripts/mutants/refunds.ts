@@ -14,7 +14,7 @@ export const refundMutants: readonly Mutant[] = [
     'capture-refunded-twice': ['undone?.refunds ?? declared', 'declared', TEST, 'the kind that undoes its capture'],
   }),
   ...inFile('src/domain/job/owner/settle-refund.ts', {
-    'look-counts-as-refund': ['hasSucceeded && hasRefunded', 'hasSucceeded', TEST, 'looks once'],
+    'look-counts-as-refund': ['if (hasRefunded)', 'if (true)', TEST, 'looks once'],
     'caught-refusal-settles': ['tried.length > 0 && made.length === 0', 'false', TEST, 'catches a refusal'],
     'small-refund-settles': ['!isTooLittle(made, paid)', 'true', TEST, 'refunds too little'],
   }),

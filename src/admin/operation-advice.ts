@@ -7,6 +7,7 @@
 import type { JobSummary } from '../contracts/store/job/job-store.ts'
 import { EXPIRED } from '../domain/operation/expired/permit.ts'
 import { ACT_FLAGS } from '../shared/cli-command.ts'
+import { refusedCallIn } from '../shared/refused-reason.ts'
 
 /** A task for the reader, and the words after `effectively-once` that do it. */
 export type Advice = readonly [task: string, ...commands: string[]]
@@ -57,6 +58,14 @@ export const CANCELLED_STEP: Advice = [
 export function redriveStep(id = 'ID'): Advice {
   return ['Fix the cause of a parked operation, then let it continue', act(`redrive ${id}`)]
 }
+
+export function isParkedByRefusal({ reason }: { readonly reason: string | null }): boolean {
+  return refusedCallIn(reason) !== undefined
+}
+
+export const REFUSED_CALL_STEP: Advice = [
+  'After EffectRefused a redrive sends the refused call again, so do not redrive if its work was done by hand. Cancel a refund job that you have settled at the provider',
+]
 
 export function hasOtherCode({ reason }: { readonly reason: string | null }): boolean {
   return reason === 'STEP_CHANGED'

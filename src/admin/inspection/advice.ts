@@ -8,7 +8,16 @@ import type { Standstill, StandstillState } from '../../contracts/store/admin/in
 import type { FindingState } from '../../domain/standstill/finding.ts'
 import type { Standstills, StateAdvice } from '../../domain/standstill/standstills.ts'
 import { actCommand, command, inFull, type NextStep } from '../next-step.ts'
-import { callerStep, changedStep, hasOtherCode, redriveStep, refusedStep, resolveStep } from '../operation-advice.ts'
+import {
+  callerStep,
+  changedStep,
+  hasOtherCode,
+  isParkedByRefusal,
+  REFUSED_CALL_STEP,
+  redriveStep,
+  refusedStep,
+  resolveStep,
+} from '../operation-advice.ts'
 import { heldSteps } from '../parked-webhook-advice.ts'
 
 /** States whose operations and messages `list` shows one by one, because an operator acts on each. */
@@ -155,7 +164,8 @@ export function quarantineStep(box: string): NextStep {
 function parkedStep(standstills: readonly Standstill[]): NextStep {
   const reasons = standstills.filter(({ state }) => state === 'parked').map(({ first }) => first.lastError)
   const changed = reasons.some((reason) => hasOtherCode({ reason: reason ?? null })) ? [changedStep()] : []
-  const steps = [redriveStep(), ...changed, ...heldSteps(reasons)]
+  const refused = reasons.some((reason) => isParkedByRefusal({ reason: reason ?? null })) ? [REFUSED_CALL_STEP] : []
+  const steps = [redriveStep(), ...changed, ...refused, ...heldSteps(reasons)]
   return inFull([steps.map(([task]) => task).join('. '), ...new Set(steps.flatMap(([, ...commands]) => commands))])
 }
 

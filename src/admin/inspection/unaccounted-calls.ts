@@ -32,7 +32,8 @@ export const WHY_LISTED: Readonly<Record<LeftCause | 'extra', string>> = {
     'It came in addition to the recorded result, or a proof contradicts that result and may be false. Look up all payments with its key at the provider: there may be more than two, and one may be refunded already. Keep the one that the recorded result names (`show --data`), or after an erasure your own order. Give `account` the version from `show` as `--if-version`, so that it refuses if another one is reported meanwhile',
   cancelled: 'Its operation was cancelled, and no work of op.onRejected compensated it',
   replaced: 'A newer job replaced its job, and nothing compensated it',
-  resolved: 'An operator ended its operation as not applied, and nothing compensated it',
+  resolved:
+    'An operator ended its operation as not applied, and nothing compensated it. If your code has a refund kind for it, refund only with the `add` of that kind, because a late webhook starts the same job',
   declined: 'Another payment of its operation was declined, and no work of op.onRejected compensated it',
   refused: 'The provider refused another call of its operation, and no work of op.onRejected compensated it',
   sibling: 'It ended after a step beside it had made the handler reject, and no work of op.onRejected compensated it',
@@ -40,7 +41,7 @@ export const WHY_LISTED: Readonly<Record<LeftCause | 'extra', string>> = {
     'Code with another request has compensated it or searched for it. It may be refunded already: compare the amounts at the provider',
   partial: 'Its refunds add up to less than its amount, in its currency. Refund or accept only the rest',
   signal:
-    'Its job ended before it had acted on this signal or compensated it. The sender relies on the job: if it reported a payment, check for a refund',
+    'Its job ended before it had acted on this signal or compensated it. The sender relies on the job: if it reported a payment, check for a refund. With undone-call and unused-payment, the job is a refund job that may not have refunded all of the one payment in its key: look at the provider, and refund only the rest',
 }
 
 /** For example `order.pay, order-7, 42.00 EUR`. */

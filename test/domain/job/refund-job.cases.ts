@@ -51,14 +51,14 @@ const STORIES: readonly (readonly [keyof typeof REFUNDS, string, string])[] = [
   ['is declined', 'work', `rejected, ${UNDONE}`],
   ['refunds', 'cancel work', `rejected, ${UNDONE}`],
   ['looks with the amount', 'A work', `succeeded, ${LISTED}`],
-  ['rejects', 'work', 'rejected'],
+  ['rejects', 'work', `rejected, ${UNDONE}`],
   ['looks once', 'work', 'succeeded'],
   ['looks once', 'work A A', 'succeeded, throws notRefunded, throws notRefunded'],
   ['looks once', 'A work A', `succeeded, ${LISTED}`],
   ['looks with a key', 'work A', 'succeeded, throws notRefunded'],
   ['looks and naps', 'work A day', `succeeded, ${LISTED}`],
-  ['rejects', 'work A', 'rejected, throws notRefunded'],
-  ['rejects', 'A work', `rejected, ${LISTED}`],
+  ['rejects', 'work A', `rejected, throws notRefunded, ${UNDONE}`],
+  ['rejects', 'A work', `rejected, ${UNDONE}, ${LISTED}`],
   ['refunds later', 'work cancel work A', `rejected, throws notRefunded, ${UNDONE}`],
   ['refunds later', 'work A cancel work A', `rejected, ${UNDONE}, ${LISTED}`],
   ['refunds later', 'work resolve A', `rejected, throws notRefunded, ${UNDONE}`],
@@ -128,12 +128,11 @@ export function refundJobCases(open: () => Shop): void {
     expect(await listed(shop)).toEqual(['paid#signal signal'])
   })
 
-  test('that a person has cancelled before the undo parks the checkout', async () => {
+  test('that a person has cancelled before the undo leaves the charge listed', async () => {
     const { shop, refund, kind } = shopWith((op, refund) => charge(refund)(op).then(reject))
     await refund.add({ id: 'A' })
     await refund.cancel('A')
-    await expect(kind.run(kind.job(null))).rejects.toThrow('has ended without a refund')
-    expect(await shop.once.admin.show(shop.name)).toMatchObject({ state: 'parked' })
+    expect([(await kind.run(kind.job(null))).state, await listed(shop)]).toEqual(['rejected', ['charge partial']])
   })
 
   test('of a payment belongs to the kind that undoes its capture', async () => {

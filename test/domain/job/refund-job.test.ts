@@ -17,6 +17,14 @@ describe('deliver', () => deliverCases(open))
 describe('the refund job', () => refundJobCases(open))
 describe('undo', () => undoCases(open))
 
+test('the advice for a refused refund says that a redrive would send it again', async () => {
+  const shop = open()
+  await refundOf(shop, { handler: call('refund', { call: () => Response.json({}, { status: 400 }) }) }).add({ id: 'A' })
+  await workAll(shop)
+  const { advice } = await shop.once.admin.standstills()
+  expect(advice).toMatchObject([{ state: 'parked', text: expect.stringContaining('done by hand') }])
+})
+
 test.for<[string, object, object]>([
   ['a retentionMs above', { retentionMs: 86_400_000 }, {}],
   ['encryption too', {}, { encryption: { current: 'a', keys: { a: keyOf(1) } } }],

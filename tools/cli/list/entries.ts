@@ -15,7 +15,9 @@ import {
   expiredStep,
   hasOtherCode,
   isKept,
+  isParkedByRefusal,
   needsCaller,
+  REFUSED_CALL_STEP,
   reasonText,
   redriveStep,
   resolveStep,
@@ -50,6 +52,7 @@ function operationTable({ operations }: Entries): Table {
     ...(operations.some(isKept) ? [expiredStep()] : []),
     ...heldSteps(operations.filter(isHeldEvent).map(({ reason }) => reason)),
     ...(others.some(({ state }) => state === 'parked') ? [redriveStep()] : []),
+    ...(others.some(isParkedByRefusal) ? [REFUSED_CALL_STEP] : []),
     ...(others.some(hasOtherCode) ? [changedStep()] : []),
     ...(others.some(needsCaller) ? [callerStep(others.filter(needsCaller))] : []),
   ]

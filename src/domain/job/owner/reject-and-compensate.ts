@@ -27,7 +27,6 @@ import {
 import { withoutNumber } from '../step/round-names.ts'
 import { StepVerdicts } from './compensation-verdicts.ts'
 import { isDeclinedPayment } from './provider-refusal.ts'
-import { settleRefund } from './settle-refund.ts'
 import type { Judgement } from './uncompensated-steps.ts'
 import { refundUnused } from './unused-payments.ts'
 
@@ -128,7 +127,6 @@ async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: G
   const payments = await refundUnused(attempt.run, verdicts.hasRefunded)
   await attempt.run.waits?.settle(grounds.cause === 'handler')
   if (payments.size > 0) await writeVerdicts(port, payments)
-  if (settings.isRefund === true && grounds.cause === 'handler') await settleRefund(attempt.run, false)
   const judgement = await verdicts.close(attempt.isCancelled)
   await attempt.onJudged?.(judgement)
   return rejection

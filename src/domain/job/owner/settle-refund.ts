@@ -1,5 +1,5 @@
 /**
- * Settle refund: the handler of a refund job has chosen its outcome. This decides which of the job's two signals
+ * Settle refund: the handler of a refund job has succeeded. This decides which of the job's two signals
  * (../refund-job.ts) stay listed for a person.
  *
  * @module
@@ -17,7 +17,7 @@ import { decodeSignal, encodeSignal } from '../step/signal-value-and-answers.ts'
 import { timeOutRow } from '../step/waits.ts'
 
 /** A job that has only looked answers an `undo`, because nothing may have been paid. A delivered payment needs a refund. */
-export async function settleRefund<Tx>({ port, op, finished }: OpRun<Tx>, hasSucceeded: boolean): Promise<void> {
+export async function settleRefund<Tx>({ port, op, finished }: OpRun<Tx>): Promise<void> {
   const tried = finished.ended.filter(isRefund)
   const made = tried.filter(({ end }) => end === 'done')
   // The handler has caught a refusal, which would hide the debt.
@@ -25,7 +25,7 @@ export async function settleRefund<Tx>({ port, op, finished }: OpRun<Tx>, hasSuc
   await settle(port, UNDONE_CALL, op.key, (paid) => !isTooLittle(made, paid))
   // A job without calls cannot have learnt that nothing was paid, so it is trusted.
   const hasRefunded = made.length > 0 || !finished.ended.some(({ isCall }) => isCall)
-  if (hasSucceeded && hasRefunded) await settle(port, UNUSED_PAYMENT, op.key, () => true)
+  if (hasRefunded) await settle(port, UNUSED_PAYMENT, op.key, () => true)
 }
 
 /** If the signal has not come yet, this stores it, so that a later sender gets `repeated`. */

@@ -53,8 +53,10 @@ export class StepAdmission {
       started = this.#history.start(name, type)
     } catch (error) {
       if (this.#history.isShared && isOnceError(error)) this.suspended = error
-      // A loop that catches the error of each item would skip the rest. A cancel must still be able to end the job.
-      if (error instanceof TooManySteps && this.halt === undefined) this.suspended = error
+      // A loop that catches the halt repeats its names without a wait, and must still reach its compensation.
+      if (this.halt !== undefined && error instanceof TypeError) throw this.halt
+      // A loop that catches the error of each item would skip the rest.
+      if (error instanceof TooManySteps) this.suspended = error
       throw error
     }
     if (this.halt === undefined || started.stored !== undefined) return started

@@ -57,7 +57,7 @@ export class StepFailures {
     this.#add(step, error, undefined)
   }
 
-  /** The error that an earlier attempt stored. @throws {OnceError} RESULT_UNAVAILABLE. */
+  /** The error that an earlier attempt stored. @throws {OnceError} RESULT_UNAVAILABLE, STEP_CHANGED. */
   repeated(step: StartedStep, { result }: StepRecord): unknown {
     const error = decodeThrown(result, this.#classes)
     this.#add(step, error, undefined, Promise.resolve())
@@ -137,7 +137,7 @@ function reportLoss({ reporter, operationId }: EffectPort, name: string, classNa
   const cause = `A job has caught an error of step "${name}", and now waits. After the wait that error`
   const loss =
     className === undefined
-      ? `lacks its field ${field}. Give it only JSON values, or return a value from the step`
+      ? `lacks its field ${field}. If the handler reads it, return that value from the step instead`
       : `fails instanceof ${className}. Add errors: { ${className} } to once.define`
   reporter.report('error-class-lost', `${cause} ${loss}`, name, { operationId })
 }

@@ -1,12 +1,12 @@
 /**
  * Stored error: the error of a step as JSON text, and back. A handler decides by fields such as `code` or `cause.code`, so plain
- * fields are kept. The stack and objects of other classes are lost. ./error-classes.ts restores its own class.
+ * fields are kept. The stack and objects of other classes are lost. ./error-classes.ts restores its class, and those of its causes.
  *
  * @module
  */
 
 import { OnceError } from '../../../shared/errors.ts'
-import { classNamesOf, type ErrorClasses, withClass } from './error-classes.ts'
+import { type ErrorClasses, restoreClasses, type StoredClass, storedClassesOf } from './error-classes.ts'
 
 /** Largest text, UTF-8 bytes. Shallow fields are copied first, so the deep ones are those that do not fit. */
 export const THROWN_BYTES_MAX = 16_384
@@ -24,9 +24,9 @@ const LEFT_OUT = /^(__proto__|stack|config|headers|auth|authorization|password)$
 type Fields = Record<string, unknown>
 
 interface Stored {
-  readonly error?: Fields
-  readonly value?: object
-  readonly classes?: readonly string[]
+  readonly error?: Fields | undefined
+  readonly value?: unknown
+  readonly classes?: readonly StoredClass[] | undefined
 }
 
 interface Member {
@@ -37,7 +37,7 @@ interface Member {
 
 /** Never throws. */
 export function encodeThrown(thrown: unknown, known?: ErrorClasses): string {
-  const classes = classNamesOf(thrown, known)
+  const classes = storedClassesOf(thrown, known)
   const root: Fields = classes.length === 0 ? {} : { classes }
   const waiting: Member[] = [{ into: root, name: thrown instanceof Error ? 'error' : 'value', parents: [] }]
   let bytesLeft = THROWN_BYTES_MAX - FRAME_BYTES - Buffer.byteLength(JSON.stringify(root))
@@ -61,26 +61,35 @@ export function encodeThrown(thrown: unknown, known?: ErrorClasses): string {
   return JSON.stringify(root)
 }
 
-/** @throws {OnceError} RESULT_UNAVAILABLE. */
+/** @throws {OnceError} RESULT_UNAVAILABLE, STEP_CHANGED. */
 export function decodeThrown(text: string | null, known?: ErrorClasses): unknown {
+  const { error, value, classes } = parsed(text)
+  const thrown = error === undefined ? value : errorOf(error)
+  // Release 0.4.0 has stored no class.
+  const name = String(error?.['name'])
+  restoreClasses(thrown, classes ?? (Object.hasOwn(known ?? {}, name) ? [{ names: [name] }] : []), known)
+  return thrown
+}
+
+function parsed(text: string | null): Stored {
   try {
     const { error, value, classes } = JSON.parse(text ?? '') as Stored
-    if (error === undefined) return classes && value ? withClass(value, classes, known) : value
-    const { name = 'Error', message, cause, ...fields } = error
-    const made = new Error(typeof message === 'string' ? message : '', cause === undefined ? undefined : { cause })
-    Object.assign(Object.defineProperty(made, 'name', { value: name, writable: true }), fields)
-    // Release 0.4.0 has stored no class.
-    return withClass(made, classes ?? (Object.hasOwn(known ?? {}, String(name)) ? [String(name)] : []), known)
+    return { error, value, classes }
   } catch {
     throw new OnceError('RESULT_UNAVAILABLE', 'The stored failure of a step cannot be read')
   }
+}
+
+function errorOf({ name = 'Error', message, cause, ...fields }: Fields): Error {
+  const made = new Error(typeof message === 'string' ? message : '', cause === undefined ? undefined : { cause })
+  return Object.assign(Object.defineProperty(made, 'name', { value: name, writable: true }), fields)
 }
 
 /** A field of the thrown object that its stored text lacks, such as a `Date`. Never throws. */
 export function lostFieldOf(thrown: unknown, text: string): string | undefined {
   try {
     const { error, value = error } = JSON.parse(text) as Stored
-    const lacks = (name: string) => !LEFT_OUT.test(name) && Reflect.get(Object(thrown), name) !== undefined
+    const lacks = (name: string) => name !== 'stack' && Reflect.get(Object(thrown), name) !== undefined
     return Object.keys(Object(thrown)).find((name) => lacks(name) && !(name in Object(value)))
   } catch {
     return undefined

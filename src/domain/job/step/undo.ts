@@ -9,7 +9,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import type { RefundKind } from '../../effect/undo-options.ts'
 import type { LiveWorkContext } from '../../transaction/context.ts'
 import type { OwnerEngine } from '../encrypted.ts'
-import type { LeaseSettings, LiveStepOptions } from '../options.ts'
+import type { LeaseSettings, LiveStepOptions, StepTransactionOptions } from '../options.ts'
 import { refundsThrough } from '../refund-job.ts'
 import type { Compensation } from './compensation.ts'
 import type { OpenStep } from './finished-steps.ts'
@@ -27,34 +27,34 @@ interface Run<Tx> {
   readonly compensation: Compensation<Tx>
 }
 
+type Undo<Tx> = (context: LiveWorkContext<Tx>, result: never) => unknown
+
 /** Call it before the step runs, so that a wrong `undo` leaves nothing to undo. @throws {TypeError} */
 export function undoTransaction<Tx>(run: Run<Tx>, open: OpenStep, options: LiveStepOptions<Tx, never>): void {
   const { undo, ...limits } = options
+  if (typeof undo !== 'function') throw inOwnWords(new TypeError('undo of op.transaction takes a function'))
+  register(run, open, async (context, result) => void (await undo(context, result)), limits)
+}
+
+/** The result of its transaction is false if the refund job had already ended without a refund. @throws {TypeError} */
+export function undoEffect<Tx>(run: Run<Tx>, open: OpenStep, kind: RefundKind): void {
+  const refunds = refundsThrough('undo of op.effect', kind, run.settings, run.engine.flow.origin?.store)
+  open.refunds = refunds
+  register(run, open, (_context, result) => {
+    const id = paymentIdIn(result)
+    if (id !== undefined) return refunds.undo(id, run.op.scope, open.money)
+    throw inOwnWords(new TypeError(`the stored result of "${open.name}" has no id for its undo; refund it by hand`))
+  })
+}
+
+function register<Tx>(run: Run<Tx>, open: OpenStep, undo: Undo<Tx>, limits?: StepTransactionOptions): void {
   const name = `${open.name}:undo`
   checkName(name, 'the name of a step with undo, followed by ":undo",')
-  if (typeof undo !== 'function') throw inOwnWords(new TypeError('undo of op.transaction takes a function'))
   if (run.history.isOfCompensation) throw inOwnWords(new TypeError('a step of a compensation takes no undo'))
   open.onDone = (given) => {
     // The handler may change its result, and would get further in one attempt than in another.
     const result = structuredClone(given) as never
-    const work = async (context: LiveWorkContext<Tx>) => void (await undo(context, result))
-    open.works.push(run.compensation.add(name, () => run.op.transaction(name, work, limits)))
+    const work = () => run.op.transaction(name, (context) => undo(context, result), limits)
+    open.works.push(run.compensation.add(name, work))
   }
-}
-
-/** @throws {TypeError} */
-export function undoEffect<Tx>(run: Run<Tx>, open: OpenStep, kind: RefundKind): void {
-  const refunds = refundsThrough('undo of op.effect', kind, run.settings, run.engine.flow.origin?.store)
-  open.refunds = refunds
-  undoTransaction(run, open, {
-    async undo(_context, result) {
-      const id = paymentIdIn(result)
-      if (id === undefined)
-        throw inOwnWords(new TypeError(`the stored result of "${open.name}" has no id for its undo; refund it by hand`))
-      if (!(await refunds.undo(id, run.op.scope, open.money)))
-        throw inOwnWords(
-          new Error(`the refund job for "${open.name}" has ended without a refund; check at the provider`),
-        )
-    },
-  })
 }

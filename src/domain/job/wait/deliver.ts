@@ -37,7 +37,7 @@ const DOUBTS: Partial<Record<SignalAnswer, string>> = {
 
 const NOT_REFUNDED =
   'has ended without a step that has facts.amount or is named refund, and does not run again. ' +
-  'Check at the provider, refund the payment by hand, and cancel its parked event'
+  'A person may have refunded the payment since. If the provider shows no refund, make it by hand. Then cancel its parked event'
 
 export function deliveriesOf<Tx>(receiving: Receiving<Tx>): Deliveries<Tx> {
   const { kind, naming, refunds } = receiving

@@ -125,6 +125,23 @@ export function deployCases(open: () => Shop): void {
     expect([shop.done, await stateOf(shop)]).toEqual([['charge', 'refund', 'first'], 'rejected'])
   })
 
+  test('a caught error whose class a deploy renames stops its job, until errors has the former name', async () => {
+    class OutOfStock extends Error {}
+    const handler = (shop: Shop) => async (op: Op) => {
+      const error = await op.transaction('reserve', () => Promise.reject(new OutOfStock())).catch((one: Error) => one)
+      await rest(op)
+      shop.apply(error instanceof OutOfStock ? 'back-ordered' : 'cancelled')
+    }
+    const shop = await asleep(handler, { errors: { OutOfStock } })
+    deploy(shop, handler(shop), { errors: { SoldOut: OutOfStock } })
+    await passDays(shop, 1)
+    expect([shop.done, await stateOf(shop)]).toEqual([[], CHANGED])
+    deploy(shop, handler(shop), { errors: { OutOfStock, SoldOut: OutOfStock } })
+    await shop.once.admin.redrive(shop.name, ACT)
+    await workAll(shop)
+    expect(shop.done).toEqual(['back-ordered'])
+  })
+
   test('a worker that starts after a rollback names the version that it lacks', async () => {
     const shop = await asleep(() => rest, { version: 2 })
     deploy(shop, rest)

@@ -27,9 +27,12 @@ const KEPT: Record<string, () => unknown> = {
   'built in': () => new RangeError('no'),
   ours: () => new OnceError('ERASED', 'no'),
   text: () => 'no',
+  causes: () => new Error('no', { cause: new Named('no', { cause: new Error('no') }) }),
 }
 const LOST: Record<string, () => unknown> = {
   unnamed: () => new Unnamed('no'),
+  'unnamed cause': () => new Error('no', { cause: new Unnamed('no') }),
+  headers: () => Object.assign(new Error('no'), { headers: {} }),
   subclass: () => new SubOfNamed('no'),
   'a date': () => Object.assign(new Named('no'), { when: new Date(0) }),
 }
@@ -58,8 +61,18 @@ const STEPS: [string, Step][] = [
 
 /** All that a handler might decide by. */
 function seen(error: unknown): unknown {
-  const { name, message, code, left, when, effect, refusal } = Object(error)
-  return [CLASSES.map((one) => error instanceof one), name, message, code, left, when?.getTime(), effect, refusal]
+  const { name, message, code, left, when, effect, refusal, cause } = Object(error)
+  return [
+    CLASSES.map((one) => error instanceof one),
+    name,
+    message,
+    code,
+    left,
+    when?.getTime(),
+    effect,
+    refusal,
+    cause && seen(cause),
+  ]
 }
 
 async function outcomeOf(steps: readonly Step[], sleepsAfter?: number) {

@@ -77,6 +77,20 @@ export function loopCases(open: () => Shop): void {
     expect([new Set(parts.map(([, , key]) => key)).size, await listed(shop)]).toEqual([6, []])
   })
 
+  test('a cancel undoes the rounds of a loop that catches every error', async () => {
+    const { shop, kind } = await started((op, { done }) =>
+      repeated(4, (_op, round) =>
+        inOrder(rest, () => op.transaction('fee', () => {}, { undo: () => done.push(`undo ${round}`) }))(op).catch(
+          () => {},
+        ),
+      )(op),
+    )
+    await passDays(shop, 2)
+    await kind.cancel(shop.name.key)
+    await workAll(shop)
+    expect([shop.done, await stateOf(shop)]).toEqual([['undo 2', 'undo 1'], 'rejected'])
+  })
+
   test('the undo of each round gets the result of that round', async () => {
     const shop = open()
     const undo = refundOf(shop)
