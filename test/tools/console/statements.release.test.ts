@@ -124,6 +124,16 @@ test('the command, split by a shell, writes the same differences', async ({ onTe
   expect(await readFile(join(cwd, 'out.csv'), 'utf8')).toBe(csv)
 })
 
+test('the report names the setting for a failed row, which then settles its call', async () => {
+  const text = ['id,reference,amount,status,currency,date', 'ch_1,order-1,12.50,paid', 'ch_2,order-2,12.50,failed']
+    .map((row, line) => (line === 0 ? row : `${row},EUR,${NOW}`))
+    .join('\n')
+  const plain = await compare(text, { options: {} })
+  expect(plain.notes.join(' ')).toContain('tick "A failed row settles its call"')
+  const { differences, command } = await compare(text, { options: { acceptFailed: true } })
+  expect([differences, command]).toEqual([[], expect.stringMatching(/ --accept-failed$/)])
+})
+
 test.each([
   ['{"effect":["charge"]}', 'effect takes text'],
   [`{"fileName":"${'a'.repeat(1_001)}"}`, 'TEXT_CHARS_MAX'],
