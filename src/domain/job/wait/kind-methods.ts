@@ -15,7 +15,6 @@ import { withSavepointToken } from '../../operation/optional-store-methods.ts'
 import { joinedOf, refuseOwnClaim, workInTransaction } from '../../transaction/current-work.ts'
 import type { JobName, JobReference, Naming } from '../naming.ts'
 import type { LeaseSettings } from '../options.ts'
-import { reportOtherKind } from '../other-kind.ts'
 import type { SignalName } from '../step/op.ts'
 import { encodeSignal, isStored, type Sending, type SignalAnswer } from '../step/signal-value-and-answers.ts'
 import type { WorkerWakeups } from '../worker-wakeups.ts'
@@ -49,11 +48,13 @@ export interface Receiving<Tx> {
   readonly ring: KeyRing | undefined
   readonly naming: Naming
   readonly refunds: LeaseSettings['refunds']
+  /** Gets a job that was not found (../other-kind.ts). */
+  readonly onMiss: (job: JobName) => Promise<void>
 }
 
 /** @param isPayment - For ./deliver.ts. */
 export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Signals<Tx, JobReference> {
-  const { engine, wake, kind, ring, naming, refunds } = receiving
+  const { engine, wake, kind, ring, naming, refunds, onMiss } = receiving
   const afterCommit = () => wake.notify(kind)
   const sendingOf = (reference: JobReference, name: string, value: unknown): Sending => {
     if (!isPayment && refunds?.has(name) === true)
@@ -65,7 +66,7 @@ export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Sign
     return { id, kind, name, ring, isPayment, text: encodeSignal(value) }
   }
   const inTransaction = (answer: SignalAnswer, job: JobReference) => {
-    if (answer === 'notFound') void reportOtherKind(engine, kind, naming.ofReference(job))
+    if (answer === 'notFound') void onMiss(naming.ofReference(job))
     return answer
   }
   return {
@@ -78,7 +79,7 @@ export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Sign
         if (work !== undefined) return inTransaction(await sendJoined(engine, sending, work), job)
         const answer = await send(engine, sending)
         if (isStored(answer)) afterCommit()
-        if (answer === 'notFound') await reportOtherKind(engine, kind, naming.ofReference(job))
+        if (answer === 'notFound') await onMiss(naming.ofReference(job))
         return answer
       }
       const change = { subject: `The signal to job "${kind}"`, isMade: isStored, afterCommit }
