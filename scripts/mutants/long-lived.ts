@@ -25,7 +25,12 @@ export const longLivedMutants: readonly Mutant[] = [
     'changed-payment-passes': [' && !isPaymentProfile(profile)', '', TEST, 'a changed call to a payment provider'],
   }),
   ...inFile('src/domain/job/owner/attempt.ts', {
-    'listed-handler-goes-on': ['finishes || this.#handlerCount > 1 ||', 'finishes ||', TEST, 'fits no handler'],
+    'listed-handler-goes-on': [
+      'finishes || this.#handlerCount > 1 ||',
+      'finishes ||',
+      TEST,
+      'a renamed charge without',
+    ],
     'caught-refusal-rejects': ['this.#handlerCount === 1', 'true', TEST, 'only the second handler catches'],
   }),
 ]
