@@ -18,7 +18,11 @@ const EFFECTS: Readonly<Record<Pausable['part'], string>> = {
 
 export function pauseLines({ part }: Pausable, forMs: number | undefined, jobs?: WaitingJobs): string[] {
   const end = forMs === undefined ? 'The pause lasts until a resume.' : `The pause ends by itself in ${age(forMs)}.`
-  return [EFFECTS[part], end, ...jobLines(jobs, 'list shows that command with the present time.')]
+  return [
+    EFFECTS[part],
+    end,
+    ...jobLines(jobs, 'Later ticks change that time, so take the command from list just before the resume.'),
+  ]
 }
 
 export function resumeLines(jobs?: WaitingJobs): string[] {
