@@ -654,6 +654,25 @@ begin
 end
 $function$;
 
+-- From 0053_listed_payment.sql
+-- Takes the answer of job_payment_answer. `ended` becomes `listed` if a call of the job was ever left to a person.
+create or replace function :schema.job_listed_answer(p_id uuid, p_answer json, p_is_payment boolean)
+  returns json
+  language plpgsql
+  set enable_seqscan to 'off'
+as $function$
+begin
+  if p_is_payment and p_answer::text = '"ended"' then
+    perform from :schema.unaccounted
+      where operation_id = p_id and cause <> 'signal' and begun_at = (select created_at from :schema.operation where id = p_id);
+    if found then
+      return '"listed"';
+    end if;
+  end if;
+  return p_answer;
+end
+$function$;
+
 -- From 0038_runs.sql
 -- Answers as `outdate` in src/contracts/store/job/runs-per-key.ts describes.
 create or replace function :schema.job_outdate(p_id uuid, p_if_token uuid, p_replays boolean,

@@ -33,7 +33,7 @@ export const WHY_LISTED: Readonly<Record<LeftCause | 'extra', string>> = {
   cancelled: 'Its operation was cancelled, and no work of op.onRejected compensated it',
   replaced: 'A newer job replaced its job, and nothing compensated it',
   resolved:
-    'An operator ended its operation as not applied, and nothing compensated it. If your code has a refund kind for it, refund only with the `add` of that kind, because a late webhook starts the same job',
+    'An operator ended its operation as not applied, and nothing compensated it. If your code has a refund kind for it, refund with the `add` of that kind, which also takes a late webhook',
   declined: 'Another payment of its operation was declined, and no work of op.onRejected compensated it',
   refused: 'The provider refused another call of its operation, and no work of op.onRejected compensated it',
   sibling: 'It ended after a step beside it had made the handler reject, and no work of op.onRejected compensated it',

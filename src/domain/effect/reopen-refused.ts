@@ -14,11 +14,12 @@ import { providerKey } from './provider/index.ts'
 import type { EffectSettings } from './settings.ts'
 import { type EffectPort, readAgain, untilAnswered } from './step-writes.ts'
 
-/** Returns the step as it is stored afterwards. */
+/** Returns the step as it is stored afterwards. @param givesBack - The call refunds or compensates. */
 export async function reopen<Request, Result>(
   port: EffectPort,
   step: StepRecord,
   { delivery, request, requestHash, key, profile, stored }: EffectSettings<Request, Result>,
+  givesBack: boolean,
   encrypt: (step: NewStep, id: string) => NewStep = (plain) => plain,
 ): Promise<StepRecord> {
   const { name, effect } = step
@@ -26,10 +27,13 @@ export async function reopen<Request, Result>(
   const { refused, left } = port.store
   if (refused === undefined || effect === undefined) return step
   // The reason outlives a crash. By then the handler may have caught a second refusal, and paid in another way.
-  const parking = (await port.store.history(id)).findLast(({ detail }) => refusedCallIn(detail) === name)
+  const history = await port.store.history(id)
+  const parking = history.findLast(({ detail }) => refusedCallIn(detail) === name)
   if (parking === undefined || step.fence > parking.fence) return step
   // A webhook has contradicted the refusal, so the call may have taken effect after all.
   if ((await left?.listed({ id }))?.some((call) => call.effect === name)) return step
+  // A person can undo an extra charge before accounting for it, but not an extra refund.
+  if (givesBack && history.some(({ event, detail }) => event === 'unaccounted' && detail === name)) return step
   const keyOf = (generation: number) => providerKey(downstreamKey(id, name, generation), profile)
   // A key of the application also keeps other systems from repeating the call.
   const isDerived = effect.providerKey === keyOf(effect.keyGeneration)

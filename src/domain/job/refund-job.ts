@@ -21,6 +21,8 @@ export const UNDONE_CALL = 'undone-call'
 /** The signal for a payment that has arrived. */
 export const UNUSED_PAYMENT = 'unused-payment'
 
+type Paid = { readonly id: string; readonly paid?: Money }
+
 /** Checks the option `whenUnused`. @throws {TypeError} */
 export function refundsBySignal(
   given: Readonly<Record<string, RefundKind>>,
@@ -49,19 +51,25 @@ export function refundsThrough(
   const need = ownStore === store ? needOf(settings, payer) : 'the same store'
   if (need !== undefined) throw inOwnWords(new TypeError(`${where}: the kind ${name} needs ${need}`))
   const kind = given as RefundKind & LiveKind<unknown, unknown, unknown>
-  const send = async (signal: string, value: { id: string; paid?: Money }, scope: ScopeInput, tx?: unknown) => {
-    const { id } = value
-    const job = kind.job(settings.naming?.hasTenants ? { id, tenant: tenantOf(scopeParts(scope), payer) } : { id })
-    await (tx === undefined ? kind.start(job) : kind.startIn(tx, job)).catch((error: unknown) => {
-      if (!isClosedByOperator(error)) throw error
-    })
+  const jobOf = (id: string, scope: ScopeInput) =>
+    kind.job(settings.naming?.hasTenants ? { id, tenant: tenantOf(scopeParts(scope), payer) } : { id })
+  const send = async (signal: string, value: Paid, scope: ScopeInput, tx?: unknown) => {
+    const job = jobOf(value.id, scope)
     const answer = await (tx === undefined ? kind.signal(job, signal, value) : kind.signalIn(tx, job, signal, value))
     return answer !== 'ended' && answer !== 'succeeded' && answer !== 'notFound'
   }
+  const startAndSend: typeof send = async (signal, value, scope, tx) => {
+    const job = jobOf(value.id, scope)
+    await (tx === undefined ? kind.start(job) : kind.startIn(tx, job)).catch((error: unknown) => {
+      if (!isClosedByOperator(error)) throw error
+    })
+    return await send(signal, value, scope, tx)
+  }
   return {
     kind: name,
-    undo: (id, scope, paid) => send(UNDONE_CALL, { id, ...(paid && { paid }) }, scope),
-    handOver: (id, scope, tx) => send(UNUSED_PAYMENT, { id }, scope, tx),
+    undo: (id, scope, paid) => startAndSend(UNDONE_CALL, { id, ...(paid && { paid }) }, scope),
+    handOver: (id, scope, tx) => startAndSend(UNUSED_PAYMENT, { id }, scope, tx),
+    handOverIfStarted: (id, scope, tx) => send(UNUSED_PAYMENT, { id }, scope, tx),
   }
 }
 

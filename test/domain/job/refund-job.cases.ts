@@ -1,6 +1,6 @@
 /** A payment that reaches its refund job is refunded once, or a person hears of it. The cases hold on every store. */
 import { expect, test } from 'vitest'
-import { type LiveOp, notApplied, rejected } from '../../../src/index.ts'
+import { found, type LiveOp, notApplied, rejected } from '../../../src/index.ts'
 import { passTime } from '../../../tools/testing/pass-time.ts'
 import { ACT, Gate, type Shop } from './cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY, undo } from './ending/left.cases.ts'
@@ -101,6 +101,22 @@ export function refundJobCases(open: () => Shop): void {
     const job = await admin.show(ofA)
     const entries = await listedOf(shop, job?.id)
     expect([job?.state, ...thrown, ...entries].join(', ')).toBe(end)
+  })
+
+  test('does not send a refused refund again after a person has recorded one and accounted for it', async () => {
+    let calls = 0
+    const refusedOnce = call('give-back', { call: () => (calls++ === 0 ? Response.json({}, { status: 400 }) : {}) })
+    const { shop, refund, ofA } = shopWith(reject, refusedOnce)
+    const { admin } = shop.once
+    await refund.add({ id: 'A' })
+    await workAll(shop)
+    expect(await admin.resolve({ ...ofA, effect: 'give-back' }, found({ id: 'by hand' }), ACT)).toBe('unaccounted')
+    const { id } = (await admin.show(ofA)) ?? {}
+    for (const entry of await admin.unaccounted({ limit: 1_000 }))
+      if (entry.id === id) await admin.accountFor({ providerKey: entry.providerKey }, ACT)
+    await admin.redrive(ofA, ACT)
+    await workAll(shop)
+    expect([calls, (await admin.show(ofA))?.state]).toEqual([1, 'parked'])
   })
 
   test('lists a payment that arrives between its last look and its end', async () => {

@@ -33,6 +33,13 @@ export class MemorySignals {
   }
 
   async signal(signal: Signal, tx?: MemoryTx): Promise<Signalled> {
+    const { records, unaccounted } = this.#table
+    const answer = this.#store(signal, tx)
+    const job = answer === 'ended' && signal.isPayment === true ? records.job(signal.id) : undefined
+    return job !== undefined && unaccounted.hasLeftCall(job) ? 'listed' : answer
+  }
+
+  #store(signal: Signal, tx: MemoryTx | undefined): Signalled {
     const { operations, records, locked, holders } = this.#table
     const { id } = signal
     if (locked.has(id) && (tx === undefined || holders.get(id) !== tx)) return 'busy'

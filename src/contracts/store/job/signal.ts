@@ -49,11 +49,15 @@ export interface Signal extends StoredEnd {
   readonly savepointToken?: unknown
 }
 
-/** Only `delivered` and `early` have stored the signal. `run`: send it to this newer run of the key. */
+/**
+ * Only `delivered` and `early` have stored the signal. `run`: send it to this newer run of the key. `listed` takes the place of
+ * `ended` for a payment, if the job's end has listed one of its calls, whether or not a person has accounted for it since.
+ */
 export type Signalled =
   | 'delivered'
   | 'early'
   | 'ended'
+  | 'listed'
   | 'succeeded'
   | 'notFound'
   | 'full'

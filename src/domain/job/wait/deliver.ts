@@ -27,7 +27,11 @@ export interface Deliveries<Tx> {
   deliverIn(tx: Tx | LibraryTransaction, job: JobReference, name: string, id: string | number): Promise<void>
 }
 
-const DOUBTS: Partial<Record<SignalAnswer, string>> = {
+type Answer = SignalAnswer | 'listed'
+
+const DOUBTS: Partial<Record<Answer, string>> = {
+  listed:
+    'it has left a call to a person, who may have refunded it. If the provider shows no refund, call add of the refund kind. Then cancel the parked event',
   timedOut: 'its wait has timed out, but it is not rejected and may still sell. Deliver the payment again later',
   notFound: 'the job is not started yet, or is past its retention. Check its key',
   succeeded: 'it has succeeded without this signal. Check whether it has used the payment',
@@ -56,7 +60,9 @@ export function deliveriesOf<Tx>(receiving: Receiving<Tx>): Deliveries<Tx> {
     const wasOpen = work?.open
     // A number stays one, because a webhook that still uses `signal` would take the text for a second payment.
     const value = { id: typeof given === 'number' ? given : id }
-    const answer = await (into ? signals.signalIn(into.tx, job, name, value) : signals.signal(job, name, value))
+    const sending = into ? signals.signalIn(into.tx, job, name, value) : signals.signal(job, name, value)
+    const answer = (await sending) as Answer
+    if (answer === 'listed' && (await refund.handOverIfStarted(id, job.scope, into?.tx))) return
     const doubt = DOUBTS[answer]
     if (doubt !== undefined) throw notTaken(kind, answer, doubt)
     if (answer !== 'ended' && answer !== 'other') return

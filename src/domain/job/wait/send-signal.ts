@@ -37,7 +37,8 @@ export async function send<Tx>(engine: Engine<Tx>, sending: Sending, tx?: Tx): P
   const answer = await jobs.signal({ ...signal, ...end }, tx)
   if (answer === 'busy') throw new OnceError('OPERATION_IN_PROGRESS', 'Another transaction has locked the job')
   if (answer === 'full') throw inOwnWords(new TypeError(`a job takes at most ${SIGNALS_MAX} signals`))
-  if (typeof answer === 'string') return answer
+  // Only `deliver` can get `listed`, so the type that applications see lacks it.
+  if (typeof answer === 'string') return answer as SignalAnswer
   return 'run' in answer ? await send(engine, { ...sending, id: answer.run }, tx) : answerAfter(answer, sending)
 }
 

@@ -21,6 +21,7 @@ const HANDLERS = {
     await op.effect('open', { ...MONEY, request: null, delivery: 'keyed', call: () => ({ id: 'A' }), undo: refund })
     return await sell(op)
   },
+  'opens without undo': inOrder(call('open', MONEY), sell),
   'naps first': inOrder(nap, sell),
   'never waits': nap,
   'always sells': wait,
@@ -46,6 +47,11 @@ const STORIES: readonly (readonly [keyof typeof HANDLERS, string, string])[] = [
   ['opens A', 'work day', 'rejected, refunds A'],
   ['opens A', 'work addA work day A', 'rejected, refunds A'],
   ['opens A', 'work B cancel work A', 'rejected, refunds A, refunds B'],
+  ['opens A', 'work resolve A', 'rejected, throws listed, lists open resolved'],
+  ['opens A', 'work resolve account A', 'rejected, throws listed'],
+  ['opens A', 'work resolve addA account A work A', 'rejected, refunds A'],
+  ['opens without undo', 'work day A', 'rejected, refunds A'],
+  ['opens without undo', 'work cancel work account A', 'rejected, throws listed'],
   ['naps first', 'work A cancel work A', 'rejected, refunds A'],
   ['naps first', 'work A resolve A', 'rejected, lists paid#signal signal'],
   ['never waits', 'work A day', 'succeeded, lists paid#signal signal'],
@@ -86,6 +92,11 @@ export function deliverCases(open: () => Shop): void {
       day: () => passTime(shop.once, DAY_MS).then(() => workAll(shop)),
       cancel: () => kind.cancel(key),
       resolve: () => admin.resolve(shop.name, notApplied(), ACT),
+      async account() {
+        const { id } = (await admin.show(shop.name)) ?? {}
+        for (const entry of await admin.unaccounted({ limit: 1_000 }))
+          if (entry.id === id) await admin.accountFor({ providerKey: entry.providerKey }, ACT)
+      },
       signalA: () => admin.signal(shop.name, 'paid', { id: 'A', by: 'phone' }, ACT),
       signalText: () => admin.signal(shop.name, 'paid', 'by phone', ACT),
       async erase() {

@@ -14,10 +14,17 @@ import { audit } from '../schema/audit-log-documents.ts'
 import type { JobRecords } from './document-access.ts'
 import { LATEST, STEPS } from './documents.ts'
 import { awaitedBy, hasChanged, holdsKey, isUnfinished, stepDocumentOf, stepKey, stepRowOf } from './rows.ts'
+import { hasLeftCall } from './uncompensated-steps.ts'
 import { dueIn, happened, jobFields } from './update-expressions.ts'
 
 /** Throws the driver's errors. */
 export async function signalIn(records: JobRecords, session: MongoSession, signal: Signal): Promise<Signalled> {
+  const answer = await storeSignal(records, session, signal)
+  const isListed = answer === 'ended' && signal.isPayment === true && (await hasLeftCall(records, session, signal.id))
+  return isListed ? 'listed' : answer
+}
+
+async function storeSignal(records: JobRecords, session: MongoSession, signal: Signal): Promise<Signalled> {
   const { database } = records
   const { id, kind, name, act } = signal
   const end = signalName(name)

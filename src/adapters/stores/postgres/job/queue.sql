@@ -91,13 +91,17 @@ where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned(
 
 -- name: job.signal
 -- prepared: no
-select case when :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text) then :schema.job_payment_answer(
+select case when :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text) then :schema.job_listed_answer(
   :id::uuid,
-  :schema.job_signal(
-    :id::uuid, :kind::text, :name::text, :result::text, :resultVersion::integer, :signalsMax::integer, :dryRun::boolean,
-    :actor::text, :reason::text
+  :schema.job_payment_answer(
+    :id::uuid,
+    :schema.job_signal(
+      :id::uuid, :kind::text, :name::text, :result::text, :resultVersion::integer, :signalsMax::integer, :dryRun::boolean,
+      :actor::text, :reason::text
+    ),
+    :isPayment::boolean, :dryRun::boolean
   ),
-  :isPayment::boolean, :dryRun::boolean
+  :isPayment::boolean
 )::text end as answer
 where (:transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8)
   and case when :dryRun::boolean or pg_catalog.current_setting('transaction_isolation') <> 'serializable' then true
