@@ -8,6 +8,8 @@ export const MAY_HAVE_PAID = 'The customer may have paid, or been paid, in anoth
 export const NEW_RUN =
   'A worker runs the job from its start, with a new id and new provider keys. The key of the job keeps its first outcome.'
 export const SENT_AGAIN = 'The refused call is sent again, with a new provider key.'
+export const NOT_SENT_AGAIN =
+  'A proof has contradicted the refusal, so the call is not sent while it is listed, and a refund never again. If the operation parks again, cancel it.'
 export const OWN_KEY_STAYS = 'A provider key that your code chose stays, so the provider may repeat its refusal.'
 export const SKIPPED =
   'Of these, it skips jobs that are half done or erased, and those whose rejection a caller could read.'

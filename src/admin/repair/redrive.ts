@@ -7,6 +7,7 @@
 import type { RedriveAnswer } from '../../contracts/store/admin/repair.ts'
 import { futileRedrive } from '../../contracts/store/rules/repair.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import { wasContradicted } from '../../domain/effect/reopen-refused.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { refusedJobsOf } from '../../domain/operation/optional-store-methods.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
@@ -15,7 +16,7 @@ import { checkAct, type DryRunOptions, flagOf, type VersionedActOptions } from '
 import { checkVersion, unlessChanged } from '../evidence/version-check.ts'
 import { heldLines } from '../parked-webhook-advice.ts'
 import { idOf, type OperationReference } from '../reference.ts'
-import { MAY_HAVE_PAID, OWN_KEY_STAYS, SENT_AGAIN } from '../refused/notices.ts'
+import { MAY_HAVE_PAID, NOT_SENT_AGAIN, OWN_KEY_STAYS, SENT_AGAIN } from '../refused/notices.ts'
 import { notShortened, openWait } from '../waiting-job-advice.ts'
 import { CHANGE_ACCEPTED, NO_OBSTACLE, notRedriven } from './notices.ts'
 import { explain, nextLine, openCallsOf, undoLine } from './read-state-for-notice.ts'
@@ -43,7 +44,7 @@ export async function redrive<Tx>(
   const found = await jobs.find(id)
   const wait = openWait(found)
   const job = repairs === undefined || dryRun ? found : undefined
-  const isResent = refusedCallIn(found?.reason) !== undefined
+  const refusedCall = refusedCallIn(found?.reason)
   const foreseen = job === undefined ? 'notFound' : 'redriven'
   const send = async () => (dryRun ? foreseen : await (repairs ?? jobs).redrive(id, act))
   const accepted = accepts ? await acceptChanged(engine.store, id, act) : undefined
@@ -57,12 +58,16 @@ export async function redrive<Tx>(
     const change = accepted === 'accepted' ? [CHANGE_ACCEPTED] : []
     if (wait !== undefined) return [...change, notShortened(wait, found?.dueInMs ?? null)]
     if (answer !== 'redriven') return [...change, notRedriven(answer, id, await openCallsOf(engine, id))]
-    const warning = [...change, ...(isResent ? [MAY_HAVE_PAID, SENT_AGAIN, OWN_KEY_STAYS] : [])]
+    const warning = [...change, ...(refusedCall === undefined ? [] : await resendLines(engine.store, id, refusedCall))]
     return dryRun
       ? [...warning, ...heldLines(job?.reason), NO_OBSTACLE]
       : [...warning, await nextLine(engine, id), await undoLine(engine, 'operation.redrive', id)]
   })
   return answer
+}
+
+async function resendLines({ jobs }: Store<unknown>, id: string, call: string): Promise<string[]> {
+  return wasContradicted(await jobs.history(id), call) ? [NOT_SENT_AGAIN] : [MAY_HAVE_PAID, SENT_AGAIN, OWN_KEY_STAYS]
 }
 
 /** An act of its own, because it also serves a request, which needs no redrive for its caller's next retry. */

@@ -19,7 +19,9 @@ import {
   expiredStep,
   hasOtherCode,
   isKept,
+  isParkedByRefusal,
   needsCaller,
+  REFUSED_CALL_STEP,
   redriveStep,
   refusedStep,
   resolveStep,
@@ -82,6 +84,7 @@ function steps(
       ],
     )
   if (job.state === 'parked') next.push(['needsRedrive', redriveStep(id)])
+  if (job.state === 'parked' && isParkedByRefusal(job)) next.push(['needsCare', REFUSED_CALL_STEP])
   if (hasOtherCode(job)) next.push(['hasOtherCode', changedStep(id)])
   if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])
   const pause = pauses.find((one) => isAmong([one], { part: 'kind', name: job.kind ?? '' }))

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { EffectIntent, NewStep, StepRecord } from '../../contracts/store/job/job-store.ts'
+import type { EffectIntent, JobEvent, NewStep, StepRecord } from '../../contracts/store/job/job-store.ts'
 import { refusedCallIn } from '../../shared/refused-reason.ts'
 import { downstreamKey } from '../transaction/downstream-key.ts'
 import { providerKey } from './provider/index.ts'
@@ -33,7 +33,7 @@ export async function reopen<Request, Result>(
   // A webhook has contradicted the refusal, so the call may have taken effect after all.
   if ((await left?.listed({ id }))?.some((call) => call.effect === name)) return step
   // A person can undo an extra charge before accounting for it, but not an extra refund.
-  if (givesBack && history.some(({ event, detail }) => event === 'unaccounted' && detail === name)) return step
+  if (givesBack && wasContradicted(history, name)) return step
   const keyOf = (generation: number) => providerKey(downstreamKey(id, name, generation), profile)
   // A key of the application also keeps other systems from repeating the call.
   const isDerived = effect.providerKey === keyOf(effect.keyGeneration)
@@ -42,4 +42,9 @@ export async function reopen<Request, Result>(
   const written = encrypt({ ...step, state: 'intended', effect: intent }, id).effect as EffectIntent
   await untilAnswered(port, () => refused.reopen(held.lease, name, written))
   return await readAgain(port, name)
+}
+
+/** A webhook or a person has reported that the call took effect, against its stored answer. */
+export function wasContradicted(history: readonly JobEvent[], call: string): boolean {
+  return history.some(({ event, detail }) => event === 'unaccounted' && detail === call)
 }

@@ -114,8 +114,10 @@ export function refundJobCases(open: () => Shop): void {
     const { id } = (await admin.show(ofA)) ?? {}
     for (const entry of await admin.unaccounted({ limit: 1_000 }))
       if (entry.id === id) await admin.accountFor({ providerKey: entry.providerKey }, ACT)
-    await admin.redrive(ofA, ACT)
+    const notices: string[] = []
+    await admin.redrive(ofA, { ...ACT, onNotice: ({ message }) => notices.push(message) })
     await workAll(shop)
+    expect(notices[0]).toContain('a refund never again')
     expect([calls, (await admin.show(ofA))?.state]).toEqual([1, 'parked'])
   })
 

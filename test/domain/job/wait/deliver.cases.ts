@@ -22,6 +22,10 @@ const HANDLERS = {
     return await sell(op)
   },
   'opens without undo': inOrder(call('open', MONEY), sell),
+  async 'opens A at least once'(op: Op, refund: Refund) {
+    await op.effect('open', { request: null, delivery: 'at-least-once', call: () => ({ id: 'A' }), undo: refund })
+    return await sell(op)
+  },
   'naps first': inOrder(nap, sell),
   'never waits': nap,
   'always sells': wait,
@@ -50,6 +54,10 @@ const STORIES: readonly (readonly [keyof typeof HANDLERS, string, string])[] = [
   ['opens A', 'work resolve A', 'rejected, throws listed, lists open resolved'],
   ['opens A', 'work resolve account A', 'rejected, throws listed'],
   ['opens A', 'work resolve addA account A work A', 'rejected, refunds A'],
+  ['opens A at least once', 'work resolve A', 'rejected, throws listed, lists open resolved'],
+  ['opens A at least once', 'work A work', 'succeeded'],
+  ['opens A at least once', 'work day', 'rejected, refunds A'],
+  ['opens A at least once', 'work cancel work A', 'rejected, refunds A'],
   ['opens without undo', 'work day A', 'rejected, refunds A'],
   ['opens without undo', 'work cancel work account A', 'rejected, throws listed'],
   ['naps first', 'work A cancel work A', 'rejected, refunds A'],
