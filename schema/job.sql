@@ -41,8 +41,12 @@ create trigger job_unlist_outdated after insert or update on :schema.job_latest 
 -- From 0046_job_limits.sql
 -- `allowance` of src/contracts/store/rules/job-limits.ts, with its constants. If there is room, the control is locked.
 -- r_opens_at is null while long jobs take all places.
+-- Replaced by 0055_job_turns.sql
+-- `allowance` of src/contracts/store/rules/job-limits.ts, with its constants. If there is room, the control is locked.
+-- r_opens_at is null while long jobs take all places. r_running has the jobs that take a place, and r_lines their lines.
 create or replace function :schema.job_allowance(p_name text, p_every_ms double precision,
-    p_concurrency integer, p_now timestamptz, out r_room integer, out r_opens_at timestamptz)
+    p_concurrency integer, p_now timestamptz, out r_room integer, out r_opens_at timestamptz, out r_running uuid[],
+    out r_lines bigint[])
   returns record
   language plpgsql
 as $function$
@@ -63,10 +67,10 @@ begin
     return;
   end if;
   -- A statement of its own, so that it sees the leases of the claim that held the lock before.
-  v_running := array(
-    select held from pg_catalog.unnest(v_running) held
-    where (select job.lease_until > p_now from :schema.operation job where job.id = held));
-  r_room := greatest(0, least(p_concurrency - pg_catalog.cardinality(v_running),
+  select coalesce(pg_catalog.array_agg(id), '{}'), coalesce(pg_catalog.array_agg(:schema.job_line(scope, true)), '{}')
+  into r_running, r_lines
+  from :schema.operation where id = any(v_running) and (lease_until > p_now) is true;
+  r_room := greatest(0, least(coalesce(p_concurrency - pg_catalog.cardinality(r_running), 2147483647),
     pg_catalog.floor(extract(epoch from least(p_now - v_next_at, interval '40 milliseconds')) * 1000 / nullif(p_every_ms, 0)) + 1));
   r_opens_at := case when r_room > 0 then p_now when v_next_at > p_now - interval '3 seconds' then p_now + interval '500 milliseconds' end;
 end
@@ -163,6 +167,14 @@ $function$;
 -- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
 -- Replaced by 0048_claim_behind.sql
 -- Looks for the lease of an earlier run only if the job has one.
+-- Replaced by 0055_job_turns.sql
+-- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones.
+-- Returns a row for each claimed or parked job, and a last row without a job.
+-- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
+-- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
+--
+-- A function for the sake of its settings, which also hold in the functions that it calls: plans are made once, and stay right if the
+-- table was empty at that time. Each statement has the condition of one index only. `is true` hides the others from the planner.
 create or replace function :schema.job_claim(p_kind text[], p_version integer[], p_lease_ms bigint[],
     p_claims_max integer[], p_may_ahead boolean[], p_limit integer, p_ahead integer, p_ahead_bytes_max integer,
     p_spares_last boolean)
@@ -201,11 +213,19 @@ $function$;
 -- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
 -- Replaced by 0048_claim_behind.sql
 -- Looks for the lease of an earlier run only if the job has one.
+-- Replaced by 0055_job_turns.sql
+-- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones.
+-- Returns a row for each claimed or parked job, and a last row without a job.
+-- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
+-- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
+--
+-- A function for the sake of its settings, which also hold in the functions that it calls: plans are made once, and stay right if the
+-- table was empty at that time. Each statement has the condition of one index only. `is true` hides the others from the planner.
 create or replace function :schema.job_claim(p_kind text[], p_version integer[], p_lease_ms bigint[],
     p_claims_max integer[], p_may_ahead boolean[], p_limit integer, p_ahead integer, p_ahead_bytes_max integer,
     p_spares_last boolean, p_floor timestamptz, p_ceiling timestamptz, p_head_start_ms bigint[] default null::bigint[],
     p_limit_of integer[] default null::integer[], p_limited text[] default null::text[], p_every_ms double precision[] default null::double precision[],
-    p_concurrency integer[] default null::integer[])
+    p_concurrency integer[] default null::integer[], p_per_scope integer[] default null::integer[])
   returns table(r_job :schema.operation, r_lease_ms bigint, r_was_due_at timestamptz,
     r_next_due_at timestamptz, r_has_spared boolean, r_entries bigint, r_turn_at timestamptz, r_limited_since timestamptz)
   language plpgsql
@@ -218,22 +238,31 @@ declare
   -- A variable can bound an index scan. A volatile function cannot.
   v_now timestamptz := pg_catalog.clock_timestamp();
   -- Other workers may have locked the oldest jobs.
-  v_among integer := p_limit * 8 + p_ahead * 2;
+  v_among integer := p_limit * 8;
   v_taken integer := 0;
   v_candidate record;
-  v_found record;
-  v_is_ahead boolean;
+  v_claims integer;
   v_until timestamptz;
   v_checked record;
   v_name text;
   v_due_at timestamptz;
+  v_places integer[];
   v_allowed record;
-  -- By the place of the limit.
+  v_turns record;
+  -- By the place of the limit. v_used counts its claims, and is null if its control stays as it is.
   v_room integer[];
+  v_used integer[];
   v_opens_at timestamptz[];
-  -- The claimed jobs that have a limit, and its place.
+  v_last_line bigint[];
+  v_lined_until timestamptz[];
+  v_since timestamptz[];
+  -- The running jobs that have a limit, and its place.
   v_ids uuid[];
   v_ids_of integer[];
+  -- The jobs whose scopes have the next turns, their places in p_kind, and their lines.
+  v_turn_ids uuid[];
+  v_turn_places integer[];
+  v_turn_lines bigint[];
   v_index regclass := pg_catalog.to_regclass(pg_catalog.pg_typeof(r_job)::text || '_due');
 begin
   if pg_catalog.current_setting('transaction_read_only') = 'on' then
@@ -247,58 +276,76 @@ begin
   foreach v_name in array v_checked.paused loop
     p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, v_name, null), 'finish:' || v_name, null);
   end loop;
-  if p_limited is not null then
-    for v_of in 1 .. pg_catalog.cardinality(p_limited) loop
-      select pg_catalog.min((
-        select job.due_at from :schema.operation job
-        where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_ceiling
-        order by job.due_at limit 1)) into v_due_at
-      from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place;
-      r_limited_since := least(r_limited_since, v_due_at);
-      v_room[v_of] := 0;
-      -- An idle worker locks nothing.
-      if v_due_at <= v_now then
-        v_allowed := :schema.job_allowance(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now);
-        v_room[v_of] := v_allowed.r_room;
-        v_due_at := v_allowed.r_opens_at;
-        r_turn_at := least(r_turn_at, nullif(v_due_at, v_now));
-      end if;
-      v_opens_at[v_of] := v_due_at;
-    end loop;
-  end if;
-  for v_candidate in
-    select oldest.id, oldest.behind, sent.*, p_limit_of[place] as limit_of
-    from unnest(p_kind, p_version, p_lease_ms, p_claims_max, p_may_ahead) with ordinality
-      as sent (kind, version, lease_ms, claims_max, may_ahead, place)
+  for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
+    select pg_catalog.min(oldest.due_at), pg_catalog.array_agg(place) filter (where oldest.due_at <= v_now) into v_due_at, v_places
+    from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place
     cross join lateral (
-      select job.id, job.due_at, job.behind from :schema.operation job
-      where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between p_floor and v_now
-      order by job.due_at limit v_among
-    ) oldest
-    where v_room[p_limit_of[place]] is distinct from 0
-    order by coalesce(oldest.due_at - p_head_start_ms[place] * interval '1 millisecond', oldest.due_at)
+      select job.due_at from :schema.operation job
+      where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_ceiling
+      order by job.due_at limit 1
+    ) oldest;
+    r_limited_since := least(r_limited_since, v_due_at);
+    v_room[v_of] := 0;
+    v_opens_at[v_of] := v_due_at;
+    -- An idle worker locks nothing.
+    continue when v_places is null;
+    v_allowed := :schema.job_allowance(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now);
+    v_room[v_of] := v_allowed.r_room;
+    v_opens_at[v_of] := v_allowed.r_opens_at;
+    r_turn_at := least(r_turn_at, nullif(v_allowed.r_opens_at, v_now));
+    continue when v_allowed.r_room = 0;
+    v_ids := v_ids || v_allowed.r_running;
+    v_ids_of := v_ids_of || pg_catalog.array_fill(v_of, array[pg_catalog.cardinality(v_allowed.r_running)]);
+    continue when p_per_scope[v_of] is null;
+    -- A claim of no job only asks whether a job is due. It needs one candidate for that.
+    v_turns := :schema.job_turns(p_limited[v_of], p_kind, p_version, v_places, p_per_scope[v_of], v_allowed.r_lines,
+      greatest(least(p_limit, v_allowed.r_room), 1), p_floor, v_now);
+    v_used[v_of] := 0;
+    v_last_line[v_of] := v_turns.r_last_line;
+    v_lined_until[v_of] := v_turns.r_lined_until;
+    v_since[v_of] := v_turns.r_since;
+    v_turn_ids := v_turn_ids || v_turns.r_ids;
+    v_turn_places := v_turn_places || v_turns.r_places;
+    v_turn_lines := v_turn_lines || v_turns.r_lines;
+    if v_turns.r_ids is null then
+      v_room[v_of] := 0;
+      v_opens_at[v_of] := v_now + case when v_turns.r_has_more then 10 else 500 end * interval '1 millisecond';
+      r_turn_at := least(r_turn_at, case when v_turns.r_has_more then v_opens_at[v_of] end);
+    end if;
+  end loop;
+  for v_candidate in
+    select next.*, p_limit_of[place] as limit_of
+    from (
+      select oldest.*, place, null::bigint as line, null::bigint as turn
+      from unnest(p_kind, p_version) with ordinality as sent (kind, version, place)
+      cross join lateral (
+        select job.id, job.due_at, job.behind from :schema.operation job
+        where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between p_floor and v_now
+        order by job.due_at limit v_among
+      ) oldest
+      where v_room[p_limit_of[place]] is distinct from 0 and p_per_scope[p_limit_of[place]] is null
+      union all
+      select id, v_since[p_limit_of[place]], null, place, line, turn
+      from unnest(v_turn_ids, v_turn_places, v_turn_lines) with ordinality as turns (id, place, line, turn)
+      where v_turn_ids is not null
+    ) next
+    order by coalesce(due_at - p_head_start_ms[place] * interval '1 millisecond', due_at), turn
     -- The backlog of a limited kind must not hide the other kinds.
     limit case when p_limited is null then v_among end
   loop
-    exit when v_taken = p_limit + p_ahead;
+    exit when v_taken = p_limit;
     continue when v_room[v_candidate.limit_of] = 0;
     if v_candidate.behind is not null then
       continue when (select earlier.lease_until > v_now from :schema.operation earlier where earlier.id = v_candidate.behind);
     end if;
-    v_is_ahead := v_taken >= p_limit;
-    select job.claims, job.due_at,
-      v_is_ahead and v_candidate.may_ahead and job.fence = 0 and pg_catalog.octet_length(job.payload) <= p_ahead_bytes_max
-        -- A start with `latest` would often have to wait for the worker.
-        and (select false from :schema.job_latest latest where latest.job = job.id limit 1) is null as may_ahead
-    into v_found
+    select job.claims into v_claims
     from :schema.operation job
     where job.id = v_candidate.id and (
-      job.state in ('processing', 'unknown') and job.kind = v_candidate.kind and job.kind_version = v_candidate.version
+      job.state in ('processing', 'unknown') and job.kind = p_kind[v_candidate.place] and job.kind_version = p_version[v_candidate.place]
       and job.due_at <= v_now and (job.lease_until is null or job.lease_until <= v_now)
     ) is true
     for no key update of job skip locked;
-    continue when not found;
-    if p_spares_last and v_found.claims > 0 and v_found.claims = v_candidate.claims_max - 1 then
+    if p_spares_last and v_claims > 0 and v_claims = p_claims_max[v_candidate.place] - 1 then
       r_has_spared := true;
       -- If the next job took the turn, the claim for this one would never find room.
       if v_candidate.limit_of is not null then
@@ -306,20 +353,25 @@ begin
       end if;
       continue;
     end if;
-    -- Later jobs must not overtake this one, which waits for a free slot.
-    exit when v_is_ahead and v_found.may_ahead is not true;
+    -- A locked job uses up the turn of its scope, or it would hold up all others.
+    if v_candidate.line is not null then
+      v_last_line[v_candidate.limit_of] := v_candidate.line;
+    end if;
+    continue when v_claims is null;
     v_taken := v_taken + 1;
-    if v_found.claims >= v_candidate.claims_max then
+    r_lease_ms := p_lease_ms[v_candidate.place];
+    if v_claims >= p_claims_max[v_candidate.place] then
       update :schema.operation job set state = 'parked', lease_until = null, due_at = null, reason = 'claims', resolved = null
         where job.id = v_candidate.id returning job.* into r_job;
       insert into :schema.job_event (operation_id, fence, event, detail) values (r_job.id, r_job.fence, 'parked', 'claims');
     else
-      v_until := pg_catalog.clock_timestamp() + v_candidate.lease_ms * interval '1 millisecond';
+      v_until := pg_catalog.clock_timestamp() + r_lease_ms * interval '1 millisecond';
       update :schema.operation job set state = 'processing', token = pg_catalog.gen_random_uuid(), fence = job.fence + 1,
-          claims = job.claims + (not v_is_ahead)::integer, lease_until = v_until, due_at = v_until, resolved = null
+          claims = job.claims + 1, lease_until = v_until, due_at = v_until, resolved = null
         where job.id = v_candidate.id returning job.* into r_job;
       if v_candidate.limit_of is not null then
         v_room[v_candidate.limit_of] := v_room[v_candidate.limit_of] - 1;
+        v_used[v_candidate.limit_of] := coalesce(v_used[v_candidate.limit_of], 0) + 1;
         v_ids := v_ids || v_candidate.id;
         v_ids_of := v_ids_of || v_candidate.limit_of;
       end if;
@@ -328,22 +380,32 @@ begin
         insert into :schema.job_event (operation_id, fence, event) values (r_job.id, r_job.fence, 'takenOver');
       end if;
     end if;
-    r_lease_ms := v_candidate.lease_ms;
-    r_was_due_at := case when v_is_ahead then v_found.due_at end;
     return next;
   end loop;
-  r_job := null;
-  if p_limited is not null then
-    for v_of in 1 .. pg_catalog.cardinality(p_limited) loop
-      if v_of = any(v_ids_of) then
-        v_opens_at[v_of] := :schema.job_use_limit(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now,
-          array(select v_ids[place] from pg_catalog.unnest(pg_catalog.array_positions(v_ids_of, v_of)) place),
-          array(select distinct p_version[place] from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place));
-      end if;
-      r_next_due_at := least(r_next_due_at, v_opens_at[v_of]);
-      p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, p_limited[v_of], null), 'finish:' || p_limited[v_of], null);
-    end loop;
+  if p_ahead > 0 and v_taken = p_limit then
+    return query
+    select *, null::timestamptz, null::boolean, null::bigint, null::timestamptz, null::timestamptz
+    from :schema.job_claim_ahead(
+      array(select case when v_room[p_limit_of[place]] is distinct from 0 then kind end from unnest(p_kind) with ordinality sent (kind, place)),
+      p_version, p_lease_ms, p_may_ahead, p_head_start_ms, p_ahead, p_ahead_bytes_max, p_floor, v_now);
   end if;
+  r_job := null;
+  for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
+    if v_used[v_of] is not null then
+      update :schema.control
+      set next_at = greatest(next_at, v_now - interval '40 milliseconds') + v_used[v_of] * p_every_ms[v_of] * interval '1 millisecond',
+        running = case when coalesce(p_concurrency[v_of], p_per_scope[v_of]) is not null
+          then array(select distinct v_ids[place] from pg_catalog.unnest(pg_catalog.array_positions(v_ids_of, v_of)) place) end,
+        versions = array(select distinct p_version[place] from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place),
+        per_scope = p_per_scope[v_of], last_line = v_last_line[v_of], lined_until = v_lined_until[v_of]
+      where part = 'kind' and name = p_limited[v_of]
+      returning case when v_used[v_of] > 0 then greatest(next_at, v_now + interval '10 milliseconds') else v_opens_at[v_of] end
+      into v_due_at;
+      v_opens_at[v_of] := v_due_at;
+    end if;
+    r_next_due_at := least(r_next_due_at, v_opens_at[v_of]);
+    p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, p_limited[v_of], null), 'finish:' || p_limited[v_of], null);
+  end loop;
   r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
   select least(r_next_due_at, pg_catalog.min(waiting.due_at)) into r_next_due_at
   from unnest(p_kind, p_version) as sent (kind, version)
@@ -354,6 +416,98 @@ begin
   ) waiting;
   r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index) - r_entries;
   return next;
+end
+$function$;
+
+-- From 0055_job_turns.sql
+-- Claims up to p_ahead of the oldest jobs without counting the claim (src/contracts/store/rules/job-prefetch.ts).
+-- p_kind has null in the place of a kind that may not be claimed now.
+create or replace function :schema.job_claim_ahead(p_kind text[], p_version integer[],
+    p_lease_ms bigint[], p_may_ahead boolean[], p_head_start_ms bigint[], p_ahead integer, p_bytes_max integer,
+    p_floor timestamptz, p_now timestamptz)
+  returns table(r_job :schema.operation, r_lease_ms bigint, r_was_due_at timestamptz)
+  language plpgsql
+as $function$
+begin
+  return query
+  with due as materialized (
+    select oldest.*, sent.lease_ms, coalesce(oldest.due_at - p_head_start_ms[place] * interval '1 millisecond', oldest.due_at) as turn
+    from unnest(p_kind, p_version, p_lease_ms, p_may_ahead) with ordinality as sent (kind, version, lease_ms, may_ahead, place)
+    cross join lateral (
+      select job.ctid as row_id, job.due_at,
+        sent.may_ahead and job.fence = 0 and job.state = 'processing' and job.behind is null
+          and pg_catalog.octet_length(job.payload) <= p_bytes_max
+          -- A start with `latest` would often have to wait for the worker.
+          and (select false from :schema.job_latest latest where latest.job = job.id limit 1) is null as may_ahead
+      from :schema.operation job
+      where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between p_floor and p_now
+      -- Other workers may have locked the oldest jobs.
+      order by job.due_at limit case when sent.may_ahead then p_ahead * 2 else 1 end
+    ) oldest
+  ), locked as materialized (
+    select free.row_id, next.due_at, next.lease_ms, next.turn
+    from (
+      select * from due
+      -- Later jobs must not overtake one that waits for a free slot.
+      where turn < coalesce((select pg_catalog.min(turn) from due where may_ahead is not true), 'infinity')
+      order by turn
+    ) next
+    -- The update does not see a row that has changed since this statement began, and leaves it to the next claim.
+    cross join lateral (
+      select job.ctid as row_id from :schema.operation job where job.ctid = next.row_id for no key update skip locked
+    ) free
+    limit p_ahead
+  ), taken as (
+    update :schema.operation job
+    set token = pg_catalog.gen_random_uuid(), fence = 1, resolved = null,
+      lease_until = pg_catalog.statement_timestamp() + locked.lease_ms * interval '1 millisecond',
+      due_at = pg_catalog.statement_timestamp() + locked.lease_ms * interval '1 millisecond'
+    from locked where job.ctid = locked.row_id
+    returning job as whole, locked.lease_ms, locked.due_at, locked.turn
+  )
+  select whole, lease_ms, due_at from taken order by turn;
+end
+$function$;
+
+-- From 0054_job_batches.sql
+-- Claims up to p_limit further jobs for a batch, as `claimAlong` of src/contracts/store/job/job-store.ts describes.
+-- It has the settings of job_claim, for the same reason.
+create or replace function :schema.job_claim_along(p_kind text, p_version integer,
+    p_token uuid, p_lease_ms bigint, p_limit integer, p_bytes_max integer, p_floor timestamptz)
+  returns table(r_id uuid, r_scope text, r_payload text, r_trace text)
+  language plpgsql
+  set plan_cache_mode to 'force_generic_plan'
+  set enable_seqscan to 'off'
+  set enable_bitmapscan to 'off'
+  set jit to 'off'
+as $function$
+declare
+  v_now timestamptz := pg_catalog.clock_timestamp();
+  v_until timestamptz := v_now + p_lease_ms * interval '1 millisecond';
+begin
+  -- The update does not see a row that has changed since this statement began, and leaves it to the next claim.
+  return query
+  update :schema.operation job
+  set token = p_token, fence = 1, claims = 1, lease_until = v_until, due_at = v_until, resolved = null
+  where job.ctid = any(array(
+    select free.ctid
+    from (
+      select ctid from :schema.operation
+      where kind = p_kind and kind_version = p_version and due_at between p_floor and v_now
+      -- Other batches may have locked the oldest jobs.
+      order by due_at limit p_limit * 20
+    ) oldest
+    cross join lateral (
+      select one.ctid from :schema.operation one
+      where one.ctid = oldest.ctid
+        and (one.fence = 0 and one.state = 'processing' and one.behind is null and one.due_at <= v_now
+          and pg_catalog.octet_length(one.payload) <= p_bytes_max) is true
+        and (select true from :schema.job_latest latest where latest.job = one.id limit 1) is null
+        and (select true from :schema.job_latest latest where latest.series = one.id) is null
+      for no key update of one skip locked
+    ) free
+    limit p_limit))
+  returning job.id, job.scope, job.payload, job.trace;
 end
 $function$;
 
@@ -603,6 +757,21 @@ begin
 end
 $function$;
 
+-- From 0055_job_turns.sql
+-- Passes the answer of a start on, and gives the job that it has stored its line.
+create or replace function :schema.job_keep_line(p_answer text, p_id uuid, p_token uuid, p_has_line boolean)
+  returns text
+  language plpgsql
+as $function$
+begin
+  if p_has_line and p_answer in ('stored', 'started', 'replaced') then
+    update :schema.operation set lined_at = case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end
+      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token;
+  end if;
+  return p_answer;
+end
+$function$;
+
 -- From 0034_timeline.sql
 -- As job_keep (0030), and also adds the starter.
 -- Replaced by 0040_acts.sql
@@ -651,6 +820,68 @@ as $function$
 begin
   new.earlier := :schema.job_runs(old.series);
   return new;
+end
+$function$;
+
+-- From 0055_job_turns.sql
+-- The line of a scope, which is above 0. Two scopes with the same hash would only share their turns.
+-- The index operation_line has it, followed by the due time in UTC. With the plain due time, the planner could take
+-- operation_due for the same order, and would read the jobs of all scopes.
+create or replace function :schema.job_line(p_scope text, p_is_lined boolean)
+  returns bigint
+  language sql
+  immutable parallel safe
+as $function$
+  select case when p_is_lined then pg_catalog.hashtextextended(p_scope, 0) & 9223372036854775807 | 1 else 0 end
+$function$;
+
+-- From 0055_job_turns.sql
+-- Puts due jobs of the kinds and versions at p_places in line: those of line 0, and those that were started without the option.
+-- No index has the latter, so it looks among the oldest jobs, and reads every job once that has been due for five seconds.
+create or replace function :schema.job_line_up(p_kind text[], p_version integer[],
+    p_places integer[], p_lined_until timestamptz, p_floor timestamptz, p_now timestamptz, out r_lined_until timestamptz,
+    out r_has_more boolean)
+  returns record
+  language plpgsql
+as $function$
+declare
+  v_place integer;
+  v_read record;
+  v_rows tid[];
+begin
+  r_lined_until := p_now - interval '5 seconds';
+  r_has_more := false;
+  foreach v_place in array p_places loop
+    v_rows := array(
+      select ctid from :schema.operation
+      where kind = p_kind[v_place] and kind_version = p_version[v_place] and lined_at is not null and due_at is not null
+        and :schema.job_line(scope, lined_at = due_at) = 0
+        and pg_catalog.timezone('UTC', due_at) between pg_catalog.timezone('UTC', p_floor) and pg_catalog.timezone('UTC', p_now)
+      order by pg_catalog.timezone('UTC', due_at) limit 500);
+    select pg_catalog.count(*) >= 200 as is_cut, pg_catalog.max(due_at) as until,
+      pg_catalog.array_agg(ctid) filter (where lined_at is null) as unlined
+    into v_read
+    from (
+      select ctid, due_at, lined_at from :schema.operation
+      where kind = p_kind[v_place] and kind_version = p_version[v_place]
+        and due_at > coalesce(p_lined_until, '-infinity') and due_at <= r_lined_until
+      order by due_at fetch first 200 rows with ties
+    ) unread;
+    r_has_more := r_has_more or v_read.is_cut or pg_catalog.cardinality(v_rows) = 500;
+    if v_read.is_cut then
+      r_lined_until := v_read.until;
+    end if;
+    v_rows := v_rows || v_read.unlined || array(
+      select ctid from (
+        select ctid, lined_at from :schema.operation
+        where kind = p_kind[v_place] and kind_version = p_version[v_place] and due_at between p_floor and p_now
+        order by due_at limit 10
+      ) oldest
+      where lined_at is null);
+    continue when pg_catalog.cardinality(v_rows) = 0;
+    update :schema.operation set lined_at = due_at where ctid = any(array(
+      select ctid from :schema.operation where ctid = any(v_rows) and (due_at <= p_now) is true for no key update skip locked));
+  end loop;
 end
 $function$;
 
@@ -955,6 +1186,40 @@ begin
 end
 $function$;
 
+-- From 0054_job_batches.sql
+-- Completes the jobs of a batch in its transaction, and raises EO008 unless all of them are still held.
+-- It may wait for a renewal. It gives up long before a deadlock with a transaction that cancels several of these jobs.
+create or replace function :schema.job_seal_batch(p_xid text, p_retention_ms bigint,
+    p_id uuid[], p_token uuid[], p_outcome_version smallint[], p_outcome text[])
+  returns void
+  language plpgsql
+  set lock_timeout to '100ms'
+  set plan_cache_mode to 'force_generic_plan'
+  set enable_seqscan to 'off'
+  set enable_hashjoin to 'off'
+  set enable_mergejoin to 'off'
+as $function$
+declare
+  v_now timestamptz := pg_catalog.clock_timestamp();
+  v_count integer;
+begin
+  if p_xid is not null and pg_catalog.pg_current_xact_id_if_assigned() is distinct from p_xid::xid8 then
+    raise exception 'transaction ended' using errcode = 'EO004';
+  end if;
+  update :schema.operation job
+  set state = 'succeeded', outcome = given.outcome, outcome_version = coalesce(given.version, p_outcome_version[1]),
+    expires_at = v_now + p_retention_ms * interval '1 millisecond',
+    lease_until = null, due_at = null, payload = null, reason = null, resolved = null
+  from unnest(p_id, p_token, p_outcome_version, p_outcome) as given (id, token, version, outcome)
+  where job.id = given.id
+    and (job.token = coalesce(given.token, p_token[1]) and job.fence = 1 and job.state = 'processing' and job.lease_until > v_now) is true;
+  get diagnostics v_count = row_count;
+  if v_count < pg_catalog.cardinality(p_id) then
+    raise exception 'lease lost' using errcode = 'EO008';
+  end if;
+end
+$function$;
+
 -- From 0045_signal.sql
 -- Answers in JSON, like src/contracts/store/rules/signal-answer.ts. p_actor null: not audited.
 -- A function, because only a statement that begins after the row's lock sees a time-out that was committing.
@@ -1049,6 +1314,79 @@ exception when lock_not_available then
 end
 $function$;
 
+-- From 0055_job_turns.sql
+-- `inTurns` of src/contracts/store/rules/job-turns.ts: the next p_limit jobs of the kinds and versions at p_places. The caller has
+-- locked the control, and p_taken has the line of each running job. r_since is the oldest due time among the jobs, and r_has_more
+-- is that of job_line_up. Without a job, r_last_line is the line up to which it has looked.
+create or replace function :schema.job_turns(p_name text, p_kind text[], p_version integer[],
+    p_places integer[], p_per_scope integer, p_taken bigint[], p_limit integer, p_floor timestamptz,
+    p_now timestamptz, out r_ids uuid[], out r_places integer[], out r_lines bigint[], out r_since timestamptz,
+    out r_last_line bigint, out r_lined_until timestamptz, out r_has_more boolean)
+  returns record
+  language plpgsql
+  set enable_sort to 'off'
+as $function$
+declare
+  v_after bigint;
+  v_next bigint;
+  v_has_wrapped boolean;
+  v_lines bigint[] := '{}';
+  v_from timestamp := pg_catalog.timezone('UTC', p_floor);
+  v_to timestamp := pg_catalog.timezone('UTC', p_now);
+begin
+  select coalesce(last_line, 0), lined_until into v_after, r_lined_until from :schema.control where part = 'kind' and name = p_name;
+  select * into r_lined_until, r_has_more from :schema.job_line_up(p_kind, p_version, p_places, r_lined_until, p_floor, p_now);
+  r_last_line := v_after;
+  v_has_wrapped := v_after = 0;
+  -- The bound is for thousands of scopes that are held back at once. The next claim goes on from there.
+  for v_step in 1 .. p_limit + 1000 loop
+    select pg_catalog.min((
+      select :schema.job_line(scope, lined_at = due_at) from :schema.operation
+      where kind = p_kind[place] and kind_version = p_version[place] and lined_at is not null and due_at is not null
+        and :schema.job_line(scope, lined_at = due_at) > r_last_line and pg_catalog.timezone('UTC', due_at) between v_from and v_to
+      order by 1 limit 1))
+    into v_next
+    from pg_catalog.unnest(p_places) place;
+    exit when v_has_wrapped and (v_next is null or v_after > 0 and v_next > v_after);
+    v_has_wrapped := v_has_wrapped or v_next is null;
+    r_last_line := coalesce(v_next, 0);
+    continue when v_next is null or pg_catalog.cardinality(pg_catalog.array_positions(p_taken, v_next)) >= p_per_scope;
+    perform from :schema.control where part = 'scope' and name = p_name || ' ' || v_next and held_until > p_now;
+    continue when found;
+    v_lines := v_lines || v_next;
+    exit when pg_catalog.cardinality(v_lines) = p_limit;
+  end loop;
+  select pg_catalog.array_agg(id), pg_catalog.array_agg(place), pg_catalog.array_agg(line), pg_catalog.min(due_at)
+  into r_ids, r_places, r_lines, r_since
+  from (
+    select head.*, line
+    from (
+      select line, turn, least(p_limit - pg_catalog.cardinality(v_lines) + 1,
+        p_per_scope - pg_catalog.cardinality(pg_catalog.array_positions(p_taken, line))) as room
+      from pg_catalog.unnest(v_lines) with ordinality as walked (line, turn)
+    ) free
+    cross join lateral (
+      -- All versions share one line. Otherwise a cancelled job, whose version is negated, would wait for the whole backlog.
+      select oldest.*, place, pg_catalog.row_number() over (order by oldest.due_at) as round
+      from pg_catalog.unnest(p_places) place
+      cross join lateral (
+        select job.id, job.due_at from :schema.operation job
+        where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.lined_at is not null and job.due_at is not null
+          and :schema.job_line(job.scope, job.lined_at = job.due_at) = line and pg_catalog.timezone('UTC', job.due_at) between v_from and v_to
+          and (job.behind is null
+            or (select earlier.lease_until > p_now from :schema.operation earlier where earlier.id = job.behind) is not true)
+        order by pg_catalog.timezone('UTC', job.due_at) limit room
+      ) oldest
+    ) head
+    where round <= room
+    order by round, turn limit p_limit
+  ) next;
+  if r_ids is not null then
+    r_last_line := v_after;
+  end if;
+end
+$function$;
+
 -- From 0037_refused_jobs.sql
 -- Takes a job off the list of refused ones. Listed calls still need its payload. p_actor null: not audited.
 create or replace function :schema.job_unlist(p_id uuid, p_actor text, p_reason text)
@@ -1080,25 +1418,6 @@ as $function$
 begin
   perform :schema.job_unlist(coalesce(old.job, new.series), null, null);
   return null;
-end
-$function$;
-
--- From 0046_job_limits.sql
--- Counts the claims of p_ids, and returns when the next claim is worth it.
-create or replace function :schema.job_use_limit(p_name text, p_every_ms double precision,
-    p_concurrency integer, p_now timestamptz, p_ids uuid[], p_versions integer[], out r_opens_at timestamptz)
-  returns timestamptz
-  language plpgsql
-as $function$
-begin
-  update :schema.control
-  set next_at = greatest(next_at, p_now - interval '40 milliseconds') + pg_catalog.cardinality(p_ids) * p_every_ms * interval '1 millisecond',
-    running = case when p_concurrency is not null then array(
-      select distinct held from pg_catalog.unnest(running || p_ids) held
-      where (select job.lease_until > p_now from :schema.operation job where job.id = held)) end,
-    versions = p_versions
-  where part = 'kind' and name = p_name
-  returning greatest(next_at, p_now + interval '10 milliseconds') into r_opens_at;
 end
 $function$;
 

@@ -86,6 +86,9 @@ create table :schema.operation (
   signals smallint,
   -- The names of the signals that were answered with `ended` while the job was unfinished.
   late_signals text[],
+  -- The job stands in the line of its scope while this equals due_at. So every write of due_at, in every release, moves it to line 0,
+  -- where it waits for its time. Null if it was started without limit.perScope.
+  lined_at timestamptz,
   constraint operation_pkey primary key (id)
 );
 
@@ -97,6 +100,10 @@ create index operation_due on :schema.operation (kind, kind_version, due_at) whe
 -- Of an expression and not of both columns: one index to keep at each insert, and an erased answer leaves it. What is
 -- unfinished never expires and is not in it (0005_job.sql).
 create index operation_expiry on :schema.operation (least(expires_at, response_expires_at)) where expires_at < 'infinity'::timestamptz;
+
+-- From indexes/operation_line.sql
+-- why:      finds the next scope with a due job in a kind with limit.perScope. Other kinds have no entry in it.
+create index operation_line on :schema.operation (kind, kind_version, :schema.job_line(scope, lined_at = due_at), timezone('UTC'::text, due_at)) where lined_at is not null and due_at is not null;
 
 -- From indexes/operation_refused.sql
 -- why:      lists the jobs that a provider has refused, oldest first.

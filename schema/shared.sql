@@ -16,8 +16,18 @@ create table :schema.control (
   running uuid[],
   -- The versions that the last claim has asked for.
   versions integer[],
+  -- The limit that the last claim has brought, and the line in which it ended.
+  per_scope integer,
+  last_line bigint,
+  -- All jobs that became due before this were put in line.
+  lined_until timestamptz,
+  -- A provider's Retry-After, the job that got it, and the name and status of its call. The hold of a scope has a row of its own,
+  -- whose name is the kind, a space and the line.
+  held_until timestamptz,
+  held_by uuid,
+  held_for text,
   constraint control_pkey primary key (part, name),
-  constraint control_part check (part = any (array['kind'::text, 'consumer'::text]))
+  constraint control_part check (part = any (array['kind'::text, 'consumer'::text, 'scope'::text]))
 );
 
 -- From 0000_migration.sql

@@ -90,6 +90,7 @@ export type { Act, VersionedAct } from './contracts/store/admin-act.ts'
 export type { LeftCause, UnaccountedEffect } from './contracts/store/effect/unaccounted-calls.ts'
 export type { CancelAnswer } from './contracts/store/job/cancel.ts'
 export type { JobEvent, JobSummary, ResolveAnswer } from './contracts/store/job/job-store.ts'
+export type { HeldJobs } from './contracts/store/job/limits.ts'
 export type { Wait } from './contracts/store/job/signal.ts'
 export type { ProcessPart, ProcessRow } from './contracts/store/process-rows.ts'
 export type { LibraryTransaction } from './contracts/store/transaction/orm-transaction-types.ts'
@@ -142,7 +143,9 @@ export type {
   LiveMessageContext,
 } from './domain/inbox/options.ts'
 export { type Unprocessable, unprocessable } from './domain/inbox/unprocessable.ts'
+export type { BatchedJob, LiveJobBatchContext } from './domain/job/batch.ts'
 export type {
+  BatchKindOptions,
   Job,
   JobOfMany,
   KeyedKind,
@@ -165,6 +168,8 @@ export type {
 export type { LiveRefundKind, RefundOptions } from './domain/job/refund-kind.ts'
 export type { OutcomeOfRun } from './domain/job/run.ts'
 export type { StartedMany, StartManyOptions } from './domain/job/start-many.ts'
+export type { ChildOptions, JobOutcome } from './domain/job/step/child-options.ts'
+export type { WaitUntilOptions } from './domain/job/step/looks.ts'
 export type { LiveOp, Op, SignalName, Waited, WaitForOptions } from './domain/job/step/op.ts'
 export type { SignalAnswer } from './domain/job/step/signal-value-and-answers.ts'
 export type { WorkerEvent } from './domain/job/worker/events.ts'

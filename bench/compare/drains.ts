@@ -20,6 +20,8 @@ interface Comparison {
   readonly peer: QueueName
   /** The least ratio of rates that meets the goal. */
   readonly limit?: number
+  /** The greatest ratio of CPU that meets the goal. */
+  readonly cpuLimit?: number
 }
 
 /** These peers can repeat an insert after a crash. */
@@ -34,11 +36,15 @@ export const AT_LEAST_ONCE: readonly Comparison[] = [
   { ours: 'batches', peer: 'pg-boss-bulk' },
 ]
 
-/** These peers commit each insert once, as this package does. */
+/** The newest peers. They commit each insert once, as this package does, except for `graphile-batching`. */
 export const SAME_PROMISE: readonly Comparison[] = [
   { ours: 'jobs', peer: 'pg-boss-transactional' },
   { ours: 'jobs', peer: 'pg-boss-transactional-50' },
   { ours: 'jobs', peer: 'graphile-keys' },
+  { ours: 'job-batches', peer: 'graphile-keys', cpuLimit: 0.55 },
+  { ours: 'job-batches', peer: 'pg-boss-transactional-50', cpuLimit: 0.9 },
+  { ours: 'job-batches', peer: 'graphile-batching', cpuLimit: 1 },
+  { ours: 'job-batches-bulk', peer: 'pg-boss-transactional-bulk', cpuLimit: 0.85 },
 ]
 
 interface Drained {
@@ -57,7 +63,7 @@ export async function compareQueues(
   const chosen = comparisons.filter((one) => options.wanted(nameOf(one)))
   if (chosen.length === 0) return []
   const rounds = await measure(database, chosen, options)
-  return chosen.map(({ ours, peer, limit }) => {
+  return chosen.map(({ ours, peer, limit, cpuLimit }) => {
     const [own, other] = [rounds.get(ours) ?? [], rounds.get(peer) ?? []]
     const ratiosOf = (figure: keyof Drained) => own.map((one, at) => one[figure] / (other[at]?.[figure] ?? Number.NaN))
     const rateOf = (side: readonly Drained[]) => Math.round(median(side.map(({ perSecond }) => perSecond)))
@@ -67,8 +73,11 @@ export async function compareQueues(
     const spread = { quartiles: quartiles(ratios), pairs: ratios.length }
     const goal = limit === undefined ? {} : { limit, ok: ratio >= limit }
     const result = valueResult({ unit: 'items/s', direction: 'higher', ...figures, ...spread, ...goal }, options.say)
-    options.say(cpuLine(cpuRatios))
-    return { ...result, cpuRatio: median(cpuRatios) }
+    const cpuRatio = median(cpuRatios)
+    const verdict =
+      cpuLimit === undefined ? '' : `, goal at most ${cpuLimit}: ${cpuRatio <= cpuLimit ? 'met' : 'MISSED'}`
+    options.say(cpuLine(cpuRatios) + verdict)
+    return { ...result, cpuRatio, ...(cpuLimit !== undefined && { ok: cpuRatio <= cpuLimit }) }
   })
 }
 

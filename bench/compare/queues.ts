@@ -34,6 +34,8 @@ export interface Queue {
 
 export type QueueName =
   | 'jobs'
+  | 'job-batches'
+  | 'job-batches-bulk'
   | 'listeners'
   | 'batches'
   | 'graphile'
@@ -43,6 +45,7 @@ export type QueueName =
   | 'graphile-keys'
   | 'pg-boss-transactional'
   | 'pg-boss-transactional-50'
+  | 'pg-boss-transactional-bulk'
 
 const CONCURRENCY = 10
 const EVENTS_PER_TRANSACTION = 500
@@ -52,7 +55,9 @@ const GRAPHILE_BATCHING = { localQueue: { size: 500 }, completeJobBatchDelay: 0,
 const BOSS_WORK = { batchSize: 200, pollingIntervalSeconds: 0.5, priority: false }
 
 export const QUEUES: Readonly<Record<QueueName, (pool: pg.Pool, write: Write) => Queue | Promise<Queue>>> = {
-  jobs,
+  jobs: (pool, write) => jobs(pool, write),
+  'job-batches': (pool, write) => jobs(pool, write, 'each'),
+  'job-batches-bulk': (pool, write) => jobs(pool, write, 'bulk'),
   listeners: (pool, write) => listeners(pool, write, 'each'),
   batches: (pool, write) => listeners(pool, write, 'bulk'),
   graphile: (pool, write) => graphile(pool, plainTask(pool, write), {}),
@@ -62,16 +67,35 @@ export const QUEUES: Readonly<Record<QueueName, (pool: pg.Pool, write: Write) =>
   'graphile-keys': async (pool, write) => graphile(pool, await keyedTask(pool, write), GRAPHILE_BATCHING),
   'pg-boss-transactional': (pool, write) => transactionalBoss(pool, write, 1),
   'pg-boss-transactional-50': (pool, write) => transactionalBoss(pool, write, 50),
+  'pg-boss-transactional-bulk': (pool, write) => transactionalBoss(pool, write, 50, 'bulk'),
 }
 
 /** One insert for each item, or one for a whole batch. */
 type Inserts = 'each' | 'bulk'
 
-function jobs(pool: pg.Pool, write: Write): Queue {
+async function writeAll(client: Parameters<Write>[0], write: Write, items: readonly Item[], inserts: Inserts) {
+  const customers = items.map(({ customer }) => customer)
+  if (inserts === 'bulk') await write(client, customers)
+  else for (const customer of customers) await write(client, [customer])
+}
+
+/** With `inserts`, the kind has `handleBatch`. */
+function jobs(pool: pg.Pool, write: Write, inserts?: Inserts): Queue {
   const once = core.createOnce({ store: stores.postgres(pool) })
-  const kind = once.define('order', {
-    handler: (op, { customer }: Item) => op.transaction('insert', ({ tx }) => write(tx, [customer])),
-  })
+  const kind =
+    inserts === undefined
+      ? once.define('order', {
+          handler: (op, { customer }: Item) => op.transaction('insert', ({ tx }) => write(tx, [customer])),
+        })
+      : once.define<Item, unknown>(`order.${inserts}`, {
+          handleBatch: ({ tx, jobs: batch }) =>
+            writeAll(
+              tx,
+              write,
+              batch.map(({ payload }) => payload),
+              inserts,
+            ),
+        })
   return {
     unfinished: "select from effectively_once.operation where state <> 'succeeded'",
     fill: (items) => kind.startMany(items.map((payload) => ({ scope: 'bench', key: randomUUID(), payload }))),
@@ -160,9 +184,12 @@ async function boss(pool: pg.Pool, write: Write, inserts: Inserts): Promise<Queu
   await queue.createQueue(name)
   const startWorker = async () => {
     const id: string = await queue.work<Item>(name, BOSS_WORK, async (batch) => {
-      const customers = batch.map(({ data }) => data.customer)
-      if (inserts === 'bulk') await write(pool, customers)
-      else for (const customer of customers) await write(pool, [customer])
+      await writeAll(
+        pool,
+        write,
+        batch.map(({ data }) => data),
+        inserts,
+      )
       // Skips the rest of the polling interval, as `burstWhenBatchFull` does in release 12.
       queue.notifyWorker(id)
     })
@@ -198,17 +225,27 @@ interface BossTransaction {
 }
 
 /** The inserts of a batch commit with the completion of its jobs, on a pool of pg-boss that is as large as ours. */
-async function transactionalBoss(pool: pg.Pool, write: Write, batchSize: number): Promise<Queue> {
+async function transactionalBoss(
+  pool: pg.Pool,
+  write: Write,
+  batchSize: number,
+  inserts: Inserts = 'each',
+): Promise<Queue> {
   const peer = (await loadPeer('pg-boss')) as { readonly PgBoss: new (options: object) => Boss12 }
   const { connectionString, max, idleTimeoutMillis } = pool.options
   const queue = new peer.PgBoss({ connectionString, max, idleTimeoutMillis, schedule: false, supervise: false })
-  const name = `order-${batchSize}`
+  const name = `order-${batchSize}-${inserts}`
   await queue.start()
   await queue.createQueue(name)
   const options = { transactional: true, batchSize, pollingIntervalSeconds: 0.5 }
   const startWorker = async () => {
     const id: string = await queue.work(name, options, async (batch, tx) => {
-      for (const { data } of batch) await write({ query: (statement) => tx.executeSql(statement) }, [data.customer])
+      await writeAll(
+        { query: (statement) => tx.executeSql(statement) },
+        write,
+        batch.map(({ data }) => data),
+        inserts,
+      )
       // Skips the rest of the polling interval. `burstWhenBatchFull` ignores batches of one.
       queue.notifyWorker(id)
     })

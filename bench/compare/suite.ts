@@ -25,7 +25,12 @@ const QUEUES = ['graphile-worker', 'pg-boss']
 const GUARD = '@node-idempotency/core'
 
 export async function compareSuite({ say, only, pairs = 7, messages = 6_000 }: SuiteOptions): Promise<SuiteResult> {
-  const options = { say, pairs, items: messages, wanted: (name: string) => (only ?? name) === name }
+  const options = {
+    say,
+    pairs,
+    items: messages,
+    wanted: (name: string) => (only ?? name) === name || name.startsWith(`${only}-`),
+  }
   await installPeers()
   const newest = await compareNewest(options)
   const { durable, versions, results } = await onNewDatabase(async (database) => [

@@ -18,6 +18,7 @@ import { Answered, Badge, Commands, Empty, Gaps, Loading, Name, Page, Sentences 
 import { problemTitleOf, WHY_LISTED } from '../parts/states.tsx'
 import { Table } from '../parts/table.tsx'
 import { Time } from '../parts/time.tsx'
+import { Held } from './held-jobs.tsx'
 import { Pauses } from './pauses.tsx'
 
 type Group = Attention['standstills'][number]
@@ -84,7 +85,7 @@ export function AttentionPage({ loaded }: { readonly loaded: Loaded<Attention> }
 }
 
 function Problems({ attention }: { readonly attention: Attention }) {
-  const { checkedAtMs, advice, unchecked } = attention
+  const { checkedAtMs, advice, held, unchecked } = attention
   if (checkedAtMs === null) return <Loading />
   const problems = problemsOf(attention)
   return (
@@ -141,6 +142,7 @@ function Problems({ attention }: { readonly attention: Attention }) {
           </section>
         )
       })}
+      {held.length > 0 && <Held rows={held} atMs={checkedAtMs} />}
     </>
   )
 }

@@ -77,7 +77,7 @@ function Jobs({ jobs }: { readonly jobs: readonly ListedJob[] }) {
   const badges = ({ state, cancelled, wait }: ListedJob) => (
     <>
       {wait ? (
-        <Badge>{`${wait.for === 'signal' ? 'waits for' : 'sleeps in'} ${wait.name}`}</Badge>
+        <Badge>{`${wait.for === 'signal' ? 'waits for' : wait.looks ? 'waits in' : 'sleeps in'} ${wait.name}`}</Badge>
       ) : (
         <State state={state} />
       )}{' '}

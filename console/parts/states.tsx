@@ -98,6 +98,7 @@ export const WHY_LISTED = {
   replaced: 'The job was replaced',
   resolved: 'The operation was resolved as not applied',
   declined: 'Another payment was declined',
+  children: 'Its child jobs stay',
   signal: 'Signal not acted on',
   refused: 'Another call was refused',
   sibling: 'It ended after the rejection',

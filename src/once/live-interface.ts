@@ -9,7 +9,7 @@ import type { LiveAdmin } from '../admin/admin-type.ts'
 import type { RefusedEffect } from '../domain/effect/refused-error.ts'
 import type { Inbox, LiveInboxOptions } from '../domain/inbox/hosted/options.ts'
 import type { Consumer, LiveConsumerOptions } from '../domain/inbox/options.ts'
-import type { KeyedKind, LiveKind, LiveKindOptions } from '../domain/job/kind.ts'
+import type { BatchKindOptions, KeyedKind, LiveKind, LiveKindOptions } from '../domain/job/kind.ts'
 import type { RunOptions } from '../domain/job/options.ts'
 import type { LiveRefundKind, Payment, RefundOptions } from '../domain/job/refund-kind.ts'
 import type { LiveOp } from '../domain/job/step/op.ts'
@@ -29,6 +29,8 @@ import type { Once } from './released-interface.ts'
 type KindWith<Key, Tx, Payload, Result> = [Key] extends [object]
   ? KeyedKind<Tx, Payload, Result>
   : LiveKind<Tx, Payload, Result>
+
+type EarlierPayload<Schema, Payload> = Schema extends undefined ? Payload : never
 
 /**
  * The object from `createOnce`. Later releases add members, so type a test double with `Pick`.
@@ -52,14 +54,17 @@ export interface LiveOnce<Tx> extends Once<Tx> {
   ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RefusedEffect | RejectionOf<W>>>
   define<Payload, Result, Schema = undefined, Key = unknown>(
     name: string,
-    options: LiveKindOptions<
-      Tx,
-      Payload,
-      Storable<Result>,
-      LiveOp<Tx>,
-      Schema extends undefined ? Payload : never,
-      InputOf<Schema, Payload>
-    > & {
+    options: (
+      | LiveKindOptions<
+          Tx,
+          Payload,
+          Storable<Result>,
+          LiveOp<Tx>,
+          EarlierPayload<Schema, Payload>,
+          InputOf<Schema, Payload>
+        >
+      | BatchKindOptions<Tx, Payload, Result, EarlierPayload<Schema, Payload>, InputOf<Schema, Payload>>
+    ) & {
       readonly schema?: (Schema & StandardSchema<unknown, Payload>) | undefined
       readonly key?: Key
     },

@@ -12,7 +12,7 @@ import type { Standstills } from '../../src/domain/standstill/standstills.ts'
 import type { CliIo } from './io.ts'
 import { stepsForEntries } from './list/bulk-commands.ts'
 import { ENTRY_LISTS, ENTRY_TABLES, type Entries } from './list/entries.ts'
-import { findingTable, type PausedJobs, pauseTable } from './list/findings.ts'
+import { findingTable, heldTable, type PausedJobs, pauseTable } from './list/findings.ts'
 import { groupTables, isEntryGroup, totalTable } from './list/groups.ts'
 import { processesText } from './list/processes.ts'
 import { refusedText } from './list/refused.ts'
@@ -63,6 +63,7 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
     io.out('Nothing needs attention.')
     io.err(view.isOnMongo === true ? NOT_CHECKED_ON_MONGO : NOT_CHECKED)
   } else io.out(`Nothing matches. To see everything: ${command('list')}`)
+  if (listed.held !== undefined) io.out(`\n${tableText(heldTable(listed.held))}`)
   if (listed.processes !== undefined) io.out(`\n${processesText(listed.processes, view.limit)}`)
 }
 

@@ -23,6 +23,7 @@ import type { Hit, Hits } from '../../src/admin/search/query.ts'
 import type { TimelineEntry } from '../../src/admin/timeline/entry.ts'
 import type { TimelineReference } from '../../src/admin/timeline/timeline.ts'
 import type { BacklogName, Standstill } from '../../src/contracts/store/admin/inspector.ts'
+import type { HeldJobs } from '../../src/contracts/store/job/limits.ts'
 import type { ProcessRow } from '../../src/contracts/store/process-rows.ts'
 import type { Finding } from '../../src/domain/standstill/finding.ts'
 import type { Pausable, Pause } from '../../src/domain/standstill/pauses.ts'
@@ -117,6 +118,7 @@ export interface Attention {
   readonly standstills: readonly (Standstill & { /** The count is a lower bound. */ readonly isCut?: boolean })[]
   readonly findings: readonly Finding[]
   readonly advice: readonly StateAdvice[]
+  readonly held: readonly HeldJobs[]
   /** Sentences that name what could not be checked. */
   readonly unchecked: readonly string[]
 }

@@ -124,7 +124,9 @@ export class Database {
   }
 
   dueJobs(): Promise<DueJob[]> {
-    return this.#run(`select ceil(extract(epoch from due_at) * 1000)::float8 as "dueAtMs",
+    // The looks of `op.waitUntil` come late, as after a pause. A day of them would otherwise take hundreds of jumps.
+    const late = `case when waits_until = due_at and waits_for like '%#looks' then (due_at - created_at) * 3 else '0' end`
+    return this.#run(`select ceil(extract(epoch from due_at + ${late}) * 1000)::float8 as "dueAtMs",
       lease_until is not null as "isLeased", waits_until is not distinct from due_at as waits, failures
       from ${this.#schema}.operation where due_at is not null`)
   }

@@ -6,6 +6,7 @@
  */
 
 import type { StandstillPlace } from '../../contracts/store/admin/inspector.ts'
+import type { HeldJobs } from '../../contracts/store/job/limits.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { strandedFindings } from '../../domain/job/worker/stranded-jobs.ts'
 import { ALL_RUNNING, formerRows, processes } from '../../domain/process/read.ts'
@@ -63,7 +64,17 @@ export async function standstillsAndFindings(
   }
   const findings = withinLimit(found, filter.limit ?? GROUPS_DEFAULT)
   const advice = adviceFor({ ...stuck, findings }, store.name)
-  return { ...stuck, unread, ...(findings.length > 0 && { findings }), ...(advice.length > 0 && { advice }) }
+  const held = isWanted('operations') && !failed.includes('operations') ? await heldJobs(store, filter) : []
+  const told = { ...(findings.length > 0 && { findings }), ...(advice.length > 0 && { advice }) }
+  return { ...stuck, unread, ...told, ...(held.length > 0 && { held }) }
+}
+
+/** They need no person, so a role that may not read them gets no alarm for that. */
+async function heldJobs(
+  { jobs }: Store<unknown>,
+  { limit = GROUPS_DEFAULT }: StandstillFilter,
+): Promise<readonly HeldJobs[]> {
+  return (await jobs.controls?.held(limit).catch(() => [])) ?? []
 }
 
 /** Refused jobs are finished, so an inspector does not see them. */

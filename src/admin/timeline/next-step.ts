@@ -61,10 +61,10 @@ function steps(
   const wait = openWait(job)
   if (wait !== undefined) {
     const [text, more] = [
-      `${noun} ${waitText(wait, dueInMs)}`,
+      `${noun} ${waitText(wait, dueInMs, job.reason)}`,
       { name: wait.name, atMs: Math.round(nowMs + (dueInMs ?? 0)) },
     ]
-    if (wait.for === 'time') return [['sleeps', [text], more]]
+    if (wait.for === 'time') return [[wait.looks === true ? 'looksAgain' : 'sleeps', [text], more]]
     const command = act(`signal ${id} ${nameInCommand(wait.name)} --value JSON`)
     return [['awaitsSignal', [`${text}. If that signal was lost, send it`, command], more]]
   }

@@ -14,6 +14,8 @@ export async function pauseOf(port: EffectPort, claimedMs?: number): Promise<Err
 }
 
 /** With `inProgress`, the provider's `Retry-After` is about one key only. */
-export async function shareRetryAfter({ held }: EffectPort, { kind, retryAfterMs = 0 }: Classified): Promise<void> {
-  if (retryAfterMs > 0 && kind !== 'inProgress') await held.gate?.holdBack(retryAfterMs)
+export async function shareRetryAfter({ held }: EffectPort, effect: string, answer: Classified): Promise<void> {
+  const { kind, status, retryAfterMs = 0 } = answer
+  if (retryAfterMs > 0 && kind !== 'inProgress')
+    await held.gate?.holdBack(retryAfterMs, status === undefined ? effect : `${effect}: HTTP ${status}`)
 }

@@ -63,6 +63,11 @@ function operationsOf<Tx>(store: OperationStore<Tx>, ring: KeyRing): DataMethods
 function jobsOf<Tx>(store: JobStore<Tx>, ring: KeyRing): DataMethods<Tx, 'jobs'> {
   return {
     openGuarded: async (lease, options) => encrypting(await openStep(store, lease, options), ring),
+    async openBatch(...given) {
+      if (store.openBatch === undefined) throw new TypeError('this store has claimAlong, but no openBatch')
+      // The worker has encrypted the outcomes, because a kind may have keys of its own.
+      return encrypting(await store.openBatch(...given), ring)
+    },
     complete: (lease, record) => store.complete(lease, encryptedRecord(record, ring)),
     release: (lease, { reason, detail, ...release }) =>
       store.release(lease, {

@@ -18,11 +18,14 @@ import type { RefundKind } from '../effect/undo-options.ts'
 import type { ScopeInput } from '../operation/identity.ts'
 import type { Outcome, RejectionOf } from '../operation/operation.ts'
 import type { Rejected } from '../operation/rejected.ts'
+import type { StepResult } from '../operation/storable-types.ts'
+import type { BatchOptions, LiveJobBatchContext } from './batch.ts'
 import { type KindLimit, LIMIT } from './limit.ts'
 import type { JobReference, NamingOptions } from './naming.ts'
 import { LEASE_OPTIONS, type LeaseOptions, type LeaseSettings, type RunOptions, type StartOptions } from './options.ts'
 import type { Started } from './start.ts'
 import type { StartedMany, StartManyOptions } from './start-many.ts'
+import type { JobOutcome } from './step/child-options.ts'
 import { checkErrorClasses, type ErrorClasses } from './step/error-classes.ts'
 import type { LiveOp, Op } from './step/op.ts'
 import type { Deliveries } from './wait/deliver.ts'
@@ -62,8 +65,8 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
   /** Jobs of this kind that run at the same time in one worker. Default: as many as the worker allows; 1 to 1_000. */
   readonly concurrency?: number | undefined
   /**
-   * Limits for the workers of all processes together, as `{ perSecond, concurrency }`. A provider's `Retry-After` then holds back
-   * the whole kind. `kind.run` is neither limited nor counted. Default none.
+   * Limits for the workers of all processes together, as `{ perSecond, concurrency, perScope }`. A provider's `Retry-After` then
+   * holds back the whole kind, or with `perScope` the job's scope. `kind.run` is neither limited nor counted. Default none.
    */
   readonly limit?: KindLimit | undefined
   /** Workers take the due jobs of this kind as if they had waited this much longer, milliseconds. Default 0; 0 to 30 days. */
@@ -87,7 +90,12 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
 }
 
 /** `schema` is no member of `KindOptions`, because it changes the types of the other options. */
-export interface AllKindOptions extends KindOptions<unknown, unknown, unknown>, NamingOptions<unknown> {
+export interface AllKindOptions extends KindOptions<unknown, unknown, unknown>, NamingOptions<unknown>, BatchOptions {
+  /**
+   * In place of `handler`: does several jobs in one transaction, which also stores their outcomes. It returns nothing, or a list
+   * with the result of each job. If it throws, the batch is halved until the failing job is alone.
+   */
+  readonly handleBatch?: ((context: LiveJobBatchContext<unknown, unknown>) => unknown) | undefined
   /**
    * A Standard Schema for the payload. `start` takes its input and throws `InvalidPayload` for a bad one. The handler gets its
    * output. Default none.
@@ -103,6 +111,16 @@ export interface LiveKindOptions<Tx, Payload, Result, Given = LiveOp<Tx>, Earlie
   readonly earlier?: Readonly<Record<number, OneOrList<(op: Given, payload: Earlier) => unknown>>> | undefined
 }
 
+/** The options of a kind with `handleBatch`. Later releases add members. */
+export interface BatchKindOptions<Tx, Payload, Result, Earlier = Payload, Input = Payload>
+  extends Omit<LiveKindOptions<Tx, Payload, unknown, LiveOp<Tx>, Earlier, Input>, 'handler' | 'whenUnused'>,
+    BatchOptions {
+  readonly handleBatch: (context: LiveJobBatchContext<Tx, Payload>) => StepResult<readonly Result[]> | NoResult
+  readonly handler?: undefined
+}
+
+type NoResult = void | Promise<void>
+
 type OneOrList<T> = T | readonly T[]
 
 /** 30 days. */
@@ -114,6 +132,7 @@ export const KIND_OPTIONS: OptionTable<
   | 'earlier'
   | 'encryption'
   | 'errors'
+  | 'handleBatch'
   | 'horizonMs'
   | 'ignoreMembers'
   | 'limit'
@@ -123,6 +142,9 @@ export const KIND_OPTIONS: OptionTable<
   | keyof NamingOptions<unknown>
 > = /* @__PURE__ */ new OptionTable(() => ({
   handler: AS_GIVEN,
+  handleBatch: CALLBACK,
+  batchMax: integer(1, 1_000, 50),
+  handlerTimeoutMs: integer(100, 3_600_000, 30_000),
   key: CALLBACK,
   scope: CALLBACK,
   exactScope: AS_GIVEN,
@@ -218,6 +240,12 @@ export interface LiveKind<Tx, Payload, Result> extends FullKind<Tx, Payload, Res
   add(payload: Payload, options?: StartOptions): Promise<Started>
   /** The job that `add` would start, for `startIn`, `startMany`, `run` and `once.admin`. */
   job(payload: Payload): Job<Payload>
+  /**
+   * The outcomes of these jobs in their order, or undefined while one is unfinished. It does not wait: give it to `op.waitUntil`.
+   *
+   * @throws {OnceError} RESULT_UNAVAILABLE if a job was never started, or is past its retention.
+   */
+  outcomes(jobs: readonly JobReference[]): Promise<JobOutcome<Result>[] | undefined>
 }
 
 /** A kind with the option `key`, whose `cancel` and `signal` also take a short reference. Later releases add members. */

@@ -7,6 +7,7 @@
 import type { ClaimableKind, Release } from '../../contracts/store/job/job-store.ts'
 import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import { commandOf, LIST } from '../../shared/cli-command.ts'
+import { causeOf } from '../../shared/error-text.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { statusAndCodes, thrownWords } from '../effect/provider/failure-text.ts'
 import { EffectRefused, type RefusedEffect } from '../effect/refused-error.ts'
@@ -140,6 +141,14 @@ export function reportSlow(
   const cause = `has made no progress for ${warnAfterMs} ms, ${where}, and is aborted after ${timeoutMs} ms (timeoutMs)`
   const next = 'Check what its handler waits for, or raise its option warnAfterMs if this is normal'
   reporter.failed('job-slow', `${named(subject)} ${cause}. ${next}`, subject.kind ?? '', factsOf(subject))
+}
+
+/** A batch has failed, and no job of it failed alone. */
+export function reportSplit(reporter: Reporter, kind: string, end: { kind: string; error?: unknown }): void {
+  const why = end.kind === 'conflict' ? 'a conflict with another transaction' : causeOf(end.error)
+  const cause = `A batch of "${kind}" was rolled back (${why}), but its jobs succeeded in smaller ones, which is slower`
+  const next = 'If this repeats, lower batchMax, or write the rows of a batch in a fixed order'
+  reporter.failed('batch-split', `${cause}. ${next}`, kind)
 }
 
 export function reportUnclaimed(

@@ -10,6 +10,6 @@ export interface CallGate {
   isPaused(claimedMs?: number): Promise<boolean>
   /** The error that gives the job back without a failure. */
   paused(): Error
-  /** Never rejects. */
-  holdBack(forMs: number): Promise<void>
+  /** Never rejects. @param call - Its name and status, for `list`. */
+  holdBack(forMs: number, call: string): Promise<void>
 }

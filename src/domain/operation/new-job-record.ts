@@ -21,17 +21,27 @@ export interface RequestedJob {
   readonly digests?: Uint8Array | undefined
   /** Of a job's kind. A caller keeps its own in `payload`. */
   readonly retentionMs?: number | undefined
+  /** As in `NewJob`. */
+  readonly hasLine?: true | undefined
   /** Default: the active trace context. */
   readonly trace?: string | undefined
 }
 
 /** The stored form of an operation that is claimed or enqueued for the first time. */
 export function newJob<Tx>(engine: Engine<Tx>, requested: RequestedJob, version: number): NewJob {
-  const { attempt, kind, payload, digests, retentionMs, trace = storedTrace(engine.reporter.events) } = requested
+  const {
+    attempt,
+    kind,
+    payload,
+    digests,
+    retentionMs,
+    hasLine,
+    trace = storedTrace(engine.reporter.events),
+  } = requested
   const { id, scope, token } = attempt
   const asked = digests ? { ...attempt.fingerprint, members: undefined } : attempt.fingerprint
   const stored = storedFingerprint(asked, engine.secrets)
   const fingerprint = digests ? { ...stored, memberDigests: digests } : stored
-  const job = { id, scope, token, fingerprint, kind, version, payload, retentionMs }
+  const job = { id, scope, token, fingerprint, kind, version, payload, retentionMs, ...(hasLine && { hasLine }) }
   return trace === undefined ? job : { ...job, trace }
 }

@@ -14,6 +14,7 @@ import type {
   StandstillPlace,
   StandstillState,
 } from '../../contracts/store/admin/inspector.ts'
+import type { HeldJobs } from '../../contracts/store/job/limits.ts'
 import { withCancelFlag } from '../../contracts/store/rules/cancel.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { causeOf } from '../../shared/error-text.ts'
@@ -43,7 +44,7 @@ export interface StateAdvice {
   readonly commands: readonly string[]
 }
 
-/** Nothing needs attention if all lists are empty. */
+/** Nothing needs attention if all lists but `held` are empty. */
 export interface Standstills {
   /** By place, oldest first. */
   readonly standstills: readonly Standstill[]
@@ -51,6 +52,8 @@ export interface Standstills {
   readonly findings?: readonly Finding[] | undefined
   /** For each place and state in the two lists above. Absent if they are empty. */
   readonly advice?: readonly StateAdvice[] | undefined
+  /** Kinds and scopes whose jobs wait for a limit or a provider's `Retry-After`. They need no person. Absent if there are none. */
+  readonly held?: readonly HeldJobs[] | undefined
   /** The backlogs that have more than `rowsMax` rows. Absent if there are none. */
   readonly cut?: readonly RowSet[] | undefined
   /** Places that could not be read, and why. With `source`, only those findings are missing. */

@@ -6,6 +6,7 @@
 
 import { FINDING_STEPS } from '../../../src/admin/inspection/advice.ts'
 import { type WaitingJobs, waitingJobs } from '../../../src/admin/pause/waiting-jobs.ts'
+import type { HeldJobs } from '../../../src/contracts/store/job/limits.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import type { Finding } from '../../../src/domain/standstill/finding.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
@@ -56,6 +57,18 @@ export function pauseTable(findings: readonly Finding[], limit: number | undefin
       return ['paused', part, name, age(ageMs), end, actor, reason ?? undefined]
     }),
     next: [...[...(jobs ?? [])].flatMap(([kind, waiting]) => stepsFor(kind, waiting)), FINDING_STEPS.paused],
+  }
+}
+
+export function heldTable(held: readonly HeldJobs[]): Table {
+  return {
+    title: `Jobs that wait for a limit, and need no person: ${held.length}`,
+    columns: ['CAUSE', 'KIND', 'SCOPE', 'ENDS', 'JOB'],
+    rows: held.map((one) => {
+      const end = one.endsInMs === undefined ? 'with a running job' : `in ${age(one.endsInMs)}`
+      const cause = one.cause === 'per-scope' ? `perScope (${one.running} running)` : `Retry-After (${one.call})`
+      return [cause, one.kind, one.scope ?? 'all', end, one.id]
+    }),
   }
 }
 

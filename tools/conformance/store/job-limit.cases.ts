@@ -13,6 +13,7 @@ import { requiring, type StoreCase } from './suite.ts'
 
 const HOUR_MS = 3_600_000
 const OTHER = { ...KIND, kind: 'checkout' }
+const CAUSE = { id: '00000000-0000-8000-8000-000000000000', call: 'post: HTTP 503' }
 const FINISHING = { ...KIND, kind: `finish:${KIND.kind}` }
 
 function limited(parts: Partial<ClaimLimit>): ClaimableKind[] {
@@ -120,8 +121,11 @@ export const jobLimitCases: readonly StoreCase[] = requiring(
       run: withControls(async (bench, controls) => {
         const kinds = [...limited({ concurrency: 1 }), OTHER]
         await enqueue(bench, KIND, 20)
-        await controls.holdBack(KIND.kind, DAY_MS)
-        await controls.holdBack(KIND.kind, 1)
+        await controls.holdBack(KIND.kind, DAY_MS, CAUSE)
+        await controls.holdBack(KIND.kind, 1, { ...CAUSE, call: 'shorter' })
+        const [{ endsInMs = 0, ...hold } = {}] = await controls.held(10)
+        assert.deepEqual(hold, { kind: KIND.kind, cause: 'retry-after', ...CAUSE })
+        assert(endsInMs > HOUR_MS)
         await bench.opened.advance(HOUR_MS)
         assert.deepEqual(await claimedKinds(bench, kinds), [])
         await bench.opened.advance(DAY_MS)

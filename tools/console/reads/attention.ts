@@ -35,7 +35,14 @@ const NAMES: Readonly<Record<RowSet | StandstillPlace | FindingSource, string>> 
 }
 
 export async function attention(admin: OnceAdmin): Promise<Attention> {
-  const { standstills, findings = [], advice = [], unread, cut = [] } = await admin.standstills({ rowsMax: ROWS_MAX })
+  const {
+    standstills,
+    findings = [],
+    advice = [],
+    held = [],
+    unread,
+    cut = [],
+  } = await admin.standstills({ rowsMax: ROWS_MAX })
   const most = ROWS_MAX.toLocaleString('en')
   const unchecked = [
     ...unread.map(
@@ -50,5 +57,5 @@ export async function attention(admin: OnceAdmin): Promise<Attention> {
       .replace(/ To (retry one at once|end it now)\./, '')
       .replace('--not-applied', '"Not applied"'),
   }))
-  return { checkedAtMs: Date.now(), standstills, findings, advice: worded, unchecked }
+  return { checkedAtMs: Date.now(), standstills, findings, advice: worded, held, unchecked }
 }

@@ -5,6 +5,7 @@
  */
 
 import type { Act } from '../../../src/contracts/store/admin-act.ts'
+import type { HoldCause } from '../../../src/contracts/store/job/limits.ts'
 import type { ControlPart, ControlStore } from '../../../src/contracts/store/pauses-and-limits.ts'
 import type { MemoryDatabase } from './database.ts'
 import type { Audit } from './unaccounted.ts'
@@ -17,6 +18,10 @@ export interface ControlRow {
   nextAtMs?: number
   running?: readonly string[]
   versions?: readonly number[]
+  perScope?: number | undefined
+  lastScope?: string
+  /** By scope, and under the empty text for the whole kind. */
+  holds?: Map<string, HoldCause & { readonly untilMs: number }>
 }
 
 const tables = new WeakMap<MemoryDatabase, Map<string, ControlRow>>()

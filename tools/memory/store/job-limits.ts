@@ -4,10 +4,18 @@
  * @module
  */
 
-import { type ClaimLimit, type KindControls, TURN_TAKEN_MS } from '../../../src/contracts/store/job/limits.ts'
-import { type Allowance, allowance, nextTurnInMs } from '../../../src/contracts/store/rules/job-limits.ts'
+import {
+  type ClaimLimit,
+  type HeldJobs,
+  type HoldCause,
+  type KindControls,
+  TURN_TAKEN_MS,
+} from '../../../src/contracts/store/job/limits.ts'
+import { type Allowance, allowance, controlName, nextTurnInMs } from '../../../src/contracts/store/rules/job-limits.ts'
+import { countByScope, inTurns } from '../../../src/contracts/store/rules/job-turns.ts'
 import { type ControlRow, controlRow, controlTable, pauseOf } from './controls.ts'
 import type { JobTable } from './job-table.ts'
+import type { JobRow } from './records.ts'
 
 const OPEN: Allowance = { room: Number.POSITIVE_INFINITY, opensInMs: 0 }
 
@@ -22,9 +30,43 @@ export class MemoryLimits implements KindControls {
     return this.hasPause(name)
   }
 
-  async holdBack(name: string, forMs: number): Promise<void> {
+  async holdBack(name: string, forMs: number, cause: HoldCause): Promise<void> {
     const row = this.#row(name)
-    row.nextAtMs = Math.max(row.nextAtMs ?? 0, this.#table.now + forMs)
+    const [scope, untilMs] = [cause.scope ?? '', this.#table.now + forMs]
+    row.holds ??= new Map()
+    if (untilMs > (row.holds.get(scope)?.untilMs ?? 0)) row.holds.set(scope, { ...cause, untilMs })
+    if (scope === '') row.nextAtMs = Math.max(row.nextAtMs ?? 0, untilMs)
+  }
+
+  async held(limit: number): Promise<readonly HeldJobs[]> {
+    const { now, records } = this.#table
+    const rows = [...controlTable(this.#table.operations.database).values()]
+    const holds = rows.flatMap(({ name: kind, holds: all = [] }) =>
+      Array.from(
+        all,
+        ([, { untilMs, ...by }]): HeldJobs => ({ kind, cause: 'retry-after', ...by, endsInMs: untilMs - now }),
+      ),
+    )
+    const due = records.jobs().filter(({ dueAtMs }) => dueAtMs !== null && dueAtMs <= now)
+    const full = rows.flatMap((row) =>
+      [...countByScope(this.#running(row))]
+        .filter(([, running]) => running >= (row.perScope ?? Number.POSITIVE_INFINITY))
+        .filter(([scope]) => due.some((job) => job.scope === scope && controlName(job.kind ?? '') === row.name))
+        .map(([scope, running]): HeldJobs => ({ kind: row.name, scope, cause: 'per-scope', running })),
+    )
+    const open = holds.filter(({ endsInMs = 0 }) => endsInMs > 0)
+    open.sort((one, other) => Number(one.scope !== undefined) - Number(other.scope !== undefined))
+    return [...open.slice(0, limit), ...full.slice(0, limit)]
+  }
+
+  /** Those of the due jobs of a kind with `perScope` that may be claimed, in their order. */
+  turns(limit: ClaimLimit, due: readonly JobRow[], nowMs: number): JobRow[] {
+    if (due.length === 0 || this.allowance(limit, nowMs).room === 0) return []
+    const row = this.#stored(limit, 0, nowMs)
+    const running = countByScope(this.#running(row))
+    const isHeld = (scope: string) => (row.holds?.get(scope)?.untilMs ?? 0) > nowMs
+    const roomOf = (scope: string) => (isHeld(scope) ? 0 : (limit.perScope ?? 0) - (running.get(scope) ?? 0))
+    return inTurns(due, row.lastScope ?? '', roomOf)
   }
 
   async limited(): ReturnType<KindControls['limited']> {
@@ -40,15 +82,24 @@ export class MemoryLimits implements KindControls {
   allowance(limit: ClaimLimit | undefined, nowMs: number): Allowance {
     if (limit === undefined) return OPEN
     const row = this.#row(limit.name)
-    row.running = (row.running ?? []).filter((id) => this.#table.isHeld(this.#table.records.unfinished(id)))
+    row.running = this.#running(row).map(({ id }) => id)
     return allowance(limit, (row.nextAtMs ?? 0) - nowMs, row.running.length)
   }
 
-  use(limit: ClaimLimit, id: string, nowMs: number): void {
+  use(limit: ClaimLimit, { id, scope }: JobRow, nowMs: number): void {
+    const row = this.#stored(limit, 1, nowMs)
+    row.running = (limit.concurrency ?? limit.perScope) === undefined ? [] : [...(row.running ?? []), id]
+    row.lastScope = scope
+  }
+
+  #stored(limit: ClaimLimit, claims: number, nowMs: number): ControlRow {
     const row = this.#row(limit.name)
-    row.nextAtMs = nowMs + nextTurnInMs(limit, (row.nextAtMs ?? 0) - nowMs, 1)
-    row.running = limit.concurrency === undefined ? [] : [...(row.running ?? []), id]
-    row.versions = limit.versions
+    const nextAtMs = nowMs + nextTurnInMs(limit, (row.nextAtMs ?? 0) - nowMs, claims)
+    return Object.assign(row, { nextAtMs, versions: limit.versions, perScope: limit.perScope })
+  }
+
+  #running({ running = [] }: ControlRow): JobRow[] {
+    return running.flatMap((id) => this.#table.records.unfinished(id) ?? []).filter((job) => this.#table.isHeld(job))
   }
 
   #row(name: string): ControlRow {

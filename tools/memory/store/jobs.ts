@@ -22,7 +22,7 @@ import type {
 } from '../../../src/contracts/store/job/job-store.ts'
 import { PARK_DELAY_MS } from '../../../src/contracts/store/job/park.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
-import { controlName, nextLook } from '../../../src/contracts/store/rules/job-limits.ts'
+import { controlName, nextLook, PLACE_MS, TURN_MIN_MS } from '../../../src/contracts/store/rules/job-limits.ts'
 import { withRunFacts } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
 import { asLegacyStep } from '../../../src/contracts/store/rules/legacy-transactions.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
@@ -124,13 +124,26 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
     const parked: JobRecord[] = []
     // A spared job keeps the turn of its limit.
     const spared = new Set<ClaimableKind['limit']>()
-    for (const job of waiting().filter(
-      ({ id, behind }) =>
-        !this.#table.locked.has(id) && !this.#table.isHeld(this.#table.records.unfinished(behind ?? '')),
-    )) {
+    const free = waiting().filter(
+      ({ id, behind, dueAtMs }) =>
+        Number(dueAtMs) <= now &&
+        !this.#table.locked.has(id) &&
+        !this.#table.isHeld(this.#table.records.unfinished(behind ?? '')),
+    )
+    const hasTurns = (job: JobRow) => kindOf(job)?.limit?.perScope !== undefined
+    const turns = new Map<JobRow, number>()
+    for (const fair of new Set(kinds.flatMap((kind) => (kind.limit?.perScope === undefined ? [] : kind.limit)))) {
+      const ofKind = free.filter((job) => kindOf(job)?.limit === fair)
+      const next = this.controls.turns(fair, ofKind, now).slice(0, Math.max(limit, 1))
+      // The jobs of one claim keep their order, and compete with other kinds as the oldest of them.
+      for (const job of next) turns.set(job, Math.min(...next.map(placeOf)))
+    }
+    const candidates = [...free.filter((job) => !hasTurns(job)), ...turns.keys()]
+    candidates.sort((one, other) => (turns.get(one) ?? placeOf(one)) - (turns.get(other) ?? placeOf(other)))
+    for (const job of candidates) {
       const kind = kindOf(job)
       if (kind === undefined || claimed.length + parked.length >= limit) break
-      if (Number(job.dueAtMs) > now || this.controls.allowance(kind.limit, now).room === 0) continue
+      if (this.controls.allowance(kind.limit, now).room === 0) continue
       if (kind.limit !== undefined && spared.has(kind.limit)) continue
       if (options?.sparesLast === true && job.claims > 0 && job.claims === kind.claimsMax - 1) {
         spared.add(kind.limit)
@@ -142,11 +155,13 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
       }
       const owned = this.#own(job, randomUUID(), kind.leaseMs)
       const { id, token, fence } = owned
-      if (kind.limit !== undefined) this.controls.use(kind.limit, id, now)
+      if (kind.limit !== undefined) this.controls.use(kind.limit, owned, now)
       claimed.push({ ...this.#recordOf(owned), lease: { id, token, fence }, leaseMs: kind.leaseMs })
     }
+    const againMs = turns.size > 0 ? TURN_MIN_MS : PLACE_MS
     const left = waiting().map((job) => ({
-      dueInMs: Number(job.dueAtMs) - this.#table.now,
+      // A scope without a turn is treated like a delayed job, which a drain does not wait for.
+      dueInMs: Math.max(Number(job.dueAtMs) - this.#table.now, hasTurns(job) && !turns.has(job) ? againMs : -1),
       opensInMs: this.controls.allowance(kindOf(job)?.limit, now).opensInMs,
     }))
     return { claimed, parked, ...nextLook(left), ...(spared.size > 0 && { hasSpared: true }) }
@@ -204,6 +219,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
         ...job,
         state,
         reason,
+        ...(release.repeats === true && { events: withoutLastLook(job) }),
         ...(release.compensates === true && { run: { ...job.run, compensates: true } }),
         leaseUntilMs: null,
         dueAtMs: dueInMs === null ? null : now + dueInMs,
@@ -278,4 +294,11 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
   #park(job: JobRow, reason = 'claims'): JobRow {
     return this.#table.put({ ...job, state: 'parked', reason, leaseUntilMs: null, dueAtMs: null }, 'parked', reason)
   }
+}
+
+/** As `repeats` of a release describes. */
+function withoutLastLook({ events, fence }: JobRow): JobRow['events'] {
+  const released = events.find((one) => one.fence === fence - 1n && one.event === 'released')
+  if (released === undefined) return events
+  return events.filter((one) => one !== released && !(one.fence === fence && one.event === 'takenOver'))
 }

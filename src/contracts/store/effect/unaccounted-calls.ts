@@ -19,6 +19,7 @@ import type { PartAct } from '../admin-act.ts'
  * - `sibling`: the call or transaction ended after the handler had given up on it, as in `Promise.all`.
  * - `changed`: the code had another request for the call when it compensated it or searched for it. Check the result.
  * - `partial`: by their `facts`, the refunds add up to less than the payment.
+ * - `children`: the step has started child jobs, and some have succeeded without an `undo`, or may still run.
  * - `signal`: the job took a signal, and ended before its handler had acted on it or compensated it. Also after a success.
  */
 export type LeftCause =
@@ -30,6 +31,7 @@ export type LeftCause =
   | 'sibling'
   | 'changed'
   | 'partial'
+  | 'children'
   | 'signal'
 
 export interface UnaccountedEffect {

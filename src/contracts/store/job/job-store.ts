@@ -288,6 +288,8 @@ export interface Release {
   readonly compensates?: boolean | undefined
   /** @internal The `endName` of the job's wait. Resets `claims`. The job is due at once if a signal came during this lease. */
   readonly waitsFor?: string | undefined
+  /** @internal If the attempt before this one was released too, this release takes the place of both in the history. */
+  readonly repeats?: boolean | undefined
   /** Counts a failed attempt. */
   readonly failed: boolean
   /** @internal Replaces the stored counts. A store that ignores it counts every failed attempt. */
@@ -301,6 +303,15 @@ export interface Release {
 /** The transaction of a step. Its commit compares the fence again, and blocks a takeover until it is done. */
 export type StepTransaction<Tx> = GuardedTransaction<Tx, StepVerdict, NewStep>
 export type OpenStep<Tx> = LegacyStep<Tx, NewStep>
+
+/** @internal A job that `claimAlong` took. It has the token and the lease time of the first job, and the fence 1. */
+export type BatchJob = Pick<JobRecord, 'id' | 'scope' | 'payload' | 'trace'>
+
+/** @internal The success of a job whose fence is 1. */
+export type BatchOutcome = Pick<NewRecord, 'id' | 'token' | 'outcome' | 'outcomeVersion'>
+
+/** @internal Its commit completes the jobs. It is `fenced` unless all of them are still held. */
+export type BatchTransaction<Tx> = GuardedTransaction<Tx, StepVerdict, readonly BatchOutcome[]>
 
 export interface StepOpenOptions {
   /** Milliseconds after which the store ends a transaction whose owner is silent. */
@@ -499,6 +510,15 @@ export interface JobStore<Tx>
    * fence. Leaves a job as it is if it has moved on. Never waits for a lock. Optional: without it, nothing is prefetched.
    */
   settleAhead?(settlements: readonly Settlement[]): Promise<readonly ('settled' | 'locked')[]>
+  /**
+   * Claims up to `limit` due jobs of the kind and version of `first`: small ones that were never claimed, and no runs of `latest`.
+   * Without it, `handleBatch` gets one job at a time.
+   *
+   * @internal
+   */
+  claimAlong?(first: DueJob, limit: number): Promise<readonly BatchJob[]>
+  /** @internal Like `openGuarded`, for several jobs. Comes with `claimAlong`. */
+  openBatch?(first: Lease, retentionMs: number, options: StepOpenOptions): Promise<BatchTransaction<Tx>>
   /**
    * Renews leases, on a connection of its own that no other work can take. One statement per thousand leases; never
    * waits for a lock.

@@ -14,6 +14,8 @@ export interface ClaimLimit {
   /** The time between two claims; 0 without a rate. */
   readonly everyMs: number
   readonly concurrency: number | undefined
+  /** With it, scopes take turns (../rules/job-turns.ts). */
+  readonly perScope?: number | undefined
   /** The versions that the worker knows. Only their backlog is explained by the limit. */
   readonly versions: readonly number[]
 }
@@ -27,10 +29,39 @@ export interface ClaimLimit {
 export interface KindControls {
   /** @param claimedMs - Monotonic instant of the job's claim. With it, the answer `false` may be a second old. */
   isPaused(name: string, claimedMs?: number): Promise<boolean>
-  /** Claims with a limit take no job of the kind for this time. It never shortens an earlier hold. */
-  holdBack(name: string, forMs: number): Promise<void>
-  /** The kinds whose next turn is ahead, or has waited less than `TURN_TAKEN_MS`. Their due jobs lack no worker. */
+  /** Claims with a limit take no job of the kind, or of the cause's scope, for this time. It never shortens an earlier hold. */
+  holdBack(name: string, forMs: number, cause: HoldCause): Promise<void>
+  /**
+   * The kinds whose next turn is ahead, or has waited less than `TURN_TAKEN_MS`. Their due jobs lack no worker. With `perScope`, a
+   * claim that finds no scope with room counts as a turn.
+   */
   limited(): Promise<readonly Pick<ClaimLimit, 'name' | 'versions'>[]>
+  /** Up to `limit` holds, those of whole kinds first. Then up to `limit` scopes at their limit that have a due job. */
+  held(limit: number): Promise<readonly HeldJobs[]>
+}
+
+export interface HoldCause {
+  /** The job that got the `Retry-After`. */
+  readonly id: string
+  /** The name and the status of its call. */
+  readonly call: string
+  /** Set if only this scope is held back. */
+  readonly scope?: string | undefined
+}
+
+/** Jobs that wait for the limit of their kind. They continue by themselves. Later releases may add causes. */
+export interface HeldJobs {
+  readonly kind: string
+  /** Absent if the whole kind is held back. */
+  readonly scope?: string | undefined
+  /** `per-scope`: the scope has as many running jobs as `limit.perScope` allows. `retry-after`: a provider has asked for a pause. */
+  readonly cause: 'per-scope' | 'retry-after'
+  /** With `per-scope`. */
+  readonly running?: number | undefined
+  /** With `retry-after`: the job that got it, the name and status of its call, and the milliseconds until the hold ends. */
+  readonly id?: string | undefined
+  readonly call?: string | undefined
+  readonly endsInMs?: number | undefined
 }
 
 export const TURN_TAKEN_MS = 3_000

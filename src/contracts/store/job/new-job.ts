@@ -22,6 +22,8 @@ export interface NewJob extends OperationIdentity {
   readonly startedBy?: string | undefined
   /** @internal For `EvidenceStore.runs`. */
   readonly retentionMs?: number | undefined
+  /** @internal Its kind has `limit.perScope`, so it stands in the line of its scope while it is due. */
+  readonly hasLine?: true | undefined
   /** @internal From `OperationStore.withSavepointToken`. */
   readonly savepointToken?: unknown
 }

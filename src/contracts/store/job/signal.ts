@@ -14,8 +14,8 @@ export const WAIT_VERSION = 2_003
 /** `resultVersion` of a signal, which still distinguishes it from a time-out after an erasure. */
 export const SIGNAL_VERSION = 2_004
 /**
- * `resultVersion` of `NAME#time`, the time-out of one of several waits for a signal. Release 0.4.0 gives such a job back, or it
- * would close the signal.
+ * `resultVersion` of `NAME#time`, the time-out of `op.waitUntil`, or of one of several waits for a signal. Release 0.4.0 gives
+ * such a job back, or it would close the signal.
  */
 export const ROUND_VERSION = 2_005
 /** The end of a wait is no part of the handler's path, because a signal may come first. */
@@ -23,10 +23,12 @@ export const END_POSITION = -1
 /** For one job. */
 export const SIGNALS_MAX = 1_000
 
-/** The `op.waitFor` (`signal`) or `op.sleep` (`time`) that a job is in. It lasts until the job is due. */
+/** The `op.waitFor` (`signal`), or the `op.sleep` or `op.waitUntil` (`time`) that a job is in. It lasts until the job is due. */
 export interface Wait {
   readonly name: string
   readonly for: 'signal' | 'time'
+  /** It is an `op.waitUntil`, and the job is due for its next look. */
+  readonly looks?: true | undefined
 }
 
 export interface StoredEnd {

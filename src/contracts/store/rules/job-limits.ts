@@ -14,7 +14,7 @@ export const CATCH_UP_MS = 40
 export const TURN_MIN_MS = 10
 
 /** While a full kind has had a claim within `TURN_TAKEN_MS`, a place is expected after this time. */
-const PLACE_MS = 500
+export const PLACE_MS = 500
 
 export interface Allowance {
   /** How many jobs may be claimed now. */

@@ -16,11 +16,17 @@ export function signalName(name: string): string {
   return endName({ name, for: 'signal' })
 }
 
-/** The reverse of `endName`, to be spread into a record. */
+/** `waitsFor` of a release. Release 0.4.0 ignores the third part, and shows a sleep. */
+export function storedWait(wait: Wait): string {
+  return wait.looks === true ? `${endName(wait)}#looks` : endName(wait)
+}
+
+/** The reverse of `endName` and of `storedWait`, to be spread into a record. */
 export function withWait(end: unknown): { readonly wait: Wait } | undefined {
   if (typeof end !== 'string') return undefined
-  const [name = '', what] = end.split('#')
-  return what === 'signal' || what === 'time' ? { wait: { name, for: what } } : undefined
+  const [name = '', what, how] = end.split('#')
+  if (what !== 'signal' && what !== 'time') return undefined
+  return { wait: { name, for: what, ...(how === 'looks' && { looks: true }) } }
 }
 
 export function isEndOfWait({ position }: { readonly position: number }): boolean {

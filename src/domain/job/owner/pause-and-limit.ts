@@ -5,8 +5,10 @@
  */
 
 import type { KindControls } from '../../../contracts/store/job/limits.ts'
+import type { OperationIdentity } from '../../../contracts/store/operation/operation-store.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { CallGate } from '../../lease/pause-and-limit-interface.ts'
+import type { KindLimit } from '../limit.ts'
 import { GivenBack } from './release-without-failure.ts'
 
 /** One response must not stop all other jobs for hours. Its own job waits for the whole time. */
@@ -31,12 +33,14 @@ export function pausedError(kind: string | null): OnceError {
 export class KindGate implements CallGate {
   readonly kind: string
   readonly #controls: KindControls
-  readonly #isLimited: boolean
+  readonly #limit: KindLimit | undefined
+  readonly #job: OperationIdentity
 
-  constructor(controls: KindControls, kind: string, isLimited: boolean) {
+  constructor(controls: KindControls, kind: string, limit: KindLimit | undefined, job: OperationIdentity) {
     this.kind = kind
     this.#controls = controls
-    this.#isLimited = isLimited
+    this.#limit = limit
+    this.#job = job
   }
 
   isPaused(claimedMs?: number): Promise<boolean> {
@@ -47,8 +51,11 @@ export class KindGate implements CallGate {
     return new KindPaused()
   }
 
-  async holdBack(forMs: number): Promise<void> {
+  async holdBack(forMs: number, call: string): Promise<void> {
+    if (this.#limit === undefined) return
+    const { id, scope } = this.#job
+    const cause = { id, call, ...(this.#limit.retryAfterHolds === 'scope' && { scope }) }
     // The job's next write reports a store that is away, and the next throttled job sets the hold.
-    if (this.#isLimited) await this.#controls.holdBack(this.kind, Math.min(forMs, HOLD_MAX_MS)).catch(() => {})
+    await this.#controls.holdBack(this.kind, Math.min(forMs, HOLD_MAX_MS), cause).catch(() => {})
   }
 }

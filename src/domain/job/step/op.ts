@@ -10,7 +10,10 @@ import type { EffectUndo } from '../../effect/undo-options.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import type { StepResult } from '../../operation/storable-types.ts'
 import type { LiveWorkContext, WorkContext } from '../../transaction/context.ts'
+import type { JobName } from '../naming.ts'
 import type { LiveStepOptions, StepTransactionOptions } from '../options.ts'
+import type { ChildKind, ChildOptions } from './child-options.ts'
+import type { NotYet, WaitUntilOptions } from './looks.ts'
 
 /** The argument of a handler: the steps of an operation, which {@link OpMembers} lists. Later releases add members. */
 export type LiveOp<Tx> = Required<OpMembers<Tx>>
@@ -35,6 +38,29 @@ export interface OpMembers<Tx> extends Required<Op<Tx>> {
   sleep(name: string, ms: number): Promise<void>
   /** The same until a date. One that has passed ends it at once. A later attempt keeps the first date. */
   sleepUntil(name: string, date: Date): Promise<void>
+  /**
+   * A step that calls `look` again and again until it returns something other than `undefined`, `null` or `false`, which is stored.
+   * Between two looks the job waits as in `waitFor`. `look` must only read. If it throws, the attempt fails.
+   */
+  waitUntil<T>(
+    name: string,
+    look: () => StepResult<T>,
+    options: WaitUntilOptions,
+  ): Promise<Waited<Exclude<Awaited<T>, NotYet>>>
+  /**
+   * Starts one job of `kind` for each payload, once, and returns them for `kind.outcomes`. A kind without `key` gets keys of its
+   * own, in the scope of this job. If this job is cancelled or rejected, its unfinished children are cancelled. If others have
+   * succeeded, it is listed for a person, unless the options say what becomes of them.
+   *
+   * @throws {OnceError} STEP_CHANGED if a later attempt has another list. So read the list in a step.
+   * @throws {TypeError} In `once.run`, a route or a compensation; with more than 100,000 payloads.
+   */
+  startChildren<Payload, Result>(
+    name: string,
+    kind: ChildKind<Payload, Result>,
+    payloads: readonly Payload[],
+    options?: ChildOptions<Tx, Payload, Result>,
+  ): Promise<JobName[]>
 }
 
 /** The time-out of `op.waitFor`, as a length or as a date. A later attempt keeps the first one. */
@@ -151,6 +177,8 @@ export class OpOf<Tx> implements LiveOp<Tx> {
   readonly waitFor: Acts<Tx>['waitFor']
   readonly sleep: Acts<Tx>['sleep']
   readonly sleepUntil: Acts<Tx>['sleepUntil']
+  readonly waitUntil: Acts<Tx>['waitUntil']
+  readonly startChildren: Acts<Tx>['startChildren']
   readonly downstreamKey: Acts<Tx>['downstreamKey']
   readonly #held: HeldLease
   readonly #run: AttemptState
@@ -170,6 +198,8 @@ export class OpOf<Tx> implements LiveOp<Tx> {
     this.waitFor = acts.waitFor
     this.sleep = acts.sleep
     this.sleepUntil = acts.sleepUntil
+    this.waitUntil = acts.waitUntil
+    this.startChildren = acts.startChildren
     this.downstreamKey = acts.downstreamKey
     this.#held = held
     this.#run = run

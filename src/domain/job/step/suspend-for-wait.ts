@@ -6,18 +6,29 @@
 
 import type { Release } from '../../../contracts/store/job/job-store.ts'
 import type { Wait } from '../../../contracts/store/job/signal.ts'
-import { endName } from '../../../contracts/store/rules/wait-names.ts'
+import { storedWait } from '../../../contracts/store/rules/wait-names.ts'
 import type { EventFacts } from '../../../shared/events/event.ts'
 
 /** Otherwise one failure before the wait would list the job as failing for days. */
 const FRESH = { failures: 0, excused: { attempts: 0, waitedMs: null } }
 
+/** A look of `op.waitUntil` that has not ended the wait. */
+interface Looked {
+  /** The time until the time-out. */
+  readonly leftMs: number
+  /** It was not the first. */
+  readonly repeats: boolean
+  readonly awaits: string | undefined
+}
+
 export class Waiting extends Error {
   readonly wait: Wait
   readonly dueInMs: number
+  readonly #look: Looked | undefined
 
-  constructor(wait: Wait, dueInMs: number) {
-    super(waitWords(wait))
+  constructor(wait: Wait, dueInMs: number, look?: Looked) {
+    super(waitWords(wait, look?.awaits))
+    this.#look = look
     this.name = 'Waiting'
     this.wait = wait
     this.dueInMs = dueInMs
@@ -29,17 +40,19 @@ export class Waiting extends Error {
 
   get release(): Release {
     const { message: reason, dueInMs, wait } = this
-    const detail = `${reason} (${dueInMs} ms)`
-    return { state: 'processing', dueInMs, failed: false, reason, detail, count: FRESH, waitsFor: endName(wait) }
+    const { leftMs = dueInMs, repeats } = this.#look ?? {}
+    const told = { reason, detail: `${reason} (${leftMs} ms)`, waitsFor: storedWait(wait), ...(repeats && { repeats }) }
+    return { state: 'processing', dueInMs, failed: false, count: FRESH, ...told }
   }
 }
 
 /** Reads the `detail` of a release. */
 export function waitIn(detail: string | null): { readonly words: string; readonly ms: number } | undefined {
-  const [, words, ms] = /^((?:waits for the signal|sleeps in) ".*") \((\d+) ms\)$/.exec(detail ?? '') ?? []
+  const [, words, ms] = /^((?:waits for the signal|waits in|sleeps in) ".*) \((\d+) ms\)$/.exec(detail ?? '') ?? []
   return words === undefined ? undefined : { words, ms: Number(ms) }
 }
 
-export function waitWords(wait: Wait): string {
+export function waitWords(wait: Wait, awaits = 'its condition'): string {
+  if (wait.looks === true) return `waits in "${wait.name}" for ${awaits}`
   return wait.for === 'signal' ? `waits for the signal "${wait.name}"` : `sleeps in "${wait.name}"`
 }

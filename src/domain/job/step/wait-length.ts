@@ -6,15 +6,17 @@
 
 import type { Wait } from '../../../contracts/store/job/signal.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
+import type { Looking } from './looks.ts'
 
 /** 366 days. The same bound in the past refuses a date that was made from seconds, which would end the wait at once. */
-const WAIT_MS_MAX = 31_622_400_000
+export const WAIT_MS_MAX = 31_622_400_000
 
 /** The arguments of a wait, unchecked. */
 export interface WaitLength {
   readonly timeoutMs?: number | undefined
   readonly until?: Date | undefined
   readonly keepOpen?: boolean | undefined
+  readonly looking?: Looking | undefined
 }
 
 /** Milliseconds from now; 0 if the end has passed. @throws {TypeError} */
@@ -24,6 +26,7 @@ export function msOf(wait: Wait, length: WaitLength, nowMs: number): number {
   const ms = isDate ? until.getTime() - nowMs : until === undefined ? timeoutMs : undefined
   if (typeof ms === 'number' && Math.abs(ms) <= WAIT_MS_MAX) return Math.max(0, Math.ceil(ms))
   const ofSleep = 'until' in length ? 'op.sleepUntil needs a Date' : 'op.sleep needs milliseconds'
-  const needs = wait.for === 'signal' ? 'op.waitFor needs timeoutMs, or a Date as until' : ofSleep
+  const ofTime = wait.looks === true ? 'op.waitUntil needs timeoutMs' : ofSleep
+  const needs = wait.for === 'signal' ? 'op.waitFor needs timeoutMs, or a Date as until' : ofTime
   throw inOwnWords(new TypeError(`${needs}, within 366 days before or after now`))
 }

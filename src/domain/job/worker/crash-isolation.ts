@@ -33,7 +33,7 @@ export class CrashIsolation {
   }
 
   /** The job of a `last` turn runs until `ended` resolves. */
-  runs(ended: Promise<void>): void {
+  runs(ended: Promise<unknown>): void {
     this.#isRunning = true
     this.#sinceMs = performance.now()
     void ended.then(() => {

@@ -42,7 +42,8 @@ export class Slots {
       const { leaseMs, claimsMax, headStartMs } = settings
       if (concurrency < max) this.#rooms.set(name, concurrency - (this.#usedBy.get(name) ?? 0))
       // With `claimsMax: 1` a crash must park the job, so its claim has to count from the start.
-      const mayAhead = concurrency >= max && claimsMax > 1 && settings.limit === undefined
+      const isPlain = settings.limit === undefined && (settings.batch?.max ?? 1) === 1
+      const mayAhead = concurrency >= max && claimsMax > 1 && isPlain
       // A cancelled job has its version negated.
       const versions = [...handlers.keys()].flatMap((version) => [version, -version])
       const limit = settings.limit && claimLimit(name, versions, settings.limit)

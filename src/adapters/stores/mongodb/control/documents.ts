@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { HoldCause } from '../../../../contracts/store/job/limits.ts'
 import type { ControlPart } from '../../../../contracts/store/pauses-and-limits.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { Document } from '../driver-types.ts'
@@ -15,7 +16,8 @@ export interface ControlDocument {
   /** `controlId`. */
   readonly _id: string
   readonly format: number
-  readonly part: ControlPart
+  /** The hold of a scope has a document of its own, whose `_id` is `holdId`, and whose `name` is the kind. */
+  readonly part: ControlPart | 'scope'
   readonly name: string
   /** Paused while this is in the future. A resume removes these four fields. */
   readonly pausedUntil?: Date
@@ -28,8 +30,13 @@ export interface ControlDocument {
   readonly running?: readonly Place[]
   /** The versions that the last claim has asked for. */
   readonly versions?: readonly number[]
-  /** Changes with the four fields above. */
+  /** The limit that the last claim has brought, and the scope in which it ended. */
+  readonly perScope?: number | null
+  readonly lastScope?: string | undefined
+  /** Changes with the six fields above. */
   readonly revision?: string
+  /** A provider's `Retry-After`. */
+  readonly hold?: HoldCause & { readonly until: Date }
 }
 
 /** Taken while its job has a live lease. Before that it is reserved: until `until`, while the job still has `token`. */
@@ -37,11 +44,15 @@ export interface Place {
   readonly id: string
   readonly token: string
   readonly until: Date
+  /** Absent if release 0.4.0 has written it. */
+  readonly scope?: string
 }
 
 export const CONTROLS: CollectionDeclaration<ControlDocument> = { name: `${PREFIX}control`, indexes: [] }
 
 export const controlId = (part: ControlPart, name: string): string => `${part} ${name}`
+
+export const holdId = (kind: string, scope: string): string => `scope ${kind} ${scope}`
 
 /** An expression. */
 export const IS_PAUSED: Document = { $gt: ['$pausedUntil', NOW] }

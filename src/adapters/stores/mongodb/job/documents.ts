@@ -45,6 +45,8 @@ export interface JobFields {
   readonly leaseUntil: Date | null
   /** The end of the lease while there is one. Null if no worker will take the operation. */
   readonly dueAt: Date | null
+  /** Its scope while it stands in line (./turns.ts), and empty while it waits for its time. Absent without `limit.perScope`. */
+  readonly line?: string | undefined
   /** When the newest step was added. */
   readonly steppedAt: Date | null
   /** Ids of steps whose transaction has passed the fence, and may not have ended (./steps.ts). */
@@ -79,6 +81,9 @@ export const UNFINISHED: readonly JobDocument['state'][] = ['processing', 'unkno
 /** A query needs this filter to use the index `due`. */
 export const HAS_DUE_TIME = { 'job.dueAt': { $type: 'date' } } as const
 
+/** A query needs this filter to use the index `line`. */
+export const HAS_LINE = { 'job.line': { $type: 'string' }, ...HAS_DUE_TIME } as const
+
 /** The branches of an `$or`. */
 export const HAS_FAILED = [{ 'job.failures': { $gt: 0 } }, { 'job.claims': { $gt: 2 } }] as const
 
@@ -91,6 +96,11 @@ export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
   shardKey: OPERATIONS.shardKey,
   indexes: [
     { name: 'due', key: { 'job.kind': 1, 'job.version': 1, 'job.dueAt': 1 }, partialFilterExpression: HAS_DUE_TIME },
+    {
+      name: 'line',
+      key: { 'job.kind': 1, 'job.version': 1, 'job.line': 1, 'job.dueAt': 1 },
+      partialFilterExpression: HAS_LINE,
+    },
     {
       name: 'unfinished',
       key: { state: 1, 'job.createdAt': 1, _id: 1 },

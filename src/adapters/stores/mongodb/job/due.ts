@@ -12,7 +12,7 @@ import type {
   JobRecord,
 } from '../../../../contracts/store/job/job-store.ts'
 import type { OverdueKind } from '../../../../contracts/store/job/overdue.ts'
-import { controlName, nextLook } from '../../../../contracts/store/rules/job-limits.ts'
+import { controlName, nextLook, PLACE_MS, TURN_MIN_MS } from '../../../../contracts/store/rules/job-limits.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { msUntil } from '../connection/expressions.ts'
 import type { Document } from '../driver-types.ts'
@@ -22,6 +22,7 @@ import type { MongoLeases } from './leases.ts'
 import type { LimitUse, MongoLimits } from './limits.ts'
 import { isHeld, isUnfinished, type ReadJob } from './rows.ts'
 import { runRecordOf, WITH_LATEST } from './runs.ts'
+import { MongoTurns } from './turns.ts'
 import { lockedAmong } from './write-lock-probe.ts'
 
 /** Other workers may take the oldest jobs, so this many are read for each one that is wanted. */
@@ -45,6 +46,7 @@ export class MongoDueJobs {
   readonly #records: JobRecords
   readonly #leases: MongoLeases
   readonly #limits: MongoLimits
+  readonly #turns: MongoTurns
   /** Jobs that an open transaction held, in the order in which they are looked at again. */
   readonly #locked: Set<string> = new Set()
 
@@ -52,12 +54,13 @@ export class MongoDueJobs {
     this.#limits = limits
     this.#records = records
     this.#leases = leases
+    this.#turns = new MongoTurns(records.database, { ids: this.#locked, note: (ids) => this.#noteLocked(ids) })
   }
 
   async claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs> {
     if (kinds.length === 0) return { claimed: [], parked: [], nextDueInMs: null }
     await this.#forgetUnlocked()
-    const candidates = await this.#candidates(kinds, limit * CANDIDATES_EACH + 1)
+    const candidates = await this.#candidates(kinds, limit)
     const due = candidates.filter(({ dueInMs }) => dueInMs <= 0)
     const untried = new Set(due.toSorted((one, other) => placeOf(one) - placeOf(other)))
     const taken: (DueJob | JobRecord)[] = []
@@ -113,25 +116,36 @@ export class MongoDueJobs {
   }
 
   /** A kind with a limit or a head start is read by itself, because a backlog would hide the jobs that come first. */
-  async #candidates(kinds: readonly ClaimableKind[], count: number): Promise<Candidate[]> {
+  async #candidates(kinds: readonly ClaimableKind[], wanted: number): Promise<Candidate[]> {
     const groupOf = ({ kind, limit, headStartMs }: ClaimableKind) => (limit || headStartMs ? controlName(kind) : '')
     const groups = Array.from(new Set(kinds.map(groupOf)), (name) => kinds.filter((kind) => groupOf(kind) === name))
-    return (await Promise.all(groups.map((group) => this.#ofGroup(group, count)))).flat()
+    return (await Promise.all(groups.map((group) => this.#ofGroup(group, wanted)))).flat()
   }
 
-  async #ofGroup(kinds: readonly ClaimableKind[], count: number): Promise<Candidate[]> {
+  async #ofGroup(kinds: readonly ClaimableKind[], wanted: number): Promise<Candidate[]> {
     if (kinds[0] === undefined) return []
     const $or = kinds.map(({ kind, version }) => ({ 'job.kind': kind, 'job.version': version, ...HAS_DUE_TIME }))
     const filter = { $or, ...(this.#locked.size > 0 && { _id: { $nin: [...this.#locked] } }) }
-    const found = await this.#first(filter, { 'job.dueAt': 1 }, count)
+    const found = await this.#first(filter, { 'job.dueAt': 1 }, wanted * CANDIDATES_EACH + 1)
     // An idle worker reads no control.
     if (found.every(({ dueInMs }) => dueInMs > 0)) return found
     const paused = await this.#limits.paused()
     const open = kinds.filter(({ kind }) => !paused.includes(controlName(kind)))
-    if (open.length < kinds.length) return await this.#ofGroup(open, count)
+    if (open.length < kinds.length) return await this.#ofGroup(open, wanted)
     const { limit, leaseMs, headStartMs } = kinds[0]
     const use = limit && (await this.#limits.use(limit, leaseMs))
-    return found.map((candidate) => Object.assign(candidate, { headStartMs, use }))
+    const hasTurns = use?.limit.perScope !== undefined && use.allowance.room > 0
+    const next = hasTurns ? await this.#inTurns(kinds, use, Math.max(wanted, 1)) : found
+    return next.map((candidate) => Object.assign(candidate, { headStartMs, use }))
+  }
+
+  /** They keep their order, and compete with other kinds as the oldest of them. The last one only stands for the next claim. */
+  async #inTurns(kinds: readonly ClaimableKind[], use: LimitUse, count: number): Promise<Candidate[]> {
+    const { jobs, hasMore } = await this.#turns.next(kinds, use, count)
+    if (jobs.length === 0) await use.pass()
+    const dueInMs = Math.min(...jobs.map(({ dueAt }) => Number(dueAt))) - Number(use.control.now)
+    const later = { _id: '', kind: '', version: 0, dueInMs: hasMore || jobs.length > 0 ? TURN_MIN_MS : PLACE_MS }
+    return [...jobs.map(({ _id, kind, version }) => ({ _id, kind, version, dueInMs })), later]
   }
 
   #first(filter: Document, sort: Document, limit: number): Promise<Candidate[]> {

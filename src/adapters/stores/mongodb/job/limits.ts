@@ -4,7 +4,13 @@
  * @module
  */
 
-import { type ClaimLimit, type KindControls, TURN_TAKEN_MS } from '../../../../contracts/store/job/limits.ts'
+import {
+  type ClaimLimit,
+  type HeldJobs,
+  type HoldCause,
+  type KindControls,
+  TURN_TAKEN_MS,
+} from '../../../../contracts/store/job/limits.ts'
 import {
   type Allowance,
   allowance,
@@ -24,11 +30,11 @@ import {
   IS_PAUSED,
   type Place,
 } from '../control/documents.ts'
+import type { Document } from '../driver-types.ts'
 import { JOBS, type JobDocument, UNFINISHED } from './documents.ts'
+import { DOING, holdBack, listFullScopes, listHolds } from './holds.ts'
 
-const DOING = 'keeping the limit of a kind'
-
-type ReadControl = ControlDocument & { readonly now: Date }
+export type ReadControl = ControlDocument & { readonly now: Date }
 
 export class MongoLimits implements KindControls {
   readonly #database: MongoDatabase
@@ -59,15 +65,15 @@ export class MongoLimits implements KindControls {
     return this.#reading
   }
 
-  async holdBack(name: string, forMs: number): Promise<void> {
-    const database = this.#database
-    const $set = {
-      ...literals({ format: CONTROL_FORMAT, part: 'kind', name, revision: randomUUID() }),
-      nextAt: { $max: ['$nextAt', fromNow(forMs)] },
-    }
-    await database.run(DOING, () =>
-      database.collection(CONTROLS).updateOne({ _id: controlId('kind', name) }, [{ $set }], { upsert: true }),
-    )
+  holdBack(name: string, forMs: number, cause: HoldCause): Promise<void> {
+    return holdBack(this.#database, name, forMs, cause)
+  }
+
+  async held(limit: number): Promise<readonly HeldJobs[]> {
+    const full: HeldJobs[] = []
+    for (const control of await this.#read({ perScope: { $gt: 0 } }))
+      full.push(...(await listFullScopes(this.#database, control)))
+    return [...(await listHolds(this.#database, limit)), ...full.slice(0, limit)]
   }
 
   async limited(): ReturnType<KindControls['limited']> {
@@ -79,14 +85,25 @@ export class MongoLimits implements KindControls {
 
   async use(limit: ClaimLimit, leaseMs: number): Promise<LimitUse> {
     const database = this.#database
-    const pipeline = [{ $match: { _id: controlId('kind', limit.name) } }, { $set: { now: NOW } }]
-    const [control] = await database.run(DOING, () =>
+    const _id = controlId('kind', limit.name)
+    const [control] = await this.#read({ _id })
+    if (control !== undefined) return new LimitUse(database, limit, leaseMs, control)
+    const $set = {
+      ...literals({ format: CONTROL_FORMAT, part: 'kind', name: limit.name, revision: randomUUID() }),
+      nextAt: { $max: ['$nextAt', fromNow(-CATCH_UP_MS)] },
+    }
+    await database.run(DOING, () => database.collection(CONTROLS).updateOne({ _id }, [{ $set }], { upsert: true }))
+    return await this.use(limit, leaseMs)
+  }
+
+  /** The controls, with only the places that are still taken. */
+  async #read($match: Document): Promise<ReadControl[]> {
+    const database = this.#database
+    const pipeline = [{ $match }, { $set: { now: NOW } }]
+    const found = await database.run(DOING, () =>
       database.collection(CONTROLS).aggregate<ReadControl>(pipeline).toArray(),
     )
-    if (control !== undefined)
-      return new LimitUse(database, limit, leaseMs, { ...control, running: await this.#taken(control) })
-    await this.holdBack(limit.name, -CATCH_UP_MS)
-    return await this.use(limit, leaseMs)
+    return await Promise.all(found.map(async (control) => ({ ...control, running: await this.#taken(control) })))
   }
 
   async #taken({ running = [], now }: ReadControl): Promise<readonly Place[]> {
@@ -108,8 +125,9 @@ export class MongoLimits implements KindControls {
 /** One claim's share of a limit. */
 export class LimitUse {
   readonly #database: MongoDatabase
-  readonly #limit: ClaimLimit
-  readonly #control: ReadControl
+  readonly limit: ClaimLimit
+  /** As it was before this claim. */
+  readonly control: ReadControl
   /** A worker whose claim takes longer than the lease runs no step. */
   readonly #until: Date
   #revision: string | undefined
@@ -118,15 +136,15 @@ export class LimitUse {
 
   constructor(database: MongoDatabase, limit: ClaimLimit, leaseMs: number, control: ReadControl) {
     this.#database = database
-    this.#limit = limit
-    this.#control = control
+    this.limit = limit
+    this.control = control
     this.#until = new Date(control.now.getTime() + leaseMs)
     this.#revision = control.revision
   }
 
   get allowance(): Allowance {
     if (this.#isOvertaken) return { room: 0, opensInMs: TURN_MIN_MS }
-    return allowance(this.#limit, this.#nextInMs, this.#running.length)
+    return allowance(this.limit, this.#nextInMs, this.#running.length)
   }
 
   isReserved(id: string): boolean {
@@ -134,8 +152,14 @@ export class LimitUse {
   }
 
   /** @returns false if another claim was faster. */
-  reserve(jobs: readonly { readonly _id: string; readonly token: string }[]): Promise<boolean> {
-    return this.#store([...this.#own, ...jobs.map(({ _id, token }) => ({ id: _id, token, until: this.#until }))])
+  reserve(jobs: readonly Pick<JobDocument, '_id' | 'token' | 'scope'>[]): Promise<boolean> {
+    const places = jobs.map(({ _id, token, scope }) => ({ id: _id, token, scope, until: this.#until }))
+    return this.#store([...this.#own, ...places])
+  }
+
+  /** No scope had room. That counts as a turn, so that the kind's due jobs are not listed as lacking a worker. */
+  async pass(): Promise<void> {
+    await this.#write(nextTurnInMs(this.limit, this.#nextInMs, 0))
   }
 
   /** Returns the turns and places of all other jobs. If that fails, the places end with their reservations. */
@@ -144,24 +168,32 @@ export class LimitUse {
   }
 
   get #nextInMs(): number {
-    const { nextAt = 0, nextFraction = 0, now } = this.#control
+    const { nextAt = 0, nextFraction = 0, now } = this.control
     const inMs = Number(nextAt) - Number(now) + nextFraction
-    return this.#own.length === 0 ? inMs : nextTurnInMs(this.#limit, inMs, this.#own.length)
+    return this.#own.length === 0 ? inMs : nextTurnInMs(this.limit, inMs, this.#own.length)
   }
 
   get #running(): readonly Place[] {
-    return this.#limit.concurrency === undefined ? [] : [...(this.#control.running ?? []), ...this.#own]
+    return (this.limit.concurrency ?? this.limit.perScope) === undefined
+      ? []
+      : [...(this.control.running ?? []), ...this.#own]
   }
 
   async #store(own: readonly Place[]): Promise<boolean> {
     if (this.#isOvertaken || own.length === this.#own.length) return !this.#isOvertaken
-    const database = this.#database
-    const filter = { _id: this.#control._id, revision: this.#revision ?? null }
     this.#own = own
+    return await this.#write(this.#nextInMs)
+  }
+
+  async #write(nextInMs: number): Promise<boolean> {
+    const database = this.#database
+    const filter = { _id: this.control._id, revision: this.#revision ?? null }
     this.#revision = randomUUID()
-    const atMs = Number(this.#control.now) + this.#nextInMs
-    const turn = { nextAt: new Date(atMs), nextFraction: atMs % 1 }
-    const $set = { ...turn, running: this.#running, versions: this.#limit.versions, revision: this.#revision }
+    const atMs = Number(this.control.now) + nextInMs
+    const { versions, perScope = null } = this.limit
+    const lastScope = this.#own.at(-1)?.scope ?? this.control.lastScope ?? ''
+    const turn = { nextAt: new Date(atMs), nextFraction: atMs % 1, perScope, lastScope }
+    const $set = { ...turn, running: this.#running, versions, revision: this.#revision }
     const { matchedCount } = await database.run(DOING, () => database.collection(CONTROLS).updateOne(filter, { $set }))
     this.#isOvertaken = matchedCount === 0
     return !this.#isOvertaken

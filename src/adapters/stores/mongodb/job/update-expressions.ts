@@ -54,6 +54,7 @@ export function newJobFields(
       ...(job.trace !== undefined && literals({ trace: job.trace })),
       ...(job.retentionMs !== undefined && literals({ retentionMs: job.retentionMs })),
       ...(job.startedBy !== undefined && literals({ startedBy: job.startedBy })),
+      ...(job.hasLine === true && literals({ line: dueInMs === 0 ? scope : '' })),
       createdAt: NOW,
       leaseUntil: leaseMs === undefined ? null : fromNow(leaseMs),
       dueAt: kind === null ? null : fromNow(dueInMs),
@@ -72,6 +73,7 @@ export function replacedBy(job: NewJob, delayMs: number | null): Document {
     ...(job.retentionMs !== undefined && jobFields({ retentionMs: job.retentionMs })),
     ...(job.startedBy !== undefined && jobFields({ startedBy: job.startedBy })),
     ...(delayMs !== null && dueIn(delayMs)),
+    ...(job.hasLine === true && jobFields({ line: delayMs === 0 ? job.scope : '' })),
     ...happened('replaced'),
   }
 }
@@ -101,14 +103,32 @@ export function finishedWith(record: NewRecord): Document {
 }
 
 /** Appends to the history. A pipeline's stage reads the old fence, so a takeover passes the new one. */
-export function happened(event: JobEvent['event'], detail: string | null = null, fence?: number): Document {
+export function happened(
+  event: JobEvent['event'],
+  detail: string | null = null,
+  fence?: number,
+  before: unknown = '$job.events',
+): Document {
   const details = ATTEMPT_ENDS.includes(event) ? detailsIn(detail) : undefined
   const kept = detail && failureText(shortened(summaryIn(detail)), details)
   const entry = { at: NOW, fence: fence ?? '$job.fence', event, detail: literal(kept) }
   return {
-    'job.events': { $slice: [{ $concatArrays: ['$job.events', [entry]] }, -EVENTS_MAX] },
+    'job.events': { $slice: [{ $concatArrays: [before, [entry]] }, -EVENTS_MAX] },
     'job.eventCount': { $add: ['$job.eventCount', 1] },
   }
+}
+
+/** The history as `repeats` of a release leaves it. */
+export function withoutLastLook(fence: number): Document {
+  const is = (event: JobEvent['event'], at: number) => ({
+    $eq: [
+      ['$$this.event', '$$this.fence'],
+      [event, at],
+    ],
+  })
+  const where = (cond: Document) => ({ $filter: { input: '$job.events', cond } })
+  const [released, claimed] = [is('released', fence - 1), is('takenOver', fence)]
+  return { $cond: [{ $size: where(released) }, where({ $not: { $or: [released, claimed] } }), '$job.events'] }
 }
 
 export function shortened(text: string): string {

@@ -19,9 +19,17 @@ from :schema.job_claim(
   :limit::integer, :ahead::integer, :aheadBytesMax::integer, :sparesLast::boolean,
   coalesce(pg_catalog.to_timestamp(:floorAtMs::float8 / 1000), '-infinity'),
   coalesce(pg_catalog.now() + :sightMs::integer * interval '1 millisecond', 'infinity'),
-  :headStartMs::bigint[], :limitOf::integer[], :limited::text[], :everyMs::float8[], :concurrency::integer[]
+  :headStartMs::bigint[], :limitOf::integer[], :limited::text[], :everyMs::float8[], :concurrency::integer[],
+  :perScope::integer[]
 ) taken
 cross join lateral (select (taken.r_job).*) job;
+
+-- name: job.claim_along
+select r_id as id, r_scope as scope, r_payload as payload, r_trace as trace
+from :schema.job_claim_along(
+  :kind::text, :version::integer, :token::uuid, :leaseMs::bigint, :limit::integer, :bytesMax::integer,
+  coalesce(pg_catalog.to_timestamp(:floorAtMs::float8 / 1000), '-infinity')
+);
 
 -- name: job.settle_ahead
 -- prepared: no

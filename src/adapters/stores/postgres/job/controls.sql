@@ -5,9 +5,54 @@ select :schema.job_is_paused(:name::text) as is_paused;
 
 -- name: job.hold_back
 -- prepared: no
-insert into :schema.control as known (part, name, next_at)
-values ('kind', :name::text, pg_catalog.clock_timestamp() + :forMs::float8 * interval '1 millisecond')
-on conflict (part, name) do update set next_at = greatest(known.next_at, excluded.next_at);
+-- Also deletes the ended holds of other scopes.
+with hold as (
+  select case when :scope::text is null then 'kind' else 'scope' end as part,
+    case when :scope::text is null then :name::text else :name::text || ' ' || :schema.job_line(:scope::text, true) end as name,
+    pg_catalog.clock_timestamp() + :forMs::float8 * interval '1 millisecond' as until
+), stored as (
+  insert into :schema.control as known (part, name, next_at, held_until, held_by, held_for)
+  select part, name, case when part = 'kind' then until end, until, :id::uuid, :call::text from hold
+  on conflict (part, name) do update
+    set next_at = greatest(known.next_at, excluded.next_at), held_until = excluded.held_until, held_by = excluded.held_by,
+      held_for = excluded.held_for
+    where (known.held_until >= excluded.held_until) is not true
+  returning name
+)
+-- It reads `stored` first, so that the insert waits for no lock while this holds others.
+delete from :schema.control
+where part = 'scope' and name = any(array(
+  select name from :schema.control
+  where part = 'scope' and held_until < pg_catalog.now() and name <> (select name from stored)
+  for update skip locked));
+
+-- name: job.held_back
+-- prepared: no
+(
+  select pg_catalog.split_part(name, ' ', 1) as kind, 'retry-after' as cause, null::bigint as running, held_by as id, held_for as call,
+    case when part = 'scope' then coalesce((select scope from :schema.operation where id = held_by), '') end as scope,
+    extract(epoch from held_until - pg_catalog.now()) * 1000 as ends_in_ms
+  from :schema.control
+  where held_until > pg_catalog.now()
+  order by part, held_until desc limit :limit::integer
+) union all (
+  select name, 'per-scope', taken.count, null, null, taken.scope, null
+  from :schema.control
+  cross join lateral (
+    select scope, pg_catalog.count(*) from :schema.operation where id = any(running) and (lease_until > pg_catalog.now()) is true
+    group by scope having pg_catalog.count(*) >= per_scope
+  ) taken
+  where part = 'kind' and per_scope is not null and (
+    select true from pg_catalog.unnest(versions) version
+    cross join lateral (
+      select from :schema.operation job
+      where job.kind = name and job.kind_version = version and job.lined_at is not null and job.due_at is not null
+        and :schema.job_line(job.scope, job.lined_at = job.due_at) = :schema.job_line(taken.scope, true)
+      order by pg_catalog.timezone('UTC', job.due_at) limit 1
+    ) waiting
+    limit 1)
+  order by name, taken.scope limit :limit::integer
+);
 
 -- name: job.limited
 -- prepared: no

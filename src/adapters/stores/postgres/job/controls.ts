@@ -5,8 +5,8 @@
  */
 
 import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
-import type { KindControls } from '../../../../contracts/store/job/limits.ts'
-import type { PgClient } from '../connection/driver-types.ts'
+import type { HeldJobs, KindControls } from '../../../../contracts/store/job/limits.ts'
+import type { PgClient, PgResult } from '../connection/driver-types.ts'
 import type { StatementRunner } from '../connection/statement-runner.ts'
 import { statements } from './controls.sql.ts'
 
@@ -35,15 +35,32 @@ export function kindControls<C extends PgClient>(runner: StatementRunner<C>, sch
         versions: String(row['versions']).split(',').map(Number),
       }))
     },
-    async holdBack(name, forMs) {
-      await runner.ask(sql.holdBack({ name, forMs }), 'holding a kind back')
+    async holdBack(name, forMs, { id, call, scope = null }) {
+      await runner.ask(sql.holdBack({ name, forMs, id, call, scope }), 'holding a kind back')
+    },
+    async held(limit) {
+      return (await runner.ask(sql.heldBack({ limit }), 'reading the limits of kinds')).rows.map(toHeld)
     },
   }
 }
 
-type LimitValues = Record<'headStartMs' | 'limitOf' | 'limited' | 'everyMs' | 'concurrency', object | null>
+function toHeld(row: PgResult['rows'][number]): HeldJobs {
+  const jobs = { kind: String(row['kind']), ...(typeof row['scope'] === 'string' && { scope: row['scope'] }) }
+  if (row['cause'] === 'per-scope') return { ...jobs, cause: 'per-scope', running: Number(row['running']) }
+  const endsInMs = Math.ceil(Number(row['ends_in_ms']))
+  return { ...jobs, cause: 'retry-after', id: String(row['id']), call: String(row['call']), endsInMs }
+}
 
-const NONE: LimitValues = { headStartMs: null, limitOf: null, limited: null, everyMs: null, concurrency: null }
+type LimitValues = Record<'headStartMs' | 'limitOf' | 'limited' | 'everyMs' | 'concurrency' | 'perScope', object | null>
+
+const NONE: LimitValues = {
+  headStartMs: null,
+  limitOf: null,
+  limited: null,
+  everyMs: null,
+  concurrency: null,
+  perScope: null,
+}
 
 /** The last arguments of `job_claim`. */
 export function limitValues(kinds: readonly ClaimableKind[]): LimitValues {
@@ -56,5 +73,6 @@ export function limitValues(kinds: readonly ClaimableKind[]): LimitValues {
     limited: limits.length === 0 ? null : limits.map(({ name }) => name),
     everyMs: limits.map(({ everyMs }) => everyMs),
     concurrency: limits.map(({ concurrency }) => concurrency ?? null),
+    perScope: limits.map(({ perScope }) => perScope ?? null),
   }
 }

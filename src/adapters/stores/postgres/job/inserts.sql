@@ -9,12 +9,13 @@
 -- columns: flags
 -- Returns a letter for each row: s = stored, b = busy. Fails as a whole if one of the rows exists.
 with given as materialized (
-  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace,
+  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line,
     coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
     coalesce(scope, (:scope::text[])[1]) as scope,
     coalesce(version, (:version::integer[])[1]) as version,
     coalesce(lease_ms, (:leaseMs::bigint[])[1]) as lease_ms,
-    coalesce(due_in_ms, (:dueInMs::bigint[])[1]) as due_in_ms,
+    case when kind is not null
+      then pg_catalog.clock_timestamp() + coalesce(due_in_ms, (:dueInMs::bigint[])[1]) * interval '1 millisecond' end as due_at,
     case when kind is not null then coalesce(retention_ms, (:retentionMs::bigint[])[1]) end as retention_ms,
     pg_catalog.pg_try_advisory_xact_lock_shared(key_lock)
       and (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or :schema.job_is_paused(kind) is not true) as free
@@ -23,19 +24,19 @@ with given as materialized (
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
     (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
     (select :leaseMs::bigint[]), (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[]),
-    (select :retentionMs::bigint[])
+    (select :retentionMs::bigint[]), (select :hasLine::boolean[])
   ) with ordinality
     as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, lease_ms, due_in_ms,
-      member_digests, trace, retention_ms, place)
+      member_digests, trace, retention_ms, has_line, place)
 ), stored as (
   insert into :schema.operation (
     id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
-    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms)
+    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, lined_at)
   select id, token, 'processing', mode, key_id, fingerprint, scope, kind, version, payload,
     0, 'infinity', 0, (lease_ms > 0)::integer, (lease_ms > 0)::integer,
     case when lease_ms > 0 then pg_catalog.clock_timestamp() + lease_ms * interval '1 millisecond' end,
-    case when kind is not null then pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond' end,
-    member_digests, trace, retention_ms
+    due_at, member_digests, trace, retention_ms,
+    case when has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
   from given
   where free and :schema.sees_operations()
   order by place
@@ -47,12 +48,13 @@ from given;
 -- columns: flags
 -- Skips rows that exist, which is slower. Returns a letter for each row: s = stored, b = busy, x = expired, e = exists.
 with given as materialized (
-  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace,
+  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line,
     coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
     coalesce(scope, (:scope::text[])[1]) as scope,
     coalesce(version, (:version::integer[])[1]) as version,
     coalesce(lease_ms, (:leaseMs::bigint[])[1]) as lease_ms,
-    coalesce(due_in_ms, (:dueInMs::bigint[])[1]) as due_in_ms,
+    case when kind is not null
+      then pg_catalog.clock_timestamp() + coalesce(due_in_ms, (:dueInMs::bigint[])[1]) * interval '1 millisecond' end as due_at,
     case when kind is not null then coalesce(retention_ms, (:retentionMs::bigint[])[1]) end as retention_ms,
     pg_catalog.pg_try_advisory_xact_lock_shared(key_lock)
       and (coalesce(lease_ms, (:leaseMs::bigint[])[1]) = 0 or :schema.job_is_paused(kind) is not true) as free
@@ -61,19 +63,19 @@ with given as materialized (
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
     (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
     (select :leaseMs::bigint[]), (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[]),
-    (select :retentionMs::bigint[])
+    (select :retentionMs::bigint[]), (select :hasLine::boolean[])
   ) with ordinality
     as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, lease_ms, due_in_ms,
-      member_digests, trace, retention_ms, place)
+      member_digests, trace, retention_ms, has_line, place)
 ), stored as (
   insert into :schema.operation (
     id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
-    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms)
+    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, lined_at)
   select id, token, 'processing', mode, key_id, fingerprint, scope, kind, version, payload,
     0, 'infinity', 0, (lease_ms > 0)::integer, (lease_ms > 0)::integer,
     case when lease_ms > 0 then pg_catalog.clock_timestamp() + lease_ms * interval '1 millisecond' end,
-    case when kind is not null then pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond' end,
-    member_digests, trace, retention_ms
+    due_at, member_digests, trace, retention_ms,
+    case when has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
   from given
   where free and :schema.sees_operations()
   order by place
@@ -95,13 +97,16 @@ left join stored on stored.id = given.id;
 -- Returns no row if the operation exists or its key is busy.
 insert into :schema.operation (
   id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
-  outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms)
+  outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, lined_at)
 select :id::uuid, :token::uuid, 'processing', :mode:: :schema.operation_fingerprint_mode, :keyId::text, :fingerprint::bytea,
   :scope::text, :kind::text, :version::integer, :payload::text,
   0, 'infinity', 0, (:leaseMs::bigint > 0)::integer, (:leaseMs::bigint > 0)::integer,
   case when :leaseMs::bigint > 0 then pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond' end,
-  case when :kind::text is not null then pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond' end,
-  :memberDigests::bytea, :trace::text, :retentionMs::bigint
+  due_at, :memberDigests::bytea, :trace::text, :retentionMs::bigint,
+  case when :hasLine::boolean then case when :dueInMs::bigint = 0 then due_at else '-infinity' end end
+from (
+  select case when :kind::text is not null then pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond' end as due_at
+) timed
 where :schema.sees_operations() and pg_catalog.pg_try_advisory_xact_lock_shared(:keyLock::bigint)
   and (:leaseMs::bigint = 0 or :schema.job_is_paused(:kind::text) is not true)
 on conflict (id) do nothing

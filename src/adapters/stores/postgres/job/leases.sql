@@ -125,6 +125,11 @@ with released as (
   where job.id = :id::uuid and job.token = :token::uuid and job.fence = :fence::bigint
     and job.state = 'processing' and job.lease_until > pg_catalog.clock_timestamp()
   returning job.id, job.fence, job.reason
+), replaced as (
+  delete from :schema.job_event
+  where :repeats::boolean and operation_id = (select id from released)
+    and (fence, event) in ((:fence::bigint - 1, 'released'), (:fence::bigint, 'takenOver'))
+    and exists (select from :schema.job_event where operation_id = :id::uuid and fence = :fence::bigint - 1 and event = 'released')
 )
 insert into :schema.job_event (operation_id, fence, event, detail)
 select id, fence, :event::text, coalesce(:detail::text, reason)

@@ -26,7 +26,7 @@ export function leaseValues({ id, token, fence }: Lease): LeaseValues {
 
 /** @param leaseMs - 0 stores the job without claiming it. */
 export function jobValues(job: NewJob, keyLock: string, leaseMs: number, dueInMs: number | null): JobValues {
-  const { id, token, scope, kind, version, payload, trace = null, retentionMs = null } = job
+  const { id, token, scope, kind, version, payload, trace = null, retentionMs = null, hasLine = null } = job
   const { mode, keyId, value: fingerprint, memberDigests = null } = job.fingerprint
   return {
     id,
@@ -42,6 +42,7 @@ export function jobValues(job: NewJob, keyLock: string, leaseMs: number, dueInMs
     payload,
     trace,
     retentionMs,
+    hasLine,
     leaseMs,
     dueInMs,
   }

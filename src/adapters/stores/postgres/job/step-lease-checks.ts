@@ -1,16 +1,16 @@
 /**
- * The hooks of a job step: the gate checks the lease; the seal checks it again and blocks a takeover until COMMIT.
+ * The hooks of a job step and of a batch: the gate checks the lease; the seal checks it again and blocks a takeover until COMMIT.
  *
  * @module
  */
 
-import type { Lease, NewStep } from '../../../../contracts/store/job/job-store.ts'
+import type { BatchOutcome, Lease, NewStep } from '../../../../contracts/store/job/job-store.ts'
 import type { Isolation } from '../../../../contracts/store/operation/operation-store.ts'
 import type { StepVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
 import type { PostgresHooks } from '../transaction/transaction.ts'
-import { stepValues } from './parameters.ts'
+import { columnsOf, stepValues } from './parameters.ts'
 import type { Statements as StepStatements } from './steps.sql.ts'
 
 /** The heartbeat renews the lease while the step works. At a higher level the seal would fail after every renewal. */
@@ -18,6 +18,7 @@ export const STEP_ISOLATION: Isolation = 'read committed'
 
 const STEP_CONSTRAINT = 'step_pkey'
 const LEASE_LOST = 'EO008'
+const LOCK_TIMEOUT = '55P03'
 const DOING = { ask: 'opening a step', commit: 'storing a step' }
 
 export function stepHooks(
@@ -43,6 +44,27 @@ export function stepHooks(
       const constraint = violatedConstraint(error, schema.replaceAll('"', ''))
       return classify(error) === 'conflict' && constraint === STEP_CONSTRAINT ? 'exists' : fencedBy(error)
     },
+  }
+}
+
+export function batchHooks(
+  retentionMs: number,
+  sql: StepStatements,
+): PostgresHooks<StepVerdict, readonly BatchOutcome[]> {
+  return {
+    doing: DOING,
+    asksBeforeCommit: false,
+    verdictOfRow: () => 'held',
+    verdictOfError: fencedBy,
+    record: (outcomes, transactionId) => [
+      sql.sealBatch({
+        ...columnsOf(outcomes, ['token', 'outcomeVersion']),
+        retentionMs,
+        transactionId: transactionId ?? null,
+      }),
+    ],
+    // An open transaction has cancelled one of the jobs.
+    endOfError: (error) => (sqlState(error) === LOCK_TIMEOUT ? 'fenced' : fencedBy(error)),
   }
 }
 

@@ -116,6 +116,12 @@ where
     else :schema.step_seal(:id::uuid, :token::uuid, :fence::bigint, :transactionId::xid8::text) is not null
   end;
 
+-- name: job.seal_batch
+-- columns: sealed
+select :schema.job_seal_batch(
+  :transactionId::text, :retentionMs::bigint, :id::uuid[], :token::uuid[], :outcomeVersion::smallint[], :outcome::text[]
+);
+
 -- name: job.seal
 -- columns: sealed
 -- Compares the lease and the transaction, and keeps takeovers out until COMMIT. transactionId is null if nothing ran.

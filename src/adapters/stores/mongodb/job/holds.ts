@@ -1,0 +1,75 @@
+/**
+ * Holds: a provider's `Retry-After` for a kind or one of its scopes, and the list of all jobs that wait for a limit.
+ *
+ * @module
+ */
+
+import type { HeldJobs, HoldCause } from '../../../../contracts/store/job/limits.ts'
+import { countByScope } from '../../../../contracts/store/rules/job-turns.ts'
+import { randomUUID } from '../../../../shared/crypto.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
+import { fromNow, literals, msUntil, NOW } from '../connection/expressions.ts'
+import { CONTROL_FORMAT, CONTROLS, type ControlDocument, controlId, holdId } from '../control/documents.ts'
+import { HAS_DUE_TIME, JOBS } from './documents.ts'
+
+export const DOING = 'keeping the limit of a kind'
+const IS_HELD = { $expr: { $gt: ['$hold.until', NOW] } }
+
+/** Also deletes the ended holds of the kind's other scopes. */
+export async function holdBack(database: MongoDatabase, name: string, forMs: number, cause: HoldCause): Promise<void> {
+  const { id, call, scope } = cause
+  const until = fromNow(forMs)
+  const hold = { ...literals({ id, call, ...(scope !== undefined && { scope }) }), until }
+  const $set = {
+    ...literals({ format: CONTROL_FORMAT, part: scope === undefined ? 'kind' : 'scope', name }),
+    ...(scope === undefined && { ...literals({ revision: randomUUID() }), nextAt: { $max: ['$nextAt', until] } }),
+    hold: { $cond: [{ $gte: ['$hold.until', until] }, '$hold', hold] },
+  }
+  const _id = scope === undefined ? controlId('kind', name) : holdId(name, scope)
+  await database.run(DOING, async () => {
+    await database.collection(CONTROLS).updateOne({ _id }, [{ $set }], { upsert: true })
+    await database.collection(CONTROLS).deleteMany({ part: 'scope', name, $nor: [IS_HELD] })
+  })
+}
+
+export async function heldScopes(database: MongoDatabase, name: string): Promise<string[]> {
+  const filter = { part: 'scope', name, ...IS_HELD }
+  const found = await database.run(DOING, () => database.collection(CONTROLS).find(filter).toArray())
+  return found.flatMap(({ hold }) => hold?.scope ?? [])
+}
+
+export async function listHolds(database: MongoDatabase, limit: number): Promise<HeldJobs[]> {
+  const options = {
+    projection: { name: 1, hold: 1, endsInMs: msUntil('$hold.until') },
+    sort: { part: 1, 'hold.until': -1 },
+    limit,
+  }
+  const found = await database.run(DOING, () =>
+    database.collection(CONTROLS).find<Required<ControlDocument> & { endsInMs: number }>(IS_HELD, options).toArray(),
+  )
+  return found.map(({ name, hold: { until: _until, ...by }, endsInMs }) => ({
+    kind: name,
+    cause: 'retry-after',
+    ...by,
+    endsInMs,
+  }))
+}
+
+/** @param control - With only the places that are still taken. */
+export async function listFullScopes(database: MongoDatabase, control: ControlDocument): Promise<HeldJobs[]> {
+  const { name: kind, versions = [], perScope } = control
+  const full: HeldJobs[] = []
+  for (const [scope, running] of countByScope(control.running ?? [])) {
+    if (running < (perScope ?? Number.POSITIVE_INFINITY)) continue
+    const inLine = {
+      'job.kind': kind,
+      'job.version': { $in: versions },
+      'job.line': { $type: 'string', $eq: scope },
+      ...HAS_DUE_TIME,
+    }
+    const options = { projection: { _id: 1 }, hint: 'line' }
+    const waiting = await database.run(DOING, () => database.collection(JOBS).findOne(inLine, options))
+    if (waiting !== null) full.push({ kind, scope, cause: 'per-scope', running })
+  }
+  return full
+}

@@ -1,0 +1,134 @@
+/**
+ * Turns: the next jobs of a kind with `limit.perScope` (../../../../contracts/store/rules/job-turns.ts). They come from the index `line`.
+ *
+ * A claim takes its job out of line, and a later claim puts it back when it is due again. Release 0.4.0 leaves it in line, where
+ * its due time hides it.
+ *
+ * @module
+ */
+
+import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
+import { countByScope, inTurns } from '../../../../contracts/store/rules/job-turns.ts'
+import type { MongoDatabase } from '../connection/call-runner.ts'
+import type { Document } from '../driver-types.ts'
+import { unlessExpired } from './document-access.ts'
+import { JOBS } from './documents.ts'
+import { heldScopes } from './holds.ts'
+import type { LimitUse } from './limits.ts'
+
+const DOING = 'looking for jobs that are due'
+/** Jobs that one claim puts in line. */
+const LINED_MAX = 500
+/** A job without a line may be stored later than it is due, so the search for such jobs stays this far behind. */
+const COMMIT_MS = 5_000
+/** Jobs without a line are also found among this many of the oldest ones. */
+const OLDEST = 10
+const LOCK_WAIT_MS = 500
+
+export interface LinedJob {
+  readonly _id: string
+  readonly kind: string
+  readonly version: number
+  readonly scope: string
+  readonly line?: string | undefined
+  readonly dueAt: Date
+}
+
+/** The jobs that open transactions hold (./due.ts). */
+interface Locked {
+  readonly ids: ReadonlySet<string>
+  note(ids: readonly string[]): Promise<void>
+}
+
+export class MongoTurns {
+  readonly #database: MongoDatabase
+  readonly #locked: Locked
+  /** By kind. This process has put all jobs in line that were due before. */
+  readonly #linedUntil = new Map<string, Date>()
+
+  constructor(database: MongoDatabase, locked: Locked) {
+    this.#database = database
+    this.#locked = locked
+  }
+
+  /** `hasMore`: further due jobs may have to be put in line. */
+  async next(
+    kinds: readonly ClaimableKind[],
+    { limit, control }: LimitUse,
+    count: number,
+  ): Promise<{ readonly jobs: LinedJob[]; readonly hasMore: boolean }> {
+    const { now, running = [], lastScope = '' } = control
+    const [hasMore, held] = await Promise.all([
+      this.#lineUp(kinds, limit.name, now),
+      heldScopes(this.#database, limit.name),
+    ])
+    const counts = countByScope(running)
+    const roomOf = (scope: string) => (limit.perScope ?? 0) - (counts.get(scope) ?? 0)
+    const $nin = [...held, ...[...counts.keys()].filter((scope) => roomOf(scope) <= 0)]
+    const mayBegin = { 'job.behind': { $nin: running.map(({ id }) => id) } }
+    const heads: LinedJob[] = []
+    for (const lap of [{ $gt: lastScope }, { $gt: '', $lte: lastScope }]) {
+      for (let { $gt } = lap; countByScope(heads).size < count; ) {
+        const page = await this.#find(kinds, 'line', count, { $lte: now }, { ...lap, $gt, $nin }, mayBegin)
+        heads.push(...page)
+        if (page.length < count) break
+        $gt = page.at(-1)?.scope ?? ''
+      }
+    }
+    return { jobs: inTurns(heads, lastScope, roomOf).slice(0, count), hasMore }
+  }
+
+  /** Also takes the jobs that were started without the option. No index has those, so it reads each job once that has waited. */
+  async #lineUp(kinds: readonly ClaimableKind[], name: string, now: Date): Promise<boolean> {
+    const until = new Date(now.getTime() - COMMIT_MS)
+    const [due, oldest, unread] = await Promise.all([
+      this.#find(kinds, 'line', LINED_MAX, { $lte: now }, { $eq: '' }),
+      this.#find(kinds, 'due', OLDEST, { $lte: now }),
+      this.#unread(kinds, this.#linedUntil.get(name) ?? new Date(0), until),
+    ])
+    const ids = [...due, ...oldest, ...unread].flatMap(({ _id, line }) => (line ? [] : _id))
+    const isCut = unread.length >= LINED_MAX
+    if (ids.length > 0 && !(await this.#putInLine(ids, now))) return true
+    this.#linedUntil.set(name, (isCut && unread.at(-1)?.dueAt) || until)
+    return isCut || due.length === LINED_MAX
+  }
+
+  /** One millisecond has many jobs, so a page ends with all jobs of its last one. */
+  async #unread(kinds: readonly ClaimableKind[], after: Date, until: Date): Promise<LinedJob[]> {
+    const page = await this.#find(kinds, 'due', LINED_MAX, { $gt: after, $lte: until })
+    const last = page[LINED_MAX - 1]
+    return last === undefined ? page : [...page, ...(await this.#find(kinds, 'due', 0, { $eq: last.dueAt }))]
+  }
+
+  /** False if the write had to wait, which it does for a job that an open transaction holds. */
+  async #putInLine(ids: readonly string[], now: Date): Promise<boolean> {
+    const database = this.#database
+    const filter = { _id: { $in: ids }, 'job.dueAt': { $lte: now } }
+    const options = { maxTimeMS: LOCK_WAIT_MS, hint: '_id_' }
+    const written = await database
+      .run(DOING, () => database.collection(JOBS).updateMany(filter, [{ $set: { 'job.line': '$scope' } }], options))
+      .catch(unlessExpired)
+    if (written === undefined) await this.#locked.note(ids)
+    return written !== undefined
+  }
+
+  /** @param limit - 0 for all. */
+  #find(
+    kinds: readonly ClaimableKind[],
+    hint: 'due' | 'line',
+    limit: number,
+    dueAt: Document,
+    line?: Document,
+    more?: Document,
+  ): Promise<LinedJob[]> {
+    const database = this.#database
+    const when = { 'job.dueAt': { $type: 'date', ...dueAt }, ...(line && { 'job.line': { $type: 'string', ...line } }) }
+    const $or = kinds.map(({ kind, version }) => ({ 'job.kind': kind, 'job.version': version, ...when }))
+    const filter = { $or, ...more, ...(this.#locked.ids.size > 0 && { _id: { $nin: [...this.#locked.ids] } }) }
+    const sort = { ...(line && { 'job.line': 1 }), 'job.dueAt': 1 }
+    const projection = { kind: '$job.kind', version: '$job.version', scope: 1, line: '$job.line', dueAt: '$job.dueAt' }
+    return database.run(DOING, () =>
+      database.collection(JOBS).find<LinedJob>(filter, { sort, limit, projection, hint }).toArray(),
+    )
+  }
+}

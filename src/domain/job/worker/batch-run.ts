@@ -1,0 +1,236 @@
+/**
+ * Batch run: new jobs of a kind with `handleBatch`, in one slot. One transaction has their writes and their outcomes, and no step.
+ *
+ * It counts no failure. A batch that does not commit is halved, and a job that is left alone takes an ordinary attempt. After a crash
+ * no job of the batch is new any more, so each runs alone, and only the one that crashes again is parked. (I15)
+ *
+ * @module
+ */
+
+import type { BatchJob, BatchOutcome, DueJob } from '../../../contracts/store/job/job-store.ts'
+import type { StepVerdict } from '../../../contracts/store/transaction/guarded-transaction.ts'
+import { type Activity, during } from '../../../shared/events/activity-span.ts'
+import { carriersOfTrace } from '../../../shared/events/stored-trace.ts'
+import type { Reporter } from '../../../shared/reporter.ts'
+import { bounded } from '../../../shared/waiting.ts'
+import type { HeldLease, LeaseKeeper } from '../../lease/lease.ts'
+import { reportNotStored } from '../../lease/warnings.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
+import type { End } from '../../transaction/ends.ts'
+import { runGuarded, serverLimitMs, type TransactionHooks } from '../../transaction/run-transaction.ts'
+import { Watchdog } from '../../transaction/slow-work-watchdog.ts'
+import { type BatchedJob, type Batching, resultsOf } from '../batch.ts'
+import { outputOfNew } from '../checked-payload.ts'
+import { decryptedPayload, encryptedOutcome } from '../encrypted.ts'
+import type { DefinedKind } from '../kind.ts'
+import { keyIdOfRun } from '../run-order.ts'
+import { refuseRejected } from '../step/transaction.ts'
+import { jobOf } from '../stored-job.ts'
+import { reportSlow, reportSplit } from '../warnings.ts'
+import type { WorkerReport } from './events.ts'
+import type { SlotHooks } from './running.ts'
+
+export interface BatchParts<Tx> {
+  readonly engine: Engine<Tx>
+  readonly keeper: LeaseKeeper
+  readonly reporter: Reporter
+  readonly emit: (event: WorkerReport) => void
+  /** An ordinary attempt. Resolves with whether the job has an outcome, and never rejects. */
+  readonly alone: (job: DueJob, startedMs: number, slot: SlotHooks) => Promise<boolean>
+}
+
+interface Member {
+  readonly job: BatchJob
+  readonly held: HeldLease
+}
+
+type BatchEnd = End<StepVerdict, readonly BatchOutcome[]>
+
+/** After these, halving would wait many times for a time limit, or for a database that is away. */
+const SLOW_ENDS: readonly BatchEnd['kind'][] = ['timedOut', 'storeFailed', 'unresolved']
+
+export function mayJoinBatch<Tx>(job: DueJob, { settings }: DefinedKind<Tx>): boolean {
+  if ((settings.batch?.max ?? 1) === 1 || job.fence !== 1n || job.version !== settings.version) return false
+  try {
+    return keyIdOfRun(job, jobOf(decryptedPayload(job, settings.encryption)).key) === undefined
+  } catch {
+    // The ordinary attempt reports an unreadable payload.
+    return false
+  }
+}
+
+export class BatchRun<Tx> {
+  readonly #parts: BatchParts<Tx>
+  readonly #kind: DefinedKind<Tx>
+  readonly #batch: Batching
+  readonly #first: DueJob
+  readonly #startedMs: number
+  readonly #members: Member[] = []
+  /** The first end of a batch that its handler has caused. */
+  #failure: BatchEnd | undefined
+  #hasBadJob = false
+
+  constructor(parts: BatchParts<Tx>, kind: DefinedKind<Tx>, first: DueJob, startedMs: number) {
+    this.#parts = parts
+    this.#kind = kind
+    this.#batch = kind.settings.batch as Batching
+    this.#first = first
+    this.#startedMs = startedMs
+    this.#hold(first, first.token)
+  }
+
+  /** Takes another job of the same claim, unless the batch is full. Call it before `run`. */
+  join(job: DueJob): boolean {
+    const hasRoom = this.#members.length < this.#batch.max
+    if (hasRoom) this.#hold(job, job.token)
+    return hasRoom
+  }
+
+  /** Never rejects. */
+  async run(slot: SlotHooks): Promise<void> {
+    const { keeper, reporter, alone } = this.#parts
+    for (const job of await this.#claimMore()) this.#hold(job, this.#first.token)
+    const [only, second] = this.#members
+    if (only !== undefined && second === undefined) {
+      keeper.drop(only.held)
+      await alone(this.#first, only.held.renewedMs, slot)
+      return
+    }
+    await this.#runOrSplit(this.#members)
+    if (this.#failure !== undefined && !this.#hasBadJob) reportSplit(reporter, this.#kind.name, this.#failure)
+  }
+
+  #hold(job: BatchJob, token: string): void {
+    const lease = { id: job.id, token, fence: 1n, scope: job.scope }
+    this.#members.push({ job, held: this.#parts.keeper.hold(lease, this.#first.leaseMs, this.#startedMs) })
+  }
+
+  /** If the answer is lost, the leases of those jobs run out. */
+  async #claimMore(): Promise<readonly BatchJob[]> {
+    const { engine, reporter } = this.#parts
+    const room = this.#batch.max - this.#members.length
+    try {
+      return room === 0 ? [] : ((await engine.store.jobs.claimAlong?.(this.#first, room)) ?? [])
+    } catch (error) {
+      reportNotStored(reporter, this.#first.id, 'start', error)
+      return []
+    }
+  }
+
+  async #runOrSplit(members: readonly Member[]): Promise<void> {
+    const live = members.filter(({ held }) => held.stopped === undefined)
+    const together = live.length > 1 ? live : []
+    for (const { held } of members.filter((member) => !together.includes(member))) await this.#runAlone(held)
+    if (together.length === 0) return
+    const end = await this.#runTogether(together)
+    if (end.kind === 'committed') return
+    if (end.kind === 'failed' || end.kind === 'conflict' || end.kind === 'timedOut') this.#failure ??= end
+    const size = SLOW_ENDS.includes(end.kind) ? 1 : Math.ceil(together.length / 2)
+    for (let at = 0; at < together.length; at += size) await this.#runOrSplit(together.slice(at, at + size))
+  }
+
+  /** If the store cannot be asked, the lease runs out. */
+  async #runAlone(held: HeldLease): Promise<void> {
+    const { engine, keeper, reporter, emit, alone } = this.#parts
+    const { lease, leaseMs } = held
+    try {
+      const job = await engine.store.jobs.find(lease.id).finally(() => keeper.drop(held))
+      if (job?.token !== lease.token || held.lost !== undefined) {
+        emit({ event: 'leaseLost', id: lease.id, kind: this.#kind.name, fence: lease.fence })
+      } else if (held.isEnding) {
+        await engine.store.jobs.release(lease, { state: 'processing', dueInMs: 0, failed: false, reason: 'stopping' })
+      } else if (await alone({ ...job, lease, leaseMs }, held.renewedMs, {})) return
+    } catch (error) {
+      reportNotStored(reporter, lease.id, 'start', error)
+    }
+    this.#hasBadJob = true
+  }
+
+  async #runTogether(members: readonly Member[]): Promise<BatchEnd> {
+    const { keeper, reporter, emit } = this.#parts
+    const { name, settings } = this.#kind
+    const { lease } = (members[0] as Member).held
+    const limits = { warnAfterMs: settings.warnAfterMs, timeoutMs: this.#batch.timeoutMs }
+    const subject = { id: lease.id, kind: name, key: '' }
+    const watch = new Watchdog(settings.warnAfterMs, () => reportSlow(reporter, subject, 'batch', limits))
+    let activities: (Activity<'job'> | undefined)[] = []
+    let end: BatchEnd
+    try {
+      const jobs = await this.#read(members)
+      activities = this.#begin(members, jobs)
+      end = await during(activities[0], () => this.#transact(members, jobs))
+    } catch (error) {
+      end = { kind: 'failed', error }
+    }
+    watch.end()
+    if (end.kind === 'unresolved' && (await this.#isCompleted(members))) end = { ...end, kind: 'committed', outputs: 0 }
+    if (end.kind !== 'committed') {
+      for (const activity of activities) activity?.end('released', { reason: 'batch' })
+      return end
+    }
+    for (const activity of activities) activity?.end('succeeded')
+    for (const { job, held } of members) {
+      keeper.drop(held)
+      emit({ event: 'completed', id: job.id, kind: name, fence: 1n })
+    }
+    return end
+  }
+
+  /** Anew for each transaction, because a handler may change the payloads. @throws If one of them is unreadable or invalid. */
+  async #read(members: readonly Member[]): Promise<BatchedJob<unknown>[]> {
+    const { schema, encryption } = this.#kind.settings
+    const stored = members.map(({ job }) => jobOf(decryptedPayload({ ...job, kind: this.#kind.name }, encryption)))
+    let payloads = stored.map(({ payload }) => payload)
+    if (schema !== undefined) {
+      const checked = await bounded(Promise.all(stored.map((one) => outputOfNew(schema, one))), this.#batch.timeoutMs)
+      if (checked.kind === 'timeout') throw new Error('the schema has not answered')
+      payloads = checked.value
+    }
+    return members.map(({ job: { id, scope } }, at) => ({
+      id,
+      scope: JSON.parse(scope) as string[],
+      key: stored[at]?.key ?? '',
+      payload: payloads[at],
+    }))
+  }
+
+  /** Each job has its own span, in the trace of its start. The statements of the batch appear in that of the first. */
+  #begin(members: readonly Member[], jobs: readonly BatchedJob<unknown>[]): (Activity<'job'> | undefined)[] {
+    const { events } = this.#parts.engine.reporter
+    if (!events.isHeard) return []
+    return jobs.map(({ id, key, scope }, at) => {
+      const facts = { id, attempt: 1, ...(events.identifies && { identity: { key, scope } }) }
+      return events.begin('job', this.#kind.name, facts, carriersOfTrace(members[at]?.job.trace))
+    })
+  }
+
+  #transact(members: readonly Member[], jobs: readonly BatchedJob<unknown>[]): Promise<BatchEnd> {
+    const { store, flow, outcomeBytesMax } = this.#parts.engine
+    const { retentionMs, encryption } = this.#kind.settings
+    const { timeoutMs } = this.#batch
+    const first = (members[0] as Member).held
+    const limit = { idleTimeoutMs: serverLimitMs(timeoutMs) }
+    const hooks: TransactionHooks<Tx, StepVerdict, readonly BatchOutcome[]> = {
+      stop: first,
+      open: () => store.jobs.openBatch?.(first.lease, retentionMs, limit) ?? Promise.reject(new Error('no openBatch')),
+      work: (context) => resultsOf(this.#batch, context, jobs),
+      record: (results) =>
+        members.map(({ held }, at) => {
+          const { id, token } = held.lease
+          const outcome = encodeOutcome(refuseRejected((results as unknown[])[at]), outcomeBytesMax)
+          const plain = { outcome, outcomeVersion: OUTCOME_VERSION }
+          return { id, token, ...(encryption === undefined ? plain : encryptedOutcome(plain, id, encryption.ring)) }
+        }),
+      report: (end) => end,
+    }
+    return runGuarded(flow, hooks, { eager: false, timeoutMs, workKind: 'callback' })
+  }
+
+  /** If the commit is still under way, it fences the attempts that follow. */
+  async #isCompleted([first]: readonly Member[]): Promise<boolean> {
+    const { id, token } = (first as Member).held.lease
+    const record = await this.#parts.engine.store.operations.lookup(id).catch(() => undefined)
+    return record?.state === 'succeeded' && record.token === token
+  }
+}
