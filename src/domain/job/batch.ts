@@ -1,7 +1,7 @@
 /**
  * Batch: the option `handleBatch` of a kind. Such a kind also has an ordinary handler, whose one step is a batch of one job.
  *
- * A worker runs only first attempts together (./worker/batch-run.ts). Retries, `kind.run` and stores without batches use that handler.
+ * A worker runs only first attempts together (./worker/batches.ts). Retries, `kind.run` and stores without batches use that handler.
  *
  * @module
  */

@@ -24,12 +24,10 @@ import { type BatchedJob, type Batching, resultsOf } from '../batch.ts'
 import { outputOfNew } from '../checked-payload.ts'
 import { decryptedPayload, encryptedOutcome } from '../encrypted.ts'
 import type { DefinedKind } from '../kind.ts'
-import { keyIdOfRun } from '../run-order.ts'
 import { refuseRejected } from '../step/transaction.ts'
 import { jobOf } from '../stored-job.ts'
 import { reportSlow, reportSplit } from '../warnings.ts'
 import type { WorkerReport } from './events.ts'
-import type { SlotHooks } from './running.ts'
 
 export interface BatchParts<Tx> {
   readonly engine: Engine<Tx>
@@ -37,11 +35,11 @@ export interface BatchParts<Tx> {
   readonly reporter: Reporter
   readonly emit: (event: WorkerReport) => void
   /** An ordinary attempt. Resolves with whether the job has an outcome, and never rejects. */
-  readonly alone: (job: DueJob, startedMs: number, slot: SlotHooks) => Promise<boolean>
+  readonly alone: (job: DueJob, startedMs: number) => Promise<boolean>
 }
 
-interface Member {
-  readonly job: BatchJob
+export interface Member {
+  readonly job: BatchJob | DueJob
   readonly held: HeldLease
 }
 
@@ -50,78 +48,31 @@ type BatchEnd = End<StepVerdict, readonly BatchOutcome[]>
 /** After these, halving would wait many times for a time limit, or for a database that is away. */
 const SLOW_ENDS: readonly BatchEnd['kind'][] = ['timedOut', 'storeFailed', 'unresolved']
 
-export function mayJoinBatch<Tx>(job: DueJob, { settings }: DefinedKind<Tx>): boolean {
-  if ((settings.batch?.max ?? 1) === 1 || job.fence !== 1n || job.version !== settings.version) return false
-  try {
-    return keyIdOfRun(job, jobOf(decryptedPayload(job, settings.encryption)).key) === undefined
-  } catch {
-    // The ordinary attempt reports an unreadable payload.
-    return false
-  }
-}
-
 export class BatchRun<Tx> {
   readonly #parts: BatchParts<Tx>
   readonly #kind: DefinedKind<Tx>
   readonly #batch: Batching
-  readonly #first: DueJob
-  readonly #startedMs: number
-  readonly #members: Member[] = []
   /** The first end of a batch that its handler has caused. */
   #failure: BatchEnd | undefined
   #hasBadJob = false
 
-  constructor(parts: BatchParts<Tx>, kind: DefinedKind<Tx>, first: DueJob, startedMs: number) {
+  constructor(parts: BatchParts<Tx>, kind: DefinedKind<Tx>) {
     this.#parts = parts
     this.#kind = kind
     this.#batch = kind.settings.batch as Batching
-    this.#first = first
-    this.#startedMs = startedMs
-    this.#hold(first, first.token)
-  }
-
-  /** Takes another job of the same claim, unless the batch is full. Call it before `run`. */
-  join(job: DueJob): boolean {
-    const hasRoom = this.#members.length < this.#batch.max
-    if (hasRoom) this.#hold(job, job.token)
-    return hasRoom
   }
 
   /** Never rejects. */
-  async run(slot: SlotHooks): Promise<void> {
-    const { keeper, reporter, alone } = this.#parts
-    for (const job of await this.#claimMore()) this.#hold(job, this.#first.token)
-    const [only, second] = this.#members
-    if (only !== undefined && second === undefined) {
-      keeper.drop(only.held)
-      await alone(this.#first, only.held.renewedMs, slot)
-      return
-    }
-    await this.#runOrSplit(this.#members)
-    if (this.#failure !== undefined && !this.#hasBadJob) reportSplit(reporter, this.#kind.name, this.#failure)
-  }
-
-  #hold(job: BatchJob, token: string): void {
-    const lease = { id: job.id, token, fence: 1n, scope: job.scope }
-    this.#members.push({ job, held: this.#parts.keeper.hold(lease, this.#first.leaseMs, this.#startedMs) })
-  }
-
-  /** If the answer is lost, the leases of those jobs run out. */
-  async #claimMore(): Promise<readonly BatchJob[]> {
-    const { engine, reporter } = this.#parts
-    const room = this.#batch.max - this.#members.length
-    try {
-      return room === 0 ? [] : ((await engine.store.jobs.claimAlong?.(this.#first, room)) ?? [])
-    } catch (error) {
-      reportNotStored(reporter, this.#first.id, 'start', error)
-      return []
-    }
+  async run(members: readonly Member[]): Promise<void> {
+    await this.#runOrSplit(members)
+    if (this.#failure !== undefined && !this.#hasBadJob)
+      reportSplit(this.#parts.reporter, this.#kind.name, this.#failure)
   }
 
   async #runOrSplit(members: readonly Member[]): Promise<void> {
     const live = members.filter(({ held }) => held.stopped === undefined)
     const together = live.length > 1 ? live : []
-    for (const { held } of members.filter((member) => !together.includes(member))) await this.#runAlone(held)
+    for (const member of members.filter((one) => !together.includes(one))) await this.#runAlone(member)
     if (together.length === 0) return
     const end = await this.#runTogether(together)
     if (end.kind === 'committed') return
@@ -131,16 +82,17 @@ export class BatchRun<Tx> {
   }
 
   /** If the store cannot be asked, the lease runs out. */
-  async #runAlone(held: HeldLease): Promise<void> {
+  async #runAlone({ job: claimed, held }: Member): Promise<void> {
     const { engine, keeper, reporter, emit, alone } = this.#parts
     const { lease, leaseMs } = held
     try {
-      const job = await engine.store.jobs.find(lease.id).finally(() => keeper.drop(held))
+      const finding = 'lease' in claimed ? Promise.resolve(claimed) : engine.store.jobs.find(lease.id)
+      const job = await finding.finally(() => keeper.drop(held))
       if (job?.token !== lease.token || held.lost !== undefined) {
         emit({ event: 'leaseLost', id: lease.id, kind: this.#kind.name, fence: lease.fence })
       } else if (held.isEnding) {
         await engine.store.jobs.release(lease, { state: 'processing', dueInMs: 0, failed: false, reason: 'stopping' })
-      } else if (await alone({ ...job, lease, leaseMs }, held.renewedMs, {})) return
+      } else if (await alone({ ...job, lease, leaseMs }, held.renewedMs)) return
     } catch (error) {
       reportNotStored(reporter, lease.id, 'start', error)
     }
