@@ -494,8 +494,8 @@ begin
     from (
       select ctid from :schema.operation
       where kind = p_kind and kind_version = p_version and due_at between p_floor and v_now
-      -- Other batches may have locked the oldest jobs.
-      order by due_at limit p_limit * 20
+      -- Other workers may have locked the oldest jobs.
+      order by due_at limit p_limit + 2000
     ) oldest
     cross join lateral (
       select one.ctid from :schema.operation one

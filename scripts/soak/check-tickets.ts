@@ -90,6 +90,8 @@ export function pathsOf({ tickets, effects, notes, lostPrefetched }: TicketFacts
     'refunds after a cancel': count('CANCELLED', 1),
     'cancels without a charge': count('CANCELLED', 0),
     ...(lostPrefetched !== undefined && { 'jobs lost while prefetched': lostPrefetched }),
+    ...(lostPrefetched !== undefined && { 'jobs in batches': notes.filter(({ among = 0 }) => among > 1).length }),
+    'seats of cancelled tours': notes.filter(({ key, seat }) => seat === 'freed' && key.startsWith('tour-')).length,
     'events in batches': notes.filter(({ event }) => event && event.among > 1).length,
     'events that failed for a while': notes.filter(({ event }) => event && event.attempt > FAILING.times).length,
   }

@@ -18,6 +18,7 @@ import { DEADLY, FAILING, PROJECTION, SCOPE, TICKET, TOPIC } from './names.ts'
 // The same for `--store`.
 import { applicationAt } from './stores/postgres-application.ts'
 import { ticketHandler } from './tickets.ts'
+import { defineTours } from './tours.ts'
 
 const env = process.env
 putClockForward(Number(env['CLOCK_AHEAD_MS'] ?? 0))
@@ -36,6 +37,7 @@ const tickets = once.define(TICKET, {
   backoff: { minMs: 50, maxMs: 500 },
   handler: ticketHandler(application, at),
 })
+const { tour, seat } = defineTours(once, { ...PATIENT, backoff: { minMs: 50, maxMs: 500 } }, application.note)
 const deadly = once.define(DEADLY.kind, {
   leaseMs: LEASE_MS,
   claimsMax: DEADLY.claimsMax,
@@ -52,7 +54,7 @@ switch (env['ROLE'] ?? '') {
     serve()
     break
   case 'worker':
-    await once.worker({ kinds: [charges, tickets, deadly], pollMs: 200 }).start()
+    await once.worker({ kinds: [charges, tickets, tour, seat, deadly], pollMs: 200 }).start()
     break
   case 'relay':
     await listen()

@@ -9,6 +9,7 @@ import type { Entry } from './history.ts'
 import { DEADLY, SCOPE, TICKET } from './names.ts'
 import type { Stored, StoreServer } from './stores/server.ts'
 import type { AskedTicket } from './tickets.ts'
+import type { AskedTour, Travellers } from './tours.ts'
 
 /** Default of every outcome, milliseconds. */
 const RETENTION_MS = 30 * 24 * 3_600_000
@@ -39,20 +40,27 @@ function isAmong(stuck: readonly string[], id: string): boolean {
   return stuck.some((line) => line.startsWith(`operation ${id} `))
 }
 
+/** By id, `succeeded` or the code of the rejection. */
+function outcomesIn({ outcomes }: Stored): Map<string, string> {
+  return new Map(
+    outcomes.map(({ id, state, outcome }) => [id, state === 'rejected' ? String(JSON.parse(outcome).code) : state]),
+  )
+}
+
+export function toursOf(asked: Travellers['asked'], stored: Stored): AskedTour[] {
+  const outcomes = outcomesIn(stored)
+  return asked.map((tour) => ({ ...tour, outcome: outcomes.get(identify([tour.tenant, 'tour'], tour.id).id) }))
+}
+
 export function ticketsOf(
   asked: readonly AskedTicket[],
   stored: Stored,
   { effects, committed, stuck, messagesWait }: Facts,
 ): TicketFacts {
-  const outcomes = new Map(stored.outcomes.map((one) => [one.id, one]))
+  const outcomes = outcomesIn(stored)
   const tickets = asked.map((ticket) => {
     const { id } = identify(TICKET, ticket.key)
-    const found = outcomes.get(id)
-    return {
-      ...ticket,
-      waits: isAmong(stuck, id),
-      outcome: found?.state === 'rejected' ? String(JSON.parse(found.outcome).code) : found?.state,
-    }
+    return { ...ticket, waits: isAmong(stuck, id), outcome: outcomes.get(id) }
   })
   return { tickets, effects, committed, messagesWait, notes: stored.notes, lostPrefetched: stored.lostPrefetched }
 }

@@ -29,7 +29,7 @@ import { check } from './check.ts'
 import { checkHot } from './check-hot.ts'
 import { checkKept } from './check-kept.ts'
 import { checkTickets, pathsOf } from './check-tickets.ts'
-import { factsOf, keptOf, ticketsOf } from './facts.ts'
+import { factsOf, keptOf, ticketsOf, toursOf } from './facts.ts'
 import { Faults } from './faults.ts'
 import { History } from './history.ts'
 import { DEADLY, SCOPE, TICKET } from './names.ts'
@@ -37,6 +37,7 @@ import { operate } from './operator.ts'
 import { Slot } from './processes.ts'
 import { STORES } from './stores/all.ts'
 import { Buyers, type Ticket } from './tickets.ts'
+import { checkTours, defineTours, Travellers } from './tours.ts'
 import { verdictOf } from './verdict.ts'
 import { WaitLimit } from './wait-limit.ts'
 
@@ -144,9 +145,11 @@ async function soak(): Promise<readonly string[]> {
   const operating = operate(server, history, { acts: ACTS, stopped: () => stopped })
   const kind = server.once.define(TICKET, { handler: (_op, _ticket: Ticket) => {} })
   const buyers = new Buyers({ kind, provider, random: seededRandom(seed + 2), givesUp })
+  const travellers = new Travellers(defineTours(server.once).tour, seededRandom(seed + 3), givesUp)
   const onFault = (what: string): void => {
     done += 1
     buyers.buy(done)
+    travellers.book(done)
     history.add({ kind: 'disturbed', at: performance.now(), what })
     if (done % 25 === 0) console.log(`${done}/${kills} kills, ${Math.round(performance.now() / 1000)} s`)
   }
@@ -165,14 +168,14 @@ async function soak(): Promise<readonly string[]> {
   await operating
   waitLimit.begin(waitMsMax)
   const repeated = load.then(() => callers.repeatAll(CALLERS))
-  const settled = () => settles(Promise.all([repeated, buyers.ended()]), callers)
+  const settled = () => settles(Promise.all([repeated, buyers.ended(), travellers.ended()]), callers)
   for (let more = 1; (await settled()) && kills >= ALL_PATHS_KILLS && more <= MORE_BURSTS_MAX; more += 1) {
     if ((await server.stored()).lostPrefetched !== 0) break
     buyers.burst(`m${more}`, true)
   }
   console.log(`${callers.keys.length} operations were asked for`)
   const ofWait = givesUp() ? [`I12: the run is ${waitLimit.state}`] : []
-  return [...ofFaults, ...ofWait, ...(await judge(buyers, from))]
+  return [...ofFaults, ...ofWait, ...(await judge(buyers, travellers, from))]
 }
 
 /** Waits until `asking` has ended and no work is left. False if the run gives up first. */
@@ -192,7 +195,7 @@ async function settles(asking: Promise<unknown>, callers: Callers): Promise<bool
 }
 
 /** @param from - The database's clock before anything was stored. */
-async function judge(buyers: Buyers, from: number): Promise<readonly string[]> {
+async function judge(buyers: Buyers, travellers: Travellers, from: number): Promise<readonly string[]> {
   const { state } = waitLimit
   if (state !== 'waiting' && broker.backlog !== undefined) console.log(await broker.backlog())
   // The facts are read one after the other, and would contradict each other if work went on.
@@ -217,6 +220,7 @@ async function judge(buyers: Buyers, from: number): Promise<readonly string[]> {
     ...check(history.entries, { ...facts, appliesInOrder }),
     ...checkKept(history.entries, kept),
     ...checkTickets(tickets),
+    ...checkTours(toursOf(travellers.asked, stored), stored.notes),
     ...paths.filter(([, count]) => count === 0 && kills >= ALL_PATHS_KILLS).map(([path]) => `not reached: ${path}`),
   ]
 }

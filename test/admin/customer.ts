@@ -34,6 +34,8 @@ export interface Data {
   readonly fails?: boolean
   /** The work that compensates a booking fails until then. */
   readonly failsToRefund?: boolean
+  /** Its call gets a `Retry-After` until then. */
+  readonly isThrottled?: boolean
   /** How long a job waits for its signal, and sleeps after it. */
   readonly waitMs?: number
   readonly sleepMs?: number
@@ -62,7 +64,7 @@ export class Customer {
   readonly messageIds: string[] = []
   readonly kinds: Readonly<Record<'pay' | 'index' | 'book', Paying<Data>>> & { readonly mail: Paying<JobMessage<Data>> }
   /** Their jobs stay unfinished, and the other customer's process must not get them. A test pauses the second. */
-  readonly ownKinds: Readonly<Record<'collect' | 'remind', LiveKind<unknown, Data, unknown>>>
+  readonly ownKinds: Readonly<Record<'collect' | 'remind' | 'gather' | 'count', LiveKind<unknown, Data, unknown>>>
   readonly route: WebhookEndpoint<(request: Request) => Promise<Response>, unknown>
   readonly inbox: Inbox
   /** The cause of all failures is corrected. */
@@ -102,7 +104,21 @@ export class Customer {
       schema: z.custom<Data>().transform((data) => ({ ...data, copy: data.card })),
       handler: (op: LiveOp<unknown>, data: Data) => this.#collect(op, data),
     }
+    const count = once.define<Data, unknown>(`count-${id}`, {
+      failuresMax: 1,
+      handleBatch: ({ jobs }) => jobs.map(({ payload }) => this.work(payload)),
+    })
     this.ownKinds = {
+      count,
+      gather: once.define(`gather-${id}`, {
+        failuresMax: 1,
+        limit: { perScope: 1 },
+        handler: async (op, data: Data) => {
+          await op.effect('post', { request: data, delivery: 'at-least-once', call: () => this.#post(data) })
+          const parts = await op.startChildren('parts', count, [data, data])
+          return await op.waitUntil('done', () => count.outcomes(parts), { timeoutMs: data.waitMs ?? 100 * 86_400_000 })
+        },
+      }),
       collect: once.define(`collect-${id}`, collecting),
       remind: once.define(`remind-${id}`, collecting),
     }
@@ -208,6 +224,12 @@ export class Customer {
       ...FAST,
     })
     await Promise.all([this.#consume(consumer), drained(worker), this.inbox.drain()])
+  }
+
+  #post({ isThrottled }: Data): Response | null {
+    return isThrottled && !this.isMended
+      ? new Response(this.data.card, { status: 429, headers: { 'retry-after': '600' } })
+      : null
   }
 
   async #collect(op: LiveOp<unknown>, { waitMs = 100 * 86_400_000, sleepMs = 0 }: Data): Promise<unknown> {

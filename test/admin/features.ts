@@ -194,6 +194,12 @@ const signalled =
     })
 
 /** Waits, signals and pauses. One test takes them all. */
+/** Only the scope selects children without a key. */
+const gathering =
+  (more: object): Feature =>
+  (customer, key) =>
+    sent(() => customer.ownKinds.gather.start(named(customer, key, more)), { hasNoKey: true })
+
 export const WAITS: Readonly<Record<string, Feature>> = {
   'waiting job': signalled('run', {}, {}),
   'delivered signal': signalled('run', {}, { paid: {} }),
@@ -218,6 +224,13 @@ export const WAITS: Readonly<Record<string, Feature>> = {
     await customer.once.admin.pause({ kind: remind.name }, ACT)
     return await sent(() => remind.signal({ scope: customer.scope, key }, 'paid', customer.data))
   },
+  async 'jobs in a batch'(customer, key) {
+    const jobs = [key, `${key}-2`].map((one) => named(customer, one))
+    return await sent(() => customer.ownKinds.count.startMany(jobs), { hasNoKey: true })
+  },
+  'parent of children': gathering({}),
+  'parent of parked children': gathering(FAILS),
+  'scope that a Retry-After holds': gathering({ isThrottled: true }),
   async 'event of a paused listener'(customer, key) {
     // The pause ends while the operator waits for the event.
     await customer.once.admin.pause({ listener: `stock-${customer.id}` }, { ...ACT, forMs: 1_800_000 })

@@ -141,7 +141,7 @@ test.for([{}, { isEncrypted: false }, { isEncrypted: false, redrives: true }])(
 )
 
 test.for([{ isInMemory: true }, {}, { isEncrypted: false, cancels: false, redrives: true }])(
-  'T7: nothing is left of waits, signals and paused work: %j',
+  'T7: nothing is left of waits, signals, batches, children and paused work: %j',
   async (more) => {
     const drawn = { ...CONTROLS, features: Object.keys(WAITS), ...more }
     const onSeen = vi.fn()

@@ -67,6 +67,7 @@ const SHORT_EVENTS = [
   'deliver after the time-out',
   'deliver after a cancel',
   'reminded',
+  'undo of a child',
   'continued by the former handler',
 ]
 const EXTRA_SEASONS_MAX = 20
@@ -158,7 +159,7 @@ describe(`the books balance, or a person is told (SEED=${SEED})`, { timeout: 1_2
   }
 })
 
-describe(`they also balance with add, undo, declined, whenUnused and loops (SEED=${SEED})`, {
+describe(`they also balance with add, undo, declined, whenUnused, loops and children (SEED=${SEED})`, {
   timeout: 1_200_000,
 }, () => {
   const short = { isShort: true, orders: sized(16, 16, 48) }

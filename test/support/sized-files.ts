@@ -1,5 +1,6 @@
 /** The seeded tests that mix features, variants of a suite, and long runs. They have a third size, for `npm run test:release`. */
 export const THREE_SIZES: readonly string[] = [
+  'adapters/stores/postgres/job/turns.heavy',
   'adapters/stores/postgres/guarded/same-as-plain.heavy',
   'adapters/stores/postgres-js/same-as-plain',
   'adapters/stores/mongodb/same-as-plain/mongoose.heavy',
@@ -54,6 +55,7 @@ export const FURTHER_STORES: readonly string[] = [
   'domain/job/start-many.heavy',
   'domain/job/step/compensation.heavy',
   'domain/job/step/failures.heavy',
+  'domain/job/batch/batch.heavy',
   'domain/job/wait/wait.heavy',
   'domain/prefetch-on-pools.heavy',
   'domain/standstill/healthy-rows',

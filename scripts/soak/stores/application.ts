@@ -1,6 +1,6 @@
 /** A store as the processes of the soak use it. */
 import type pg from 'pg'
-import type { Once, Op } from '../../../src/index.ts'
+import type { LiveOnce, Op } from '../../../src/index.ts'
 import type { At, Charge, Charged } from '../../../test/support/scenes/charge.ts'
 
 /** A row that a ticket's step or the listener has written in its transaction. */
@@ -8,6 +8,8 @@ export interface Note {
   /** Of a ticket, or the ordering key of an event. */
   readonly key: string
   readonly seat?: 'taken' | 'freed'
+  /** The size of the batch that has taken the seat of a tour. */
+  readonly among?: number
   /** `among`: the size of its batch. */
   readonly event?: { readonly n: number; readonly attempt: number; readonly among: number }
 }
@@ -20,7 +22,7 @@ export type ApplicationAt<Tx = pg.PoolClient> = (
 ) => Application<Tx>
 
 export interface Application<Tx = pg.PoolClient> {
-  readonly once: Once<Tx>
+  readonly once: LiveOnce<Tx>
   /** Stores an order, and counts it under one of the ordering keys. */
   order(
     tx: Tx,

@@ -1,5 +1,5 @@
 /** A store as the soak starts, kills and reads it. */
-import type { Once } from '../../../src/index.ts'
+import type { LiveOnce } from '../../../src/index.ts'
 import type { Facts } from '../check.ts'
 import type { HotFacts } from '../check-hot.ts'
 import type { KeptEffect, KeptFacts } from '../check-kept.ts'
@@ -42,7 +42,7 @@ export interface HotDocument {
 export interface StoreServer {
   /** The processes get it as DATABASE_URL. */
   readonly url: string
-  readonly once: Pick<Once<unknown>, 'admin' | 'define'>
+  readonly once: Pick<LiveOnce<unknown>, 'admin' | 'define'>
   /** Only on MongoDB, where a transaction outlives its process. */
   readonly hot?: HotDocument
   /** Migrates, and makes the application's tables. */

@@ -18,7 +18,7 @@ import type { RefundKind } from '../effect/undo-options.ts'
 import type { ScopeInput } from '../operation/identity.ts'
 import type { Outcome, RejectionOf } from '../operation/operation.ts'
 import type { Rejected } from '../operation/rejected.ts'
-import type { StepResult } from '../operation/storable-types.ts'
+import type { BatchResult } from '../operation/storable-types.ts'
 import type { BatchOptions, LiveJobBatchContext } from './batch.ts'
 import { type KindLimit, LIMIT } from './limit.ts'
 import type { JobReference, NamingOptions } from './naming.ts'
@@ -115,11 +115,11 @@ export interface LiveKindOptions<Tx, Payload, Result, Given = LiveOp<Tx>, Earlie
 export interface BatchKindOptions<Tx, Payload, Result, Earlier = Payload, Input = Payload>
   extends Omit<LiveKindOptions<Tx, Payload, unknown, LiveOp<Tx>, Earlier, Input>, 'handler' | 'whenUnused'>,
     BatchOptions {
-  readonly handleBatch: (context: LiveJobBatchContext<Tx, Payload>) => StepResult<readonly Result[]> | NoResult
+  readonly handleBatch: (context: LiveJobBatchContext<Tx, Payload>) => Results<Result> | Promise<Results<Result>>
   readonly handler?: undefined
 }
 
-type NoResult = void | Promise<void>
+type Results<Result> = readonly BatchResult<Result>[] | void
 
 type OneOrList<T> = T | readonly T[]
 
@@ -243,7 +243,7 @@ export interface LiveKind<Tx, Payload, Result> extends FullKind<Tx, Payload, Res
   /**
    * The outcomes of these jobs in their order, or undefined while one is unfinished. It does not wait: give it to `op.waitUntil`.
    *
-   * @throws {OnceError} RESULT_UNAVAILABLE if a job was never started, or is past its retention.
+   * @throws {OnceError} RESULT_UNAVAILABLE if a job was never started, or is past its retention. NESTED_OPERATION in a transaction.
    */
   outcomes(jobs: readonly JobReference[]): Promise<JobOutcome<Result>[] | undefined>
 }

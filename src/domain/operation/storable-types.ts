@@ -25,6 +25,13 @@ type NotStepResult<T> = [RejectedIn<T>] extends [never]
 /** The same for a value that is not returned by a function. */
 export type StorableValue<T> = [Fits<T>] extends [never] ? NotStorable<T> : T
 
+/** The result of one job of `handleBatch`, which cannot reject it either. */
+export type BatchResult<T> = [FitsStep<T>] extends [never] ? NotBatchResult<T> : T
+
+type NotBatchResult<T> = [RejectedIn<T>] extends [never]
+  ? NotStorable<T>
+  : 'The jobs of a batch share a transaction, so return a plain value in place of rejected()'
+
 /** `never` is the failing case because only then the compiler accepts a generic function that passes its own `T` on. */
 type Fits<T> = [Unfit<T>] extends [never] ? true : never
 

@@ -56,8 +56,8 @@ const CHECKOUT: readonly Twist[] = [
   'senderFails',
 ]
 
-/** These use `add`, `undo`, `declined` and `whenUnused`. */
-export const SHORT_SHAPES = ['shortSaga', 'shortParallel', 'shortCheckout', 'instalments'] as const
+/** These use `add`, `undo`, `declined` and `whenUnused`. The last has `perScope`, and children with `handleBatch`. */
+export const SHORT_SHAPES = ['shortSaga', 'shortParallel', 'shortCheckout', 'instalments', 'group'] as const
 
 /** The handlers of ./shop.ts. */
 export type Shape =
@@ -101,6 +101,7 @@ const TWISTS_OF: Record<Shape, readonly Twist[]> = {
   shortSaga: [...SALE, 'soldOut', 'refundRefused', 'changedRequest', 'complains'],
   shortParallel: [...JOB, 'cancel', 'soldOut', 'refundRefused', 'complains'],
   shortCheckout: [...CHECKOUT, 'charges', 'refundRefused', 'complains', 'reminds'],
+  group: [...JOB, 'cancel', 'soldOut', 'refundRefused'],
   instalments: [...JOB, 'cancel', 'soldOut', 'refundRefused', 'complains'],
 }
 

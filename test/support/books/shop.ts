@@ -5,7 +5,7 @@ import { type LiveOnce, type LiveOp, rejected } from '../../../src/index.ts'
 import type { Crashes } from './crashes.ts'
 import { type Payload, SHAPES, SHORT_SHAPES, type Shape } from './order.ts'
 import type { Result } from './provider.ts'
-import { type Refund, Steps } from './steps.ts'
+import { type Booking, type Refund, Steps } from './steps.ts'
 import { LONG_MS, REFUND_KIND, ROUND_MS, type World } from './world.ts'
 
 const FAILURES_MAX = 3
@@ -23,7 +23,7 @@ async function deliver(steps: Steps, payments: readonly Result[]): Promise<unkno
   return await steps.mail()
 }
 
-const HANDLERS: Record<Shape, (steps: Steps, refund: Refund) => Promise<unknown>> = {
+const HANDLERS: Record<Shape, (steps: Steps, refund: Refund, booking: Booking) => Promise<unknown>> = {
   plain: payAndBook,
   request: payAndBook,
   rawWebhook: payAndBook,
@@ -122,6 +122,12 @@ const HANDLERS: Record<Shape, (steps: Steps, refund: Refund) => Promise<unknown>
     }
     return await deliver(steps, payments)
   },
+  async group(steps, refund, booking) {
+    const payments = [await steps.payWithUndo(refund, 'voucher'), await steps.payWithUndo(refund)]
+    return (await steps.bookInChildren(booking, payments)) && !steps.order.has('soldOut')
+      ? await steps.mail()
+      : soldOut()
+  },
   async shortCheckout(steps, refund) {
     await steps.holdSeat()
     await (steps.order.has('charges') ? steps.payWithUndo(refund) : steps.mail())
@@ -137,7 +143,7 @@ type Handler = (op: LiveOp<unknown>, payload: Payload) => Promise<unknown>
 export interface Shop {
   readonly once: LiveOnce<unknown>
   /** Only a short season has the short shapes and `refund`. */
-  readonly kinds: Readonly<Record<Shape, KeyedKind<unknown, Payload, unknown>> & { refund: Refund }>
+  readonly kinds: Readonly<Record<Shape, KeyedKind<unknown, Payload, unknown>> & { refund: Refund; booking: Booking }>
   /** For `once.run`. */
   readonly handleRequest: Handler
 }
@@ -152,7 +158,7 @@ export function openShop(world: World, crashes: Crashes, once: LiveOnce<unknown>
       if (version === 2) await op.memo('added-by-the-deploy', () => true)
       else if (shape === 'instalments' && world.isDeployed) steps.order.count('continued by the former handler')
       if (shape === 'shortCheckout' && !world.isDeployed) await op.memo('dropped-by-the-deploy', () => true)
-      return await HANDLERS[shape](steps, kinds.refund)
+      return await HANDLERS[shape](steps, kinds.refund, kinds.booking)
     }
   const earlierOf = (shape: Shape) =>
     shape === 'instalments' ? [handlerOf(shape, 2), handlerOf(shape, 1)] : handlerOf(shape, 1)
@@ -174,13 +180,34 @@ export function openShop(world: World, crashes: Crashes, once: LiveOnce<unknown>
     const refund = defineRefund(world, crashes, once)
     const refOf = ({ ref }: Payload) => ref
     defined[REFUND_KIND] = refund
+    defined['booking'] = defineBooking(world, crashes, once)
     for (const shape of SHORT_SHAPES) {
       const whenUnused = shape === 'shortCheckout' ? { paid: refund } : undefined
-      defined[shape] = define(shape, { key: refOf, scope: refOf, whenUnused })
+      const limit = shape === 'group' ? { perScope: 1 } : undefined
+      defined[shape] = define(shape, { key: refOf, scope: refOf, whenUnused, limit })
     }
   }
   const kinds = defined as Shop['kinds']
   return { once, kinds, handleRequest: handlerOf('request', 1) }
+}
+
+/** The children of several orders share a batch, which the bug of one order rolls back. */
+function defineBooking(world: World, crashes: Crashes, once: LiveOnce<unknown>): Booking {
+  return once.define<Parameters<Booking['add']>[0], string>('booking', {
+    ...SLOW,
+    failuresMax: FAILURES_MAX,
+    retentionMs: RETENTION_MS,
+    handlerTimeoutMs: LONG_MS,
+    async handleBatch({ tx, jobs }) {
+      for (const { id, payload } of jobs) {
+        const order = world.orderOf(payload.ref)
+        crashes.follow(id, order)
+        await world.write(tx, { ref: order.ref, account: 'payment', item: payload.item, change: 1 })
+        if (order.has('bug') && !world.isCalm) throw new Error('a bug in the shop')
+      }
+      return jobs.map(({ payload }) => payload.item)
+    },
+  })
 }
 
 function defineRefund(world: World, crashes: Crashes, once: LiveOnce<unknown>): Refund {

@@ -1,10 +1,19 @@
 /** The steps of which the handlers in ./shop.ts consist, for one attempt at one order. */
-import { type EffectOptions, found, type LiveOp, type LiveRefundKind, notApplied } from '../../../src/index.ts'
+import {
+  type EffectOptions,
+  found,
+  type LiveKind,
+  type LiveOp,
+  type LiveRefundKind,
+  notApplied,
+} from '../../../src/index.ts'
 import { EDITIONS, type Order, type Payload } from './order.ts'
 import { DOUBTFUL, keep, type Result, resultOf, type Sent } from './provider.ts'
 import { type Line, LONG_MS, ROUND_MS, SETTLE_MS, type World } from './world.ts'
 
 export type Refund = LiveRefundKind<unknown, { id: string; tenant: string }, unknown>
+
+export type Booking = LiveKind<unknown, Payload & { readonly item: string }, string>
 
 export class Steps {
   readonly op: LiveOp<unknown>
@@ -119,6 +128,24 @@ export class Steps {
 
   book(payments: readonly Result[]): Promise<void> {
     return this.#write('book', 'payment', paidIds(payments), 1, () => this.#meetBug())
+  }
+
+  /** One child books each payment. False if one of them was cancelled or has not ended. */
+  async bookInChildren(kind: Booking, payments: readonly Result[]): Promise<boolean> {
+    const { op, order } = this
+    const world = this.#world
+    const payloads = paidIds(payments).map((item) => ({ ...order.job().payload, item }))
+    const children = await op.startChildren('book', kind, payloads, {
+      async undo({ tx }, item) {
+        order.note('undo of a child')
+        await world.write(tx, { ref: order.ref, account: 'payment', item, change: -1 })
+      },
+    })
+    const booked = await op.waitUntil('booked', () => kind.outcomes(children), {
+      timeoutMs: 100 * ROUND_MS,
+      everyMs: LONG_MS,
+    })
+    return !booked.timedOut && booked.value.every(({ state }) => state === 'succeeded')
   }
 
   unbookIfRejected(payments: readonly Result[]): void {

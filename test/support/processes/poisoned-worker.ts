@@ -1,4 +1,4 @@
-/** Two workers that book their jobs until none is due. The job `poison` kills the process. Prints `ahead` if it prefetches. */
+/** Three workers that book their jobs until none is due. The job `poison` kills the process. Prints `ahead` if it prefetches. */
 import { writeSync } from 'node:fs'
 import pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
@@ -27,6 +27,16 @@ async function handler(op: Op<pg.PoolClient>, takesMs: number): Promise<void> {
 const workers = ['one', 'other'].map((name) =>
   once.worker({ kinds: [once.define(name, { handler, claimsMax: Number(claimsMax) })], concurrency: 4 }),
 )
+const batch = once.define('batch', {
+  claimsMax: Number(claimsMax),
+  async handleBatch({ tx, jobs }) {
+    for (const { key } of jobs) {
+      if (key === 'poison') process.kill(process.pid, 'SIGKILL')
+      await tx.query('insert into bookings (ref) values ($1)', [key])
+    }
+  },
+})
+workers.push(once.worker({ kinds: [batch] }))
 await Promise.all(workers.map((worker) => worker.start()))
 await Promise.all(workers.map((worker) => worker.drain()))
 await Promise.all(workers.map((worker) => worker.stop()))

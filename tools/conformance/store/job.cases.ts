@@ -19,6 +19,7 @@ import { jobRepairCases } from './job-repair.cases.ts'
 import { jobReplaceCases } from './job-replace.cases.ts'
 import { jobSignalCases } from './job-signal.cases.ts'
 import { jobStepCases } from './job-step.cases.ts'
+import { jobTurnCases } from './job-turn.cases.ts'
 import { jobDigestCases } from './member-digests.cases.ts'
 import { type StoreCase, suite } from './suite.ts'
 
@@ -29,6 +30,7 @@ const cases: readonly StoreCase[] = [
   ...jobDueCases,
   ...jobPrefetchCases,
   ...jobLimitCases,
+  ...jobTurnCases,
   ...jobCancelCases,
   ...jobHandOverCases,
   ...jobParkCases,

@@ -13,6 +13,7 @@ import type { Engine } from '../../operation/engine.ts'
 import { identify } from '../../operation/identity.ts'
 import { refusedJobsOf } from '../../operation/optional-store-methods.ts'
 import { decodeOutcome } from '../../operation/outcome.ts'
+import { refuseNesting } from '../../transaction/current-work.ts'
 import { decryptedRecord } from '../encrypted.ts'
 import type { JobReference, Naming } from '../naming.ts'
 import type { LeaseSettings } from '../options.ts'
@@ -30,6 +31,8 @@ export async function outcomesOf<Tx, Result>(
   jobs: readonly JobReference[],
 ): Promise<JobOutcome<Result>[] | undefined> {
   const { kind = '' } = settings
+  // It would wait for a second connection.
+  refuseNesting(`${kind}.outcomes`)
   if (!Array.isArray(jobs)) throw inOwnWords(new TypeError(`${kind}.outcomes takes a list of jobs`))
   const portions: OperationRecord[][] = []
   for (let end = jobs.length; end > 0; end -= LOOKUPS_MAX) {

@@ -48,6 +48,84 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
     await vi.waitFor(() => expect(shop.done).toEqual(['ran']), 20_000)
   })
 
+  test('the jobs of other scopes pass a backlog whose jobs hang, however they were started, and no alarm is raised', async () => {
+    const { shop, jobs } = await open()
+    const { once } = shop
+    let release = () => {}
+    const hanging = new Promise<void>((resolve) => (release = resolve))
+    const kind = shop.define(
+      async (op) => {
+        const [scope = ''] = op.scope
+        if (scope === 'retried' && op.attempt === 1) throw failure(500)
+        if (scope === 'signalled') await op.waitFor('go', { timeoutMs: 60 * MINUTE_MS })
+        shop.apply(scope)
+        if (scope === shop.job.scope) await hanging
+      },
+      { limit: { perScope: 2 }, backoff: { minMs: 1, maxMs: 1 } },
+    )
+    const of = (scope: string) => ({ ...shop.job, scope })
+    await kind.startMany(jobs(40))
+    await once.work({ pollMs: 20 })
+    onTestFinished(release)
+    await kind.start(of('new'))
+    await kind.start(of('delayed'), { delayMs: 20 })
+    await kind.start(of('latest'), { whenExists: 'latest' })
+    await once.transaction(of('request'), () => kind.start(of('joined')))
+    for (const scope of ['retried', 'signalled']) await kind.start(of(scope))
+    await vi.waitUntil(
+      async () => (await once.admin.show(of('signalled')))?.unfinished?.reason?.includes('waits'),
+      20_000,
+    )
+    await kind.signal(of('signalled'), 'go', 1)
+    const all = ['delayed', 'joined', 'latest', 'new', 'retried', 'shop', 'shop', 'signalled']
+    await vi.waitFor(() => expect(shop.done.toSorted()).toEqual(all), 20_000)
+    const held = [{ kind: kind.name, scope: '["shop"]', cause: 'per-scope', running: 2 }]
+    const listed = () => once.admin.standstills({ of: 'operations', stillMs: 0 })
+    await vi.waitFor(async () => expect(await listed()).toEqual({ standstills: [], unread: [], held }), 20_000)
+  })
+
+  test.for([
+    [{ perScope: 5 }, ['open'], { scope: '["closed"]' }],
+    [{ perScope: 5, retryAfterHolds: 'kind' }, [], {}],
+    [{ concurrency: 5 }, [], {}],
+  ] as const)(
+    'with the limit %j, a Retry-After lets %j pass, and is listed with its cause',
+    async ([limit, passed, whose]) => {
+      const { shop, place } = await open()
+      let isClosed = true
+      const post = (scope: unknown) =>
+        isClosed && scope === 'closed'
+          ? Promise.reject(failure(503, { 'retry-after': '600' }))
+          : shop.apply(String(scope))
+      const kind = shop.define(
+        (op) => op.effect('post', { request: op.scope[0], delivery: 'at-least-once', call: post }),
+        { limit },
+      )
+      const first = { ...shop.job, scope: 'closed' }
+      await kind.start(first)
+      await shop.work(kind)
+      isClosed = false
+      await kind.startMany([
+        { ...first, key: 'second-event' },
+        { ...shop.job, scope: 'open' },
+      ])
+      await shop.work(kind)
+      const { id } = identify(first.scope, first.key)
+      const hold = {
+        kind: kind.name,
+        ...whose,
+        cause: 'retry-after',
+        id,
+        call: 'post: HTTP 503',
+        endsInMs: expect.any(Number),
+      }
+      expect([shop.done, (await shop.once.admin.standstills({ stillMs: 0 })).held]).toEqual([passed, [hold]])
+      await place.advance(20 * MINUTE_MS)
+      await shop.work(kind)
+      expect(shop.done.toSorted()).toEqual(['closed', 'closed', 'open'])
+    },
+  )
+
   test('kind.run stores the job of a paused kind without running it, and still replays', async () => {
     const { shop, pause, resume, stored } = await open()
     const kind = shop.define(() => shop.apply('ran'))

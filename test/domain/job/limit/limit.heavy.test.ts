@@ -1,7 +1,9 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { identify } from '../../../../src/domain/operation/identity.ts'
 import { createOnce } from '../../../../src/index.ts'
+import { run } from '../../../../tools/cli/run.ts'
 import { mongoHarness } from '../../../support/harnesses/mongodb.ts'
 import { pgliteHarness, pglitePool } from '../../../support/harnesses/pglite.ts'
 import { sharedMongo } from '../../../support/mongodb.ts'
@@ -48,6 +50,40 @@ describe('postgres', () => {
     await old.close()
     expect(done).toEqual(['resume', 'ran'])
   }, 300_000)
+
+  test('beside a worker and a producer of 0.4.0, which ignore perScope, each job runs once', async () => {
+    const release = await codeOf('8f26f7a')
+    const [now, old] = [createOnce({ store: postgres(pool) }), release.createOnce({ store: release.postgres(pool) })]
+    const done: string[] = []
+    const handler = ({ key }: { readonly key: string }) => void done.push(key)
+    const kinds = [
+      now.define('mail', { handler, limit: { perScope: 2 } }),
+      old.define('mail', { handler, limit: { concurrency: 3 } }),
+    ] as const
+    for (const [at, kind] of kinds.entries())
+      await kind.startMany(
+        Array.from({ length: 100 }, (_, n) => ({ scope: `tenant-${n % 5}`, key: `mail-${at}-${n}`, payload: null })),
+      )
+    await Promise.all([now.worker({ kinds: [kinds[0]] }).start(), old.worker({ kinds: [kinds[1]] }).start()])
+    await expect.poll(() => now.admin.unfinished({ states: ['processing'] }), { timeout: 60_000 }).toEqual([])
+    await Promise.all([now.close(), old.close()])
+    expect([done.length, new Set(done).size]).toEqual([200, 200])
+  }, 300_000)
+
+  test('the command names a held scope below "Nothing needs attention"', async () => {
+    const store = postgres(pool)
+    const job = { scope: 'acme', key: 'mail-1', payload: null }
+    await createOnce({ store })
+      .define('mail', { handler() {} })
+      .start(job, { delayMs: 600_000 })
+    await store.jobs.controls?.holdBack('mail', 600_000, { ...identify(job.scope, job.key), call: 'post: HTTP 429' })
+    const lines: string[] = []
+    const io = { out: (line: string) => void lines.push(line), err() {}, env: { DATABASE_URL: setup.url } }
+    const code = await run(['list'], '0.0.0', { ...io, cwd: import.meta.dirname, signal: new AbortController().signal })
+    await empty(pool)
+    expect([code, lines[0]]).toEqual([0, 'Nothing needs attention.'])
+    expect(lines[1]).toMatch(/Retry-After \(post: HTTP 429\) +mail +\["acme"\] +in \d/)
+  })
 
   test('a job that was claimed over a second ago reads the pause before a call without an intent', async () => {
     const store = postgres(pool)

@@ -22,8 +22,11 @@ test.each([1, 25, 1_000])('irregular claims reach 0.9 of %i a second, and no sec
 })
 
 test.each([
-  [25, 'limit takes { perSecond, concurrency }'],
-  [{}, 'limit needs perSecond or concurrency'],
+  [25, 'limit takes { perSecond, concurrency, perScope }'],
+  [{}, 'limit needs perSecond, concurrency or perScope'],
+  [{ perScope: 0 }, 'limit.perScope'],
+  [{ perScope: 1, retryAfterHolds: 'all' }, 'must be scope | kind'],
+  [{ concurrency: 1, retryAfterHolds: 'scope' }, 'needs perScope'],
   [{ perMinute: 5 }, 'perMinute'],
   [{ perSecond: 0 }, 'limit.perSecond takes'],
   [{ perSecond: '25' }, 'limit.perSecond takes'],

@@ -4,7 +4,14 @@ import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { createOnce, isOnceError, type LiveOp, notApplied, type TransactionOptions } from '../../../../src/index.ts'
+import {
+  createOnce,
+  isOnceError,
+  type LiveOp,
+  notApplied,
+  rejected,
+  type TransactionOptions,
+} from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
@@ -16,6 +23,7 @@ import { idOf, inOrder, listed } from '../ending/left.cases.ts'
 import { refundJobCases } from '../refund-job.cases.ts'
 import { deployCases } from '../step/deploy.cases.ts'
 import { undoCases } from '../step/undo.cases.ts'
+import { childrenCases } from './children.cases.ts'
 import { deliverCases } from './deliver.cases.ts'
 import { loopCases } from './loop.cases.ts'
 import { awaitPayment, DAY_MS, event, PAID, PAYMENT, UNREAD, waitCases, waiting } from './wait.cases.ts'
@@ -36,7 +44,7 @@ const shopOn = (store: unknown, isEncrypted = false) => new Shop(store as Store<
 const open = () => shopOn(postgres(pool))
 
 function storeCases(openShop: () => Shop): void {
-  for (const cases of [waitCases, deliverCases, undoCases, loopCases, deployCases]) cases(openShop)
+  for (const cases of [waitCases, deliverCases, undoCases, loopCases, deployCases, childrenCases]) cases(openShop)
   describe('the refund job', () => refundJobCases(openShop))
 }
 
@@ -157,6 +165,30 @@ test('serializable senders for different jobs do not roll each other back', asyn
   await Promise.all(jobs.map((job) => shop.once.transaction(event(), () => signal(job), { isolation: 'serializable' })))
   expect(signal).toHaveBeenCalledTimes(jobs.length)
 })
+
+test('a parent gets the outcomes of 5,000 children, and a cancelled one undoes those of several portions', async () => {
+  const shop = open()
+  const part = shop.once.define(`part-${shop.name.key}`, {
+    key: (n: number) => n,
+    handleBatch: ({ jobs }) => jobs.map(({ payload }) => ({ id: `ch_${payload}`.padEnd(60, '0') })),
+  })
+  const undone = new Set<number>()
+  const parent = shop.once.define(`parent-${shop.name.key}`, {
+    key: (from: number) => from,
+    async handler(op, from) {
+      const numbers = Array.from({ length: from === 0 ? 5_000 : 1_100 }, (_, n) => from + n)
+      const parts = await op.startChildren('parts', part, numbers, { undo: (_context, _value, n) => undone.add(n) })
+      const done = await op.waitUntil('done', () => part.outcomes(parts), { timeoutMs: DAY_MS, everyMs: 100 })
+      return from === 0 && !done.timedOut ? new Set(done.value.map(({ value }) => value?.id)).size : rejected('NO')
+    },
+  })
+  for (const from of [0, 5_000]) await parent.add(from)
+  const working = await shop.once.work()
+  const outcomes = await vi
+    .waitUntil(() => parent.outcomes([0, 5_000]), { timeout: 240_000 })
+    .finally(() => working.stop())
+  expect([outcomes, undone.size]).toMatchObject([[{ value: 5_000 }, { rejection: 'NO' }], 1_100])
+}, 300_000)
 
 test('a signal notifies the workers of other processes', async ({ onTestFinished }) => {
   const shop = open()

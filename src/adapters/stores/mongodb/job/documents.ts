@@ -82,7 +82,7 @@ export const UNFINISHED: readonly JobDocument['state'][] = ['processing', 'unkno
 export const HAS_DUE_TIME = { 'job.dueAt': { $type: 'date' } } as const
 
 /** A query needs this filter to use the index `line`. */
-export const HAS_LINE = { 'job.line': { $type: 'string' }, ...HAS_DUE_TIME } as const
+const HAS_LINE = { 'job.line': { $type: 'string' }, 'job.dueAt': { $type: 'date' } } as const
 
 /** The branches of an `$or`. */
 export const HAS_FAILED = [{ 'job.failures': { $gt: 0 } }, { 'job.claims': { $gt: 2 } }] as const
