@@ -24,6 +24,8 @@ type Notice = { merchant: string; id: string; type: string }
 const notice = once.define('merchant.notify', {
   scope: (event: Notice) => event.merchant,
   key: (event: Notice) => event.id,
+  limit: { perScope: 2 }, // merchants take turns
+  concurrency: 5, // half of a worker's slots stay free for other kinds
   async handler(op, event) {
     const { url, secret } = await endpointOf(event.merchant) // a retry reads a corrected URL
     await op.effect('post', signedPost(standardWebhooks({ secrets: secret }), url, event))

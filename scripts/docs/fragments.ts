@@ -75,6 +75,19 @@ declare const op: LiveOp<unknown>, order: string, chargeOf: Call, refundOf: Call
 import { type ExploreOptions, explore, type FakeProvider } from 'effectively-once/testing'
 type Shop = { once: object; onPaidWebhook(event: { id: string; payment: string }): Promise<void> }
 declare const options: ExploreOptions<Shop, FakeProvider>, openNextShop: (pool: pg.Pool, url: string) => Shop`,
+  'docs/guides/children.md': `
+import { type LiveOp, rejected } from 'effectively-once'
+type Trip = { id: string; shares: { card: string }[] }
+declare const DAY: number, id: string, op: LiveOp<unknown>, sendMail: (month: string) => Promise<void>
+declare const readExport: (id: string) => Promise<{ status: string; url: string }>
+const charge = once.define('charge', { handler: async (_op, share: { card: string }) => ({ id: share.card }) })
+const refund = once.defineRefund('refund', { handler: async () => {} })
+const report = once.define('report', { key: (month: string) => month, handler: async () => {} })`,
+  'docs/guides/recipes.md': `
+import type { SignalName } from 'effectively-once'
+type Order = { id: string; isExpress: boolean }
+type Cart = { id: string }
+declare const DAY: number, sendReceipt: ${HANDLER}, remind: ${HANDLER}`,
   'docs/guides/deploys.md': `
 declare const handler: ${HANDLER}, former: ${HANDLER}`,
   'docs/guides/jobs.md': `

@@ -5,8 +5,8 @@ const SCHEMA = 'test/domain/job/schema.test.ts'
 
 export const schemaMutants: readonly Mutant[] = inFile('src/domain/job/checked-payload.ts', {
   'default-changes-in-replay': [
-    'first?.value, result.value',
-    'undefined, result.value',
+    'issues) return withFirstDefaults(payload, first?.value,',
+    'issues) return withFirstDefaults(payload, undefined,',
     SCHEMA,
     'a default keeps its first value',
   ],

@@ -2,58 +2,29 @@
 import { once as event } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import express from 'express'
-import type pg from 'pg'
-import ts from 'typescript'
+import type express from 'express'
 import { expect, test, vi } from 'vitest'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
-import type { ExploredEnd, FakeProvider } from '../../tools/testing/index.ts'
-import { builtExplore, builtTesting } from '../support/built-explore.ts'
+import type { FakeProvider } from '../../tools/testing/index.ts'
+import { builtExplore } from '../support/built-explore.ts'
 import { checkMoney, checkoutOptions, ORDER, type Providers, type Shop } from '../support/scenes/explored-checkout.ts'
-import { sized } from '../support/sized.ts'
+import {
+  AsyncFunction,
+  block,
+  core,
+  type End,
+  EXPLORED,
+  type Given,
+  kept,
+  ofBullmq,
+  ofLedger,
+  postgres,
+  usual,
+  withRefund,
+} from '../support/scenes/manual-blocks.ts'
 
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
-
-type End = ExploredEnd<Shop, FakeProvider>
-type Given = { pool: pg.Pool; provider: FakeProvider }
-
-const built = (entry: string) => import(entry === '' ? 'effectively-once' : `effectively-once/${entry}`)
-const [core, { postgres }, ofExpress, ofLedger, ofBullmq] = await Promise.all(
-  ['', 'postgres', 'express', 'ledger', 'bullmq'].map(built),
-)
-const AsyncFunction = (async () => {}).constructor as FunctionConstructor
-
-/**
- * The block of a page that contains `from`, as a function. It gets the names that the block uses, and returns `names`.
- *
- * @param until - The block is cut here, and begins at `from`.
- */
-function block(page: string, from: string, names: string, until?: string): (uses: object) => Promise<Shop> {
-  const { code = '' } = fencesOf(readFileSync(page, 'utf8')).find((fence) => fence.code.includes(from)) ?? {}
-  expect(code, `${page} has "${from}"`).toContain(until ?? from)
-  const part = until === undefined ? code : code.slice(code.indexOf(from), code.indexOf(until, code.indexOf(from)))
-  const { outputText } = ts.transpileModule(part, { compilerOptions: { target: ts.ScriptTarget.ESNext } })
-  return async (uses) => {
-    const all = { ...core, ...ofExpress, ...ofLedger, ...uses }
-    return {
-      ...all,
-      ...(await new AsyncFunction(...Object.keys(all), `${outputText}\nreturn { ${names} }`)(...Object.values(all))),
-    }
-  }
-}
-
-/** The names that most blocks use. */
-function usual({ pool, provider }: Given) {
-  const post = async (path: string, request: object, key: string) => {
-    const init = { method: 'POST', headers: { 'idempotency-key': key }, body: JSON.stringify(request) }
-    const response = await fetch(provider.url + path, init)
-    return response.ok ? await response.json() : response
-  }
-  const createCharge = (request: { reference?: string }, { idempotencyKey }: { idempotencyKey: string }) =>
-    post(request.reference?.startsWith('refund') === true ? '/refunds' : '/charges', request, idempotencyKey)
-  return { once: core.createOnce({ store: postgres(pool) }), app: express().use(express.json()), post, createCharge }
-}
 
 /** Express prints the errors of faults, unless it has a handler for them. */
 async function send({ app }: Shop, path: string): Promise<Response> {
@@ -69,17 +40,12 @@ async function send({ app }: Shop, path: string): Promise<Response> {
   })
 }
 
-function kept({ provider }: End): number {
-  return provider.effects().reduce((sum, { path }) => sum + (path === '/refunds' ? -1 : 1), 0)
-}
-
 /** One payment for each row of `rows`, and such a row unless the card was declined. */
 const paidFor = (rows: string) => async (end: End) => {
   const expected = end.faults.includes('decline') ? 0 : 1
   expect([kept(end), (await end.query(`select from ${rows}`)).length]).toEqual([expected, expected])
 }
 
-const EXPLORED = { provider: () => builtTesting.fakeProvider(), faultsMax: sized(1, 1, 2) }
 const ORDERS = 'create table orders (id serial primary key, cents int, charge text)'
 
 test('effects.md: an invoice is charged and booked once', async () => {
@@ -176,13 +142,6 @@ test('runners.md: a charge without a key is made at most once, or listed as unkn
     },
   })
 })
-
-const defineRefund = block('docs/guides/compensation.md', 'const refund = once.define', 'refund')
-
-function withRefund(given: Given): Promise<Shop> {
-  const names = usual(given)
-  return defineRefund({ ...names, viaProvider: { call: names.createCharge, delivery: 'keyed', provider: 'stripeV1' } })
-}
 
 test.for(['free', 'taken'])('compensation.md: the card, the ledger and a %s seat agree', async (seat) => {
   const open = block('docs/guides/compensation.md', 'async function book(', 'booking')

@@ -5,6 +5,8 @@
  */
 
 import type { EffectOptions } from '../../domain/effect/options.ts'
+import { OF_ONE_SCOPE } from '../../domain/effect/pause-and-limit.ts'
+import { retryAfterOf } from '../../domain/effect/provider/classify-answer.ts'
 import type { SignOptions, WebhookProvider } from '../../http/webhook/provider.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 
@@ -13,19 +15,25 @@ export interface SignedPostOptions extends Pick<SignOptions, 'type' | 'headers'>
   readonly id?: string | undefined
 }
 
-/** It has no headers, because one receiver's `Retry-After` would hold back every job of a kind with `limit`. */
+/** A receiver must not keep its events waiting for days. */
+const RETRY_AFTER_MAX_MS = 300_000
+
 class NotAcknowledged extends Error {
   readonly status: number
+  readonly headers: Readonly<Record<string, number>>
 
-  constructor(status: number) {
+  constructor({ status, headers }: Response) {
     super(`the receiver answered ${status}`)
     this.status = status
+    const waitMs = retryAfterOf((name) => headers.get(name) ?? undefined) ?? 0
+    this.headers = { 'retry-after': Math.ceil(Math.min(waitMs, RETRY_AFTER_MAX_MS) / 1_000) }
+    Object.defineProperty(this, OF_ONE_SCOPE, { value: true })
   }
 }
 
 /**
  * The options of an `op.effect` that posts `event` until the receiver answers with a 2xx. Every attempt has the same `webhook-id`
- * and a new signature. It follows no redirect, and ignores `Retry-After` and the body of the response.
+ * and a new signature. It follows no redirect. A `Retry-After` holds back other jobs only in its scope, with `limit.perScope`.
  *
  * @param signer - For example `standardWebhooks({ secrets })`.
  * @throws {TypeError} An argument is wrong.
@@ -51,7 +59,7 @@ export function signedPost<Event>(
       // After a 301 or 302, `fetch` would send a GET without the event, and return its 200.
       const response = await fetch(url, { ...signer.sign(payload, named), redirect: 'manual', signal })
       await response.body?.cancel().catch(() => {})
-      if (!response.ok) throw new NotAcknowledged(response.status)
+      if (!response.ok) throw new NotAcknowledged(response)
       return null
     },
   }

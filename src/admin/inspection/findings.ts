@@ -74,7 +74,11 @@ async function heldJobs(
   { jobs }: Store<unknown>,
   { limit = GROUPS_DEFAULT }: StandstillFilter,
 ): Promise<readonly HeldJobs[]> {
-  return (await jobs.controls?.held(limit).catch(() => [])) ?? []
+  try {
+    return (await jobs.controls?.held(limit)) ?? []
+  } catch {
+    return []
+  }
 }
 
 /** Refused jobs are finished, so an inspector does not see them. */

@@ -74,7 +74,7 @@ export async function repeatEffect<Request, Result>(
       // Every owner begins with the first key, and a pause may end this one. So each passes one more spoiled key without a pause.
       if (generation < held.lease.fence) continue
     }
-    await shareRetryAfter(port, name, failure)
+    await shareRetryAfter(port, name, answer)
     await retryPolicy.rest(name, answer)
   }
 }

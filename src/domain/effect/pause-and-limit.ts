@@ -4,8 +4,11 @@
  * @module
  */
 
-import type { Classified } from './provider/index.ts'
+import type { CallFailure } from './outage.ts'
 import { type EffectPort, untilAnswered } from './step-writes.ts'
+
+/** A member of the error of a call to a tenant's own server, whose `Retry-After` says nothing about other scopes. */
+export const OF_ONE_SCOPE: unique symbol = /* @__PURE__ */ Symbol.for('effectively-once.of-one-scope')
 
 /** The error that ends the attempt, if the kind is paused. @param claimedMs - As in `KindControls`. */
 export async function pauseOf(port: EffectPort, claimedMs?: number): Promise<Error | undefined> {
@@ -14,8 +17,13 @@ export async function pauseOf(port: EffectPort, claimedMs?: number): Promise<Err
 }
 
 /** With `inProgress`, the provider's `Retry-After` is about one key only. */
-export async function shareRetryAfter({ held }: EffectPort, effect: string, answer: Classified): Promise<void> {
-  const { kind, status, retryAfterMs = 0 } = answer
-  if (retryAfterMs > 0 && kind !== 'inProgress')
-    await held.gate?.holdBack(retryAfterMs, status === undefined ? effect : `${effect}: HTTP ${status}`)
+export async function shareRetryAfter(
+  { held }: EffectPort,
+  effect: string,
+  { failure, error }: CallFailure,
+): Promise<void> {
+  const { kind, status, retryAfterMs = 0 } = failure
+  if (retryAfterMs === 0 || kind === 'inProgress') return
+  const call = status === undefined ? effect : `${effect}: HTTP ${status}`
+  await held.gate?.holdBack(retryAfterMs, call, OF_ONE_SCOPE in Object(error))
 }

@@ -10,6 +10,11 @@ export interface CallGate {
   isPaused(claimedMs?: number): Promise<boolean>
   /** The error that gives the job back without a failure. */
   paused(): Error
-  /** Never rejects. @param call - Its name and status, for `list`. */
-  holdBack(forMs: number, call: string): Promise<void>
+  /**
+   * Never rejects.
+   *
+   * @param call - Its name and status, for `list`.
+   * @param isOfOneScope - It must not hold back a whole kind.
+   */
+  holdBack(forMs: number, call: string, isOfOneScope: boolean): Promise<void>
 }

@@ -12,7 +12,7 @@ import {
   standardWebhooks,
   type WebhookProvider,
 } from '../../../src/adapters/webhooks/index.ts'
-import { createOnce, type LiveOnce } from '../../../src/index.ts'
+import { createOnce, type KindLimit, type LiveOnce } from '../../../src/index.ts'
 import { memory, passTime } from '../../../tools/testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
@@ -31,6 +31,7 @@ async function open(
   signer: WebhookProvider = standard,
   options?: SignedPostOptions,
   db?: OrdersDatabase,
+  limit: KindLimit = { concurrency: 5 },
 ) {
   const receiver = { answer, ids: [] as unknown[], paths: new Set<string>() }
   const server = createServer((request, response) => {
@@ -48,7 +49,7 @@ async function open(
   const onEvent = ({ message }: { message: string }) => warnings.push(message)
   const once = (db ? db.once({}, {}, { onEvent }) : createOnce({ store: memory(), onEvent })) as LiveOnce<unknown>
   const notice = once.define('notice', {
-    limit: { concurrency: 5 },
+    limit,
     backoff: { minMs: 3_600_000, maxMs: 3_600_000 },
     handler: (op) =>
       op.effect('post', { ...signedPost(signer, `${url}/${op.key}`, { order: 7 }, options), patienceMs: 0 }),
@@ -108,6 +109,16 @@ test("one receiver's Retry-After does not hold back another event, which has its
   await start('healthy')
   await reaches('succeeded', 'healthy', 0)
   expect(new Set(receiver.ids).size).toBe(2)
+})
+
+test('with perScope it holds back its own scope, for five minutes at most', async () => {
+  const answer: Answer = (response) => response.writeHead(503, { 'retry-after': '86400' }).end()
+  const { once, fails, receiver } = await open(answer, standard, {}, undefined, { perScope: 2 })
+  await fails()
+  const { held } = await once.admin.standstills()
+  expect(held).toMatchObject([{ cause: 'retry-after', scope: '["notices"]', call: 'post: HTTP 503' }])
+  await passTime(once, 3_600_000)
+  await eventually('the second post', () => receiver.ids.length === 2)
 })
 
 test('a 200 counts although its body never ends', async () => {

@@ -148,7 +148,7 @@ const WAIT_MAX_MS = 86_400_000
  * Milliseconds to wait; undefined when the answer does not say. A date is compared with the answer's own `Date`, which
  * comes from the same clock. (RFC 9110, sections 6.6.1 and 10.2.3)
  */
-function retryAfterOf(header: (name: string) => string | undefined): number | undefined {
+export function retryAfterOf(header: (name: string) => string | undefined): number | undefined {
   const text = header('retry-after')?.trim() ?? ''
   if (/^\d{1,9}$/.test(text)) return Math.min(Number(text) * 1_000, WAIT_MAX_MS)
   const until = instant(text)

@@ -51,10 +51,11 @@ export class KindGate implements CallGate {
     return new KindPaused()
   }
 
-  async holdBack(forMs: number, call: string): Promise<void> {
-    if (this.#limit === undefined) return
+  async holdBack(forMs: number, call: string, isOfOneScope: boolean): Promise<void> {
+    const holds = this.#limit?.retryAfterHolds
+    if (holds === undefined || (holds === 'kind' && isOfOneScope)) return
     const { id, scope } = this.#job
-    const cause = { id, call, ...(this.#limit.retryAfterHolds === 'scope' && { scope }) }
+    const cause = { id, call, ...(holds === 'scope' && { scope }) }
     // The job's next write reports a store that is away, and the next throttled job sets the hold.
     await this.#controls.holdBack(this.kind, Math.min(forMs, HOLD_MAX_MS), cause).catch(() => {})
   }

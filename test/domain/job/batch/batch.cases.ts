@@ -62,7 +62,7 @@ export function batchCases(open: () => Shop, hasBatches: boolean): void {
     })
     await start(20)
     await workAll(shop)
-    expect(sizes.toSorted()).toEqual(hasBatches ? [4, 8, 8] : Array(20).fill(1))
+    expect(sizes.toSorted((one, other) => one - other)).toEqual(hasBatches ? [4, 8, 8] : Array(20).fill(1))
     expect(written()).toEqual(upTo(20))
     expect(await kind.outcomes(upTo(20))).toEqual(upTo(20).map((n) => ({ state: 'succeeded', value: n * 2 })))
     expect([await kind.run(kind.job(7)), shop.warnings]).toMatchObject([{ value: 14, replayed: true }, []])

@@ -52,8 +52,8 @@ export function childrenCases(open: () => Shop): void {
     await kind.start(shop.job)
     await workAll(shop)
     for (let times = 0; times < 3; times++) await later(shop)
-    expect([await kind.run(shop.job), look.mock.calls.length]).toMatchObject([
-      { value: { timedOut: false, value: 0 } },
+    expect([await kind.outcomes([shop.name]), look.mock.calls.length]).toMatchObject([
+      [{ value: { timedOut: false, value: 0 } }],
       5,
     ])
     const events = (await shop.once.admin.timeline({ id: idOf(shop) }))?.entries.map(({ event }) => event)

@@ -184,9 +184,8 @@ test('a parent gets the outcomes of 5,000 children, and a cancelled one undoes t
   })
   for (const from of [0, 5_000]) await parent.add(from)
   const working = await shop.once.work()
-  const outcomes = await vi
-    .waitUntil(() => parent.outcomes([0, 5_000]), { timeout: 240_000 })
-    .finally(() => working.stop())
+  const outcomes = await vi.waitUntil(() => parent.outcomes([0, 5_000]), { timeout: 240_000 })
+  await working.stop()
   expect([outcomes, undone.size]).toMatchObject([[{ value: 5_000 }, { rejection: 'NO' }], 1_100])
 }, 300_000)
 

@@ -49,7 +49,7 @@ const finish = () =>
 
 /** The medians of some claims. The first claims of a connection also read the catalog. */
 async function measure(perScope: number, claims: number, finishes: boolean) {
-  const { text, values = [] } = claimOfTen(perScope)
+  const { text, values } = claimOfTen(perScope)
   const client = await database.admin.connect()
   const seen: { pages: number; jobs: number }[] = []
   for (let count = 0; count < claims; count++) {

@@ -1,0 +1,64 @@
+/** Runs the code blocks of the manual against the built package, with the names that their pages take for granted. */
+import { readFileSync } from 'node:fs'
+import express from 'express'
+import type pg from 'pg'
+import ts from 'typescript'
+import { expect } from 'vitest'
+import { fencesOf } from '../../../scripts/docs/markdown.ts'
+import type { ExploredEnd, FakeProvider } from '../../../tools/testing/index.ts'
+import { builtTesting } from '../built-explore.ts'
+import { sized } from '../sized.ts'
+import type { Shop } from './explored-checkout.ts'
+
+export type End = ExploredEnd<Shop, FakeProvider>
+export type Given = { pool: pg.Pool; provider: FakeProvider }
+
+const built = (entry: string) => import(entry === '' ? 'effectively-once' : `effectively-once/${entry}`)
+export const [core, { postgres }, ofExpress, ofLedger, ofBullmq] = await Promise.all(
+  ['', 'postgres', 'express', 'ledger', 'bullmq'].map(built),
+)
+export const AsyncFunction = (async () => {}).constructor as FunctionConstructor
+
+/**
+ * The block of a page that contains `from`, as a function. It gets the names that the block uses, and returns `names`.
+ *
+ * @param until - The block is cut here, and begins at `from`.
+ */
+export function block(page: string, from: string, names: string, until?: string): (uses: object) => Promise<Shop> {
+  const { code = '' } = fencesOf(readFileSync(page, 'utf8')).find((fence) => fence.code.includes(from)) ?? {}
+  expect(code, `${page} has "${from}"`).toContain(until ?? from)
+  const part = until === undefined ? code : code.slice(code.indexOf(from), code.indexOf(until, code.indexOf(from)))
+  const { outputText } = ts.transpileModule(part, { compilerOptions: { target: ts.ScriptTarget.ESNext } })
+  return async (uses) => {
+    const all = { ...core, ...ofExpress, ...ofLedger, ...uses }
+    return {
+      ...all,
+      ...(await new AsyncFunction(...Object.keys(all), `${outputText}\nreturn { ${names} }`)(...Object.values(all))),
+    }
+  }
+}
+
+/** The names that most blocks use. */
+export function usual({ pool, provider }: Given) {
+  const post = async (path: string, request: object, key: string) => {
+    const init = { method: 'POST', headers: { 'idempotency-key': key }, body: JSON.stringify(request) }
+    const response = await fetch(provider.url + path, init)
+    return response.ok ? await response.json() : response
+  }
+  const createCharge = (request: { reference?: string }, { idempotencyKey }: { idempotencyKey: string }) =>
+    post(request.reference?.startsWith('refund') === true ? '/refunds' : '/charges', request, idempotencyKey)
+  return { once: core.createOnce({ store: postgres(pool) }), app: express().use(express.json()), post, createCharge }
+}
+
+export function kept({ provider }: End): number {
+  return provider.effects().reduce((sum, { path }) => sum + (path === '/refunds' ? -1 : 1), 0)
+}
+
+export const EXPLORED = { provider: () => builtTesting.fakeProvider(), faultsMax: sized(1, 1, 2) }
+
+const defineRefund = block('docs/guides/compensation.md', 'const refund = once.define', 'refund')
+
+export function withRefund(given: Given): Promise<Shop> {
+  const names = usual(given)
+  return defineRefund({ ...names, viaProvider: { call: names.createCharge, delivery: 'keyed', provider: 'stripeV1' } })
+}
