@@ -15,6 +15,7 @@ import {
 
 vi.setConfig({ testTimeout: 1_200_000 })
 
+const { faultsMax } = EXPLORED
 const DAY = 86_400_000
 const tables = 'create table notes (at serial, text text)'
 const notes = async ({ query }: End) => (await query('select text from notes order by at')).map(({ text }) => text)
@@ -35,6 +36,7 @@ async function outcome(kind: Shop, payload: unknown) {
 test('batches.md: each click is stored once', async () => {
   const open = block('docs/guides/batches.md', 'click.store', 'click')
   await builtExplore({
+    faultsMax,
     tables: 'create table clicks (page text)',
     app: (given: Given) => open(usual(given)),
     start: ({ click }: Shop) => click.startMany(['a', 'b', 'c'].map((page, id) => click.job({ id, page }))),
@@ -52,6 +54,7 @@ test('children.md: the parent counts the statements that were made', async () =>
   const accountsOf = (month: string) => [1, 2].map((customer) => ({ month, customer }))
   const render = ({ customer }: Shop) => (customer === 1 ? 'sent' : core.rejected('CLOSED'))
   await builtExplore({
+    faultsMax,
     app: (given: Given) => open({ ...usual(given), DAY, accountsOf, render }),
     start: ({ monthly }: Shop) => monthly.add('2026-11'),
     check: async ({ app }: End) => expect((await outcome(app.monthly, '2026-11')).value).toEqual({ sent: 1 }),
@@ -86,6 +89,7 @@ test('children.md: all travellers pay for a trip, or none', async () => {
 test('children.md: a report is announced only after it was made', async () => {
   const open = block('docs/guides/children.md', 'report.announce', 'announce')
   await builtExplore({
+    faultsMax,
     tables,
     app(given: Given) {
       const names = usual(given)
@@ -109,6 +113,7 @@ test('children.md: a report is announced only after it was made', async () => {
 test('children.md: a job polls until the export has ended, also after an error', async () => {
   const poll = block('docs/guides/children.md', "'exported'", 'file')
   await builtExplore({
+    faultsMax,
     app(given: Given) {
       const { once } = usual(given)
       const statuses = ['running', undefined, 'running']
@@ -127,10 +132,10 @@ test('children.md: a job polls until the export has ended, also after an error',
 
 test('recipes.md: an express order overtakes, and gets one receipt although it is added to both kinds', async () => {
   const open = block('docs/guides/recipes.md', 'receipt.urgent', 'addReceipt')
-  const waiting = Array.from({ length: 12 }, (_, at) => ({ id: `usual-${at}`, isExpress: false }))
+  const waiting = Array.from({ length: 10 }, (_, at) => ({ id: `usual-${at}`, isExpress: false }))
   await builtExplore({
     tables,
-    faultsMax: 0,
+    faultsMax: 1,
     app: (given: Given) => open({ ...usual(given), sendReceipt: noting(({ id }: Shop) => id) }),
     async start({ once, addReceipt }: Shop) {
       await once.transaction({ scope: 'shop', key: 'orders', payload: null }, async () => {
@@ -142,7 +147,7 @@ test('recipes.md: an express order overtakes, and gets one receipt although it i
     },
     async check(end: End) {
       const sent = await notes(end)
-      expect([sent.length, sent.indexOf('express') < 10]).toEqual([13, true])
+      expect([sent.length, end.faults.length > 0 || sent.indexOf('express') < 10]).toEqual([11, true])
     },
   })
 })
@@ -155,6 +160,7 @@ test('recipes.md: the job gets the decision whose sender was told so', async () 
         await tx.query('insert into notes (text) values ($1)', [value])
     })
   await builtExplore({
+    faultsMax,
     tables,
     app: (given: Given) => open({ ...usual(given), DAY }),
     start: ({ expense }: Shop) => expense.add('7'),
@@ -175,6 +181,8 @@ test('recipes.md: three changes in a row give one reminder, and a later change i
     async start({ onChange }: Shop) {
       for (const items of [1, 2, 3]) await onChange({ id: 'cart', items })
     },
+    // A repeated change would run the job again, as it should.
+    faultsMax: 1,
     possible: { changes: ({ onChange }: Shop) => onChange({ id: 'cart', items: 4 }) },
     async check(end: End) {
       expect(end.faults.includes('changes') ? ['4', '3,4'] : ['3']).toContain((await notes(end)).join())

@@ -46,6 +46,13 @@ export function pauseOf(database: MemoryDatabase, part: ControlPart, name: strin
   return pause !== undefined && pause.untilMs > database.now() ? pause : undefined
 }
 
+export function ageHolds(database: MemoryDatabase, ms: number): void {
+  for (const row of controlTable(database).values()) {
+    for (const [scope, hold] of row.holds ?? []) row.holds?.set(scope, { ...hold, untilMs: hold.untilMs - ms })
+    if (row.holds !== undefined && row.nextAtMs !== undefined) row.nextAtMs -= ms
+  }
+}
+
 export function memoryControls(database: MemoryDatabase, audit: Audit): ControlStore {
   return {
     async pause({ part, name }, forMs, { act, ...by }) {

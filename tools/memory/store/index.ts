@@ -8,7 +8,7 @@ import { randomBytes } from 'node:crypto'
 import type { MigrationReport } from '../../../src/contracts/store/migration.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { memoryCallFinder } from './call-finder.ts'
-import { controlTable, memoryControls } from './controls.ts'
+import { ageHolds, controlTable, memoryControls } from './controls.ts'
 import { MemoryDatabase, type MemoryTx } from './database.ts'
 import { memoryEraser } from './eraser.ts'
 import { memoryEvidence } from './evidence.ts'
@@ -81,7 +81,10 @@ export function memory(): MemoryStore {
     jobPages: async () => memoryJobPages(operations.records, () => database.now()),
     wiper: async () => ({
       wipe,
-      ageJobs: async (ms) => operations.records.ageJobs(ms),
+      async ageJobs(ms) {
+        ageHolds(database, ms)
+        operations.records.ageJobs(ms)
+      },
       async ageKeys(ms) {
         operations.records.ageKeys(ms)
         for (const [id, mark] of inbox.marks) inbox.marks.set(id, { ...mark, expiresAtMs: mark.expiresAtMs - ms })

@@ -13,6 +13,7 @@ import { OnceError } from '../../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../../shared/options.ts'
 import { type EffectPort, writeVerdicts } from '../../effect/step-writes.ts'
 import { reportLeft } from '../../effect/warnings.ts'
+import { refuseNesting } from '../../transaction/current-work.ts'
 import type { OwnerEngine } from '../encrypted.ts'
 import { definedKind, type Job, type LiveKind } from '../kind.ts'
 import type { JobName } from '../naming.ts'
@@ -50,6 +51,7 @@ export async function startChildren<Tx, Payload, Result>(
   payloads: readonly Payload[],
   options: ChildOptions<Tx, Payload, Result> = {},
 ): Promise<JobName[]> {
+  refuseNesting('A step')
   const { op, port, history, admission } = run
   const hasKeys = checked(run, name, given, payloads, options).naming?.options.key !== undefined
   const kind = given as LiveKind<Tx, Payload, Result>

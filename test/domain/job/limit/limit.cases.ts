@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
+import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { ACT, CANCELLED, Gate, Shop } from '../cancel/cancel.cases.ts'
 
 const MINUTE_MS = 60_000
@@ -91,7 +92,7 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
   ] as const)(
     'with the limit %j, a Retry-After lets %j pass, and is listed with its cause',
     async ([limit, passed, whose]) => {
-      const { shop, place } = await open()
+      const { shop } = await open()
       let isClosed = true
       const post = (scope: unknown) =>
         isClosed && scope === 'closed'
@@ -120,7 +121,7 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
         endsInMs: expect.any(Number),
       }
       expect([shop.done, (await shop.once.admin.standstills({ stillMs: 0 })).held]).toEqual([passed, [hold]])
-      await place.advance(20 * MINUTE_MS)
+      await passTime(shop.once, 20 * MINUTE_MS)
       await shop.work(kind)
       expect(shop.done.toSorted()).toEqual(['closed', 'closed', 'open'])
     },

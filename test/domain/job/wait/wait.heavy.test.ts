@@ -170,7 +170,7 @@ test('a parent gets the outcomes of 5,000 children, and a cancelled one undoes t
   const shop = open()
   const part = shop.once.define(`part-${shop.name.key}`, {
     key: (n: number) => n,
-    handleBatch: ({ jobs }) => jobs.map(({ payload }) => ({ id: `ch_${payload}`.padEnd(60, '0') })),
+    handleBatch: ({ jobs }) => jobs.map(({ payload }) => ({ id: `ch_${payload}`.padEnd(60, '-') })),
   })
   const undone = new Set<number>()
   const parent = shop.once.define(`parent-${shop.name.key}`, {

@@ -7,6 +7,7 @@
 import type { Wiper } from '../../../../contracts/store/admin/test-data-wiper.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { NOW } from '../connection/expressions.ts'
+import { CONTROLS } from '../control/documents.ts'
 import { MARKS } from '../inbox/documents.ts'
 import { JOBS, UNFINISHED } from '../job/documents.ts'
 import { LANES } from '../outbox/documents.ts'
@@ -27,7 +28,14 @@ export function mongoWiper(database: MongoDatabase, collections: readonly Collec
         'job.dueAt': { $ifNull: ['$job.leaseUntil', earlier('dueAt')] },
       }
       const jobs = { state: { $in: UNFINISHED }, 'job.kind': { $ne: null } }
-      await database.run('passing time in a test', () => database.collection(JOBS).updateMany(jobs, [{ $set }]))
+      const ofHolds = {
+        'hold.until': { $subtract: ['$hold.until', ms] },
+        nextAt: { $ifNull: [{ $subtract: ['$nextAt', ms] }, '$$REMOVE'] },
+      }
+      await database.run('passing time in a test', async () => {
+        await database.collection(CONTROLS).updateMany({ hold: { $exists: true } }, [{ $set: ofHolds }])
+        await database.collection(JOBS).updateMany(jobs, [{ $set }])
+      })
     },
     async ageKeys(ms) {
       const earlier = (...fields: string[]) =>

@@ -59,9 +59,7 @@ async function measure(perScope: number, claims: number, finishes: boolean) {
     seen.push({ pages: plan['Shared Hit Blocks'] + plan['Shared Read Blocks'], jobs: plan['Actual Rows'] - 1 })
   }
   client.release()
-  const median = seen.sort((one, other) => one.pages - other.pages)[claims >> 1]
-  if (process.env['SHOW_PAGES']) console.log(median)
-  return median
+  return seen.sort((one, other) => one.pages - other.pages)[claims >> 1]
 }
 
 beforeAll(async () => {

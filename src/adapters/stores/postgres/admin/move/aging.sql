@@ -1,6 +1,11 @@
 -- name: move.age_jobs
 -- prepared: no
 -- Only for tests.
+with limits as (
+  update :schema.control
+  set next_at = next_at - :ms::bigint * interval '1 millisecond', held_until = held_until - :ms::bigint * interval '1 millisecond'
+  where held_until is not null
+)
 update :schema.operation
 set created_at = created_at - :ms::bigint * interval '1 millisecond',
   waits_until = waits_until - :ms::bigint * interval '1 millisecond',
