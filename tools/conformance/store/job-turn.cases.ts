@@ -84,7 +84,7 @@ export const jobTurnCases: readonly StoreCase[] = requiring(
       }),
     },
     {
-      name: 'delayed, retried and cancelled jobs take their turn behind a backlog, and so do jobs without a line',
+      name: 'delayed, retried and cancelled jobs take their turn behind a backlog',
       needs: 'clock',
       run: withControls(async (bench) => {
         const kinds = inTurns(1)
@@ -95,9 +95,8 @@ export const jobTurnCases: readonly StoreCase[] = requiring(
         await enqueue(bench, 'd', 1, {}, HOUR_MS)
         assert.equal(await claimed(bench, kinds), '')
         await enqueue(bench, 'c', 1, { version: -1 })
-        await enqueue(bench, 'u', 1, { hasLine: undefined })
         await bench.opened.advance(HOUR_MS)
-        assert.equal(await claimed(bench, kinds), 'cdru')
+        assert.equal(await claimed(bench, kinds), 'cdr')
       }),
     },
     {

@@ -55,6 +55,6 @@ export function pauseMs({ timeoutMs, everyMs }: Looking, leftMs: number): number
 /** Lets the console show what the job waits for, if the caller is a look. */
 export function noteAwaited(kind: string, count: number, id: string): undefined {
   const work = currentWork()
-  const words = count === 1 ? `the job ${id} of ${kind}` : `${count} jobs of ${kind}, such as ${id}`
+  const words = count === 1 ? `the job ${id} of ${kind}` : `the last of ${count} jobs of ${kind} (${id} is unfinished)`
   if (work !== undefined) awaited.set(work, words)
 }
