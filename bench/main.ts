@@ -57,6 +57,7 @@ const SUITES: Readonly<Record<string, Suite>> = {
 const MONGODB_SUITES: Readonly<Record<string, Suite>> = {
   distance: async (options) => (await import('./mongodb/distance.ts')).distanceSuite(options),
   guard: async (options) => (await import('./mongodb/guard.ts')).guardSuite(options),
+  shop: async (options) => (await import('./mongodb/shop.ts')).shopSuite(options),
   relay: async (options) => (await import('./mongodb/messages.ts')).relaySuite(options),
   inbox: async (options) => (await import('./mongodb/messages.ts')).inboxSuite(options),
 }
@@ -73,7 +74,7 @@ interface Flags {
 
 const program: Command = new Command('bench')
   .description('Measures suites on private, durable services and compares them with their goals.')
-  .addArgument(new Argument('<suites...>', 'what to measure').choices(Object.keys(SUITES)))
+  .addArgument(new Argument('<suites...>', 'what to measure').choices(Object.keys({ ...SUITES, ...MONGODB_SUITES })))
   .option('--json', 'one line of JSON, last', false)
   .option('--pairs <n>', 'pairs of slices, or repetitions', atLeast(1))
   .option(
@@ -84,15 +85,16 @@ const program: Command = new Command('bench')
   .option('--only <name>', 'only the result of this name')
   .addOption(new Option('--broker <name>', 'of relay and inbox; default rabbitmq').choices(['rabbitmq', 'kafka']))
   .addOption(
-    new Option('--store <name>', 'of distance, guard, relay and inbox; default postgres').choices([
+    new Option('--store <name>', 'of distance, guard, relay, inbox and shop; default postgres').choices([
       'postgres',
       'mongodb',
     ]),
   )
   .option('--strict', 'exit 1 when a goal is missed', false)
   .action(async (names: string[], flags: Flags) => {
-    const lacking = flags.store === 'mongodb' ? names.filter((name) => !(name in MONGODB_SUITES)) : []
-    if (lacking.length > 0) program.error(`error: --store mongodb has no suite ${lacking.join(', ')}`)
+    const lacking = names.filter((name) => !(name in (flags.store === 'mongodb' ? MONGODB_SUITES : SUITES)))
+    if (lacking.length > 0)
+      program.error(`error: --store ${flags.store ?? 'postgres'} has no suite ${lacking.join(', ')}`)
     const reports: SuiteResult[] = []
     for (const name of names) reports.push(await measure(name, flags))
     const report: Report = {

@@ -4,7 +4,8 @@
 create role shop_migrate login; -- owns the tables, runs `effectively-once migrate`
 create role shop_app login;     -- routes, relay, consumers, workers and the other commands
 create role shop_read login;    -- dashboards and support
-grant shop_migrate to current_user;
+-- By its name, because `grant … to current_user` restarts a Supabase server with supautils before 3.2.3.
+do $$ begin execute format('grant shop_migrate to %I', current_user); end $$;
 create schema effectively_once authorization shop_migrate;
 
 -- Tables of later releases get these rights as well.

@@ -177,7 +177,9 @@ export type { DrainOptions, WorkableKind, WorkerOptions, WorkOptions } from './d
 export type { Worker, WorkerHealth } from './domain/job/worker/worker.ts'
 export type { CloseOptions } from './domain/lifecycle/close-and-health.ts'
 export type { OnceHealth } from './domain/lifecycle/health.ts'
+export type { TimedWorkOptions } from './domain/lifecycle/timed-options.ts'
 export type { Working } from './domain/lifecycle/work.ts'
+export type { WorkLeft } from './domain/lifecycle/work-left.ts'
 export type {
   JobMessage,
   Listener,

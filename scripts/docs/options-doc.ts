@@ -27,6 +27,7 @@ import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../sr
 import { REFUND_OPTIONS } from '../../src/domain/job/refund-kind.ts'
 import { START_MANY_OPTIONS } from '../../src/domain/job/start-many.ts'
 import { WORKER_OPTIONS } from '../../src/domain/job/worker/options.ts'
+import { TIMED_WORK_OPTIONS } from '../../src/domain/lifecycle/timed-options.ts'
 import { LISTEN_OPTIONS } from '../../src/domain/listener/options.ts'
 import { STATEMENT_OPTIONS, TRANSACTION_OPTIONS } from '../../src/domain/operation/options.ts'
 import { OUTBOX_OPTIONS } from '../../src/domain/outbox/options.ts'
@@ -95,6 +96,10 @@ const SECTIONS: readonly Section[] = [
     title: 'once.worker',
     options: ['src/domain/job/worker/options.ts', 'WorkerOptions', WORKER_OPTIONS],
     events: ['src/domain/job/worker/events.ts', 'WorkerReport'],
+  },
+  {
+    title: 'once.work with forMs',
+    options: ['src/domain/lifecycle/timed-options.ts', 'TimedWorkOptions', TIMED_WORK_OPTIONS],
   },
   {
     title: 'once.schedule',

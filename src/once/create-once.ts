@@ -20,7 +20,10 @@ import { kindOptionsOfRefund } from '../domain/job/refund-kind.ts'
 import { runLeased } from '../domain/job/run.ts'
 import { createWorker } from '../domain/job/worker/create-worker.ts'
 import { definitionsOf } from '../domain/job/worker/definitions.ts'
+import type { WorkOptions } from '../domain/job/worker/options.ts'
 import { createLifecycle } from '../domain/lifecycle/close-and-health.ts'
+import type { TimedWorkOptions } from '../domain/lifecycle/timed-options.ts'
+import type { TimedHost } from '../domain/lifecycle/timed-work.ts'
 import { ActiveRuns } from '../domain/operation/active-runs.ts'
 import { called } from '../domain/operation/call-event.ts'
 import { type Engine, lendEngine } from '../domain/operation/engine.ts'
@@ -46,7 +49,7 @@ import { CaptureWatch } from '../domain/standstill/capture-watch.ts'
 import { DelayedCheck } from '../domain/standstill/delayed-unclaimed-work-check.ts'
 import { NeverStarted } from '../domain/standstill/never-started.ts'
 import { reportOlderVersions } from '../domain/standstill/older-package-warning.ts'
-import { inBackground, withoutWork } from '../domain/transaction/current-work.ts'
+import { inBackground, transactionEnd, withoutWork } from '../domain/transaction/current-work.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from '../encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from '../fingerprint/stored.ts'
 import { reportChangedLibrariesTo } from '../shared/changed-library-warning.ts'
@@ -152,6 +155,7 @@ function loggerOption(name: string, logger: Logger | null): unknown {
 
 const chunks = new Lazy(() => import('../domain/progress/chunk.ts'))
 const working = new Lazy(() => import('../domain/lifecycle/work.ts'))
+const timed = new Lazy(() => import('../domain/lifecycle/timed-work.ts'))
 const listening = new Lazy(() => import('../domain/listener/start-and-stop.ts'))
 
 /**
@@ -169,7 +173,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
   const neverStarted = new NeverStarted(engine.reporter)
   const definitions = definitionsOf(engine)
   const { wakeups } = definitions
-  purgeWhileRunning(engine, options.purge)
+  const purge = purgeWhileRunning(engine, options.purge)
   const admin = createAdmin(engine, wakeups)
   const consumerHost = {
     store: store.inbox,
@@ -214,7 +218,18 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
       definitions.addKind(name, () => kind)
       return Object.assign(kind, { isRefund: true }) as never
     },
-    work: (given) => inBackground(() => neverStarted.after(working.get().then(({ work }) => work(engine, given)))),
+    work(given?: WorkOptions | TimedWorkOptions<Tx>) {
+      if (!('forMs' in Object(given)))
+        return inBackground(() => neverStarted.after(working.get().then(({ work }) => work(engine, given)))) as never
+      const call = { options: given as TimedWorkOptions<Tx>, calledMs: performance.now(), committed: transactionEnd() }
+      const host: TimedHost<Tx> = {
+        engine,
+        purge,
+        listen: (...all) => once.listen(...all),
+        relay: (all) => once.relay(all),
+      }
+      return inBackground(() => neverStarted.after(timed.get().then(({ workFor }) => workFor(host, call)))) as never
+    },
     worker: (workerOptions) =>
       neverStarted.follow(createWorker(engine, wakeups, workerOptions, registry), followUp.jobs),
     schedule: (name, scheduleOptions) => defineSchedule(engine, neverStarted, name, scheduleOptions),

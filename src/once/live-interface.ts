@@ -14,7 +14,9 @@ import type { RunOptions } from '../domain/job/options.ts'
 import type { LiveRefundKind, Payment, RefundOptions } from '../domain/job/refund-kind.ts'
 import type { LiveOp } from '../domain/job/step/op.ts'
 import type { WorkOptions } from '../domain/job/worker/options.ts'
+import type { TimedWorkOptions } from '../domain/lifecycle/timed-options.ts'
 import type { Working } from '../domain/lifecycle/work.ts'
+import type { WorkLeft } from '../domain/lifecycle/work-left.ts'
 import type { Listeners, ListenOptions, LiveListener } from '../domain/listener/options.ts'
 import type { Operation, Outcome, RejectionOf } from '../domain/operation/operation.ts'
 import type { TransactionOptions } from '../domain/operation/options.ts'
@@ -81,6 +83,16 @@ export interface LiveOnce<Tx> extends Once<Tx> {
       readonly perTenant?: PerTenant | undefined
     },
   ): LiveRefundKind<Tx, Payment<PerTenant, Tenant>, Awaited<Result>>
+  /**
+   * For a host without a long-lived process: does the jobs, schedules, events and the purge that are due within `forMs`, then stops
+   * and returns what is left. It returns early if nothing more becomes due in time. Inside a guarded transaction it begins after the
+   * commit, so do not await it there. Calls may overlap.
+   *
+   * @throws {OnceError} SCHEMA_MISSING; STORE_UNAVAILABLE if the database does not answer at the end.
+   * @example
+   * const left = await once.work({ forMs: 50_000 })
+   */
+  work(options: TimedWorkOptions<Tx>): Promise<WorkLeft>
   /**
    * Runs the jobs of every kind, all schedules, and parked webhook events after their redrive, also those that are defined later.
    * It leaves out a kind while a worker or listener of this `once` runs it. A second call returns the same object.

@@ -23,6 +23,7 @@ import {
   standstills,
   withinLimit,
 } from '../../domain/standstill/standstills.ts'
+import { timedWorkersIn } from '../../domain/standstill/timed-workers.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { PURGE_OVERDUE_MS, purgeLag } from '../purge/lag.ts'
 import { refusedGroups } from '../refused/list.ts'
@@ -104,8 +105,10 @@ async function overduePurge(store: Store<unknown>): Promise<Finding[]> {
 }
 
 async function lateSchedules(store: Store<unknown>): Promise<Finding[]> {
-  return (await scheduleLateness(store))
-    .filter(({ count }) => count > 0)
+  const late = (await scheduleLateness(store)).filter(({ count }) => count > 0)
+  const patienceMs = late.length === 0 ? 0 : (await timedWorkersIn(store)).patienceMs
+  return late
+    .filter(({ lateMs }) => lateMs >= patienceMs)
     .map(({ name, count, lateMs, scope }) => ({
       of: 'operations',
       state: 'schedule-late',

@@ -13,8 +13,12 @@ const FIRST_MS = 60_000
 /** Processes of one deploy do not ask in the same instant. */
 const SPREAD_MS = 30_000
 
-export function purgeWhileRunning(engine: Engine<unknown>, given: boolean | AutoPurgeOptions = !isUnderTest()): void {
-  if (given === false || exploration.isRunning) return
+/** @returns A function that purges now if that is due, for a worker that stops too soon for the timer. */
+export function purgeWhileRunning(
+  engine: Engine<unknown>,
+  given: boolean | AutoPurgeOptions = !isUnderTest(),
+): ((signal: AbortSignal) => Promise<unknown>) | undefined {
+  if (given === false || exploration.isRunning) return undefined
   const options = given === true ? {} : checkedPurge(given)
   const { registry } = engine
   let end: (() => unknown) | undefined
@@ -42,4 +46,6 @@ export function purgeWhileRunning(engine: Engine<unknown>, given: boolean | Auto
     }
     plan(FIRST_MS)
   })
+  return async (signal) =>
+    await (await import('./automatic-purge.ts')).purgeIfDue(engine, { ...options, signal, failures: 0 })
 }

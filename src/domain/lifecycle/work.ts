@@ -24,14 +24,22 @@ export const standIn: { working: Working | undefined } = /* @__PURE__ */ process
 }))
 
 const RETRY_MS = 5_000
-const running = new WeakMap<object, { readonly settings: WorkerSettings; readonly working: Promise<Working> }>()
+const running = new WeakMap<object, Shared>()
+
+interface Shared {
+  /** The worker reads `stopTimeoutMs` when it stops. */
+  readonly settings: WorkerSettings & { stopTimeoutMs: number }
+  readonly working: Promise<Working>
+  /** The calls with `forMs` that use it. Infinity after a call without. */
+  users: number
+}
 
 export async function work<Tx>(engine: Engine<Tx>, options: WorkOptions = {}): Promise<Working> {
   const settings = WORK_OPTIONS.read('once.work', options)
-  if (engine.registry.isClosing) throw new TypeError('once.close() was called, so once.work() cannot start')
+  refuseAfterClose(engine)
   if (standIn.working !== undefined) return standIn.working
-  const first = running.get(engine) ?? { settings, working: start(engine, settings) }
-  running.set(engine, first)
+  const first = sharedOf(engine, settings)
+  first.users = Number.POSITIVE_INFINITY
   const ignored = Object.entries(options).find(
     ([name, value]) => value !== undefined && Reflect.get(settings, name) !== Reflect.get(first.settings, name),
   )
@@ -40,6 +48,35 @@ export async function work<Tx>(engine: Engine<Tx>, options: WorkOptions = {}): P
     engine.reporter.report('defined-twice', message)
   }
   return await first.working
+}
+
+/** For a call with `forMs`. The last one to leave stops the worker, unless the process keeps it. */
+export function joinWork<Tx>(
+  engine: Engine<Tx>,
+  settings: WorkerSettings,
+): { readonly working: Promise<Working>; leave(stopTimeoutMs: number): Promise<void> } {
+  refuseAfterClose(engine)
+  const shared = sharedOf(engine, settings)
+  shared.users += 1
+  const leave = async (stopTimeoutMs: number) => {
+    const { stop } = await shared.working
+    shared.users -= 1
+    if (shared.users > 0) return
+    shared.settings.stopTimeoutMs = stopTimeoutMs
+    await stop()
+  }
+  return { working: shared.working, leave }
+}
+
+function refuseAfterClose({ registry }: Engine<unknown>): void {
+  if (registry.isClosing) throw new TypeError('once.close() was called, so once.work() cannot start')
+}
+
+function sharedOf<Tx>(engine: Engine<Tx>, given: WorkerSettings): Shared {
+  const settings = { ...given }
+  const shared = running.get(engine) ?? { settings, working: start(engine, settings), users: 0 }
+  running.set(engine, shared)
+  return shared
 }
 
 async function start<Tx>(engine: Engine<Tx>, settings: WorkerSettings): Promise<Working> {

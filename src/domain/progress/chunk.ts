@@ -20,6 +20,7 @@ import { encodeOutcome } from '../operation/outcome.ts'
 import type { LiveWorkContext, WorkContext } from '../transaction/context.ts'
 import { refuseNesting } from '../transaction/current-work.ts'
 import { advance } from './advance.ts'
+import { lastChunks } from './last-chunks.ts'
 import { progressOf } from './stream-identity.ts'
 
 /** Names a stream. */
@@ -78,6 +79,7 @@ export async function runUsersChunk<Tx, Position>(
   const activity = events.isHeard ? events.begin('chunk', 'chunk', factsOf(options, events.identifies)) : undefined
   try {
     const chunk = await during(activity, () => runChunk(...given))
+    if (chunk.advanced) lastChunks.set(reporter, performance.now())
     activity?.end(chunk.advanced ? 'succeeded' : 'empty')
     return chunk
   } catch (error) {

@@ -8,12 +8,14 @@ import { processWide } from '../../shared/process-wide.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { NeverStarted } from '../standstill/never-started.ts'
 import { createScheduler, settingsOf } from './create-scheduler.ts'
+import type { Schedule } from './cron-ticks.ts'
 import type { SchedulerOptions } from './options.ts'
 import type { Scheduler } from './scheduler.ts'
 
 export interface DefinedSchedule {
   readonly id: string
   readonly isRepeated: boolean
+  readonly times: Schedule
   /** A stopped scheduler cannot start again, so `once.work` replaces the one that it stops. */
   readonly create: () => Scheduler
   scheduler: Scheduler
@@ -48,7 +50,7 @@ export function defineSchedule<Tx, Payload>(
   const replaced = schedules.get(id)
   if (replaced !== undefined) neverStarted.forget(replaced.scheduler)
   const scheduler = neverStarted.follow(create(), `schedule "${name}"`)
-  const own: DefinedSchedule = { id, isRepeated: replaced !== undefined, create, scheduler }
+  const own: DefinedSchedule = { id, isRepeated: replaced !== undefined, times: settings.schedule, create, scheduler }
   schedules.set(id, own)
   onSchedule?.(own, replaced)
 

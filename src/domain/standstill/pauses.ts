@@ -1,6 +1,6 @@
 /**
  * Pauses, as lists and warnings see them. Work that waits for a resume lacks no process, so only its pause is reported.
- * Nor does a backlog that waits for the limit of its kind.
+ * Nor does a backlog that waits for the limit of its kind, or for the next call of `once.work({ forMs })`.
  *
  * @module
  */
@@ -11,6 +11,7 @@ import type { OverdueKind } from '../../contracts/store/job/overdue.ts'
 import type { ControlTarget } from '../../contracts/store/pauses-and-limits.ts'
 import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import { hasKind, timedWorkersIn } from './timed-workers.ts'
 
 /** A pause that has not ended. */
 export interface Pause {
@@ -51,16 +52,19 @@ export function isAmong(all: readonly Pausable[], one: Pausable): boolean {
   return all.some((other) => other.part === part && other.name === name)
 }
 
-/** Those that neither a pause nor a limit holds up. Asks the store only if a job has been due for `minMs`. */
+/** Those that wait for no resume, limit or timed call. Asks the store only if a job has been due for `minMs`. */
 export async function unheldKinds(
   store: Store<unknown>,
   due: readonly OverdueKind[],
   minMs = 0,
 ): Promise<OverdueKind[]> {
   if (due.every(({ overdueMs }) => overdueMs < minMs)) return [...due]
-  const [pauses, limited] = [await pausesIn(store), await limitedIn(store)]
+  const [pauses, limited, timed] = [await pausesIn(store), await limitedIn(store), await timedWorkersIn(store)]
   return due.filter(
-    ({ kind, version }) => !isAmong(pauses, { part: 'kind', name: kind }) && !isLimited(limited, kind, version),
+    ({ kind, version, overdueMs }) =>
+      !isAmong(pauses, { part: 'kind', name: kind }) &&
+      !isLimited(limited, kind, version) &&
+      !(overdueMs < timed.patienceMs && hasKind(timed.kinds, kind, version)),
   )
 }
 

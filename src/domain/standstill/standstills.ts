@@ -23,6 +23,7 @@ import { describe, integerOption, refuseUnknownOptions } from '../../shared/opti
 import { pause } from '../../shared/waiting.ts'
 import type { Finding, FindingSource } from './finding.ts'
 import { heldGroups } from './pauses.ts'
+import { withoutTimed } from './timed-workers.ts'
 
 export interface StandstillFilter {
   /** Only this place. Default: all. */
@@ -94,7 +95,7 @@ export async function standstills(store: Store<unknown>, filter: StandstillFilte
 
   const errors = new Map<StandstillPlace, unknown>()
   const unpaused = async (of: StandstillPlace, most = limit): Promise<readonly Standstill[]> => {
-    const all = await inspector.standstills(of, { limit: most, stillMs, rowsMax })
+    const all = await withoutTimed(store, await inspector.standstills(of, { limit: most, stillMs, rowsMax }))
     const paused = await heldGroups(store, all, stillMs)
     if (paused.length === 0) return all
     // Paused groups must not push others off the list.

@@ -52,8 +52,10 @@ interface Running {
   untilIdle?: (() => Promise<void>) | undefined
   /** Set by a pool. Whether `beforeEnd` waits for a transaction or a cursor that the work has left open. */
   isLeftOpen?: (() => boolean) | undefined
-  /** Set by a route whose handler has answered. */
-  reportLateWrite?: (() => void) | undefined
+  /** Called after the commit or the rollback, and then set to null. */
+  afterEnd?: (() => void)[] | null | undefined
+  /** Set by a route whose handler has answered. It gets the verb and the table, such as `insert into orders`. */
+  reportLateWrite?: ((write: string | undefined) => void) | undefined
   /** Set by a route whose handler has refused the request, and has neither failed nor timed out. */
   allowsLateQueries?: boolean
 }
@@ -79,7 +81,8 @@ class Work implements Running {
   beforeEnd: (() => Promise<void>) | undefined
   untilIdle: (() => Promise<void>) | undefined
   isLeftOpen: (() => boolean) | undefined
-  reportLateWrite: (() => void) | undefined
+  afterEnd: (() => void)[] | null | undefined
+  reportLateWrite: ((write: string | undefined) => void) | undefined
 
   constructor(id: string | undefined, around: Running | undefined, { tx, outbox }: Transaction, origin?: Origin) {
     this.id = id
@@ -166,6 +169,21 @@ export function isInside(work: object): boolean {
 export function workInTransaction(): WorkInTransaction | undefined {
   const work = running.getStore()
   return work?.tx === undefined ? undefined : work
+}
+
+/** Resolves when the transaction around the caller has committed or rolled back, also in `outside`. Undefined if there is none. */
+export function transactionEnd(): Promise<void> | undefined {
+  let work = running.getStore()
+  while (work !== undefined && work.tx === undefined) work = work.around
+  if (work === undefined || work.afterEnd === null) return undefined
+  const waiting = (work.afterEnd ??= [])
+  return new Promise((resolve) => waiting.push(resolve))
+}
+
+export function noteTransactionEnd(work: WorkInTransaction): void {
+  const waiting = work.afterEnd
+  work.afterEnd = null
+  if (waiting) for (const resolve of waiting) resolve()
 }
 
 export function joinedOf(work: WorkInTransaction): Joined {

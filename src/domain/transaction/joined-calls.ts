@@ -46,6 +46,10 @@ export class Joined {
     return this.#running > 0
   }
 
+  get hasChanges(): boolean {
+    return this.#changes.size > 0
+  }
+
   /** Resolves before the caller of the last call continues, so a loop that is not awaited cannot hold the work open. */
   idle(): Promise<void> {
     return new Promise((resolve) => {

@@ -19,11 +19,12 @@ import type {
 } from '../../contracts/store/transaction/guarded-transaction.ts'
 import { withReason } from '../../shared/error-subtype.ts'
 import { OnceError } from '../../shared/errors.ts'
+import { isThrownSuccess, redirectAfterRollback } from '../../shared/thrown-success.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import { conflictFactsOf } from './contention.ts'
 import { type LiveWorkContext, TransactionContext } from './context.ts'
-import { startWork, type WorkInTransaction } from './current-work.ts'
+import { noteTransactionEnd, startWork, type WorkInTransaction } from './current-work.ts'
 import { type End, endedByWork, type FailureJudge, leftOpen, Reasons, refusalBy, type WorkKind } from './ends.ts'
 import type { Origin } from './joined-calls.ts'
 import { storedLinks } from './links.ts'
@@ -62,7 +63,7 @@ export interface FlowOptions {
 
 /** The parts of the engine or the consumer that the flow needs. */
 export interface FlowHost {
-  readonly store: FailureJudge
+  readonly store: FailureJudge & { isUsed?(tx: unknown): boolean }
   readonly outbox: OutboxLimits
   readonly traits?: StoreTraits | undefined
   /** Without it, no call joins the work. */
@@ -150,11 +151,18 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
       () => this.#hooks.work(this.#context, verdict, this.#transaction),
       (value) => this.#commit(value),
       // On a busy machine the server's limit can come before our timer.
-      (error) => (performance.now() >= deadlineMs ? this.#timeOut(error) : this.#fail(error)),
+      (error) => (performance.now() >= deadlineMs ? this.#timeOut(error) : this.#fail(this.#failureOf(error))),
       this.#context,
       this.#hooks.id,
       this.#host.origin,
     )
+  }
+
+  /** The customer must not get a redirect to a page of success, if the writes before it are rolled back. */
+  #failureOf(thrown: unknown): unknown {
+    if (!isThrownSuccess(thrown)) return thrown
+    const hasWritten = this.#host.store.isUsed?.(this.#transaction.tx) !== false || this.#outbox.end().length > 0
+    return hasWritten || this.#running?.joined?.hasChanges === true ? redirectAfterRollback() : thrown
   }
 
   /** 4. Write the record and the messages, and commit. */
@@ -234,6 +242,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
   }
 
   #endJoined(work: WorkInTransaction, end: End<V, R>): void {
+    noteTransactionEnd(work)
     if (end.kind === 'committed' || end.kind === 'unresolved') return work.joined?.committed()
     work.isUndone = true
     work.isRefusal ||= this.#hooks.isRefusal?.(end) ?? end.kind === 'discarded'

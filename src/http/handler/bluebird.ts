@@ -16,6 +16,8 @@ const checked = new WeakSet<Reporter>()
 export function reportBluebird(reporter: Reporter): void {
   if (checked.has(reporter)) return
   checked.add(reporter)
+  // Cloudflare Workers have no executable, and no files.
+  if (!process.execPath) return
   const { cache } = process.getBuiltinModule('node:module').createRequire(process.execPath)
   for (const file of Object.keys(cache).filter((name) => MAIN_FILE.test(name))) {
     const copy = cache[file]?.exports as Partial<PromiseConstructor> | undefined

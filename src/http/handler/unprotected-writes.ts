@@ -62,16 +62,20 @@ export function reportUnprotectedWrites<Tx>(
 function watchWritesAfterCommit<Tx>(engine: Engine<Tx>, route: string, status: number): void {
   const work = workInTransaction()
   if (work === undefined) return
-  work.reportLateWrite = () => {
+  work.reportLateWrite = (write) => {
     // The statement is still part of the transaction.
     if (work.open) return
     engine.reporter.report(
       'write-after-commit',
-      `${route} wrote after it had answered ${status} and committed, so a crash loses that write and no retry makes up for it: ` +
+      `${route} wrote${named(write)} after it had answered ${status} and committed, so a crash loses that write and no retry makes up for it: ` +
         'await all writes before you answer (forEach does not wait), or use outside() if this is intended',
-      route,
+      `${route}${named(write)}`,
     )
   }
+}
+
+function named(write: string | undefined): string {
+  return write === undefined ? '' : ` (${write})`
 }
 
 /**
@@ -84,12 +88,12 @@ export async function awaitLateWrites<Tx>(engine: Engine<Tx>, route: string, sta
   // Clients retry a 5xx and a 408, and timeout middleware sends one of them while the handler still runs.
   work.allowsLateQueries = status < 500 && status !== 408
   work.isRefusal = work.allowsLateQueries
-  work.reportLateWrite = () =>
+  work.reportLateWrite = (write) =>
     engine.reporter.report(
       'write-after-error',
-      `${route} was still writing after it had answered ${status}, so the write is either rolled back or stays without the rest ` +
+      `${route} was still writing${named(write)} after it had answered ${status}, so the write is either rolled back or stays without the rest ` +
         'of the request: await all writes before you answer (Promise.allSettled), or use outside() for a write that must stay',
-      route,
+      `${route}${named(write)}`,
     )
   await work.untilIdle?.()
   // Everything is rolled back, so the answer need not wait for a transaction that the handler has left open.

@@ -73,8 +73,11 @@ export class RouteWarnings<Req> {
     const route = this.#nameOf(routed)
     const facts = this.#factsOf(routed, error)
     if (hasReason(error, 'conflict')) {
-      const advice = conflictFactsOf((error as Error).cause)?.advice
-      const cause = advice ?? wordsOf(error) ?? 'a deadlock or a serialization failure'
+      const { cause: ofDatabase } = error as Error
+      const advice = conflictFactsOf(ofDatabase)?.advice
+      // The words for our own error would be its status.
+      const words = isOnceError(ofDatabase) ? undefined : wordsOf(ofDatabase)
+      const cause = advice ?? words ?? 'a deadlock or a serialization failure'
       const next = advice === undefined ? `A retry is safe. ${LOCK_IN_ORDER}` : 'A retry is safe.'
       this.#unlessHeard.failed(
         'route-conflict',

@@ -18,12 +18,13 @@ export function checkTablesSoon(engine: Engine<unknown>): void {
   detached(() => setTimeout(() => checkTables(engine), CHECK_AFTER_MS).unref())
 }
 
-function checkTables({ tables, store, reporter }: Engine<unknown>): void {
+function checkTables({ tables, store, reporter, registry }: Engine<unknown>): void {
   if (tables.checked) return
   tables.checked = true
   // A role whose rights were granted before the table of routes existed passes `check`.
   store
     .check()
     .then(() => store.routes?.names(''))
-    .catch((error: unknown) => outageOf(reporter).failed(error))
+    // After `once.close()` the application ends its pool.
+    .catch((error: unknown) => registry.isClosing || outageOf(reporter).failed(error))
 }

@@ -50,7 +50,7 @@ export class LostRecords {
     return this.#keep(end - from, WARNINGS[cause](`offsets ${from} to ${end - 1} of ${part}`, this.#group))
   }
 
-  /** The partition ends before the offset that the group had reached. Its unread records cannot be counted. */
+  /** The partition is not the one that the group has read. The unread records of that one cannot be counted. */
   reportReplaced(part: string, reached: number): Promise<void> {
     const cause = `Partition ${part} was created again or truncated after group "${this.#group}" had reached offset ${reached}`
     return this.#keep(1, `${cause}. If it had later records, they are lost. ${RESEND}`)

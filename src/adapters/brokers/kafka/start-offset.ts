@@ -107,7 +107,7 @@ async function endsAt(admin: Admin, topic: string, atMs: number): Promise<PartPo
   )
 }
 
-async function offsetsAt(admin: Admin, topic: string, atMs: number): Promise<PartPositions> {
+export async function offsetsAt(admin: Admin, topic: string, atMs: number): Promise<PartPositions> {
   return byPartition(await admin.fetchTopicOffsetsByTimestamp(topic, atMs))
 }
 

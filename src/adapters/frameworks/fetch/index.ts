@@ -11,6 +11,8 @@ import { Guard } from '../../../http/guard.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once/released-interface.ts'
+import { inOwnWords } from '../../../shared/error-name.ts'
+import { responseOfThrown } from '../../../shared/thrown-success.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {
@@ -27,7 +29,7 @@ export { type GatewayEvent, type GatewayResult, gatewayWebhook } from './api-gat
 export { webhook } from './webhook.ts'
 
 /** Options of a route. `operation` is required, because there is no router that knows the path. */
-export interface FetchRouteOptions extends RouteOptions<Request> {
+export interface FetchRouteOptions<Req extends Request = Request> extends RouteOptions<Req> {
   readonly operation: string
 }
 
@@ -38,8 +40,8 @@ export type FetchHandler<Tx, Rest extends readonly unknown[]> = (
   ...rest: Rest
 ) => Promise<Response> | Response
 
-type FullHandler<Tx, Rest extends readonly unknown[]> = (
-  request: Request,
+type FullHandler<Tx, Rest extends readonly unknown[], Req> = (
+  request: Req,
   once: LiveRouteContext<Tx>,
   ...rest: Rest
 ) => Promise<Response> | Response
@@ -47,7 +49,7 @@ type FullHandler<Tx, Rest extends readonly unknown[]> = (
 /**
  * Guards a handler. For each idempotency key it runs once, in a database transaction that also stores the key and the
  * response. The response is returned after the commit, and a retry gets it again. If the handler throws, everything is
- * rolled back and the host gets the error.
+ * rolled back and the host gets the error. A thrown redirect, as of `redirect()` in Next.js, counts as a returned one.
  *
  * @throws {TypeError} An option is missing, unknown or out of range.
  * @example
@@ -56,22 +58,38 @@ type FullHandler<Tx, Rest extends readonly unknown[]> = (
  *   return Response.json(rows[0], { status: 201 })
  * })
  */
-export function idempotency<Tx, Rest extends readonly unknown[] = []>(
+export function idempotency<Tx, Rest extends readonly unknown[] = [], Req extends Request = Request>(
   once: Once<Tx>,
-  options: FetchRouteOptions,
-  handler: FullHandler<Tx, Rest>,
-): (request: Request, ...rest: Rest) => Promise<Response> {
-  const guard = new Guard<Tx, Request>('idempotency', once, options)
+  options: FetchRouteOptions<Req>,
+  handler: FullHandler<Tx, Rest, Req>,
+): (request: Req, ...rest: Rest) => Promise<Response> {
+  const guard = new Guard<Tx, Req>('idempotency', once, options)
   if (options.operation === undefined) throw new TypeError("idempotency needs operation, for example 'POST /orders'")
   if (typeof handler !== 'function') throw new TypeError('idempotency takes a handler')
   return async (request, ...rest) => {
     const unguarded = async () => handler(request, undefined as never, ...rest)
     const exchange = { request, raw: request, template: undefined, unguarded }
-    const answer = await guardFetch(guard, exchange, async (context, readable) =>
-      handler(readable.request(), context, ...rest),
-    )
+    const answer = await guardFetch(guard, exchange, async (context, readable) => {
+      try {
+        // The copy has the members of the host's request.
+        return await handler(readable.request() as Req, context, ...rest)
+      } catch (thrown) {
+        return responseInstead(thrown)
+      }
+    })
     return answer as Response
   }
+}
+
+function responseInstead(thrown: unknown): Response {
+  const response = responseOfThrown(thrown)
+  if (response === undefined) throw thrown
+  // TanStack Router works out the address of `redirect({ to })` later, so a retry could not get it.
+  if ('options' in response && !response.headers.has('location'))
+    throw inOwnWords(
+      new TypeError('The handler was rolled back, because its redirect has no address. Use redirect({ href })'),
+    )
+  return response
 }
 
 /**
@@ -80,10 +98,10 @@ export function idempotency<Tx, Rest extends readonly unknown[] = []>(
  *
  * @throws {TypeError} An option is missing, unknown or out of range.
  */
-export function operationStatus<Tx>(
+export function operationStatus<Tx, Req extends Request = Request>(
   once: Once<Tx>,
-  options: StatusOptions<Request>,
-): (request: Request) => Promise<Response> {
-  const status = new StatusResource<Tx, Request>('operationStatus', once, options)
+  options: StatusOptions<Req>,
+): (request: Req) => Promise<Response> {
+  const status = new StatusResource<Tx, Req>('operationStatus', once, options)
   return async (request) => responseOf(await status.answer(request, request.url))
 }

@@ -13,6 +13,7 @@ import { controlName } from '../../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { ALL_RUNNING, processes } from '../../process/read.ts'
 import type { Finding } from '../../standstill/finding.ts'
+import { hasKind, timedWorkersIn } from '../../standstill/timed-workers.ts'
 import { withoutScope } from '../kind.ts'
 
 const FIRST_ID = '00000000-0000-0000-0000-000000000000'
@@ -28,7 +29,12 @@ interface Stranded extends JobQueue {
 /** By the rows of all running processes. If none has a worker, the workers may be too short-lived to report. */
 export async function strandedFindings(store: Store<unknown>, running: readonly ProcessRow[]): Promise<Finding[]> {
   if (!running.some(({ parts }) => parts.some(({ part }) => part === 'worker' || part === 'listener'))) return []
-  const all = await laterJobs(store, ({ kind, version }) => !running.some((row) => hasWorker(row, kind, version)))
+  const timed = await timedWorkersIn(store)
+  const all = await laterJobs(
+    store,
+    ({ kind, version }) =>
+      !hasKind(timed.kinds, kind, version) && !running.some((row) => hasWorker(row, kind, version)),
+  )
   return all
     .filter(({ oldestMs }) => oldestMs >= NEW_MS)
     .map(({ kind, version, count, oldestMs }) => ({
@@ -45,7 +51,8 @@ export async function kindsWithoutWorker(store: Store<unknown>): Promise<string[
   const queues = (await (await store.jobPages?.())?.queues())?.queues ?? []
   const running = await processes(store, ALL_RUNNING)
   const kinds = new Set(queues.map(({ kind }) => controlName(kind)))
-  return [...kinds].filter((kind) => !running.some((row) => hasWorker(row, kind)))
+  const timed = await timedWorkersIn(store)
+  return [...kinds].filter((kind) => !hasKind(timed.kinds, kind) && !running.some((row) => hasWorker(row, kind)))
 }
 
 /** One for each defined kind and version that `isLacking` selects, if it has jobs for later. */
@@ -56,7 +63,9 @@ export async function laterJobs(store: Store<unknown>, isLacking: (queue: JobQue
   const found = new Map<string, Stranded>()
   for (const queue of queues) {
     const [kind, version] = [controlName(queue.kind), Math.abs(queue.version)]
-    const jobs = isLacking({ kind, version }) ? await unheldAfter(pages, queue, nowMs) : []
+    const jobs = isLacking({ kind, version })
+      ? (await dueAfter(pages, queue, nowMs)).filter(({ isHeld }) => !isHeld)
+      : []
     if (jobs.length === 0) continue
     const { count = 0, oldestMs = 0 } = found.get(`${kind} ${version}`) ?? {}
     const agesMs = jobs.map(({ createdAtMs }) => Math.round(nowMs - createdAtMs))
@@ -70,15 +79,43 @@ export async function laterJobs(store: Store<unknown>, isLacking: (queue: JobQue
   return [...found.values()]
 }
 
-async function unheldAfter(pages: JobPages, queue: JobQueue, nowMs: number): Promise<readonly PagedJob[]> {
-  const jobs = await pages.page(queue, { atMicros: Math.ceil(nowMs + 1) * 1_000, id: FIRST_ID }, JOBS_MAX)
-  return jobs.filter(({ isHeld }) => !isHeld)
+/** Whether a job of these queues runs. It is due at the end of its lease, so before most delayed jobs. Undefined without pages. */
+export async function hasHeldJob(
+  store: Store<unknown>,
+  isWanted: (queue: JobQueue) => boolean,
+): Promise<boolean | undefined> {
+  const pages = await store.jobPages?.()
+  if (pages === undefined) return undefined
+  const { queues, nowMs } = await pages.queues()
+  for (const queue of queues.filter(isWanted))
+    if ((await dueAfter(pages, queue, nowMs)).some(({ isHeld }) => isHeld)) return true
+  return false
+}
+
+/** For each of these queues, the time until its first job is due. A store without pages knows only the due ones. */
+export async function nextJobs(
+  store: Store<unknown>,
+  isWanted: (queue: JobQueue) => boolean,
+): Promise<{ readonly kind: string; readonly inMs: number }[]> {
+  const pages = await store.jobPages?.()
+  if (pages === undefined)
+    return (await store.jobs.overdue()).filter(isWanted).map(({ kind, overdueMs }) => ({ kind, inMs: -overdueMs }))
+  const { queues, nowMs } = await pages.queues()
+  const next = []
+  for (const queue of queues.filter(isWanted)) {
+    const [first] = await pages.page(queue, { atMicros: 0, id: FIRST_ID }, 1)
+    if (first !== undefined) next.push({ kind: queue.kind, inMs: Math.floor(first.atMicros / 1_000) - nowMs })
+  }
+  return next
+}
+
+function dueAfter(pages: JobPages, queue: JobQueue, nowMs: number): Promise<readonly PagedJob[]> {
+  return pages.page(queue, { atMicros: Math.ceil(nowMs + 1) * 1_000, id: FIRST_ID }, JOBS_MAX)
 }
 
 function hasWorker({ kinds, parts }: ProcessRow, kind: string, version?: number): boolean {
+  if (kinds !== undefined) return hasKind(kinds, kind, version)
   const name = withoutScope(kind)
-  if (kinds !== undefined)
-    return kinds.some((one) => one.name === name && one.versions.includes(version ?? one.versions[0] ?? 0))
   // Release 0.4.0 names neither versions nor the kinds of its listeners.
   return parts.some(({ part, name: own }) => part === 'listener' || (part === 'worker' && own === name))
 }

@@ -14,7 +14,7 @@ import type { Reporter } from '../../../shared/reporter.ts'
 import { unheldKinds } from '../../standstill/pauses.ts'
 import { reportStranded, reportUnclaimed } from '../warnings.ts'
 import type { WorkerReport } from './events.ts'
-import { laterJobs } from './stranded-jobs.ts'
+import { hasHeldJob, laterJobs } from './stranded-jobs.ts'
 
 const LOOK_MS = 1_500
 /** An idle worker with the default `pollMs` takes a job sooner. */
@@ -117,7 +117,10 @@ export class UnhandledJobs {
     return answer
   }
 
+  /** By kind if the store can, because delayed jobs would fill a list of all jobs. */
   async #othersWork(): Promise<boolean> {
+    const isHeld = await hasHeldJob(this.#whole, (queue) => !this.#isOurs(queue)).catch(() => undefined)
+    if (isHeld !== undefined) return isHeld
     const jobs = await this.#store.list({ states: ['processing'], limit: JOBS_MAX })
     return jobs.some((job) => job.kind !== null && (job.leaseLeftMs ?? 0) > 0 && !this.#isOurs(job))
   }

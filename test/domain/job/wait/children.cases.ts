@@ -90,7 +90,9 @@ export function childrenCases(open: () => Shop): void {
     await later(shop)
     const { id } = (await admin.show(part.job('fails 1'))) ?? {}
     const next = (await admin.timeline({ id: idOf(shop) }))?.next.find((one) => one.id === idOf(shop))
-    expect(next?.text).toContain(`waits in "done" for the last of 5 jobs of ${part.name} (${id} is unfinished), and looks again`)
+    expect(next?.text).toContain(
+      `waits in "done" for the last of 5 jobs of ${part.name} (${id} is unfinished), and looks again`,
+    )
     await admin.resolve(part.job('fails 1'), found('by hand'), ACT)
     await later(shop)
     expect((await outcome())?.value).toEqual([

@@ -6,7 +6,7 @@
 
 import { OnceError } from '../../../../shared/errors.ts'
 import type { Sent } from '../transaction/contention-interface.ts'
-import { JOURNAL_CALLS_MAX } from '../transaction/journal.ts'
+import { isPlain, JOURNAL_CALLS_MAX } from '../transaction/journal.ts'
 
 const FIND_HOLDER = 'If an idle transaction holds it, `effectively-once doctor` names its session.'
 const RELIEVE = 'Read and write a document that many want last, move slow calls to a job, or split the document.'
@@ -14,13 +14,24 @@ const KEEP_JOURNAL =
   `A route waits only within its first ${JOURNAL_CALLS_MAX} calls and 1 MB. Use tx.collection() or joinMongoose instead of tx.session, ` +
   'toArray() instead of a cursor, and bulkWrite() instead of a builder'
 
-/** @param changed - The earlier call whose replay had another result. */
-export function whyLost(waited: Sent | undefined, changed: Sent | undefined, wasDeadlock: boolean): string {
+const FIELDS_MAX = 5
+
+/**
+ * @param changed - The earlier call whose replay had another result.
+ * @param fields - Those of that result which differed.
+ */
+export function whyLost(
+  waited: Sent | undefined,
+  changed: Sent | undefined,
+  fields: readonly string[],
+  wasDeadlock: boolean,
+): string {
   if (changed === undefined) return `${named(waited)} met another writer and could not wait. ${KEEP_JOURNAL}`
   const cure = wasDeadlock
     ? 'Two requests took documents in opposite order: sort the ids first, or load them with one find()'
-    : cureOf(changed)
-  return `${named(changed)} had another result after ${named(waited)} had waited for another writer. ${cure}`
+    : cureOf(changed, fields)
+  const which = fields.length === 0 ? '' : ` (${fields.slice(0, FIELDS_MAX).join(', ')})`
+  return `${named(changed)} had another result${which} after ${named(waited)} had waited for another writer. ${cure}`
 }
 
 export function longWait(call: Sent | undefined, afterMs: number): string {
@@ -38,12 +49,18 @@ export function storeOverloaded(limit: number): OnceError {
   })
 }
 
-function cureOf({ collection, method }: Sent): string {
+function cureOf({ collection, method, given: [stages] }: Sent, fields: readonly string[]): string {
   if (collection === '' || /^(insert|update|replace|delete|bulk)/.test(method)) {
     return 'Make the call that waited first, and give an upsert its _id'
   }
-  return method.startsWith('find')
-    ? 'Use updateOne() with $inc and the condition in its filter, or leave the fields that others change out of the projection'
+  if (method.startsWith('find') && (fields.length === 0 || fields.includes('_id')))
+    return 'It found other documents. Make the call that waited first, or read them by their _id'
+  if (method.startsWith('find'))
+    return 'Leave these fields out of the projection, or use updateOne() with $inc and the condition in its filter'
+  if (method === 'aggregate' && Array.isArray(stages) && stages.some((stage) => isPlain(stage) && '$lookup' in stage))
+    return 'Remove the fields that the handler does not need with $unset, and keep the _id of joined documents, so that they are locked'
+  return method === 'aggregate' || method === 'distinct'
+    ? 'Make the call that waited first, or read the result in outside() if it need not be exact'
     : 'Keep the number in a document and use findOneAndUpdate() with $inc, or make the call that waited first'
 }
 

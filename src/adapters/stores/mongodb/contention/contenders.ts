@@ -69,6 +69,7 @@ class MongoContender implements Contender {
   /** The call that is on its way or has failed, and the earlier one that was sent again for it. */
   #call: Sent | undefined
   #replayed: Sent | undefined
+  #differing: readonly string[] = []
   #reporter: Reporter | undefined
   #warnAtMs: number | undefined
   #resumes = 0
@@ -83,7 +84,12 @@ class MongoContender implements Contender {
   }
 
   get advice(): string | undefined {
-    return this.party.route === undefined ? undefined : whyLost(this.#call, this.#replayed, this.#waits.wasDeadlock)
+    if (this.party.route === undefined) return undefined
+    return whyLost(this.#call, this.#replayed, this.#differing, this.#waits.wasDeadlock)
+  }
+
+  differed(fields: readonly string[]): void {
+    this.#differing = fields
   }
 
   async send(call: Sent, sending: Sending, session: MongoSession, send: () => Promise<unknown>): Promise<unknown> {
@@ -94,8 +100,7 @@ class MongoContender implements Contender {
     if (sending !== 'replay') this.#call = call
     this.#wanted = { names: [] }
     const result = await (changes(call) ? this.#write(call, mayWait, session, send) : send())
-    const names = route !== undefined || changes(call) ? namesIn(call, result) : []
-    if (names.length > 0) await this.#show(call, names, mayWait, session)
+    if (route !== undefined || changes(call)) await this.#show(call, namesIn(call, result), mayWait, session)
     this.#wanted = undefined
     if (sending !== 'replay') this.#call = undefined
     return result
@@ -172,14 +177,16 @@ class MongoContender implements Contender {
     return result
   }
 
-  /** The work is about to see these documents. */
-  async #show(call: Sent, names: readonly string[], mayWait: boolean, session: MongoSession): Promise<void> {
+  /** The work is about to see these documents. @param seen - The collection of each name. */
+  async #show(call: Sent, seen: ReadonlyMap<string, string>, mayWait: boolean, session: MongoSession): Promise<void> {
     const { locks, isEnded } = this.#waits
     const { route } = this.party
     const isRead = !changes(call)
-    if (isRead) this.#read.add(call.collection)
-    const isNeeded = () => !isRead || this.#routeStatistics.locksReads(route ?? '', call.collection)
-    if (isEnded || !isNeeded()) return
+    if (isRead) for (const collection of seen.values()) this.#read.add(collection)
+    const needs = (name: string) => !isRead || this.#routeStatistics.locksReads(route ?? '', seen.get(name) ?? '')
+    const names = [...seen.keys()].filter(needs)
+    if (isEnded || names.length === 0) return
+    const isNeeded = () => names.every(needs)
     const locked = mayWait && route !== undefined ? names : []
     if (locked.length > 0) this.#wanted = { names, isNeeded }
     if (locked.some((name) => locks.isBusy(name)) || locks.arePromised(locked)) throw conflict()

@@ -11,6 +11,7 @@ import type { Document } from '../driver-types.ts'
 import type { Sent } from '../transaction/contention-interface.ts'
 import { filtersOf } from '../transaction/filters.ts'
 import { isPlain, textOf } from '../transaction/journal.ts'
+import { joinedIn } from './joined-documents.ts'
 
 /** Of one call. */
 const NAMES_MAX = 32
@@ -45,12 +46,20 @@ export function targetsOf(call: Sent): Target[] {
   })
 }
 
-/** The documents that the work sees in this result. */
-export function namesIn(call: Sent, result: unknown): string[] {
-  if (!call.method.startsWith('find')) return []
+/** The documents that the work sees in this result: the collection of each, by its name. */
+export function namesIn(call: Sent, result: unknown): Map<string, string> {
+  const names = new Map<string, string>()
+  const isFind = call.method.startsWith('find')
+  if (!isFind && call.method !== 'aggregate') return names
   const found = (Array.isArray(result) ? result.slice(0, NAMES_MAX) : [result]) as (Found | null)[]
-  const ids = found.map((one) => one?._id ?? one?.value?._id).filter((id) => id !== undefined)
-  return [...new Set(ids.map((id) => nameOf(call, id)))]
+  const add = (collection: string, id: unknown) => {
+    if (id != null && operatorOf(id) === '') names.set(nameOf({ ...call, collection }, id), collection)
+  }
+  // A projection may leave the id out.
+  const asked = found[0] == null ? undefined : (filtersOf(call)[0] as Found | undefined)?._id
+  for (const one of found) add(call.collection, one?._id ?? one?.value?._id ?? asked)
+  if (!isFind) for (const { collection, id } of joinedIn(call.given[0], found, NAMES_MAX)) add(collection, id)
+  return names
 }
 
 /** Release 0.3.0 gives its turns the same names. */

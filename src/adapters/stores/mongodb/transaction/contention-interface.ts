@@ -34,6 +34,8 @@ export interface Contender extends ConflictFacts {
   readonly party: Party
   /** Throws a `conflict`, like the driver, if another transaction has a document of the call. */
   send(call: Sent, sending: Sending, session: MongoSession, send: () => Promise<unknown>): Promise<unknown>
+  /** The last call of a replay had another result, in these fields. */
+  differed(fields: readonly string[]): void
   /** Waits for the documents of the last conflict. Call it after the rollback. */
   beforeRestart(): Promise<void>
   beforeCommit(session: MongoSession): Promise<unknown> | undefined

@@ -77,7 +77,8 @@ export class Handle {
     // Other works run again after a conflict, so only a route needs a journal.
     this.#journal = new Journal(contender.party.route === undefined ? 0 : JOURNAL_CALLS_MAX)
     this.client = db.client
-    this.#session = session
+    // Mongoose gives the options of each call to its `debug` logger, and a session has circular references.
+    this.#session = Object.defineProperty(session, 'toJSON', { value: () => 'ClientSession', configurable: true })
     this.#transaction = transaction
     this.tx = new Tx(this, db)
     handles.set(this.tx, this)
@@ -302,7 +303,8 @@ export class Handle {
     this.#restartsAfter = conflict as Error
     while (this.#journal.isWhole && this.isOpen && (await this.#transaction.restart())) {
       try {
-        if (!(await this.#journal.replay(this.#session)) || !this.isOpen) return false
+        const isSame = await this.#journal.replay(this.#session, (fields) => this.#contender.differed(fields))
+        if (!isSame || !this.isOpen) return false
         this.#restartsAfter = undefined
         return true
       } catch (error) {

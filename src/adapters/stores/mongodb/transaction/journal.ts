@@ -17,6 +17,9 @@ export const JOURNAL_CALLS_MAX = 100
 /** Of arguments and results together, roughly. */
 const JOURNAL_BYTES_MAX = 1024 * 1024
 const VALUE_BYTES = 8
+const BETWEEN_VALUES = /[,{}[\]]/
+/** The keys of a map can be users' data. */
+const FIELD_NAME = /^[a-z_]{1,40}\d?$/i
 
 /** The arguments of a call as they were when it was sent. The work may change its own objects afterwards. */
 export interface Copy {
@@ -82,9 +85,12 @@ export class Journal {
   }
 
   /** Sends the calls again. False if one has another result. Throws the driver's errors. */
-  async replay(session: MongoSession): Promise<boolean> {
+  async replay(session: MongoSession, onDifference: (fields: readonly string[]) => void): Promise<boolean> {
     for (const { send, given, seen } of this.#entries ?? []) {
-      if (textOf(withoutTimes(await send(given, session))) !== seen) return false
+      const result = withoutTimes(await send(given, session))
+      if (textOf(result) === seen) continue
+      onDifference(fieldsNotIn(seen, result))
+      return false
     }
     return this.isWhole
   }
@@ -99,6 +105,23 @@ export class Journal {
 function withoutTimes(result: unknown): unknown {
   const isAnswer = isPlain(result) && 'lastErrorObject' in result && '$clusterTime' in result && 'value' in result
   return isAnswer ? [result.lastErrorObject, result.value] : result
+}
+
+/** For a warning. It misses a field whose new value was seen under the same name elsewhere in the result. */
+export function fieldsNotIn(seen: string, result: unknown): string[] {
+  const pieces = new Set(seen.split(BETWEEN_VALUES))
+  const fields = new Set<string>()
+  const visit = (value: unknown, path: readonly string[]): void => {
+    if (Array.isArray(value)) for (const item of value) visit(item, path)
+    for (const [name, member] of isPlain(value) ? Object.entries(value) : []) {
+      const own = [...path, FIELD_NAME.test(name) ? name : '*']
+      const isSeen = () => (textOf(name) + textOf(member)).split(BETWEEN_VALUES).every((piece) => pieces.has(piece))
+      if ([member].flat().some(isPlain)) visit(member, own)
+      else if (!isSeen()) fields.add(own.join('.'))
+    }
+  }
+  visit(result, [])
+  return [...fields]
 }
 
 /** Equal for two results of the driver only if the work cannot tell them apart. */

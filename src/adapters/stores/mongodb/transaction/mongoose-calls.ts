@@ -99,7 +99,7 @@ function build(joined: Joined, call: Call, fail: (error: unknown) => never): unk
 async function awaitEnd(joined: Joined, call: Call): Promise<void> {
   if (!isWrite(call)) return await joined.handle.ended()
   await admitLate(joined)
-  joined.work.reportLateWrite?.()
+  joined.work.reportLateWrite?.(`${call.collection || 'connection'}.${call.method}`)
 }
 
 /**

@@ -13,7 +13,7 @@ import { OnceError } from '../../../../shared/errors.ts'
 import { textOf } from '../connection/callback-or-promise.ts'
 import { transactionAct } from '../transaction/transaction-control.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'
-import { mayWrite } from '../transaction/write-detection.ts'
+import { mayWrite, nameOfWrite } from '../transaction/write-detection.ts'
 import { withMembers } from './pool-proxy.ts'
 
 /** Waits for the end of the transaction, and rejects if the code of `work` may not use a plain connection then. */
@@ -31,7 +31,7 @@ export async function admitLate(work: WorkInTransaction, transaction: HandledTra
 export function noteLate(work: WorkInTransaction | undefined, args: readonly unknown[]): void {
   if (work?.reportLateWrite === undefined) return
   const text = textOf(args)
-  if (transactionAct(text) === undefined && mayWrite(text)) work.reportLateWrite()
+  if (transactionAct(text) === undefined && mayWrite(text)) work.reportLateWrite(nameOfWrite(text))
 }
 
 /** For a client of the plain pool, which is left unchanged because the store uses it too. */

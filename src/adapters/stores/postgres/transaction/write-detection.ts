@@ -19,6 +19,11 @@ const ROW_LOCK = /\bfor\s+(?:no\s+key\s+)?update\b/g
 const WRITE = /\b(?:into|update|delete)\b/
 const WORD = /([\w$\u0080-\uffff]+)(\s*\()?/g
 
+const VERB =
+  /\b(?:(?:insert|merge)\s+into|(?<!\b(?:for|do|key)\s+)update|delete\s+from|truncate(?:\s+table)?|copy|call)\b/gi
+const NAME = '(?:"[^"\\0\\n]{1,63}"|[\\w$]{1,63})'
+const MARKED_WRITE = /* @__PURE__ */ new RegExp(`\\0([a-z\\s]+)\\0\\s*(?:only\\s+)?(${NAME}(?:\\.${NAME})?)`, 'i')
+
 /** Key words and built-in functions that stand before a parenthesis in ordinary reads. */
 const HARMLESS = new Set(
   `select from join lateral on using where and or not in any all exists as by over filter having distinct union values when then
@@ -41,6 +46,13 @@ export class WriteDetector {
   get isPossible(): boolean {
     return this.#texts?.some(mayWrite) ?? true
   }
+}
+
+/** The first verb and its table, such as `insert into "order"`. Never a value. */
+export function nameOfWrite(text: string): string | undefined {
+  // No statement contains U+0000, so it marks the verbs outside literals and comments.
+  const [, verb, table] = MARKED_WRITE.exec(inCode(text, (part) => part.replace(VERB, '\0$&\0'))) ?? []
+  return verb && `${verb.toLowerCase().replace(/\s+/g, ' ')} ${table}`
 }
 
 export function mayWrite(text: string): boolean {

@@ -21,7 +21,7 @@ const call = (method: string, first: unknown) => ({
 const nameOf = (filter: unknown, method = 'updateOne') => targetsOf(call(method, filter))[0]?.name
 
 test('a read, a write and a bulk write give a document the same name', () => {
-  const [read] = namesIn(call('findOne', {}), { _id: 7 })
+  const [read] = namesIn(call('findOne', {}), { _id: 7 }).keys()
   const bulk = [{ insertOne: { document: {} } }, { updateOne: { filter: { _id: 7 } } }]
   expect([nameOf({ _id: 7, version: 2 }), nameOf(bulk, 'bulkWrite')]).toEqual([read, read])
   expect(nameOf({ _id: '7' })).not.toBe(read)

@@ -1,0 +1,71 @@
+/**
+ * Work left: what the workers, schedules and listeners of this process would do next.
+ *
+ * @module
+ */
+
+import { controlName } from '../../contracts/store/rules/job-limits.ts'
+import { nextJobs } from '../job/worker/stranded-jobs.ts'
+import { consumerOf } from '../listener/subscriptions.ts'
+import type { Engine } from '../operation/engine.ts'
+import { schedulesOf } from '../schedule/defined-schedule.ts'
+import { isAmong, pausesIn } from '../standstill/pauses.ts'
+import { hasKind, type TimedKind } from '../standstill/timed-workers.ts'
+
+/** The result of `once.work({ forMs })`. Paused work does not count. Later releases add members. */
+export interface WorkLeft {
+  /** No job and no event is due. */
+  readonly isDone: boolean
+  /** The kinds that have a due job. */
+  readonly kinds: readonly string[]
+  /** Whether events wait in the outbox, or are due for a listener of the call. */
+  readonly hasEvents: boolean
+  /** Milliseconds until a job, a retry or a schedule's tick is due: 0 if one is due now, and null if none will be. */
+  readonly nextInMs: number | null
+}
+
+export interface Own {
+  readonly kinds: readonly TimedKind[]
+  readonly listeners: readonly string[]
+  readonly hasRelay: boolean
+}
+
+const MESSAGES_MAX = 100
+
+/** @param ticksAfterMs - A tick since this instant counts as due. */
+export async function workLeft<Tx>(engine: Engine<Tx>, own: Own, ticksAfterMs: number): Promise<WorkLeft> {
+  const { store, parts } = engine
+  const pauses = await pausesIn(store)
+  const isInOutbox = !parts.missing.includes('outbox') && (await store.outbox.pending()).oldestMs !== null
+  const messagesInMs: number[] = []
+  for (const name of own.listeners.filter((one) => !isAmong(pauses, { part: 'listener', name: one }))) {
+    const waiting = await store.inbox.listWaiting({ consumer: consumerOf(name), limit: MESSAGES_MAX })
+    // The later messages of a key wait for its first one.
+    const firsts = new Map(waiting.toReversed().map((message) => [message.orderingKey ?? message, message]))
+    for (const { reason, dueAt } of firsts.values())
+      if (reason !== 'no-handler') messagesInMs.push(dueAt.getTime() - Date.now())
+  }
+  const jobs = await nextJobs(
+    store,
+    ({ kind, version }) => hasKind(own.kinds, kind, version) && !isAmong(pauses, { part: 'kind', name: kind }),
+  )
+  const ticksInMs = Array.from(
+    schedulesOf(engine).schedules.values(),
+    ({ times }) => (times.next(new Date(ticksAfterMs))?.at.getTime() ?? Infinity) - Date.now(),
+  )
+  const kinds = [...new Set(jobs.filter(({ inMs }) => inMs <= 0).map(({ kind }) => controlName(kind)))]
+  const hasEvents = isInOutbox || messagesInMs.some((inMs) => inMs <= 0)
+  const allInMs = [
+    ...jobs.map(({ inMs }) => inMs),
+    ...messagesInMs,
+    ...ticksInMs,
+    isInOutbox && own.hasRelay ? 0 : Infinity,
+  ]
+  const nextInMs = allInMs.reduce((least, inMs) => Math.min(least, Math.max(0, Math.ceil(inMs))), Infinity)
+  return {
+    isDone: kinds.length === 0 && !hasEvents,
+    kinds,
+    hasEvents,
+    nextInMs: nextInMs === Infinity ? null : nextInMs,
+  }
+}
