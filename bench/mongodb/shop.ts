@@ -49,7 +49,10 @@ export function shopSuite({ say, pairs = 5 }: SuiteOptions): Promise<SuiteResult
         quartiles: [failed, failed] as const,
         limit: 0,
       }
-      return { versions: {}, results: [valueResult({ ...lower, ...time }, say), valueResult({ ...lower, ...failures }, say)] }
+      return {
+        versions: {},
+        results: [valueResult({ ...lower, ...time }, say), valueResult({ ...lower, ...failures }, say)],
+      }
     } finally {
       await Promise.all([guarded.close(), plain.close()])
     }

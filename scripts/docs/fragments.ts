@@ -106,6 +106,8 @@ declare const store: import('effectively-once/cosmos').CosmosStore, key: string,
   'docs/guides/inbox.md': `
 declare const inbox: import('effectively-once').Inbox
 declare const id: string, type: string, headers: Record<string, string>, body: Uint8Array`,
+  'docs/guides/serverless.md': `
+const handle = async () => {}`,
   'docs/guides/listeners.md': `
 const handle = async () => {}`,
   'docs/integrations/runners.md': `

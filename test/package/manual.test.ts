@@ -14,8 +14,12 @@ const SHOP = [
   'docs/operate/deployment.md',
 ]
 
+/** One route on Next.js needs its page only up to here. */
+const AFTER_ROUTE = '\n## A webhook\n'
+
+const textOf = (page: string) => readFileSync(page, 'utf8').split(AFTER_ROUTE)[0]
 const wordsOf = (pages: readonly string[]): number =>
-  pages.reduce((sum, page) => sum + (readFileSync(page, 'utf8').match(/\S+/g)?.length ?? 0), 0)
+  pages.reduce((sum, page) => sum + (textOf(page)?.match(/\S+/g)?.length ?? 0), 0)
 
 test.for(['express', 'fastify', 'hono', 'koa', 'nestjs', 'nextjs', 'node-http'])(
   'one route with an ORM on %s takes at most 3,250 words of reading',

@@ -75,9 +75,9 @@ export class RouteWarnings<Req> {
     if (hasReason(error, 'conflict')) {
       const { cause: ofDatabase } = error as Error
       const advice = conflictFactsOf(ofDatabase)?.advice
-      // The words for our own error would be its status.
-      const words = isOnceError(ofDatabase) ? undefined : wordsOf(ofDatabase)
-      const cause = advice ?? words ?? 'a deadlock or a serialization failure'
+      // A framework may have given the error a status, which says nothing about its cause.
+      const words = wordsOf(ofDatabase)?.replace(/^HTTP .*/, '')
+      const cause = advice ?? (words || 'a deadlock or a serialization failure')
       const next = advice === undefined ? `A retry is safe. ${LOCK_IN_ORDER}` : 'A retry is safe.'
       this.#unlessHeard.failed(
         'route-conflict',

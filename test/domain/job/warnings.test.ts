@@ -4,6 +4,7 @@ import { describe, expect, test, vi } from 'vitest'
 import { processor } from '../../../src/adapters/runners/bullmq/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
+import { UnhandledJobs } from '../../../src/domain/job/worker/unhandled-jobs.ts'
 import {
   createOnce,
   type EffectOptions,
@@ -13,6 +14,7 @@ import {
   type Warning,
   type WorkerEvent,
 } from '../../../src/index.ts'
+import { Reporter } from '../../../src/shared/reporter.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { consoleLines } from '../../support/console-lines.ts'
 import { migratedDatabase } from '../../support/database.ts'
@@ -141,6 +143,26 @@ describe.concurrent('without a listener of the part', () => {
     const worker = once.worker({ kinds: [once.define('bill', { version: 2, handler: fail })], pollMs: 50 })
     await worker.start()
     expect(await line('job-unclaimed', worker)).toContain('earlier: { 1: handler }')
+  })
+
+  test('a hundred delayed jobs do not hide the running job of another worker', async () => {
+    const store = memory()
+    const { once } = observed(store)
+    const reminder = once.define('reminder', { handler: fail })
+    const report = once.define('report', { handler: never })
+    await reminder.startMany(
+      Array.from({ length: 100 }, (_, at) => ({ ...JOB, key: `reminder-${at}` })),
+      { delayMs: NEVER_MS },
+    )
+    await report.startMany([JOB, { ...JOB, key: 'waits' }])
+    await store.jobs.claimDue([{ kind: 'report', version: 1, leaseMs: NEVER_MS, claimsMax: 3 }], 1)
+    const events: unknown[] = []
+    const ours = [{ kind: 'reminder', version: 1, leaseMs: NEVER_MS, claimsMax: 3 }]
+    const unhandled = new UnhandledJobs(store, ours, new Reporter({ quiet: true }), (event) => events.push(event))
+    await eventually('the job is overdue', async () => Number((await store.jobs.overdue())[0]?.overdueMs) > 1_500)
+    await unhandled.look()
+    await unhandled.look()
+    expect(events).toEqual([])
   })
 
   test.each([

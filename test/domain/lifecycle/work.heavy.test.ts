@@ -12,6 +12,7 @@ import { migratedDatabase } from '../../support/database.ts'
 import { migratedPglite } from '../../support/migrated-pglite.ts'
 import { reusedDatabase, sharedMongo } from '../../support/mongodb.ts'
 import { money, ofHandler } from '../../tools/explore/shop.ts'
+import { timedListCases, timedWorkCases } from './timed-work.cases.ts'
 import { appOn, workCases, YEARLY } from './work.cases.ts'
 
 const SOON = { timeout: 20_000 }
@@ -25,6 +26,8 @@ async function newPool() {
 
 describe('on PostgreSQL', () => {
   workCases(async () => postgres(await newPool()))
+  timedWorkCases(async () => postgres(await newPool()))
+  timedListCases(async () => postgres(await newPool()))
 
   test('a start that fails leaves nothing running, and can be repeated', async () => {
     const { once, define, parts } = appOn(postgres(await newPool(), { schema: 'later' }))
@@ -50,15 +53,22 @@ describe('on PostgreSQL', () => {
 })
 
 describe('on PGlite', () => {
-  workCases(() => {
+  function open() {
     const pool = migratedPglite()
     onTestFinished(() => pool.end())
     return postgres(pool)
-  })
+  }
+  workCases(open)
+  timedWorkCases(open)
+  timedListCases(open)
 })
 
 describe.skipIf(sharedMongo === undefined)('on MongoDB', () => {
-  workCases(async () => mongodb((await reusedDatabase(sharedMongo)).db, { answerTimeoutMs: 60_000 }) as Store<unknown>)
+  const open = async () =>
+    mongodb((await reusedDatabase(sharedMongo)).db, { answerTimeoutMs: 60_000 }) as Store<unknown>
+  workCases(open)
+  timedWorkCases(open)
+  timedListCases(open)
 })
 
 test('only a worker for its route applies an event whose scope needs the post', async () => {

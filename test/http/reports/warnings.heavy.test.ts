@@ -210,7 +210,8 @@ describe.concurrent.each(ADAPTERS)('$name', (adapter) => {
     const { warnings, errors, post } = await serve(t, adapter, store, routes)
     for (const path of ['/atomic', '/keyless']) t.expect((await post(path)).status).toBe(503)
     t.expect(errors).toMatchObject([{ cause: { code: '40P01' } }, { cause: { code: '40P01' } }])
-    t.expect(warnings).toMatchObject([{ code: 'route-conflict' }, { code: 'route-conflict' }])
+    const conflict = { code: 'route-conflict', message: t.expect.stringContaining('503: a deadlock') }
+    t.expect(warnings).toMatchObject([conflict, conflict])
     t.expect(JSON.stringify(warnings)).not.toContain('secret')
   })
 

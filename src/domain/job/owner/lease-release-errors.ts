@@ -6,9 +6,13 @@
 
 /** Thrown through handlers when the process gives its leases back. */
 export class Stopping extends Error {
-  constructor() {
+  /** Stored with the operation. */
+  readonly reason: string
+
+  constructor(reason = 'stopping') {
     super('the process is stopping and releases its operations')
     this.name = 'Stopping'
+    this.reason = reason
   }
 }
 

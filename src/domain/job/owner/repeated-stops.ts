@@ -9,11 +9,13 @@
 
 import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
-import type { Reporter } from '../../../shared/reporter.ts'
+import { readableError } from '../../encrypted/error-text.ts'
 import type { HeldLease } from '../../lease/lease.ts'
+import type { Engine } from '../../operation/engine.ts'
 import { lastChunks } from '../../progress/last-chunks.ts'
+import { Stopping } from './lease-release-errors.ts'
 
-export class StoppedTooOften extends Error {
+class StoppedTooOften extends Error {
   constructor() {
     super(
       'it was stopped again and again before it finished a step. Split its work into steps, or raise forMs or stopTimeoutMs',
@@ -23,10 +25,16 @@ export class StoppedTooOften extends Error {
   }
 }
 
-/** The stops in a row without progress, before the one that ends this attempt; 2 stands for more too. */
-export function stopsBefore(job: JobRecord | undefined, held: HeldLease, reporter: Reporter): 0 | 1 | 2 {
+/** The cause with which a worker gives a stopped job back. */
+export function countedStop(
+  stop: Stopping,
+  job: JobRecord | undefined,
+  held: HeldLease,
+  { reporter, ring }: Pick<Engine<unknown>, 'reporter' | 'ring'>,
+): Error {
   // An import keeps its progress in chunks. That of another job counts too, because a chunk does not know its job.
-  if (held.hasAdvanced || (lastChunks.get(reporter) ?? -1) >= held.startedMs) return 0
-  const reason = job?.reason ?? ''
-  return /stopping again$|StoppedTooOften/.test(reason) ? 2 : reason.endsWith('stopping') ? 1 : 0
+  if (held.hasAdvanced || (lastChunks.get(reporter) ?? -1) >= held.startedMs) return stop
+  const before = readableError(job?.reason ?? '', ring)
+  if (/stopping again$|StoppedTooOften/.test(before)) return new StoppedTooOften()
+  return before.endsWith('stopping') ? new Stopping('stopping again') : stop
 }

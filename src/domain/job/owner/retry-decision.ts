@@ -21,7 +21,6 @@ import { TooManySteps } from '../step/too-many-steps.ts'
 import { countAfterFailure, countAfterProgress, excusedOf, WAIT_MAX_MS } from './failure-count.ts'
 import { PutBack, Stopping } from './lease-release-errors.ts'
 import { isGivenBack } from './release-without-failure.ts'
-import { stopsBefore } from './repeated-stops.ts'
 
 /** An operation that this process cannot decrypt is due again after this time, for a process that can. Milliseconds. */
 const UNREADABLE_MS = 5_000
@@ -42,14 +41,11 @@ export function decideRetry(cause: unknown, releasing: Releasing): Release {
   return releasing.held.hasAdvanced || endsWait ? { ...release, count: countAfterProgress(releasing.job) } : release
 }
 
-function withoutFailure(cause: unknown, { job, settings, reporter, held }: Releasing): Release | undefined {
+function withoutFailure(cause: unknown, { job, settings, reporter }: Releasing): Release | undefined {
   if (isFailover(cause)) return afterOutage('REPLICA_REFUSED')
   if (hasReason(cause, 'killed')) return afterOutage('STORE_UNAVAILABLE')
   if (isGivenBack(cause)) return cause.release
-  if (cause instanceof Stopping) {
-    const reason = job?.kind && stopsBefore(job, held, reporter) > 0 ? 'stopping again' : 'stopping'
-    return { state: 'processing', dueInMs: 0, failed: false, reason }
-  }
+  if (cause instanceof Stopping) return { state: 'processing', dueInMs: 0, failed: false, reason: cause.reason }
   if (cause instanceof PutBack) return { state: 'processing', dueInMs: 0, failed: false, reason: 'put back' }
   if (cause instanceof Suspended && cause.state === 'unknown') {
     return { state: 'unknown', dueInMs: cause.dueInMs, failed: false, reason: stored(cause.reason) }

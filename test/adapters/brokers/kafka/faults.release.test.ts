@@ -91,6 +91,21 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     context.expect(await scene.numbers()).toEqual(upTo(25))
   })
 
+  test('a new topic that has outgrown the offset of a busy consumer is read from its start too', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(40).map((n) => numbered(n)))
+    const slow = new Latch()
+    await scene.consumer({ prefetch: 20, handle: (handled) => slow.wait().then(() => apply(handled)) }).start()
+    await slow.reached
+    await withAdmin(scene.plain, (admin) => admin.deleteTopics({ topics: [scene.topic] }))
+    await vi.waitFor(scene.create, { timeout: 60_000 })
+    await scene.produce(upTo(60).map((n) => numbered(100 + n)))
+    slow.open()
+    const fresh = async () => (await scene.numbers()).filter((n) => n >= 100)
+    await scene.until('all new records are applied', async () => (await fresh()).length >= 60)
+    context.expect(await fresh()).toEqual(upTo(60).map((n) => 100 + n))
+  })
+
   test('records that Kafka deleted before the group read them are a warning', async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce(upTo(10).map((n) => numbered(n)))

@@ -38,6 +38,17 @@ async function application() {
 }
 
 describe.skipIf(sharedMongo === undefined)('Mongoose', () => {
+  test('a debug logger can print its arguments as JSON', async () => {
+    const { mongoose, once, Order } = await application()
+    const lines: string[] = []
+    mongoose.set('debug', (...call: unknown[]) => void lines.push(JSON.stringify(call)))
+    await once.transaction(ORDER, async () => {
+      await Order.create({ note: 'a' })
+      await Promise.all([Order.find(), Order.aggregate().match({}), Order.find().cursor().next()])
+    })
+    expect(lines.filter((line) => line.includes('"session":"ClientSession"'))).toHaveLength(4)
+  })
+
   test('models join the transaction without a session, except in outside and on another client', async () => {
     const { url, mongoose, once, Order, Stock, tea, notes } = await application()
     const second = await mongoose.createConnection(url).asPromise()

@@ -22,6 +22,21 @@ const jobOf = (key: number) => ({ scope: 'shop', key: `order-${key}`, payload: n
 const CHECKOUTS = {
   'takes two products': () => (tx, n) => take(tx, n % 3).then(() => take(tx, HOT)),
   'reads and saves two products': () => (tx, n) => save(tx, n % 3).then(() => save(tx, HOT)),
+  'reads a product by an aggregation': () => async (tx) => {
+    await products(tx)
+      .aggregate([{ $match: { sold: { $gte: 0 } } }])
+      .toArray()
+    await sell(tx, HOT)
+  },
+  'reads a product by $lookup': () => async (tx, n) => {
+    const { insertedId } = await tx.collection('carts').insertOne({ product: HOT, n })
+    const $lookup = { from: 'products', localField: 'product', foreignField: '_id', as: 'found' }
+    await tx
+      .collection('carts')
+      .aggregate([{ $match: { _id: insertedId } }, { $lookup }])
+      .toArray()
+    await sell(tx, HOT)
+  },
   'writes products unseen in any order': () => async (tx, n) => {
     for (const id of n % 4 < 2 ? [0, HOT] : [HOT, 0]) await sell(tx, id)
   },

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { whyLost } from '../../../../../src/adapters/stores/mongodb/contention/advice.ts'
 import { namesIn, targetsOf } from '../../../../../src/adapters/stores/mongodb/contention/lock-names.ts'
 import {
   isPromised,
@@ -10,6 +11,7 @@ import {
   RouteStatistics,
   SINGLES_PER_LOSS,
 } from '../../../../../src/adapters/stores/mongodb/contention/route-statistics.ts'
+import { fieldsNotIn, textOf } from '../../../../../src/adapters/stores/mongodb/transaction/journal.ts'
 
 const call = (method: string, first: unknown) => ({
   database: 'shop',
@@ -25,6 +27,58 @@ test('a read, a write and a bulk write give a document the same name', () => {
   const bulk = [{ insertOne: { document: {} } }, { updateOne: { filter: { _id: 7 } } }]
   expect([nameOf({ _id: 7, version: 2 }), nameOf(bulk, 'bulkWrite')]).toEqual([read, read])
   expect(nameOf({ _id: '7' })).not.toBe(read)
+})
+
+const JOIN = { $lookup: { from: 'products', as: 'found' } }
+const namesOf = (collection: string, _id: unknown) => targetsOf({ ...call('updateOne', { _id }), collection })[0]?.name
+
+test.for<[string, object[], object, [string, number][]]>([
+  ['its own documents', [], { _id: 1 }, [['stock', 1]]],
+  ['the document of its $match', [{ $match: { _id: 1 } }], { left: 3 }, [['stock', 1]]],
+  [
+    'joined ones',
+    [JOIN],
+    { _id: 1, found: [{ _id: 2 }] },
+    [
+      ['stock', 1],
+      ['products', 2],
+    ],
+  ],
+  ['joined ones that were moved', [JOIN], { _id: null, items: [{ product: { _id: 2 } }] }, [['products', 2]]],
+  [
+    'a joined one as the root',
+    [JOIN, { $replaceWith: '$found' }],
+    { _id: 2 },
+    [
+      ['stock', 2],
+      ['products', 2],
+    ],
+  ],
+  [
+    'those of a join in a join in a facet',
+    [{ $facet: { all: [{ $lookup: { from: 'lines', as: 'a.lines', pipeline: [JOIN] } }] } }],
+    { all: [{ lines: [{ _id: 3, found: [{ _id: 2 }] }] }] },
+    [
+      ['lines', 3],
+      ['products', 2],
+    ],
+  ],
+])('an aggregation names %s', ([, stages, found, names]) => {
+  expect([...namesIn(call('aggregate', stages), [found])]).toEqual(
+    names.map(([collection, id]) => [namesOf(collection, id), collection]),
+  )
+})
+
+test('the warning of a lost request names the fields that differed, without values, and advice for that call', () => {
+  const cart = (stock: number) => [
+    { _id: 1, note: 'a, {b}', tags: ['x'], found: [{ cents: 9, stock }], by: { 'ada@shop': stock } },
+  ]
+  const fields = fieldsNotIn(textOf(cart(5)), cart(4))
+  expect(fields).toEqual(['found.stock', 'by.*'])
+  const advice = (method: string, first: unknown) => whyLost(call('bulkWrite', []), call(method, first), fields, false)
+  expect(advice('aggregate', [JOIN])).toMatch(/^aggregate\(\) .* result \(found.stock, by.\*\) .* \$unset/)
+  expect(advice('findOne', {})).toContain('projection')
+  expect([advice('aggregate', [JOIN]), advice('aggregate', [])].join()).not.toContain('$inc')
 })
 
 test('filters share a queue only if they differ in no more than a condition', () => {

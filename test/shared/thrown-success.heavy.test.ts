@@ -1,0 +1,97 @@
+/** A customer never gets a thrown redirect whose writes were rolled back. The values are those that the frameworks throw. */
+import { randomUUID } from 'node:crypto'
+import { afterAll, describe, expect, test } from 'vitest'
+import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
+import type { LiveOnce, LiveWorkContext } from '../../src/index.ts'
+import { insertOrder, openOrdersDatabase } from '../support/scenes/orders-database.ts'
+
+type Tx = Parameters<typeof insertOrder>[0]
+
+const db = await openOrdersDatabase()
+afterAll(() => db.close())
+const warned: string[] = []
+const once = db.once({}, {}, { onEvent: ({ code }) => warned.push(code) }) as LiveOnce<Tx>
+const mail = once.define('mail', { handler: () => {} })
+
+const ofNext = (digest: string) => Object.assign(new Error(digest.split(';')[0]), { digest })
+const redirect = (status: number, headers = { location: '/thanks' }) => new Response(null, { status, headers })
+const NEXT = ofNext('NEXT_REDIRECT;replace;/thanks;307;')
+const operation = () => ({ scope: 'shop', key: randomUUID(), payload: null })
+
+/** Sends one request twice to a route that inserts an order and then throws. */
+async function postTwice(thrown: () => unknown, mode?: 'run') {
+  const key = randomUUID()
+  const route = idempotency(once, { scope: () => 'shop', operation: `POST /${key}`, mode }, async (_, context) => {
+    if (mode === 'run') await context.op.transaction('order', async ({ tx }) => void (await insertOrder(tx, key)))
+    else await insertOrder(context.tx, key)
+    throw thrown()
+  })
+  const post = () =>
+    route(new Request('http://127.0.0.1/', { method: 'POST', headers: { 'idempotency-key': key } })).then(
+      ({ status, headers }) => `${status} ${headers.get('location')}`,
+      (error: unknown) => error,
+    )
+  return { answers: [await post(), await post()], orders: await db.count(key) }
+}
+
+describe('a guarded route', () => {
+  test.for<[string, () => unknown, string]>([
+    ['Next.js', () => NEXT, '307 /thanks'],
+    ['Next.js with a semicolon and an umlaut', () => ofNext('NEXT_REDIRECT;push;/für;1;308;'), '308 /f%C3%BCr;1'],
+    ['Next.js 13', () => ofNext('NEXT_REDIRECT;replace;/thanks;false'), '307 /thanks'],
+    ['React Router', () => redirect(302), '302 /thanks'],
+    ['React Router, with data', () => Response.json({}, { status: 201 }), '201 null'],
+    ['TanStack Start', () => Object.assign(redirect(307), { options: {} }), '307 /thanks'],
+    ['SvelteKit', () => ({ status: 303, location: '/thanks' }), '303 /thanks'],
+  ])('commits and replays what %s throws', async ([, thrown, answer]) => {
+    for (const mode of [undefined, 'run'] as const)
+      expect(await postTwice(thrown, mode)).toEqual({ answers: [answer, answer], orders: 1 })
+  })
+
+  test.for<[string, unknown]>([
+    ['notFound()', ofNext('NEXT_HTTP_ERROR_FALLBACK;404')],
+    ['a 4xx', new Response(null, { status: 422 })],
+    ['the response of another server', Object.defineProperty(redirect(302), 'url', { value: 'http://127.0.0.1/pay' })],
+    ['the error of an HTTP client', Object.assign(new Error('moved'), { status: 302, location: '/pay' })],
+  ])('rolls back after %s, and passes it on', async ([, thrown]) => {
+    expect(await postTwice(() => thrown)).toEqual({ answers: [thrown, thrown], orders: 0 })
+  })
+
+  test('rolls back after a redirect without an address, and names the cure', async () => {
+    const { answers, orders } = await postTwice(() =>
+      Object.assign(new Response(null, { status: 307 }), { options: { to: '/' } }),
+    )
+    expect([String(answers[0]), orders]).toEqual([expect.stringContaining('redirect({ href })'), 0])
+  })
+})
+
+describe.for<[string, (work: (context: LiveWorkContext<Tx>) => Promise<null>) => Promise<unknown>]>([
+  ['once.transaction', (work) => once.transaction(operation(), work)],
+  ['a step', (work) => once.run(operation(), (op) => op.transaction('order', work))],
+])('%s', ([, run]) => {
+  test.for<[string, (context: LiveWorkContext<Tx>) => Promise<unknown>]>([
+    ['a row', ({ tx }) => insertOrder(tx, 'lost')],
+    ['an event', ({ outbox }) => outbox.add({ topic: 'ordered', payload: null })],
+    ['a job', () => mail.start(operation())],
+  ])('throws an error in place of a redirect after %s', async ([, write]) => {
+    const error = await run((context) => write(context).then(() => Promise.reject(NEXT))).catch((thrown) => thrown)
+    expect([String(error), Object(error).cause]).toEqual([
+      expect.stringContaining('call redirect() after the transaction'),
+      undefined,
+    ])
+    expect(await db.count('lost')).toBe(0)
+  })
+
+  test('passes a redirect on after a read, as for a customer who must sign in', async () => {
+    await expect(run(({ tx }) => tx.query('select from orders').then(() => Promise.reject(NEXT)))).rejects.toBe(NEXT)
+  })
+})
+
+test('once.run keeps its steps after a redirect, and warns', async () => {
+  const running = once.run(operation(), async (op) => {
+    await op.transaction('order', async ({ tx }) => void (await insertOrder(tx, 'kept')))
+    throw NEXT
+  })
+  await expect(running).rejects.toBe(NEXT)
+  expect([await db.count('kept'), warned]).toEqual([1, expect.arrayContaining(['redirect-thrown'])])
+})
