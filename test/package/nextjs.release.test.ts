@@ -119,14 +119,16 @@ describe.skipIf(!installedForHeavy('chromium', hasChromium))('the example for Ne
       await twice.evaluate('document.forms[0].requestSubmit(), document.forms[0].requestSubmit()')
       await twice.getByText('Thank you for order 1').first().waitFor()
 
-      const lost = await openForm(url, '')
-      await lost.getByRole('button').click()
-      await lost.getByText('Enter an amount').waitFor()
-      await lost.getByLabel('Cents').fill('4200')
+      const lost = await openForm(url, '4200')
       await loseNextResponse(lost)
       await lost.getByRole('button').click()
       await lost.getByText('We got no answer').waitFor()
       await hasReceipts([1, 2])
+      // React resets most fields after an action.
+      await lost.getByLabel('Cents').fill('')
+      await lost.getByRole('button').click()
+      await lost.getByText('Enter an amount').waitFor()
+      await lost.getByLabel('Cents').fill('4200')
       await lost.getByRole('button').click()
       await lost.getByText('Thank you for order 2').first().waitFor()
 

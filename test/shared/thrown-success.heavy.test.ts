@@ -1,11 +1,20 @@
 /** A customer never gets a thrown redirect whose writes were rolled back. The values are those that the frameworks throw. */
 import { randomUUID } from 'node:crypto'
+import pg from 'pg'
 import { afterAll, describe, expect, test } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
-import type { LiveOnce, LiveWorkContext } from '../../src/index.ts'
+import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
+import { guardedSql, postgresJs } from '../../src/adapters/stores/postgres-js/index.ts'
+import type { Store } from '../../src/contracts/store/store.ts'
+import { createOnce, type LiveOnce, type LiveWorkContext } from '../../src/index.ts'
+import { DRIVERS } from '../support/postgres-js.ts'
 import { insertOrder, openOrdersDatabase } from '../support/scenes/orders-database.ts'
 
 type Tx = Parameters<typeof insertOrder>[0]
+
+/** The types of Drizzle need skipLibCheck. */
+const DRIZZLE = 'drizzle-orm/node-postgres'
+const { drizzle } = await import(DRIZZLE)
 
 const db = await openOrdersDatabase()
 afterAll(() => db.close())
@@ -84,6 +93,55 @@ describe.for<[string, (work: (context: LiveWorkContext<Tx>) => Promise<null>) =>
 
   test('passes a redirect on after a read, as for a customer who must sign in', async () => {
     await expect(run(({ tx }) => tx.query('select from orders').then(() => Promise.reject(NEXT)))).rejects.toBe(NEXT)
+  })
+})
+
+describe('a redirect inside a transaction of the application', () => {
+  const pool = guardedPool(new pg.Pool({ connectionString: db.url }))
+  const sql = guardedSql(DRIVERS[3](db.url))
+  afterAll(() => Promise.all([pool.end(), sql.end()]))
+  const orm = drizzle(pool)
+  const redirectNow = () => {
+    throw ofNext('NEXT_REDIRECT;replace;/thanks;307;')
+  }
+  const INSERT = "insert into orders (ref) values ('inner')"
+  const withDrizzle = (end: () => never) =>
+    orm.transaction(async (tx: { execute(text: string): Promise<unknown> }) => {
+      await tx.execute(INSERT)
+      end()
+    })
+  const withSql = (end: () => never) => sql.begin((own) => own.unsafe(INSERT).then(end))
+  const soldOut = () => {
+    throw new Error('sold out')
+  }
+
+  test.for<[string, Store<unknown>, () => Promise<unknown>, RegExp, string[]]>([
+    ['fails the route with Drizzle', postgres(pool), () => withDrizzle(redirectNow), /after the transaction/, []],
+    ['fails the route with postgres.js', postgresJs(sql), () => withSql(redirectNow), /after the transaction/, []],
+    [
+      'differs from one after a rollback, with a warning',
+      postgres(pool),
+      () => withDrizzle(soldOut).catch(redirectNow),
+      /^307$/,
+      ['redirect-thrown'],
+    ],
+    ['needs no such warning with postgres.js', postgresJs(sql), () => withSql(soldOut).catch(redirectNow), /^307$/, []],
+  ])('%s', async ([, store, handle, answer, warnings]) => {
+    const codes: string[] = []
+    const own = createOnce({ store, onEvent: ({ code }) => codes.push(code) })
+    const route = idempotency(own, { scope: () => 'shop', operation: 'POST /' }, () =>
+      handle().then(() => new Response()),
+    )
+    const request = new Request('http://127.0.0.1/', { method: 'POST', headers: { 'idempotency-key': randomUUID() } })
+    expect(
+      String(
+        await route(request).then(
+          ({ status }) => status,
+          (error: unknown) => error,
+        ),
+      ),
+    ).toMatch(answer)
+    expect([await db.count('inner'), codes]).toEqual([0, warnings])
   })
 })
 

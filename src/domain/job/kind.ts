@@ -280,11 +280,6 @@ export const OUR_KEYS: unique symbol = Symbol.for(`${RELEASE} our keys`)
 /** A member of a job that a listener or `accept` starts: `digests` of `Wanted`. */
 export const DIGESTS: unique symbol = Symbol.for(`${RELEASE} digests`)
 
-/** The kind of a webhook's parked events ends with the route's scope, which may hold a tenant. */
-export function withoutScope(kind: string): string {
-  return kind.startsWith('webhook.') ? kind.split('.', 2).join('.') : kind
-}
-
 export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
 
 /** By the results of `once.define`. */

@@ -4,13 +4,13 @@
  * @module
  */
 
-import { AS_GIVEN, integer, OptionTable } from '../../shared/option-table.ts'
+import { AS_GIVEN, OptionTable } from '../../shared/option-table.ts'
 import { WORK_OPTIONS, type WorkOptions } from '../job/worker/options.ts'
 import type { ListenOptions, LiveListener } from '../listener/options.ts'
 
 /** For a host without a long-lived process. Later releases add members. */
 export interface TimedWorkOptions<Tx> extends WorkOptions {
-  /** The call returns within this time, its stop included, milliseconds. Required; 1_000 to 86_400_000. */
+  /** The call returns within this time, its stop included, milliseconds. From one second to one day. */
   readonly forMs: number
   /** Listeners that run during the call, as for `once.listen`. Default none. */
   readonly listeners?: Readonly<Record<string, LiveListener<Tx>>> | undefined
@@ -22,7 +22,7 @@ export const TIMED_WORK_OPTIONS: OptionTable<
   TimedWorkOptions<unknown>,
   'onEvent' | 'listeners' | 'broker'
 > = /* @__PURE__ */ new OptionTable(() => ({
-  forMs: integer(1_000, 86_400_000, 1_000),
+  forMs: AS_GIVEN,
   listeners: AS_GIVEN,
   broker: AS_GIVEN,
   ...WORK_OPTIONS.rows(),

@@ -13,13 +13,15 @@
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { after } from '../../shared/fake-timer-safe-waits.ts'
 import { isBuild } from '../../shared/next-build.ts'
+import { integerOption } from '../../shared/options.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
-import type { Listeners, ListenOptions } from '../listener/options.ts'
+import type { Listener, Listeners, ListenOptions } from '../listener/options.ts'
 import type { Engine } from '../operation/engine.ts'
 import { advance } from '../progress/advance.ts'
+import { progressOf } from '../progress/stream-identity.ts'
 import type { RelayOptions } from '../relay/options.ts'
 import type { Relay } from '../relay/relay.ts'
-import { positionAfterCall, timedLine } from '../standstill/timed-workers.ts'
+import { positionAfterCall } from '../standstill/timed-workers.ts'
 import { WARN_AFTER_MS } from '../transaction/slow-work-watchdog.ts'
 import { TIMED_WORK_OPTIONS, type TimedWorkOptions } from './timed-options.ts'
 import { joinWork, standIn, type Working } from './work.ts'
@@ -52,6 +54,8 @@ const DRAIN_MS = 200
 const LOOK = { minMs: 250, maxMs: 5_000 }
 /** A schedule needs a moment to store the job of its tick. */
 const TICK_MS = 1_000
+/** As in `handlerTimeoutMs` of a listener. */
+const HANDLER_MS = { min: 10, default: 300_000 }
 const NOTHING: WorkLeft = { isDone: true, kinds: [], hasEvents: false, nextInMs: null }
 const AWAITED =
   'once.work({ forMs }) waits for the commit of the handler that has called it. Do not await it there: give it to after() or waitUntil()'
@@ -64,7 +68,7 @@ export async function workFor<Tx>(host: TimedHost<Tx>, call: TimedCall<Tx>): Pro
     broker: __,
     ...settings
   } = TIMED_WORK_OPTIONS.read<TimedWorkOptions<Tx>>('once.work', call.options)
-  if (call.options.forMs === undefined) throw new TypeError('once.work: forMs is undefined')
+  integerOption('once.work forMs', forMs ?? Number.NaN, { min: 1_000, max: 86_400_000, default: 0 })
   if (isBuild() || standIn.working !== undefined) return NOTHING
   const endMs = call.calledMs + forMs
   const graceMs = Math.floor(Math.min(settings.stopTimeoutMs, forMs * GRACE_SHARE))
@@ -74,7 +78,7 @@ export async function workFor<Tx>(host: TimedHost<Tx>, call: TimedCall<Tx>): Pro
   const stopping = new AbortController()
   const cancel = after(Math.max(0, stopAtMs - performance.now()), () => stopping.abort())
   const shared = joinWork(engine, { ...settings, stopTimeoutMs: graceMs })
-  const events = eventsOf(host, call.options, graceMs)
+  const events = eventsOf(host, call.options, graceMs, stopAtMs)
   const ownNow = (): Own => ({
     kinds: [...engine.registry.workers].flatMap((kindsOf) => kindsOf()),
     listeners: Object.keys(call.options.listeners ?? {}),
@@ -126,19 +130,35 @@ async function eventsOf<Tx>(
   host: TimedHost<Tx>,
   { listeners, broker }: TimedWorkOptions<Tx>,
   stopTimeoutMs: number,
+  stopAtMs: number,
 ): Promise<Publisher | undefined> {
-  if (listeners !== undefined) return await host.listen(listeners, { broker, stopTimeoutMs, relay: { stopTimeoutMs } })
+  if (listeners !== undefined)
+    return await host.listen(endingBy(stopAtMs, listeners), { broker, stopTimeoutMs, relay: { stopTimeoutMs } })
   if (broker === undefined || broker === null) return undefined
   const relay = host.relay({ broker, stopTimeoutMs })
   await relay.start()
   return relay
 }
 
+/** A stop counts no attempt of a message. A handler that no call has enough time for must fail, or it would begin again for ever. */
+function endingBy<One extends Pick<Listener<unknown>, 'handlerTimeoutMs'>>(
+  atMs: number,
+  listeners: Readonly<Record<string, One>>,
+): Record<string, One> {
+  const leftMs = Math.max(HANDLER_MS.min, Math.floor(atMs - performance.now()))
+  const limited = (one: One) => ({
+    ...one,
+    handlerTimeoutMs: Math.min(one.handlerTimeoutMs ?? HANDLER_MS.default, leftMs),
+  })
+  return Object.fromEntries(Object.entries(listeners).map(([name, one]) => [name, limited(one)]))
+}
+
 /** Only `list` and warnings read it, so a race with another call does no harm. */
 async function noteCall<Tx>(engine: Engine<Tx>, { kinds }: Own): Promise<void> {
-  const record = await engine.store.progress.read(timedLine().id)
+  const line = progressOf('work', 'effectively-once', 'timed')
+  const record = await engine.store.progress.read(line.id)
   const position = positionAfterCall(record, kinds)
-  if (position !== undefined) await advance(engine, timedLine(), record, async () => ({ position }))
+  if (position !== undefined) await advance(engine, line, record, async () => ({ position }))
 }
 
 interface Running<Tx> {

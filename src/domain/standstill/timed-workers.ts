@@ -6,11 +6,9 @@
  */
 
 import type { Standstill, StandstillState } from '../../contracts/store/admin/inspector.ts'
-import { controlName } from '../../contracts/store/rules/job-limits.ts'
+import { controlName, withoutScope } from '../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import type { ProgressIdentity, ProgressRecord } from '../../contracts/store/stream-and-schedule-progress.ts'
-import { withoutScope } from '../job/kind.ts'
-import { progressOf } from '../progress/stream-identity.ts'
+import type { ProgressRecord } from '../../contracts/store/stream-and-schedule-progress.ts'
 
 export interface TimedKind {
   readonly name: string
@@ -38,14 +36,13 @@ const WRITE_EVERY_MS = 60_000
 const BETWEEN_CALLS: readonly StandstillState[] = ['no-worker', 'no-relay', 'no-consumer']
 const NONE: TimedWorkers = { patienceMs: 0, kinds: [] }
 
-export function timedLine(): ProgressIdentity {
-  return progressOf('work', 'effectively-once', 'timed')
-}
+/** The id of the line that ../lifecycle/timed-work.ts writes. */
+const LINE_ID = '03b9cb59-597b-54cf-1b84-ae328a79736b'
 
 /** None also if the store or the role cannot read the line. */
 export async function timedWorkersIn(store: Store<unknown>): Promise<TimedWorkers> {
   try {
-    const { position, ageMs } = await store.progress.read(timedLine().id)
+    const { position, ageMs } = await store.progress.read(LINE_ID)
     const { gapMs, kinds } = JSON.parse(String(position)) as Position
     const patienceMs = patienceOf(gapMs)
     return Number(ageMs) < patienceMs ? { patienceMs, kinds } : NONE
@@ -54,7 +51,7 @@ export async function timedWorkersIn(store: Store<unknown>): Promise<TimedWorker
   }
 }
 
-/** Leaves out the groups that wait for the next call. The store counts a due job as lacking a worker, even if it keeps failing. */
+/** Leaves out the groups that wait for the next call. The store counts due work as lacking a process, even if it keeps failing. */
 export async function withoutTimed(
   store: Store<unknown>,
   groups: readonly Standstill[],
@@ -65,8 +62,8 @@ export async function withoutTimed(
     const { state, name = '', version, oldestMs, first } = group
     const isTimed = BETWEEN_CALLS.includes(state) && (state !== 'no-worker' || hasKind(kinds, name, version))
     if (!isTimed || oldestMs >= patienceMs) return [group]
-    const isFailing = state === 'no-worker' && (first.attempts ?? 0) > 0
-    return isFailing ? [{ ...group, state: 'job-fails', count: 1, groups: 1 }] : []
+    const failing = state === 'no-worker' ? 'job-fails' : 'handler-fails'
+    return (first.attempts ?? 0) > 0 ? [{ ...group, state: failing, count: 1, groups: 1 }] : []
   })
 }
 

@@ -52,6 +52,10 @@ interface Running {
   untilIdle?: (() => Promise<void>) | undefined
   /** Set by a pool. Whether `beforeEnd` waits for a transaction or a cursor that the work has left open. */
   isLeftOpen?: (() => boolean) | undefined
+  /** Set by a pool when the application rolls back a transaction of its own after a write. */
+  hasUndoneWrites?: boolean
+  /** The error that has ended such a transaction, if the driver shows it. */
+  undoneBy?: unknown
   /** Called after the commit or the rollback, and then set to null. */
   afterEnd?: (() => void)[] | null | undefined
   /** Set by a route whose handler has answered. It gets the verb and the table, such as `insert into orders`. */

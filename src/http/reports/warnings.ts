@@ -38,6 +38,7 @@ const ANSWER =
 const RELIEVE =
   "Raise `max` of the pool (and transactionsMax, if you set it), or move slow calls out of the transaction with mode: 'run' or a job."
 
+const RETRY_RUNS = 'A retry runs the handler again: its writes commit once, but a call outside op.effect is repeated.'
 const LOCK_IN_ORDER = 'If this happens often, lock rows in the same order in all handlers.'
 
 const LEFT_OPEN = 'has answered, but a transaction or cursor on the guarded pool is still open'
@@ -78,7 +79,7 @@ export class RouteWarnings<Req> {
       // A framework may have given the error a status, which says nothing about its cause.
       const words = wordsOf(ofDatabase)?.replace(/^HTTP .*/, '')
       const cause = advice ?? (words || 'a deadlock or a serialization failure')
-      const next = advice === undefined ? `A retry is safe. ${LOCK_IN_ORDER}` : 'A retry is safe.'
+      const next = advice === undefined ? `${RETRY_RUNS} ${LOCK_IN_ORDER}` : RETRY_RUNS
       this.#unlessHeard.failed(
         'route-conflict',
         `${route} was rolled back and answered 503: ${cause}. ${next}`,

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { withoutScope } from '../../domain/job/kind.ts'
+import { withoutScope } from '../../contracts/store/rules/job-limits.ts'
 import { Call } from '../../domain/operation/call-event.ts'
 import { type Engine, engineOf } from '../../domain/operation/engine.ts'
 import type { Once } from '../../once/released-interface.ts'

@@ -63,6 +63,15 @@ test('a call stays for the ticks within its limit, and the next one catches up',
   expect(ran).toHaveLength(4)
 })
 
+test('a listener that is too slow for every call fails, and is not only stopped', async () => {
+  const listeners = { slow: { topics: ['told'], handle: never } }
+  await appOn(memory()).once.work({ forMs: 60_000, listeners })
+  const { once, warned } = await onFakeClock()
+  await once.transaction(job(), ({ outbox }) => outbox.add({ topic: 'told', payload: null }))
+  await within(once, { forMs: 4_000, listeners })
+  expect(warned).toContain('listener-failed')
+})
+
 test('a handler that awaits the call gets an error with the cure', async () => {
   const { once } = appOn(memory())
   await expect(once.transaction(job(), async () => void (await once.work({ forMs: 1_000 })))).rejects.toThrow(
@@ -94,7 +103,8 @@ test('an import that advances between its stops does not fail', async () => {
   const kind = once.define('import', {
     async handler(op) {
       chunks = (await once.chunk({ scope: 'shop', name: 'rows' }, ({ number }) => number)).number
-      await new Promise((_, reject) => op.signal.addEventListener('abort', () => reject(op.signal.reason)))
+      await new Promise((resolve) => op.signal.addEventListener('abort', resolve))
+      op.signal.throwIfAborted()
     },
   })
   await kind.start(job())

@@ -6,9 +6,9 @@ import { redirect } from 'next/navigation'
 import { customerOf, insertOrder, once } from '@/lib/shop'
 import { workAfterResponse } from '@/lib/work'
 
-export async function placeOrder(form: FormData): Promise<string> {
-  const [key, cents] = [String(form.get('key')), Number(form.get('cents'))]
-  if (!Number.isInteger(cents) || cents <= 0) return 'Enter an amount.'
+export async function placeOrder(form: FormData): Promise<{ message: string; isKeyUsed?: true }> {
+  const [key, cents] = [form.get('key') as string, Number(form.get('cents'))]
+  if (!Number.isInteger(cents) || cents <= 0) return { message: 'Enter an amount.' }
   const customer = customerOf(await cookies())
   const operation = { scope: [customer, 'order'], key, payload: { cents } }
   let id: number
@@ -18,7 +18,8 @@ export async function placeOrder(form: FormData): Promise<string> {
     })
     id = outcome.value
   } catch (error) {
-    if (isOnceError(error, 'IDEMPOTENCY_KEY_REUSED')) return 'Your earlier order has arrived, with another amount.'
+    if (isOnceError(error, 'IDEMPOTENCY_KEY_REUSED'))
+      return { message: 'Your earlier order has arrived, with another amount.', isKeyUsed: true }
     throw error
   }
   workAfterResponse()

@@ -11,8 +11,8 @@ export function OrderForm() {
   const [message, submit, isPending] = useActionState(async (_: string, form: FormData) => {
     try {
       const answer = await placeOrder(form)
-      setKey(crypto.randomUUID()) // only after an answer
-      return answer
+      if (answer.isKeyUsed) setKey(crypto.randomUUID())
+      return answer.message
     } catch (error) {
       unstable_rethrow(error) // the redirect
       return 'We got no answer. Please send the form again.'

@@ -11,8 +11,7 @@ import { Guard } from '../../../http/guard.ts'
 import type { RouteOptions } from '../../../http/options.ts'
 import { type StatusOptions, StatusResource } from '../../../http/status.ts'
 import type { Once } from '../../../once/released-interface.ts'
-import { inOwnWords } from '../../../shared/error-name.ts'
-import { responseOfThrown } from '../../../shared/thrown-success.ts'
+import { responseInstead } from './thrown-redirect.ts'
 
 export type { EncryptionKeys } from '../../../encryption/key-ring.ts'
 export type {
@@ -74,22 +73,11 @@ export function idempotency<Tx, Rest extends readonly unknown[] = [], Req extend
         // The copy has the members of the host's request.
         return await handler(readable.request() as Req, context, ...rest)
       } catch (thrown) {
-        return responseInstead(thrown)
+        return responseInstead(thrown, options.operation)
       }
     })
     return answer as Response
   }
-}
-
-function responseInstead(thrown: unknown): Response {
-  const response = responseOfThrown(thrown)
-  if (response === undefined) throw thrown
-  // TanStack Router works out the address of `redirect({ to })` later, so a retry could not get it.
-  if ('options' in response && !response.headers.has('location'))
-    throw inOwnWords(
-      new TypeError('The handler was rolled back, because its redirect has no address. Use redirect({ href })'),
-    )
-  return response
 }
 
 /**

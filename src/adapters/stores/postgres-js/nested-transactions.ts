@@ -8,6 +8,7 @@
  * @module
  */
 
+import { workInTransaction } from '../../../domain/transaction/current-work.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { sqlState } from '../postgres/connection/classify.ts'
 import { driverError, type Query, type Sql, type Version } from './driver-types.ts'
@@ -70,6 +71,8 @@ export class Scope {
       result = await (Array.isArray(returned) ? Promise.all(returned) : returned)
       if (this.#uncaught !== undefined && !this.#isStopped) throw this.#uncaught
     } catch (error) {
+      const work = workInTransaction()
+      if (work !== undefined) work.undoneBy = error
       const ending = this.isOpen ? this.#undo() : this.#rolledBack
       this.#hasEnded = true
       await ending?.catch(() => {})

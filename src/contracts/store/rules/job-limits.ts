@@ -55,3 +55,8 @@ export function nextLook(left: readonly { readonly dueInMs: number; readonly ope
 export function controlName(kind: string): string {
   return kind.startsWith(FINISHING) ? kind.slice(FINISHING.length) : kind
 }
+
+/** The kind of a webhook's parked events ends with the route's scope, which may hold a tenant. */
+export function withoutScope(kind: string): string {
+  return kind.startsWith('webhook.') ? kind.split('.', 2).join('.') : kind
+}

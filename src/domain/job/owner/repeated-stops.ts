@@ -9,10 +9,9 @@
 
 import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
-import { readableError } from '../../encrypted/error-text.ts'
 import type { HeldLease } from '../../lease/lease.ts'
-import type { Engine } from '../../operation/engine.ts'
 import { lastChunks } from '../../progress/last-chunks.ts'
+import type { OwnerEngine } from '../encrypted.ts'
 import { Stopping } from './lease-release-errors.ts'
 
 class StoppedTooOften extends Error {
@@ -26,15 +25,17 @@ class StoppedTooOften extends Error {
 }
 
 /** The cause with which a worker gives a stopped job back. */
-export function countedStop(
+export async function countedStop<Tx>(
   stop: Stopping,
   job: JobRecord | undefined,
   held: HeldLease,
-  { reporter, ring }: Pick<Engine<unknown>, 'reporter' | 'ring'>,
-): Error {
+  { reporter, store }: OwnerEngine<Tx>,
+): Promise<Error> {
   // An import keeps its progress in chunks. That of another job counts too, because a chunk does not know its job.
   if (held.hasAdvanced || (lastChunks.get(reporter) ?? -1) >= held.startedMs) return stop
-  const before = readableError(job?.reason ?? '', ring)
+  if (typeof job?.reason !== 'string') return stop
+  // A claim returns the reason encrypted.
+  const before = (await store.jobs.find(job.id).catch(() => undefined))?.reason ?? ''
   if (/stopping again$|StoppedTooOften/.test(before)) return new StoppedTooOften()
   return before.endsWith('stopping') ? new Stopping('stopping again') : stop
 }

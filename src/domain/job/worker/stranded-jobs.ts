@@ -9,12 +9,11 @@
 
 import type { JobPages, JobQueue, PagedJob } from '../../../contracts/store/admin/job-pages.ts'
 import type { ProcessRow } from '../../../contracts/store/process-rows.ts'
-import { controlName } from '../../../contracts/store/rules/job-limits.ts'
+import { controlName, withoutScope } from '../../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { ALL_RUNNING, processes } from '../../process/read.ts'
 import type { Finding } from '../../standstill/finding.ts'
 import { hasKind, timedWorkersIn } from '../../standstill/timed-workers.ts'
-import { withoutScope } from '../kind.ts'
 
 const FIRST_ID = '00000000-0000-0000-0000-000000000000'
 const JOBS_MAX = 100

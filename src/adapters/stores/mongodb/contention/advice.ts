@@ -58,7 +58,7 @@ function cureOf({ collection, method, given: [stages] }: Sent, fields: readonly 
   if (method.startsWith('find'))
     return 'Leave these fields out of the projection, or use updateOne() with $inc and the condition in its filter'
   if (method === 'aggregate' && Array.isArray(stages) && stages.some((stage) => isPlain(stage) && '$lookup' in stage))
-    return 'Remove the fields that the handler does not need with $unset, and keep the _id of joined documents, so that they are locked'
+    return 'Remove the fields that the handler does not need with $unset, or keep the _id of joined documents under that name, so that they are locked'
   return method === 'aggregate' || method === 'distinct'
     ? 'Make the call that waited first, or read the result in outside() if it need not be exact'
     : 'Keep the number in a document and use findOneAndUpdate() with $inc, or make the call that waited first'

@@ -2,7 +2,7 @@
  * Joined documents: those that `$lookup` has put into the result of an aggregation. Pure.
  *
  * Later stages may move them anywhere. So a document under the name of an `as` belongs to that collection, and any other may belong
- * to each joined collection.
+ * to each joined collection. If a projection has left no `_id` of a collection, each ObjectId in the result may be one.
  *
  * @module
  */
@@ -24,7 +24,10 @@ interface Joined {
 export function joinedIn(stages: unknown, found: readonly unknown[], limit: number): Joined[] {
   const joins = joinsOf(stages)
   const ids = new Map(joins.map(({ from }) => [from, [] as unknown[]]))
+  const references: unknown[] = []
   const visit = (value: unknown, field: string | undefined): void => {
+    if (field !== '_id' && references.length < limit && Reflect.get(Object(value), '_bsontype') === 'ObjectId')
+      references.push(value)
     if (Array.isArray(value)) for (const item of value) visit(item, field)
     if (!isPlain(value)) return
     const named = joins.filter((join) => join.field === field)
@@ -34,7 +37,7 @@ export function joinedIn(stages: unknown, found: readonly unknown[], limit: numb
     for (const [name, member] of Object.entries(value)) visit(member, name)
   }
   if (joins.length > 0) visit(found, undefined)
-  return [...ids].flatMap(([collection, own]) => own.map((id) => ({ collection, id })))
+  return [...ids].flatMap(([collection, own]) => (own.length > 0 ? own : references).map((id) => ({ collection, id })))
 }
 
 /** Also those in the pipelines of `$lookup` and `$facet`. */

@@ -258,6 +258,7 @@ export class SharedTransaction {
 
   async rollback(open: NestedTransaction): Promise<void> {
     this.checkRollback(open.keptWrites)
+    this.#work.hasUndoneWrites ||= this.#transaction.written.isPossible
     this.#close(open)
     if (this.turns.open.length === 0) this.#deferred.forget()
     await this.rollBackBy(`rollback to savepoint ${open.savepoint}; release savepoint ${open.savepoint}`)

@@ -1,3 +1,4 @@
+import { ObjectId } from 'mongodb'
 import { expect, test } from 'vitest'
 import { whyLost } from '../../../../../src/adapters/stores/mongodb/contention/advice.ts'
 import { namesIn, targetsOf } from '../../../../../src/adapters/stores/mongodb/contention/lock-names.ts'
@@ -67,6 +68,12 @@ test.for<[string, object[], object, [string, number][]]>([
   expect([...namesIn(call('aggregate', stages), [found])]).toEqual(
     names.map(([collection, id]) => [namesOf(collection, id), collection]),
   )
+})
+
+test('an aggregation that has renamed the ids of joined documents names its ObjectIds', () => {
+  const [cart, product] = [new ObjectId(), new ObjectId()]
+  const names = namesIn(call('aggregate', [JOIN]), [{ _id: cart, lines: [{ product, stock: 3 }] }])
+  expect([...names.keys()]).toEqual([namesOf('stock', cart), namesOf('products', product)])
 })
 
 test('the warning of a lost request names the fields that differed, without values, and advice for that call', () => {
