@@ -144,12 +144,21 @@ describe('a webhook', () => {
     expect(await shop.books(order)).toEqual(end)
   })
 
-  test('starts the refund itself if the compensation has not run', async () => {
+  test('leaves the payment of a resolved order to the operator, who may have refunded it', async () => {
     const { shop, order } = await waiting('pm_card_visa')
+    const paid = lastEvent(shop)
     await shop.admin.resolve({ scope: 'seat.checkout', key: order, final: true }, notApplied(), ACT)
-    await shop.deliver()
+    expect(await shop.deliver([paid])).toEqual([500])
     await shop.work()
-    expect(await shop.books(order)).toMatchObject({ money: 'refunded' })
+    expect(await shop.books(order)).toMatchObject({
+      money: 'succeeded',
+      left: expect.arrayContaining([expect.stringMatching(/^open/)]),
+    })
+    await shop.refund(order)
+    await shop.work()
+    expect(await shop.deliver([paid])).toEqual([200])
+    await shop.work()
+    expect(shop.standIn.refunds).toHaveLength(1)
   })
 
   test('about an unknown order or a returned refund is parked, and one about another product is ignored', async () => {

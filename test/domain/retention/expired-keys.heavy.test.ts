@@ -200,7 +200,7 @@ describe.each(Object.entries(EVERY_STORE))('%s', (name, harness) => {
     const { kind, work } = kindOf(once, operation, 'keep')
     const jobs = new Proxy(opened.store.jobs, {
       get: (target, member) =>
-        member === 'park' ? () => Promise.reject(new Error('crash')) : Reflect.get(target, member).bind(target),
+        member === 'park' ? () => Promise.reject(new Error('crash')) : Reflect.get(target, member)?.bind(target),
     })
     const crashing = createOnce({ store: { ...opened.store, jobs }, quiet: true })
     const same = crashing.define(kind.name, { whenExpired: 'keep', handler: (_op, _payload: number) => {} })

@@ -14,9 +14,11 @@ export type End = ExploredEnd<Shop, FakeProvider>
 export type Given = { pool: pg.Pool; provider: FakeProvider }
 
 const built = (entry: string) => import(entry === '' ? 'effectively-once' : `effectively-once/${entry}`)
-export const [core, { postgres }, ofExpress, ofLedger, ofBullmq] = await Promise.all(
-  ['', 'postgres', 'express', 'ledger', 'bullmq'].map(built),
-)
+export const core: Shop = await built('')
+export const postgres: Shop['postgres'] = (await built('postgres')).postgres
+export const ofExpress: Shop = await built('express')
+export const ofLedger: Shop = await built('ledger')
+export const ofBullmq: Shop = await built('bullmq')
 export const AsyncFunction = (async () => {}).constructor as FunctionConstructor
 
 /**
@@ -39,7 +41,7 @@ export function block(page: string, from: string, names: string, until?: string)
 }
 
 /** The names that most blocks use. */
-export function usual({ pool, provider }: Given) {
+export function usual({ pool, provider }: Given): Shop {
   const post = async (path: string, request: object, key: string) => {
     const init = { method: 'POST', headers: { 'idempotency-key': key }, body: JSON.stringify(request) }
     const response = await fetch(provider.url + path, init)
@@ -54,7 +56,10 @@ export function kept({ provider }: End): number {
   return provider.effects().reduce((sum, { path }) => sum + (path === '/refunds' ? -1 : 1), 0)
 }
 
-export const EXPLORED = { provider: () => builtTesting.fakeProvider(), faultsMax: sized(1, 1, 2) }
+export const EXPLORED: { provider: () => Promise<FakeProvider>; faultsMax: number } = {
+  provider: () => builtTesting.fakeProvider(),
+  faultsMax: sized(1, 1, 2),
+}
 
 const defineRefund = block('docs/guides/compensation.md', 'const refund = once.define', 'refund')
 

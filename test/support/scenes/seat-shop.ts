@@ -24,6 +24,7 @@ interface Opened {
   readonly once: LiveOnce<unknown>
   readonly app: Hono
   readonly kinds: Parameters<LiveOnce<unknown>['worker']>[0]['kinds']
+  readonly refund: { add(payment: { id: string }): Promise<unknown> }
 }
 
 export interface Notice {
@@ -101,6 +102,11 @@ export class SeatShop {
 
   async pay(order: string, payment_method = 'pm_card_visa'): Promise<void> {
     await this.#stripe.paymentIntents.confirm(this.intentOf(order).id, { payment_method })
+  }
+
+  /** As an operator refunds an order. */
+  async refund(order: string): Promise<void> {
+    await this.#opened.refund.add({ id: this.intentOf(order).id })
   }
 
   /** Stripe's SDK signs the events. @returns the status of each delivery. */
