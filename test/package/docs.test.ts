@@ -72,9 +72,12 @@ describe('documents', () => {
     const readme = readFileSync('README.md', 'utf8')
     const fences = fencesOf(readme)
 
-    test('begins with the commands that install and test a clone, and shows a whole program', () => {
+    test('begins with the commands that install and test a clone, and the route of a starter', () => {
       expect(fences[0]?.code).toMatch(/^npm ci && npm run demo .*\nnpm test /)
-      expect(fences.find(({ words }) => words.length > 1)?.words).toEqual(['js', 'examples/frameworks/express.mjs'])
+      expect(fences.find(({ words }) => words.length > 1)?.words).toEqual([
+        'js',
+        'examples/starters/route/shop.js#order',
+      ])
     })
 
     test('ends with a table of at most 15 pages', () => {

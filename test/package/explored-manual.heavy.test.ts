@@ -1,13 +1,12 @@
 /** `explore` on each block of the manual that moves money. The code is taken from its page. */
 import { once as event } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
 import type express from 'express'
 import { expect, test, vi } from 'vitest'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import type { FakeProvider } from '../../tools/testing/index.ts'
 import { builtExplore } from '../support/built-explore.ts'
-import { checkMoney, checkoutOptions, ORDER, type Providers, type Shop } from '../support/scenes/explored-checkout.ts'
+import { ORDER, type Shop } from '../support/scenes/explored-checkout.ts'
 import {
   AsyncFunction,
   block,
@@ -191,35 +190,5 @@ test('waits.md: a payment ends with a shipment or a refund', async () => {
       },
     },
     check: async (end: End) => kept(end) === (await end.query('select from orders')).length,
-  })
-})
-
-test('README: a payment ends with a seat or a refund', async () => {
-  const open = block('README.md', "const checkout = once.define('checkout'", 'checkout, onPaidWebhook')
-  const [{ openShop }, { hold, mark }] = await Promise.all(
-    ['shop', 'orders'].map((name) => import(resolve(`examples/checkout/${name}.ts`))),
-  )
-  const options = checkoutOptions(async (settings: Shop) => {
-    const { once, refund } = await openShop(settings)
-    const shop = await open({
-      once,
-      createPayment: settings.payments.open,
-      refund,
-      reserve: (tx: unknown, order: string) => hold(tx, order, 'A1'),
-      sell: (tx: unknown, order: string) => mark(tx, order, 'sold'),
-      release: (tx: unknown, order: string) => mark(tx, order, 'released'),
-    })
-    return { ...shop, kinds: [shop.checkout, refund] }
-  })
-  const webhook = ({ onPaidWebhook }: Shop, { stripe }: Providers) => {
-    const paid = stripe.intents.find(({ status }) => status === 'succeeded')
-    return paid !== undefined && onPaidWebhook(ORDER.key, paid.id)
-  }
-  await builtExplore({
-    ...options,
-    start: ({ checkout }: Shop) => checkout.add({ id: ORDER.key, cents: 4200 }),
-    expected: { pays: options.expected?.['pays'], webhook },
-    check: (end: never) => checkMoney(end).then(() => {}),
-    faultsMax: 1,
   })
 })

@@ -28,6 +28,10 @@ test.for(['express', 'fastify', 'hono', 'koa', 'nestjs', 'nextjs', 'node-http'])
   },
 )
 
+test('an e-mail job takes at most 900 words of reading', () => {
+  expect(wordsOf(['docs/start/first-job.md'])).toBeLessThanOrEqual(900)
+})
+
 test('a shop with payments, webhooks, listeners and a schedule takes at most 10,500 words of reading', () => {
   expect(wordsOf(SHOP)).toBeLessThanOrEqual(10_500)
 })

@@ -84,7 +84,7 @@ export const jobTurnCases: readonly StoreCase[] = requiring(
       }),
     },
     {
-      name: 'delayed, retried and cancelled jobs take their turn behind a backlog',
+      name: 'delayed and retried jobs, and those of a negated version, take their turn behind a backlog',
       needs: 'clock',
       run: withControls(async (bench) => {
         const kinds = inTurns(1)

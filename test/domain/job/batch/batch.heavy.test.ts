@@ -90,7 +90,8 @@ test('I5: a batch in which one job has lost its lease commits nothing of that jo
   const working = workAll(shop)
   await gate.reached
   await endLease(pool, (await show(2))?.id ?? '', 1)
-  await kind.run(kind.job(2))
+  // The worker may take the job over first.
+  await kind.run(kind.job(2), { whenInProgress: 'wait' })
   gate.open()
   await working
   expect(written()).toEqual(upTo(4))
