@@ -16,7 +16,15 @@ export function isThrownSuccess(thrown: unknown): boolean {
 
 /** The response that a thrown value stands for, if its status is below 400. A redirect of TanStack Router may lack its address. */
 export function responseOfThrown(thrown: unknown): Response | undefined {
-  if (typeof thrown !== 'object' || thrown === null) return undefined
+  try {
+    return typeof thrown === 'object' && thrown !== null ? responseOf(thrown) : undefined
+  } catch {
+    // A thrown value may itself throw when it is read.
+    return undefined
+  }
+}
+
+function responseOf(thrown: object): Response | undefined {
   // React Router, Remix, TanStack Start and SolidStart. A response with a URL comes from `fetch`, and is thrown as a failure.
   if (thrown instanceof Response)
     return thrown.status < 400 && thrown.url === '' && thrown.status >= 200 ? thrown : undefined
