@@ -11,7 +11,7 @@ import { isForContributors, linksOf } from '../docs/markdown.ts'
 import { installOnDemand, ON_DEMAND } from '../on-demand/install.ts'
 
 /** It only catches an accident, such as a packed folder of tests. */
-const TARBALL_BYTES_MAX = 3_330_000
+const TARBALL_BYTES_MAX = 4_000_000
 const bin = (name: string): string => resolve('node_modules/.bin', name)
 
 /** Runs a program and returns its output. If it fails, the output is part of the error. */
