@@ -54,7 +54,7 @@ export function batchShop(
   }
 }
 
-export function batchCases(open: () => Shop, hasBatches: boolean): void {
+export function batchCases(open: () => Shop, hasBatches: boolean, isOneSession = false): void {
   test('each job gets its own result, and a batch has up to batchMax jobs', async () => {
     const shop = open()
     const { kind, start, sizes, written } = batchShop(shop, (jobs) => jobs.map(({ payload }) => payload * 2), {
@@ -121,13 +121,13 @@ export function batchCases(open: () => Shop, hasBatches: boolean): void {
     await gate.reached
     // On a single connection the cancel waits for the batch, and comes too late.
     const cancelling = kind.cancel(0)
-    await Promise.race([cancelling, new Promise((resolve) => setTimeout(resolve, 500))])
+    if (!isOneSession) expect(await cancelling).toMatch(/^cancell/)
     gate.open()
     await Promise.all([working, cancelling])
     await workAll(shop)
     const [outcome] = (await kind.outcomes([0])) ?? []
     expect(written()).toEqual(upTo(6).slice(outcome?.state === 'succeeded' ? 0 : 1))
-    if ((await cancelling) === 'cancelled') expect(outcome).toEqual(CANCELLED)
+    if (!isOneSession || (await cancelling) === 'cancelled') expect(outcome).toEqual(CANCELLED)
   })
 
   test('a cancel after the writes of a single job have committed does not hide them', async () => {

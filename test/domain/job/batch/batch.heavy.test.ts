@@ -51,7 +51,7 @@ describe('PGlite', () => {
   const inProcess = pglitePool({ pipeline: false })
   beforeAll(async () => void (await migrate(inProcess)), 120_000)
   afterAll(() => inProcess.end())
-  batchCases(() => shopOn(postgres(inProcess)), true)
+  batchCases(() => shopOn(postgres(inProcess)), true, true)
 })
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   let database: TestDatabase
