@@ -175,7 +175,7 @@ export function workInTransaction(): WorkInTransaction | undefined {
   return work?.tx === undefined ? undefined : work
 }
 
-/** Resolves when the transaction around the caller has committed or rolled back, also in `outside`. Undefined if there is none. */
+/** Resolves when the transaction around the caller has committed or rolled back, also in `outside`. Undefined without a transaction. */
 export function transactionEnd(): Promise<void> | undefined {
   let work = running.getStore()
   while (work !== undefined && work.tx === undefined) work = work.around
