@@ -67,6 +67,8 @@ export interface Admin extends Connectable {
   fetchTopicMetadata(options: { topics: string[] }): Promise<unknown>
   /** Whether Kafka says that the user lacks Read. Metadata needs only Describe. A wrapped kafkajs cannot ask. */
   refusesReads?(topic: string): Promise<boolean>
+  /** The last 64 bits of the topic's id. Undefined or 0 if the broker has no ids. A wrapped kafkajs cannot ask. */
+  topicId?(topic: string): Promise<bigint | undefined>
   fetchTopicOffsets(topic: string): Promise<{ partition: number; low: string; high: string }[]>
   /** The first offset with this time or a later one, or the end. */
   fetchTopicOffsetsByTimestamp(topic: string, timestamp: number): Promise<{ partition: number; offset: string }[]>

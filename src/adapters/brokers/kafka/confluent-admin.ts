@@ -23,6 +23,7 @@ interface ConfluentAdmin extends Connectable {
 
 interface Topic {
   readonly name: string
+  readonly topicId?: { readonly leastSignificantBits: bigint } | undefined
   readonly partitions: readonly { readonly partitionId: number }[]
   readonly authorizedOperations?: readonly number[] | undefined
 }
@@ -66,6 +67,7 @@ export function adminOf(
       // A broker that describes the topic without naming that right does not report rights.
       return allowed.includes(DESCRIBE) && !allowed.includes(READ)
     },
+    topicId: async (topic) => (await topicsOf({ topics: [topic] }))[0]?.topicId?.leastSignificantBits,
     fetchTopicOffsets: (topic) => run(() => admin.fetchTopicOffsets(topic, { ...options })),
     fetchTopicOffsetsByTimestamp: (topic, ms) =>
       run(() => admin.fetchTopicOffsetsByTimestamp(topic, ms, { ...options })),

@@ -1,5 +1,5 @@
 /**
- * Workarounds for faults of kafkajs 2.2.4 that no option avoids. Only this file and ./kafkajs-unresponsive-brokers.ts use its private members. It
+ * Workarounds for faults of kafkajs 2.2.4 that no option avoids. Only this file and those that it imports use its private members. It
  * changes only the connections of our own clients, never the user's `Kafka` object.
  *
  * @module
@@ -7,12 +7,14 @@
 
 import { pause } from '../../../shared/waiting.ts'
 import type { Admin, Membership, TopicPartition } from './client.ts'
+import { type AskedNode, topicIdFrom } from './kafkajs-topic-id.ts'
 import { avoidSilentAddresses, type Seeded } from './kafkajs-unresponsive-brokers.ts'
 import { CODES, codeOf } from './warnings.ts'
 
 interface Cluster extends Seeded {
   committedOffsetsByGroup: Map<string, unknown>
   isolationLevel: number
+  readonly brokerPool: { findConnectedBroker(): Promise<AskedNode> }
   findBroker(options: unknown): Promise<Node>
   metadata(asked: { topics: string[] }): Promise<{ readonly topicMetadata: readonly TopicMetadata[] }>
   refreshMetadata(): Promise<void>
@@ -105,9 +107,10 @@ export function patchedProducer<Producer>(client: { producer(config: object): Pr
 
 /** By default the end of a partition is the start of its first open transaction, so the records after that would be no lag. */
 export function patchedAdmin(client: { admin(config: object): Admin }, config: object, isStable: boolean): Admin {
-  const added: Pick<Admin, 'refusesReads'> = {}
+  const added: Pick<Admin, 'refusesReads' | 'topicId'> = {}
   const patch = (cluster: Cluster) => {
     added.refusesReads = (topic) => refusesReads(cluster, topic)
+    added.topicId = async (topic) => await topicIdFrom(await cluster.brokerPool.findConnectedBroker(), topic)
     cluster.isolationLevel = isStable ? READ_COMMITTED : READ_UNCOMMITTED
   }
   return Object.assign(withClusters(client, patch).admin(config), added)

@@ -1,8 +1,9 @@
 /**
  * Replaced partitions: notices a topic that was created again under a running consumer. If the new one has outgrown the consumer's
- * offset, both clients go on there without a sign, and kafkajs cannot ask for the id of a topic.
+ * offset, both clients go on there without a sign.
  *
- * In one log, the first offset after a fixed time never falls. In a new log it is 0.
+ * In one log, the first offset after a fixed time never falls. In a new log it is 0. That is certain enough to move the offsets back.
+ * ./topic-ids.ts reports the cases that it misses: a crash before the look, and new records with old times.
  *
  * @module
  */

@@ -106,6 +106,51 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     context.expect(await fresh()).toEqual(upTo(60).map((n) => 100 + n))
   })
 
+  test('a new topic whose records carry old timestamps is listed, and a reset reads it', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(40).map((n) => numbered(n)))
+    const slow = new Latch()
+    const consumer = scene.consumer({ prefetch: 20, handle: (handled) => slow.wait().then(() => apply(handled)) })
+    await consumer.start()
+    await slow.reached
+    await withAdmin(scene.plain, (admin) => admin.deleteTopics({ topics: [scene.topic] }))
+    await vi.waitFor(scene.create, { timeout: 60_000 })
+    const timestamp = String(Date.now() - 3_600_000)
+    await scene.produce(upTo(60).map((n) => numbered(100 + n, { timestamp })))
+    slow.open()
+    await scene.until('the entry', async () => (await scene.skipped()) > 0)
+    await scene.hasNoLag()
+    await consumer.stop()
+    const reset = { groupId: scene.group, topic: scene.topic, earliest: true }
+    await vi.waitFor(() => withAdmin(scene.plain, (admin) => admin.resetOffsets(reset)), { timeout: 60_000 })
+    await scene.consumer().start()
+    await scene.hasApplied(100)
+    context.expect(await scene.numbers()).toEqual([...upTo(40), ...upTo(60).map((n) => 100 + n)])
+  })
+
+  test('an old offset that a killed consumer has committed to a new topic is listed at the next start', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(4).map((n) => numbered(n)))
+    const first = scene.consumer()
+    await first.start()
+    await scene.hasNoLag()
+    await first.stop()
+    await withAdmin(scene.plain, (admin) => admin.deleteTopics({ topics: [scene.topic] }))
+    await vi.waitFor(scene.create, { timeout: 60_000 })
+    await scene.produce(upTo(6).map((n) => numbered(100 + n)))
+    const left = { groupId: scene.group, topic: scene.topic, partitions: [{ partition: 0, offset: '4' }] }
+    await vi.waitFor(() => withAdmin(scene.plain, (admin) => admin.setOffsets(left)), { timeout: 60_000 })
+    const next = scene.consumer()
+    await next.start()
+    context
+      .expect([await scene.skipped(), next.health().warning])
+      .toEqual([1, context.expect.stringContaining('reset the group')])
+    await next.stop()
+    const later = scene.consumer()
+    await later.start()
+    context.expect(later.health().warning).toBeUndefined()
+  })
+
   test('records that Kafka deleted before the group read them are a warning', async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce(upTo(10).map((n) => numbered(n)))
