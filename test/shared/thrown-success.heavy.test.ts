@@ -115,23 +115,42 @@ describe('a redirect inside a transaction of the application', () => {
     throw new Error('sold out')
   }
 
-  test.for<[string, Store<unknown>, () => Promise<unknown>, RegExp, string[]]>([
-    ['fails the route with Drizzle', postgres(pool), () => withDrizzle(redirectNow), /after the transaction/, []],
-    ['fails the route with postgres.js', postgresJs(sql), () => withSql(redirectNow), /after the transaction/, []],
+  const byHand = async (end: () => unknown) => {
+    const client = await pool.connect()
+    try {
+      await client.query('begin')
+      await client.query(INSERT)
+      await end()
+    } finally {
+      await client.query('rollback')
+      client.release()
+    }
+  }
+  const failInDatabase = () =>
+    orm.transaction(async (tx: { execute(text: string): Promise<unknown> }) => {
+      await tx.execute(INSERT)
+      await tx.execute('select 1 / 0')
+    })
+  const [onPg, onSql] = [postgres(pool), postgresJs(sql)]
+  const REFUSED = /after the transaction/
+
+  test.for<[string, Store<unknown>, () => Promise<unknown>, RegExp]>([
+    ['fails the route with Drizzle', onPg, () => withDrizzle(redirectNow), REFUSED],
+    ['fails the route with postgres.js', onSql, () => withSql(redirectNow), REFUSED],
+    ['fails the route with BEGIN and ROLLBACK by hand', onPg, () => byHand(redirectNow), REFUSED],
+    ['fails it after an earlier failure too', onPg, () => failInDatabase().catch(() => byHand(redirectNow)), REFUSED],
     [
-      'differs from one after a rollback, with a warning',
-      postgres(pool),
+      'looks like one after an error that only the ORM saw',
+      onPg,
       () => withDrizzle(soldOut).catch(redirectNow),
-      /^307$/,
-      ['redirect-thrown'],
+      /return a Response/,
     ],
-    ['needs no such warning with postgres.js', postgresJs(sql), () => withSql(soldOut).catch(redirectNow), /^307$/, []],
-  ])('%s', async ([, store, handle, answer, warnings]) => {
-    const codes: string[] = []
-    const own = createOnce({ store, onEvent: ({ code }) => codes.push(code) })
-    const route = idempotency(own, { scope: () => 'shop', operation: 'POST /' }, () =>
-      handle().then(() => new Response()),
-    )
+    ['differs from one after a failed statement', onPg, () => failInDatabase().catch(redirectNow), /^307$/],
+    ['differs from one after any error with postgres.js', onSql, () => withSql(soldOut).catch(redirectNow), /^307$/],
+    ['differs from a returned one', onPg, () => withDrizzle(soldOut).catch(() => redirect(303)), /^303$/],
+  ])('%s', async ([, store, handle, answer]) => {
+    const own = createOnce({ store, quiet: true })
+    const route = idempotency(own, { scope: () => 'shop', operation: 'POST /' }, () => handle() as Promise<Response>)
     const request = new Request('http://127.0.0.1/', { method: 'POST', headers: { 'idempotency-key': randomUUID() } })
     expect(
       String(
@@ -141,7 +160,7 @@ describe('a redirect inside a transaction of the application', () => {
         ),
       ),
     ).toMatch(answer)
-    expect([await db.count('inner'), codes]).toEqual([0, warnings])
+    expect(await db.count('inner')).toBe(0)
   })
 })
 

@@ -54,7 +54,7 @@ interface Running {
   isLeftOpen?: (() => boolean) | undefined
   /** Set by a pool when the application rolls back a transaction of its own after a write. */
   hasUndoneWrites?: boolean
-  /** The error that has ended such a transaction, if the driver shows it. */
+  /** The error that has ended the last such transaction, if the database or the driver shows it. */
   undoneBy?: unknown
   /** Called after the commit or the rollback, and then set to null. */
   afterEnd?: (() => void)[] | null | undefined

@@ -73,7 +73,7 @@ export function idempotency<Tx, Rest extends readonly unknown[] = [], Req extend
         // The copy has the members of the host's request.
         return await handler(readable.request() as Req, context, ...rest)
       } catch (thrown) {
-        return responseInstead(thrown, options.operation)
+        return responseInstead(thrown)
       }
     })
     return answer as Response

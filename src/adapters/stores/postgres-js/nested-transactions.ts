@@ -71,11 +71,11 @@ export class Scope {
       result = await (Array.isArray(returned) ? Promise.all(returned) : returned)
       if (this.#uncaught !== undefined && !this.#isStopped) throw this.#uncaught
     } catch (error) {
-      const work = workInTransaction()
-      if (work !== undefined) work.undoneBy = error
       const ending = this.isOpen ? this.#undo() : this.#rolledBack
       this.#hasEnded = true
       await ending?.catch(() => {})
+      const work = workInTransaction()
+      if (work !== undefined) work.undoneBy = error
       throw sqlState(error) === ABORTED_STATE ? (this.#uncaught ?? error) : error
     }
     if (this.#isStopped) {

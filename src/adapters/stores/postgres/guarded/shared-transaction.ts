@@ -249,16 +249,18 @@ export class SharedTransaction {
         await this.#send(`${due}${release}`)
       }
     } catch (error) {
-      await this.rollback(open).catch(() => {})
+      await this.rollback(open, error).catch(() => {})
       throw error
     }
     this.#close(open)
     this.#kept += 1
   }
 
-  async rollback(open: NestedTransaction): Promise<void> {
+  /** @param failure - The error of the statement that has ended the transaction. None if the application has sent ROLLBACK. */
+  async rollback(open: NestedTransaction, failure?: unknown): Promise<void> {
     this.checkRollback(open.keptWrites)
     this.#work.hasUndoneWrites ||= this.#transaction.written.isPossible
+    this.#work.undoneBy = failure
     this.#close(open)
     if (this.turns.open.length === 0) this.#deferred.forget()
     await this.rollBackBy(`rollback to savepoint ${open.savepoint}; release savepoint ${open.savepoint}`)
