@@ -53,14 +53,11 @@ const placeOrder = () =>
   })
 const count = async (table: string) => (await pool.query(`select from ${table}`)).rowCount
 
-// #region parallel
 test('three parallel calls place one order', async () => {
   await Promise.allSettled([placeOrder(), placeOrder(), placeOrder()])
   assert.equal(await count('orders'), 1)
 })
-// #endregion
 
-// #region publish
 test('an event outlives a kill between its commit and its publish', async () => {
   await placeOrder() // no relay runs, as if the process had been killed here
   const listeners = await once.listen({ billing: { topics: ['order.created.v1'], handle: invoice } })
@@ -68,9 +65,7 @@ test('an event outlives a kill between its commit and its publish', async () => 
   await listeners.stop()
   assert.equal(await count('invoices'), 1)
 })
-// #endregion
 
-// #region lease
 test('a lease that ends during a call charges once', async (t) => {
   const provider = await fakeProvider()
   t.after(() => provider.stop())
@@ -86,9 +81,7 @@ test('a lease that ends during a call charges once', async (t) => {
   await payment.run(job)
   assert.deepEqual([provider.count(), await count('charges')], [1, 1])
 })
-// #endregion
 
-// #region purge
 test('a retry after the purge places a second order', async () => {
   await placeOrder()
   await ageKeys(once, 31 * 86_400_000)
@@ -96,7 +89,6 @@ test('a retry after the purge places a second order', async () => {
   assert.equal((await placeOrder()).replayed, false)
   assert.equal(await count('orders'), 2)
 })
-// #endregion
 
 test('each tick of a schedule starts its job', async () => {
   const handler = () => pool.query('insert into orders (cents) values (900)').then(() => {})

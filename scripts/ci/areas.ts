@@ -7,7 +7,7 @@ const BY_PATH: Readonly<Record<string, RegExp>> = {
   aws: /sqs/,
   azure: /cosmos|service-bus|event-hubs/,
   explore: /\/explore/,
-  checkout: /(package|examples)\/checkout/,
+  checkout: /(package|starters|drills)\/checkout/,
   drill: /\/(drills?|drill-zoo|zoo|windows)\//,
   probe: /\/probe\//,
   console: /console/,

@@ -18,7 +18,7 @@ import * as api from '@opentelemetry/api'`,
   'docs/operate/your-errors.md': `
 declare const tracker: { captureException(error: unknown, context: { tags: Record<string, string> }): void }
 declare const count: (event: string, name: string) => void`,
-  'docs/guides/client.md': `
+  'docs/reference/client.md': `
 import { createOperation } from 'effectively-once/client'
 declare const url: string, body: { cents: number }`,
   // The class stands for the client that Prisma generates. test/adapters/stores/postgres/libraries uses the real one.
@@ -43,7 +43,7 @@ declare const registry: { typeOf(schemaId: number): Promise<{ fromBuffer(bytes: 
   'docs/reference/effects.md': `
 declare const createCharge: (request: object) => Promise<{ id: string; status: string }>
 declare const key: Uint8Array, handler: ${HANDLER}`,
-  'docs/guides/first-deployment.md': `
+  'docs/reference/http.md': `
 import { HttpException } from '@nestjs/common'
 import { idempotency } from 'effectively-once/express'
 import { Idempotent } from 'effectively-once/nestjs'
@@ -102,6 +102,10 @@ const index = once.define('index', { handler: async (_op, _payload: { id: number
 import amqp from 'amqplib'
 declare const urls: string[]`,
   'docs/integrations/cosmos.md': `
+import { cosmos } from 'effectively-once/cosmos'
+import { serviceBusQueue } from 'effectively-once/service-bus'
+import { ChangeFeedStartFrom, type Container, type Database } from '@azure/cosmos'
+declare const database: Database, orders: Container, bus: import('@azure/service-bus').ServiceBusClient
 declare const store: import('effectively-once/cosmos').CosmosStore, key: string, orderId: string`,
   'docs/guides/inbox.md': `
 declare const inbox: import('effectively-once').Inbox

@@ -4,7 +4,8 @@
  * Run it at each release, on the released commit. The tests in test/released hold every later version to what it writes
  * into `test/released/COMMIT`. ./freeze-data.ts does the same for stored data.
  *
- * - `run`: the programs directly in examples/. `examples`: those of examples/frameworks.
+ * - `run`: the programs in examples/snippets. `examples`: those of examples/frameworks.
+ * - `starters`, `drills`: the starters, and the drills of the checkout.
  * - `projects`: the rest of examples/ without the zoo. `test`: the files of test/ that these import.
  * - `types`: the blocks of pages that no file holds. `docstrings`: the examples of docstrings.
  * - `surface`: exported names, members, commands and flags (./surface.ts).
@@ -19,7 +20,7 @@ import { writeSurface } from './surface.ts'
 const git = (...words: string[]): string => execFileSync('git', words, { encoding: 'utf8' }).trim()
 const folder = join('test/released', git('rev-parse', '--short=7', 'HEAD'))
 
-for (const part of ['run', 'examples', 'projects', 'test', 'surface']) {
+for (const part of ['run', 'starters', 'drills', 'examples', 'projects', 'test', 'surface']) {
   rmSync(join(folder, part), { recursive: true, force: true })
 }
 const blocks = [...writeExamples(join(folder, 'types')), ...writeDocstringExamples(join(folder, 'docstrings'))]
@@ -37,8 +38,10 @@ console.log(
 )
 
 function placeOf(path: string): string {
-  if (/^[^/]+\.(mjs|ts)$/.test(path)) return join('run', path)
+  if (/^snippets\/[^/]+\.(mjs|ts)$/.test(path)) return path.replace('snippets', 'run')
   if (path.startsWith('frameworks/')) return path.replace('frameworks', 'examples')
   // Vitest would collect a file with the ending .test.ts, but these are written for node:test.
-  return join('projects', path.replace(/\.test\.ts$/, '.suite.ts'))
+  const renamed = path.replace(/\.test\.ts$/, '.suite.ts')
+  // Snippets and drills import from the checkout.
+  return /^(starters|drills\/checkout)\//.test(path) ? renamed : join('projects', renamed)
 }

@@ -37,6 +37,7 @@ import { SCHEDULER_OPTIONS } from '../../src/domain/schedule/options.ts'
 import { ROUTE_OPTIONS } from '../../src/http/option-table.ts'
 import { WEBHOOK_OPTIONS } from '../../src/http/webhook/options.ts'
 import { ONCE_OPTIONS } from '../../src/once/create-once.ts'
+import { slugOf } from './markdown.ts'
 import { missingFacts, type Table } from './option-facts.ts'
 
 interface Section {
@@ -245,13 +246,13 @@ function lineOf(docstring: string): string {
 const DEFAULT = /(?:^|(?<=\. ))Default:? (?<value>.+?(?:\. [\d,]+ to .+?)?)\.(?= |$)/
 const NAMED = /(`[^`]+`) \(default\)/
 
-function optionRows([file, name, table]: NonNullable<Section['options']>, only: Section['only']): string {
+function optionRows([file, name, table]: NonNullable<Section['options']>, only: Section['only']): readonly string[] {
   const type = checker.getTypeAtLocation(declarationOf(file, name))
   const current = checker
     .getPropertiesOfType(type)
     .filter((option) => !option.getJsDocTags().some((tag) => tag.name === 'deprecated'))
     .filter((option) => only?.includes(option.name) ?? true)
-  const rows = current.map((option) => {
+  return current.map((option) => {
     const docstring = ts.displayPartsToString(option.getDocumentationComment(checker))
     const missing = table === undefined ? '' : missingFacts(table, option.name, docstring).join('; ')
     if (missing !== '') throw new Error(`${file}: the docstring of ${name}.${option.name} needs: ${missing}`)
@@ -261,7 +262,19 @@ function optionRows([file, name, table]: NonNullable<Section['options']>, only: 
     const value = DEFAULT.exec(text)?.groups?.['value'] ?? NAMED.exec(text)?.[1] ?? (isOptional ? '' : 'required')
     return `| \`${option.name}\` | ${text.replace(DEFAULT, '').replaceAll('  ', ' ').trim()} | ${value} |`
   })
-  return `| Option | What it does | Default; bounds |\n| --- | --- | --- |\n${rows.join('\n')}\n`
+}
+
+/** @param firstIn - For each row so far, the title of its section. A row that is there already becomes a link. */
+function optionTable(rows: readonly string[], title: string, firstIn: Map<string, string>): string {
+  const own = rows.filter((row) => !firstIn.has(row))
+  const others = new Set(rows.flatMap((row) => firstIn.get(row) ?? []))
+  const links = [...others].map((other) => {
+    const names = rows.filter((row) => firstIn.get(row) === other).map((row) => row.split(' ')[1])
+    return `- ${names.join(', ')}: as in [${other}](#${slugOf(other)})\n`
+  })
+  for (const row of own) firstIn.set(row, title)
+  const table = `| Option | What it does | Default; bounds |\n| --- | --- | --- |\n${own.join('\n')}\n`
+  return [own.length > 0 ? table : '', links.join('')].filter((part) => part !== '').join('\n')
 }
 
 function eventRows([file, name]: readonly [string, string]): string {
@@ -293,11 +306,12 @@ function literalsOf(type: ts.Type): readonly string[] {
 
 /** The expected text of docs/reference/options.md. */
 export function optionsDoc(): string {
+  const firstIn = new Map<string, string>()
   return SECTIONS.reduce((page, { title, text, options, only, events }) => {
     const parts = [
       `## ${title}\n`,
       text && `${text}\n`,
-      options && optionRows(options, only),
+      options && optionTable(optionRows(options, only), title, firstIn),
       events && eventRows(events),
     ]
     return `${page}\n${parts.filter((part) => part !== undefined).join('\n')}`

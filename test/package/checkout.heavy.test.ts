@@ -1,14 +1,9 @@
 /** The shop of docs/guides/checkout.md, with Stripe's SDK against the stand-in. */
-import { spawn } from 'node:child_process'
 import { createHmac } from 'node:crypto'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import type { Event, Fault, Refund } from '../../examples/checkout/stand-in.ts'
+import type { Event, Fault, Refund } from '../../examples/starters/checkout/stand-in.ts'
 import { notApplied } from '../../src/index.ts'
-import { freePort } from '../../tools/services/postgres.ts'
-import { withCompiled } from '../support/compiled-example.ts'
 import { cellsWith } from '../support/dump.ts'
-import { eventually } from '../support/eventually.ts'
-import { quickPglite } from '../support/quick-pglite.ts'
 import { MERCHANT_KEY, SeatShop } from '../support/scenes/seat-shop.ts'
 
 const SOLD = { seat: 'sold', money: 'succeeded', left: [] }
@@ -287,25 +282,4 @@ test('a second process starts while a transaction has written to every table', a
   onTestFinished(() => writer.release(true))
   await writer.query(`begin; lock table ${rows.map(({ format }) => format).join()} in row exclusive mode`)
   await expect(shop.startAnother()).resolves.toBeUndefined()
-})
-
-test('the command sells and refunds on the embedded database, and serves the console', async () => {
-  const quick = await quickPglite('migrated')
-  const env = { ...process.env, ...quick.env, CHECKOUT_STRIPE_KEY: '', PORT: String(await freePort()) }
-  await withCompiled('examples/checkout/main.ts', async (program) => {
-    const child = spawn(process.execPath, [...quick.args, program], { env })
-    onTestFinished(() => void child.kill('SIGKILL'))
-    let output = ''
-    for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk))
-    const printed = async (pattern: RegExp) => {
-      await eventually(`it prints ${pattern}`, () => pattern.test(output) || child.exitCode !== null)
-      expect(output).toMatch(pattern)
-      return pattern.exec(output)?.[1] ?? ''
-    }
-    await fetch(await printed(/Pass 3-D Secure: (http:\/\/127\.0\.0\.1\S+)\n/))
-    await printed(/order\.sold.*order\.sold/s)
-    await printed(/refund\.created/)
-    const page = await fetch(await printed(/Console: (\S+)/))
-    expect([page.status, page.headers.get('content-type')]).toEqual([200, expect.stringContaining('text/html')])
-  })
 })

@@ -1,4 +1,4 @@
-/** The drills of examples/checkout. `CHECKOUT_WINDOWS=all` also runs the windows that are equal to another one. */
+/** The drills of examples/starters/checkout. `CHECKOUT_WINDOWS=all` also runs the windows that are equal to another one. */
 import { expect, test } from 'vitest'
 import { drill } from '../../tools/drill/drill.ts'
 import { failed } from '../tools/drill/verdicts.ts'
@@ -13,7 +13,7 @@ test.for(['sold', 'refunded'])(
   'an order is %s once, with a fault at any window',
   { timeout: 3_000_000 },
   async (end) => {
-    const file = `examples/checkout/drills/${end}.drill.ts`
+    const file = `examples/drills/checkout/${end}.drill.ts`
     const result = await (isAll ? drill(file, { databaseUrl: '' }) : drillDistinct(file))
     const windows = result.windows.filter(({ leftOut }) => !leftOut)
     expect(failed({ ...result, windows }).filter((window) => !MISSED_RENEWAL.test(window))).toEqual([])

@@ -1,4 +1,4 @@
-/** `explore` on examples/checkout: pairs of faults, and one changed line at a time. */
+/** `explore` on examples/starters/checkout: pairs of faults, and one changed line at a time. */
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -7,7 +7,7 @@ import { withCompiled } from '../support/compiled-example.ts'
 import { checkMoneyAndMerchant as check, checkoutOptions } from '../support/scenes/explored-checkout.ts'
 
 test('under pairs of faults each payment ends with a seat or a refund', async () => {
-  const { openShop } = await import(resolve('examples/checkout/shop.ts'))
+  const { openShop } = await import(resolve('examples/starters/checkout/shop.ts'))
   expect((await builtExplore({ ...checkoutOptions(openShop), check })).schedules).toBeGreaterThan(500)
 })
 
@@ -27,7 +27,7 @@ test.for([
   await mkdir('.tmp', { recursive: true })
   const folder = await mkdtemp('.tmp/checkout-')
   onTestFinished(() => rm(folder, { recursive: true }))
-  await cp('examples/checkout', folder, { recursive: true })
+  await cp('examples/starters/checkout', folder, { recursive: true })
   const text = await readFile(join(folder, file), 'utf8')
   expect(text).toContain(line)
   await writeFile(join(folder, file), text.replace(line, changed))

@@ -48,7 +48,7 @@ const paidFor = (rows: string) => async (end: End) => {
 const ORDERS = 'create table orders (id serial primary key, cents int, charge text)'
 
 test('effects.md: an invoice is charged and booked once', async () => {
-  const open = block('docs/guides/effects.md', 'function pay(', 'pay')
+  const open = block('docs/reference/effects.md', 'function pay(', 'pay')
   await builtExplore({
     ...EXPLORED,
     tables: 'create table invoices (id text, charge text)',
@@ -87,14 +87,14 @@ test('service.md: an order is placed and paid once', async () => {
   })
 })
 
-test('recipes.md: a route charges while the customer waits', async () => {
-  const open = block('docs/guides/recipes.md', "app.post('/checkout'", '')
+test('finish.md: a route charges while the customer waits', async () => {
+  const open = block('docs/guides/finish.md', "app.post('/orders'", '')
   const app = (given: Given) => open(usual(given))
   await builtExplore({
     ...EXPLORED,
     tables: ORDERS,
     app,
-    start: (shop: Shop) => send(shop, '/checkout'),
+    start: (shop: Shop) => send(shop, '/orders'),
     check: paidFor('orders'),
   })
 })

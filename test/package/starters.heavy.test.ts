@@ -9,15 +9,37 @@ import { freePort } from '../../tools/services/postgres.ts'
 import { eventually } from '../support/eventually.ts'
 import { amqpUrl } from '../support/rabbitmq.ts'
 
-vi.setConfig({ testTimeout: 300_000, hookTimeout: 600_000 })
+vi.setConfig({ testTimeout: 1_200_000, hookTimeout: 600_000 })
 
-const STARTERS = ['route', 'job', 'events']
+const STARTERS = ['route', 'job', 'events', 'checkout']
 const INVOICES = 'invoices: [ { order_id: 1, cents: 4200 } ]\n'
 const root = await mkdtemp(join(tmpdir(), 'starters-'))
-const env = { ...process.env, AMQP_URL: '', NODE_ENV: 'development', NO_COLOR: '1', FORCE_COLOR: '0' }
+const env = {
+  ...process.env,
+  AMQP_URL: '',
+  CHECKOUT_STRIPE_KEY: '',
+  NODE_ENV: 'development',
+  NO_COLOR: '1',
+  FORCE_COLOR: '0',
+}
 
 function npm(starter: string, args: readonly string[], more = {}): Promise<{ stdout: string; stderr: string }> {
   return promisify(execFile)('npm', [...args, '--silent'], { cwd: join(root, starter), env: { ...env, ...more } })
+}
+
+/** Runs `npm start` until the test ends. The result waits for an output, and returns the pattern's first group. */
+async function serve(starter: string): Promise<(pattern: RegExp) => Promise<string>> {
+  const own = { ...env, PORT: String(await freePort()) }
+  // A group of its own, because npm does not pass SIGKILL on.
+  const server = spawn('npm', ['start'], { cwd: join(root, starter), env: own, detached: true })
+  onTestFinished(() => void process.kill(-Number(server.pid), 'SIGKILL'))
+  let output = ''
+  for (const stream of [server.stdout, server.stderr]) stream.on('data', (text) => (output += text))
+  return async (pattern) => {
+    await eventually(`it prints ${pattern}`, () => pattern.test(output) || server.exitCode !== null, 120_000)
+    expect(output).toMatch(pattern)
+    return pattern.exec(output)?.[1] ?? ''
+  }
 }
 
 beforeAll(async () => {
@@ -33,18 +55,21 @@ test.for(STARTERS)('the test of the starter "%s" passes', async (starter) => {
 })
 
 test('the route answers a repeat with the first response, and sends the mail', async () => {
-  const PORT = String(await freePort())
-  // A group of its own, because npm does not pass SIGKILL on.
-  const server = spawn('npm', ['start'], { cwd: join(root, 'route'), env: { ...env, PORT }, detached: true })
-  onTestFinished(() => void process.kill(-Number(server.pid), 'SIGKILL'))
-  let output = ''
-  server.stdout.on('data', (text) => (output += text))
-  const url = `http://127.0.0.1:${PORT}/orders`
-  await eventually('the server listens', () => output.includes(url))
+  const printed = await serve('route')
+  const url = await printed(/(http:\S+\/orders)\n/)
   const headers = { 'content-type': 'application/json', 'idempotency-key': 'tap-1' }
   const send = async () => (await fetch(url, { method: 'POST', headers, body: '{"cents":4200}' })).text()
   expect([await send(), await send()]).toEqual(Array(2).fill('{"id":1,"cents":4200}'))
-  await eventually('the mail is sent', () => output.includes('mail for order 1'))
+  await printed(/mail for order 1/)
+})
+
+test('the checkout sells and refunds, and serves the console', async () => {
+  const printed = await serve('checkout')
+  await fetch(await printed(/Pass 3-D Secure: (http:\/\/127\.0\.0\.1\S+)\n/))
+  await printed(/order\.sold.*order\.sold/s)
+  await printed(/refund\.created/)
+  const page = await fetch(await printed(/Console: (\S+)/))
+  expect([page.status, page.headers.get('content-type')]).toEqual([200, expect.stringContaining('text/html')])
 })
 
 test('the job sends its mail at the first start only', async () => {

@@ -7,7 +7,7 @@ import { resolve } from 'node:path'
 import type pg from 'pg'
 import ts from 'typescript'
 import { expect, onTestFinished, test } from 'vitest'
-import { type Fault, StandIn } from '../../examples/checkout/stand-in.ts'
+import { type Fault, StandIn } from '../../examples/starters/checkout/stand-in.ts'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import type { ExploredEnd } from '../../tools/testing/index.ts'
 import { builtExplore, builtTesting } from '../support/built-explore.ts'
@@ -16,7 +16,7 @@ import type { Shop } from '../support/scenes/explored-checkout.ts'
 const [{ createOnce }, { postgres }, { webhook }, webhooks] = await Promise.all(
   ['', '/postgres', '/fetch', '/webhooks'].map((entry) => import(`effectively-once${entry}`)),
 )
-const { paymentsAt, standInClient } = await import(resolve('examples/checkout/payments.ts'))
+const { paymentsAt, standInClient } = await import(resolve('examples/starters/checkout/payments.ts'))
 const Compiled = (() => {}).constructor as FunctionConstructor
 
 /** Runs the block of a page that declares `name`, and returns its value. */

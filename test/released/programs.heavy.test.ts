@@ -24,7 +24,9 @@ const hasBrokers = canStartNode && canStartRedis
 
 function programsOf(commit: string): readonly string[] {
   const folder = `test/released/${commit}/run`
-  return changedIn(folder, 'examples').filter((name) => !FURTHER_SERVER.test(readFileSync(`${folder}/${name}`, 'utf8')))
+  return changedIn(folder, 'examples/snippets').filter(
+    (name) => !FURTHER_SERVER.test(readFileSync(`${folder}/${name}`, 'utf8')),
+  )
 }
 
 // Two programs use the processors while a third one waits.

@@ -49,11 +49,11 @@ export interface Program {
   readonly output: string
 }
 
-/** The programs directly in examples/. */
+/** The programs in examples/snippets. */
 export function programs(): readonly Program[] {
-  const names = readdirSync('examples').filter((name) => /\.(ts|mjs)$/.test(name))
+  const names = readdirSync('examples/snippets').filter((name) => /\.(ts|mjs)$/.test(name))
   return names.map((name) => {
-    const file = `examples/${name}`
+    const file = `examples/snippets/${name}`
     const code = readFileSync(file, 'utf8')
     const [, lines] = code.split('\n// Output:\n')
     if (lines === undefined) throw new Error(`${file} does not end with a comment "// Output:" and the lines it prints`)

@@ -28,7 +28,7 @@ export interface Advice {
   readonly docs?: string | undefined
 }
 
-const GUIDE = 'effectively-once/docs/guides/probe.md'
+const GUIDE = 'effectively-once/docs/drill/probe.md'
 
 export const isFailure = (verdict: Verdict): boolean => verdict === verdict.toUpperCase()
 

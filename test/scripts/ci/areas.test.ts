@@ -7,7 +7,7 @@ test.for([
   ['mongodb', 'test/tools/cli/doctor-mongodb.release.test.ts'],
   ['mongodb', 'src/domain/job/start.ts test/adapters/stores/mongodb/job/once.heavy.test.ts'],
   ['kafka', 'test/domain/outbox/debezium.release.test.ts'],
-  ['checkout', 'examples/checkout/shop.ts'],
+  ['checkout', 'examples/starters/checkout/shop.ts'],
   ['drill', 'examples/zoo/a.drill.ts'],
   ['docs', 'docs/guides/mongodb.md'],
   ['mutants', 'scripts/mutants/mongodb.ts'],

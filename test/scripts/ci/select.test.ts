@@ -34,7 +34,7 @@ test.for([
   ['src/shared/errors.ts', ['soak --kills 300', 'windows']],
   ['src/kafka/a.ts', ['soak --broker kafka --kills 100', 'mutants']],
   ['scripts/windows/main.ts', ['windows', 'drill:zoo --untimed']],
-  ['examples/checkout/shop.ts', ['release tests']],
+  ['examples/starters/checkout/shop.ts', ['release tests']],
   ['CHANGELOG.md', []],
 ] as const)('a change of %s repeats %j', ([path, repeated]) => {
   const all = steps({ areas: AREAS.filter((area) => area !== 'versions') })

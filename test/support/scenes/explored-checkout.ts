@@ -1,15 +1,15 @@
-/** The options with which `explore` of the built package runs a shop like examples/checkout. */
+/** The options with which `explore` of the built package runs a shop like examples/starters/checkout. */
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { resolve } from 'node:path'
 import { json } from 'node:stream/consumers'
-import { StandIn } from '../../../examples/checkout/stand-in.ts'
+import { StandIn } from '../../../examples/starters/checkout/stand-in.ts'
 import type { ExploredEnd, ExploreOptions } from '../../../tools/explore/options.ts'
 
 // The types of this file need the build, which the check of the tests does not wait for.
-const PAYMENTS = await import(resolve('examples/checkout/payments.ts'))
+const PAYMENTS = await import(resolve('examples/starters/checkout/payments.ts'))
 
 export const ORDER = { scope: 'orders', key: 'order-1' }
 const secret = `whsec_${btoa('the secret of this test, and of no shop')}`

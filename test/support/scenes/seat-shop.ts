@@ -1,4 +1,4 @@
-/** The shop of examples/checkout on the built package, with its stand-in for Stripe, its merchant and its customers. */
+/** The shop of examples/starters/checkout on the built package, with its stand-in for Stripe, its merchant and its customers. */
 import { randomUUID } from 'node:crypto'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -7,15 +7,15 @@ import { text } from 'node:stream/consumers'
 import type { Hono } from 'hono'
 import pg from 'pg'
 import { onTestFinished } from 'vitest'
-import { type Intent, StandIn } from '../../../examples/checkout/stand-in.ts'
+import { type Intent, StandIn } from '../../../examples/starters/checkout/stand-in.ts'
 import type { LiveOnce } from '../../../src/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
 import { advance } from '../tables.ts'
 
 // The types of these files need the build, which the check of the tests does not wait for.
-const { openShop } = await import(resolve('examples/checkout/shop.ts'))
-const { paymentsAt, standInClient } = await import(resolve('examples/checkout/payments.ts'))
+const { openShop } = await import(resolve('examples/starters/checkout/shop.ts'))
+const { paymentsAt, standInClient } = await import(resolve('examples/starters/checkout/payments.ts'))
 
 export const MERCHANT_KEY = 'the key of the merchant, for tests'
 const WEBHOOK_SECRET = 'whsec_test'

@@ -64,7 +64,7 @@ test.skipIf(isMissing)(
   },
 )
 
-// Its topic and group have the names of examples/kafka.ts, so it gets a node of its own.
+// Its topic and group have the names of examples/snippets/kafka.ts, so it gets a node of its own.
 test.skipIf(isMissing)(`${PROGRAM} prints the output in its last comment`, async ({ expect, onTestFinished }) => {
   await mkdir('.tmp', { recursive: true })
   const [folder, database, server] = await Promise.all([mkdtemp('.tmp/confluent-'), createDatabase(), startKafka()])

@@ -46,10 +46,10 @@ describe.skipIf(folder === undefined)('on moto', () => {
     await expectOneTrace(bench.once, { broker: sqs(client, { queueUrl: url }), source })
   })
 
-  test('examples/sqs.ts prints the output in its last comment', async () => {
+  test('examples/snippets/sqs.ts prints the output in its last comment', async () => {
     const database = await createDatabase()
     onTestFinished(() => database.drop())
-    const { file = '', output } = programs().find((one) => one.file === 'examples/sqs.ts') ?? {}
+    const { file = '', output } = programs().find((one) => one.file === 'examples/snippets/sqs.ts') ?? {}
     const env = { DATABASE_URL: database.url, SQS_ENDPOINT: `http://127.0.0.1:${moto.port}` }
     expect(await runExample(file, env)).toBe(output)
   })

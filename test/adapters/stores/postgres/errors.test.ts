@@ -160,7 +160,7 @@ test('missing rights are cured by the GRANT statements of the error, which are t
     'permission denied for schema',
   )
   const grants = hint.slice(hint.indexOf('GRANT'))
-  const documented = readFileSync('examples/grants.sql', 'utf8').match(/^grant.*/gm)
+  const documented = readFileSync('examples/snippets/grants.sql', 'utf8').match(/^grant.*/gm)
   expect(grants.toLowerCase().replaceAll(`"${username}"`, 'shop_app')).toBe(documented?.join(' '))
   await admin.query(grants)
   await order(once)

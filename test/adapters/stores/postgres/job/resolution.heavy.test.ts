@@ -14,11 +14,11 @@ beforeAll(async () => {
 
 afterAll(() => database.close())
 
-test('the reference shows the table that the stores use', () => {
+test('the README of effects shows the table that the stores use', () => {
   const rows = RESOLUTION_RULES.map(({ proof = [], key = [], effect = [], operation = [], verdict }) =>
     [proof, key, effect, operation, [verdict]].map((cell) => cell.join(', ')).join(' | '),
   )
-  expect(readFileSync('docs/reference/effects.md', 'utf8')).toContain(rows.join(' |\n| '))
+  expect(readFileSync('src/domain/effect/README.md', 'utf8')).toContain(rows.join(' |\n| '))
 })
 
 test.each([

@@ -17,6 +17,7 @@ await pool.query(
 // #region payment
 const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
+// #region call
 type Attempt = { idempotencyKey: string; signal: AbortSignal }
 async function createCharge(request: object, { idempotencyKey, signal }: Attempt) {
   const response = await fetch(`${provider.url}/effects`, {
@@ -27,7 +28,9 @@ async function createCharge(request: object, { idempotencyKey, signal }: Attempt
   })
   return (response.ok ? await response.json() : response) as { id: string }
 }
+// #endregion
 
+// #region payment
 const payment = once.define('order.pay', {
   key: (order: { orderId: number; cents: number }) => order.orderId, // one job for each order
   handler: async (op, { orderId, cents }) => {
@@ -43,6 +46,7 @@ const payment = once.define('order.pay', {
     })
   },
 })
+// #endregion
 const worker = await once.work()
 // #endregion
 

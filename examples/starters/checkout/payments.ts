@@ -19,9 +19,10 @@ export function testModeClient(key: string): Stripe {
 export type Payments = ReturnType<typeof paymentsAt>
 
 export function paymentsAt(stripe: Stripe) {
-  // #region calls
   type Call<Request, Result = { id: string }> = EffectOptions<Request, Result>
 
+  // `satisfies` lets the compiler check that `keep` returns the `id` that `undo` needs.
+  // #region open
   const open = (order: string, amount: number) =>
     ({
       // A card answers within the hold. A direct debit takes days, and would always be refunded.
@@ -33,7 +34,9 @@ export function paymentsAt(stripe: Stripe) {
       call: (request, { idempotencyKey }) => stripe.paymentIntents.create(request, { idempotencyKey }),
       keep: ({ id }) => ({ id }), // the client secret is not stored
     }) satisfies Call<Stripe.PaymentIntentCreateParams>
+  // #endregion
 
+  // #region refund
   /** Cancels the payment if that is still possible, and returns its state. */
   const close = (payment: string): Call<string, { status: string; amount: number }> => ({
     request: payment,
@@ -62,11 +65,11 @@ export function paymentsAt(stripe: Stripe) {
       return notApplied()
     },
   })
+  // #endregion
 
   const secretOf = async (payment: string) => (await stripe.paymentIntents.retrieve(payment)).client_secret
   /** A thin event has only the payment's id. */
   const orderOf = async (payment: string) => (await stripe.paymentIntents.retrieve(payment)).metadata.seat_order
-  // #endregion
 
   return { open, close, refund, secretOf, orderOf }
 }

@@ -8,10 +8,10 @@ import { createOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'
 import type { DrillWorld } from 'effectively-once/testing'
 import pg from 'pg'
-import { TABLE } from '../orders.ts'
-import { paymentsAt, standInClient } from '../payments.ts'
-import { openShop } from '../shop.ts'
-import { StandIn } from '../stand-in.ts'
+import { TABLE } from '../../starters/checkout/orders.ts'
+import { paymentsAt, standInClient } from '../../starters/checkout/payments.ts'
+import { openShop } from '../../starters/checkout/shop.ts'
+import { StandIn } from '../../starters/checkout/stand-in.ts'
 
 export const TIMES = { leaseMs: 3_000, settleMs: 30_000 }
 

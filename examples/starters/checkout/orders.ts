@@ -3,7 +3,6 @@ import type pg from 'pg'
 
 export type Tx = pg.PoolClient
 
-// #region table
 // `create index if not exists` would wait for every open write at each start, and block new ones.
 export const TABLE = `do $$ begin
   if to_regclass('orders') is null then
@@ -26,4 +25,3 @@ export async function offer(tx: Tx, order: string, payment: string) {
 export async function mark(tx: Tx, order: string, state: 'sold' | 'released') {
   await tx.query('update orders set state = $2 where id = $1', [order, state])
 }
-// #endregion

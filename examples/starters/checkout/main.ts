@@ -1,4 +1,4 @@
-/** `npm run checkout`: the shop on the embedded database, with the console and three customers. It runs until Ctrl+C. */
+/** `npm start`: the shop on the embedded database, with the console and three customers. It runs until Ctrl+C. */
 import { randomBytes, randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { serve } from '@hono/node-server'

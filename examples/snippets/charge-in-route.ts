@@ -1,4 +1,4 @@
-/** A checkout that charges the card while the customer waits. */
+/** A route that charges the card while the customer waits. */
 import { createOnce, EffectRefused } from 'effectively-once'
 import { idempotency, onceOf } from 'effectively-once/express'
 import { pglite } from 'effectively-once/pglite'
@@ -27,7 +27,7 @@ const app = express()
 app.use(express.json())
 // #region route
 const guard = idempotency(once, { scope: () => 'shop', mode: 'run' })
-app.post('/checkout', guard, async (req, res) => {
+app.post('/orders', guard, async (req, res) => {
   const { op } = onceOf(once, req)
   const { cart, cents } = req.body as { cart: string; cents: number }
   try {
@@ -38,11 +38,11 @@ app.post('/checkout', guard, async (req, res) => {
       delivery: 'keyed',
       provider: 'stripeV1',
     })
-    const order = await op.transaction('order', async ({ tx }) => {
+    const stored = await op.transaction('order', async ({ tx }) => {
       const insert = 'insert into orders (charge) values ($1) returning id'
       return (await tx.query<{ id: number }>(insert, [charge.id])).rows[0]
     })
-    res.status(201).json(order)
+    res.status(201).json(stored)
   } catch (error) {
     if (!(error instanceof EffectRefused && error.effect === 'charge')) throw error
     res.status(402).json({ message: 'Your card was declined.' }) // every retry gets this
@@ -54,17 +54,17 @@ const port = Number(process.env.PORT ?? 3000)
 const server = app.listen(port, '127.0.0.1')
 await new Promise((resolve) => server.once('listening', resolve))
 
-async function checkOut(key: string, body: { cart: string; cents: number }) {
+async function order(key: string, body: { cart: string; cents: number }) {
   const headers = { 'content-type': 'application/json', 'idempotency-key': key }
   const init = { method: 'POST', headers, body: JSON.stringify(body) }
-  const response = await fetch(`http://127.0.0.1:${port}/checkout`, init)
+  const response = await fetch(`http://127.0.0.1:${port}/orders`, init)
   console.log(response.status, await response.text())
 }
 provider.fault({ kind: 'answerLost' }) // it charges the card, and its response is lost
-await checkOut('tap-1', { cart: 'cart-1', cents: 4200 })
-await checkOut('tap-1', { cart: 'cart-1', cents: 4200 })
+await order('tap-1', { cart: 'cart-1', cents: 4200 })
+await order('tap-1', { cart: 'cart-1', cents: 4200 })
 console.log('charged:', provider.count('cart-1'))
-await checkOut('tap-2', { cart: 'cart-2', cents: 900_000 })
+await order('tap-2', { cart: 'cart-2', cents: 900_000 })
 server.close()
 await once.stop()
 await pool.end()

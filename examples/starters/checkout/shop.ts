@@ -1,12 +1,10 @@
 /** A shop that holds a seat while its customer pays. Each payment ends with a seat or a refund. */
-// #region imports
 import { randomUUID } from 'node:crypto'
 import { createOnce, rejected } from 'effectively-once'
 import { idempotency, webhook } from 'effectively-once/hono'
 import { postgres } from 'effectively-once/postgres'
 import { type StripeThinEvent, stripe } from 'effectively-once/webhooks'
 import { Hono } from 'hono'
-// #endregion
 import type pg from 'pg'
 import { defineNotice, type Merchant } from './merchant.ts'
 import * as orders from './orders.ts'
@@ -24,18 +22,24 @@ export interface Settings {
 
 const MINUTE_MS = 60_000
 
-export async function openShop({ pool, payments, webhookSecret, merchant, holdMs, leaseMs }: Settings) {
-  // #region once
+export async function openShop(settings: Settings) {
+  const { pool, payments, webhookSecret, merchant, holdMs = 15 * MINUTE_MS, leaseMs } = settings
+  // errorDetails stores and logs the text of your errors, which may quote personal data.
   const once = createOnce({ store: postgres(pool), errorDetails: true })
   await once.migrate()
   await pool.query(orders.TABLE)
-  // #endregion
   const notice = defineNotice(once, merchant, leaseMs)
+
+  // #region limits
+  const limits = {
+    checkout: { limit: { perSecond: 15 }, headStartMs: 10 * MINUTE_MS, leaseMs },
+    refund: { limit: { perSecond: 3 }, leaseMs },
+  }
+  // #endregion
 
   // #region refund
   const refund = once.defineRefund('payment.refund', {
-    leaseMs,
-    limit: { perSecond: 3 },
+    ...limits.refund,
     async handler(op, { id }) {
       for (let look = 1; ; look++) {
         const { status, amount } = await op.effect(`close-${look}`, payments.close(id))
@@ -50,11 +54,9 @@ export async function openShop({ pool, payments, webhookSecret, merchant, holdMs
 
   // #region checkout
   const checkout = once.define('seat.checkout', {
+    ...limits.checkout,
     key: ({ order }: { order: string; seat: string; cents: number }) => order,
     whenUnused: { paid: refund },
-    leaseMs,
-    limit: { perSecond: 15 },
-    headStartMs: 10 * MINUTE_MS,
     async handler(op, { order, seat, cents }) {
       const isHeld = await op.transaction('hold', ({ tx }) => orders.hold(tx, order, seat), {
         undo: ({ tx }, wasHeld) => wasHeld && orders.mark(tx, order, 'released'),
@@ -63,7 +65,7 @@ export async function openShop({ pool, payments, webhookSecret, merchant, holdMs
 
       const payment = await op.effect('open', { ...payments.open(order, cents), undo: refund })
       await op.transaction('offer', ({ tx }) => orders.offer(tx, order, payment.id))
-      const paid = await op.waitFor('paid', { timeoutMs: holdMs ?? 15 * MINUTE_MS })
+      const paid = await op.waitFor('paid', { timeoutMs: holdMs })
       if (paid.timedOut) return rejected({ code: 'UNPAID' })
 
       const sell = async ({ tx }: { tx: orders.Tx }) => {
@@ -100,14 +102,16 @@ export async function openShop({ pool, payments, webhookSecret, merchant, holdMs
   )
   // #endregion
 
-  // #region routes
   const app = new Hono()
+  // #region routes
   app.all('/hooks/stripe', hooks)
   app.post('/seats/:seat/orders', idempotency(once, { scope: () => 'shop' }), async (c) => {
     const order = randomUUID()
     await checkout.add({ order, seat: c.req.param('seat'), cents: 4200 })
     return c.json({ order }, 201)
   })
+  app.delete('/orders/:id', async (c) => c.json(await checkout.cancel(c.req.param('id'))))
+  // #endregion
   app.get('/orders/:id', async (c) => {
     const { rows } = await pool.query('select state, payment from orders where id = $1', [c.req.param('id')])
     // An order that is cancelled before its first step never gets a row.
@@ -116,8 +120,6 @@ export async function openShop({ pool, payments, webhookSecret, merchant, holdMs
     const wantsSecret = state === 'held' && payment && c.req.query('secret') !== undefined
     return c.json({ state, clientSecret: wantsSecret ? await payments.secretOf(payment) : null })
   })
-  app.delete('/orders/:id', async (c) => c.json(await checkout.cancel(c.req.param('id'))))
-  // #endregion
 
   // For a worker with a list of its own.
   const kinds = [checkout, refund, notice, hooks.parked]

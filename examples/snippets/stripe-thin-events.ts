@@ -4,8 +4,8 @@ import { webhook } from 'effectively-once/fetch'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 import { type StripeThinEvent, stripe } from 'effectively-once/webhooks'
-import { standInClient } from './checkout/payments.ts'
-import { StandIn } from './checkout/stand-in.ts'
+import { standInClient } from '../starters/checkout/payments.ts'
+import { StandIn } from '../starters/checkout/stand-in.ts'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool) })
