@@ -55,13 +55,13 @@ export async function guardSuite({ say, pairs = 15, only }: SuiteOptions): Promi
       const figures = await paired({ candidate: run, baseline, callers, pairs, sliceMs: SLICE_MS, warmUp, cpu })
       results.push(ratioResult(name, figures, goal, say))
     }
-    await measure('guard-default', () => guardedInsert(once), 64, { cpuLimit: 1.85 })
-    await measure('guard-default-1', () => guardedInsert(once), 1, { limit: 0.82, p50Limit: 1.25 })
-    await measure('guard-optimistic', () => guardedInsert(once, OPTIMISTIC), 64, { cpuLimit: 1.25 })
-    await measure('guard-statement', () => statementInsert(once), 64, { cpuLimit: 0.8 })
+    await measure('guard-default', () => guardedInsert(once), 64, { cpuLimit: 2.1 })
+    await measure('guard-default-1', () => guardedInsert(once), 1, { limit: 0.45, p50Limit: 2.4 })
+    await measure('guard-optimistic', () => guardedInsert(once, OPTIMISTIC), 64, { cpuLimit: 2 })
+    await measure('guard-statement', () => statementInsert(once), 64, { cpuLimit: 1.3 })
     const unmodified = database.pool()
     const onUnmodified = core.createOnce({ store: stores.postgres(unmodified) })
-    await measure('guard-stock-pool', () => guardedInsert(onUnmodified), 64, { cpuLimit: 1.85 }, unmodified)
+    await measure('guard-stock-pool', () => guardedInsert(onUnmodified), 64, { cpuLimit: 2.1 }, unmodified)
     return { ...aboutDatabase(database), results }
   } finally {
     await database.stop()

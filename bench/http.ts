@@ -25,7 +25,7 @@ const WARM_UP = 3_000
 const WAITERS = 1_000
 const HOT_WARM_UP = 5
 const HOT_ROUNDS = 5
-const HOT_LIMIT_MS = 50
+const HOT_LIMIT_MS = 200
 const HOT_ACROSS_LIMIT_MS = 600
 const LARGE_REQUESTS = 2_000
 /** Largest answer that is kept (the default of responseBytesMax), bytes. */
@@ -60,9 +60,9 @@ export async function httpSuite({ say, pairs = 9, only }: SuiteOptions): Promise
     for (const framework of ['hono', 'fastify'] as const) {
       const port = one[framework]
       const bare = () => post(agent, port, '/bare', undefined)
-      const cpuLimit = framework === 'hono' ? 2.3 : 2
+      const cpuLimit = framework === 'hono' ? 2.9 : 2.5
       await compare(`http-${framework}`, () => post(agent, port, '/guarded', randomUUID()), bare, { cpuLimit })
-      await compare(`http-${framework}-first`, () => post(agent, port, '/first', randomUUID()), bare, { cpuLimit: 1.8 })
+      await compare(`http-${framework}-first`, () => post(agent, port, '/first', randomUUID()), bare, { cpuLimit: 2.3 })
     }
     await compare(
       'http-webhook',

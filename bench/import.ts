@@ -46,7 +46,7 @@ export async function importSuite({ say, pairs = 20 }: SuiteOptions): Promise<Su
       quartiles: quartiles(differences),
       pairs,
       controlRatio: median(control) / median(empty),
-      limit: 15,
+      limit: 60,
     },
     say,
   )

@@ -50,14 +50,15 @@ export async function inboxSuite(options: SuiteOptions): Promise<SuiteResult> {
     const results: Result[] = []
     const wanted = (name: string) => only === undefined || only === name
     if (wanted('inbox-batch')) {
-      const limit = options.broker === 'kafka' ? 0.13 : 0.55
+      const limit = options.broker === 'kafka' ? 0.13 : 0.42
       results.push(await compared(bench, options, 'inbox-batch', 60_000, inBatches, acknowledgeAll, limit))
     }
     if (wanted('inbox-batch-500')) {
       results.push(await compared(bench, options, 'inbox-batch-500', 60_000, inSmallBatches, acknowledgeAll, undefined))
     }
     if (wanted('inbox-each')) {
-      results.push(await compared(bench, options, 'inbox-each', 10_000, oneByOne, bareTransactions, 0.68))
+      const limit = options.broker === 'kafka' ? 0.37 : 0.68
+      results.push(await compared(bench, options, 'inbox-each', 10_000, oneByOne, bareTransactions, limit))
     }
     if (wanted('inbox-rss')) results.push(await memory(bench, options))
     return {

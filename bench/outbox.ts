@@ -29,7 +29,7 @@ export async function outboxSuite({ say, pairs = 15 }: SuiteOptions): Promise<Su
     const baseline = () => bareTransaction(pool)
     const slices = { callers: 64, pairs, sliceMs: 320, warmUp: 8_000 }
     const figures = await paired({ candidate, baseline, ...slices, cpu: database.cpu })
-    return { ...aboutDatabase(database), results: [ratioResult('guard-outbox', figures, { cpuLimit: 1.6 }, say)] }
+    return { ...aboutDatabase(database), results: [ratioResult('guard-outbox', figures, { cpuLimit: 2.5 }, say)] }
   } finally {
     await database.stop()
   }

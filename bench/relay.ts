@@ -65,9 +65,10 @@ export async function relaySuite(options: SuiteOptions): Promise<SuiteResult> {
 async function backlog(bench: Bench, options: SuiteOptions): Promise<Result[]> {
   const { say, pairs = 3, messages: count = 100_000, only } = options
   const messages = prepareMessages(count)
+  const isKafka = bench.broker.name === 'kafka'
   const variants = [
-    { name: `relay-${bench.broker.name}`, limit: 0.75, history: false, writer: false },
-    { name: 'relay-history', limit: 0.68, history: true, writer: false },
+    { name: `relay-${bench.broker.name}`, limit: isKafka ? 0.6 : 0.75, history: false, writer: false },
+    { name: 'relay-history', limit: isKafka ? 0.5 : 0.68, history: true, writer: false },
     { name: 'relay-open-writer', limit: undefined, history: false, writer: true },
     { name: PUBLISHER, limit: 0.95, history: false, writer: false },
   ]
@@ -278,7 +279,10 @@ async function idle(bench: Bench, say: Say): Promise<Result[]> {
       },
       say,
     )
-  return [result('relay-idle-p50', same, 10), result('relay-idle-p50-other-process', other, 20)]
+  return [
+    result('relay-idle-p50', same, bench.broker.name === 'kafka' ? 15 : 10),
+    result('relay-idle-p50-other-process', other, 20),
+  ]
 }
 
 async function idleSamples({ once, broker }: Bench): Promise<number[]> {

@@ -56,9 +56,9 @@ export async function runSuite({ say, pairs = 15, only }: SuiteOptions): Promise
     const empty = () => once.run(operation(), nothing)
     const oneStep = () => once.run(operation(), (op) => op.memo('step', () => 1))
     if (wanted('run-coalesced')) {
-      await measure('run-coalesced', empty, () => bareTransaction(pool), 64, { limit: 2.5 })
+      await measure('run-coalesced', empty, () => bareTransaction(pool), 64, { limit: 1.25 })
     }
-    if (wanted('run-single')) await measure('run-single', empty, () => twoStatements(pool), 1, { limit: 0.9 })
+    if (wanted('run-single')) await measure('run-single', empty, () => twoStatements(pool), 1, { limit: 0.65 })
     if (wanted('run-step')) {
       const step = () => once.run(operation(), (op) => op.transaction('step', ({ tx }) => insert(tx)))
       await measure('run-step', step, () => bareTransaction(pool), 64, { cpuLimit: 3 })

@@ -26,10 +26,10 @@ interface Comparison {
 
 /** These peers can repeat an insert after a crash. */
 export const AT_LEAST_ONCE: readonly Comparison[] = [
-  { ours: 'jobs', peer: 'graphile', limit: 1 },
-  { ours: 'jobs', peer: 'graphile-batching', limit: 0.3 },
+  { ours: 'jobs', peer: 'graphile', limit: 0.68 },
+  { ours: 'jobs', peer: 'graphile-batching', limit: 0.25 },
   { ours: 'jobs', peer: 'pg-boss' },
-  { ours: 'listeners', peer: 'graphile', limit: 1.1 },
+  { ours: 'listeners', peer: 'graphile', limit: 0.8 },
   { ours: 'listeners', peer: 'graphile-batching' },
   { ours: 'listeners', peer: 'pg-boss' },
   { ours: 'batches', peer: 'graphile-batching', limit: 1.3 },

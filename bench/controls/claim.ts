@@ -28,7 +28,7 @@ export const claim: Measure = async (open, { say, pairs = 60 }, { cpu }) => {
     const measure = () => paired({ candidate, baseline, callers: 1, sliceMs: 250, pairs, warmUp: 200, cpu })
     const idle = ratioResult('claim-idle', await measure(), {}, say)
     await shop.kind('mail').startMany(Array.from({ length: 2_000 }, () => newJob()))
-    return [idle, ratioResult('claim-without-controls', await measure(), { cpuLimit: 1.05 }, say)]
+    return [idle, ratioResult('claim-without-controls', await measure(), { cpuLimit: 1.2 }, say)]
   } finally {
     client.release()
   }

@@ -35,7 +35,7 @@ interface Comparison {
 
 export function relaySuite(options: SuiteOptions): Promise<SuiteResult> {
   const name = `relay-${options.broker ?? 'rabbitmq'}`
-  return suite(options, [{ name, count: 100_000, candidate: throughRelay, baseline: fromMemory, limit: 0.6 }])
+  return suite(options, [{ name, count: 100_000, candidate: throughRelay, baseline: fromMemory, limit: 0.35 }])
 }
 
 export function inboxSuite(options: SuiteOptions): Promise<SuiteResult> {

@@ -145,7 +145,7 @@ Completed steps stay done. A job then runs by itself; an HTTP request or a \`onc
 
   STEP_CHANGED: `
 **Cause.** The code has changed since the operation started: a step was renamed, removed or moved, or a call now has another request.
-Or the handler has left the path that it took after [a failed step](guides/compensation.md#catch-the-error-of-a-step).
+Or the handler has left the path that it took after [a failed step](reference/compensation.md#catch-the-error-of-a-step).
 
 **What to do.** For jobs, raise \`version\`, and give the former version [both handlers](guides/deploys.md#if-you-forgot-the-version), as in
 \`earlier: { 1: [handler, former] }\`. Otherwise deploy the former code until its operations are finished. If steps run in parallel, set
