@@ -115,21 +115,21 @@ describe('a redirect inside a transaction of the application', () => {
     throw new Error('sold out')
   }
 
-  const byHand = async (end: () => unknown) => {
+  const byHand = async (end: (client: pg.PoolClient) => unknown) => {
     const client = await pool.connect()
     try {
       await client.query('begin')
       await client.query(INSERT)
-      await end()
+      await end(client)
     } finally {
       await client.query('rollback')
       client.release()
     }
   }
-  const failInDatabase = () =>
+  const failInDatabase = (first = INSERT) =>
     orm.transaction(async (tx: { execute(text: string): Promise<unknown> }) => {
-      await tx.execute(INSERT)
-      await tx.execute('select 1 / 0')
+      await tx.execute(first)
+      await tx.execute('insert into orders (ref) values (1 / 0)')
     })
   const [onPg, onSql] = [postgres(pool), postgresJs(sql)]
   const REFUSED = /after the transaction/
@@ -145,7 +145,24 @@ describe('a redirect inside a transaction of the application', () => {
       () => withDrizzle(soldOut).catch(redirectNow),
       /return a Response/,
     ],
-    ['differs from one after a failed statement', onPg, () => failInDatabase().catch(redirectNow), /^307$/],
+    [
+      'fails it after a statement whose error it has caught',
+      onPg,
+      () => byHand((client) => client.query('select 1 / 0').catch(redirectNow)),
+      REFUSED,
+    ],
+    [
+      'fails it although a later transaction has another error',
+      onSql,
+      () => withSql(redirectNow).finally(() => withSql(soldOut).catch(() => {})),
+      REFUSED,
+    ],
+    [
+      'differs from one after a first write that has failed',
+      onPg,
+      () => failInDatabase('select 1').catch(redirectNow),
+      /^307$/,
+    ],
     ['differs from one after any error with postgres.js', onSql, () => withSql(soldOut).catch(redirectNow), /^307$/],
     ['differs from a returned one', onPg, () => withDrizzle(soldOut).catch(() => redirect(303)), /^303$/],
   ])('%s', async ([, store, handle, answer]) => {

@@ -200,7 +200,7 @@ class Exploration {
     if (only !== undefined) return ['all other schedules, because of `only`']
     return [
       faultsMax === 1
-        ? 'every second fault, because `faultsMax` is 1'
+        ? 'pairs of faults, because `faultsMax` is 1'
         : 'a second fault after a crash, a reset, a 429, a lost response, or an early or repeated event; and any third fault',
       ...(next === undefined ? ['a deploy, because `next` is not given'] : []),
       'transactions that overlap, because PGlite runs one at a time',

@@ -52,10 +52,8 @@ interface Running {
   untilIdle?: (() => Promise<void>) | undefined
   /** Set by a pool. Whether `beforeEnd` waits for a transaction or a cursor that the work has left open. */
   isLeftOpen?: (() => boolean) | undefined
-  /** Set by a pool when the application rolls back a transaction of its own after a write. */
+  /** Set by a pool when the application rolls back a transaction of its own after a write, perhaps for a thrown redirect. */
   hasUndoneWrites?: boolean
-  /** The error that has ended the last such transaction, if the database or the driver shows it. */
-  undoneBy?: unknown
   /** Called after the commit or the rollback, and then set to null. */
   afterEnd?: (() => void)[] | null | undefined
   /** Set by a route whose handler has answered. It gets the verb and the table, such as `insert into orders`. */

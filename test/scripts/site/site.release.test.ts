@@ -71,6 +71,9 @@ describe.skipIf(!installedForHeavy('chromium', hasChromium))('the search', { tim
     ['publish an event to Kafka', 'integrations/kafka.html'],
     ['delete personal data GDPR', 'operate/stored-data.html'],
     ['graceful shutdown', 'operate/deployment.html#shutdown'],
+    ['debounce a job', 'guides/recipes.html#debounce-a-job'],
+    ['how many connections do I need', 'operate/database.html#the-size-of-a-pool'],
+    ['undo a payment when a later step fails', 'guides/compensation.html'],
     ['leaseMs', 'reference/options.html'],
     ['redriveMessages', 'LiveAdmin.html#redrivemessages'],
   ] as const)('"%s" finds %s among the first five results, without asking another host', async ([question, answer]) => {

@@ -11,7 +11,7 @@ test('a right job passes, and the result names what was left out', async () => {
   const options = booked()
   const { schedules, leftOut } = await explore({ ...options, next: options.app, faultsMax: sized(1, 1, 2) })
   expect(schedules).toBeGreaterThan(sized(25, 25, 200))
-  expect(leftOut.join()).toMatch(sized(/every second fault/, /every second fault/, /has refused "refund"/))
+  expect(leftOut.join()).toMatch(sized(/pairs of faults, because/, /pairs of faults, because/, /has refused "refund"/))
 })
 
 test('outside of a test runner, and with `purge`, no background write adds a moment', async () => {

@@ -10,6 +10,7 @@
 
 import { workInTransaction } from '../../../domain/transaction/current-work.ts'
 import { OnceError } from '../../../shared/errors.ts'
+import { isThrownSuccess } from '../../../shared/thrown-success.ts'
 import { sqlState } from '../postgres/connection/classify.ts'
 import { driverError, type Query, type Sql, type Version } from './driver-types.ts'
 import { type Queries, run, settle } from './send-query.ts'
@@ -65,6 +66,8 @@ export class Scope {
     if (!this.isOpen) throw this.#closed()
     const begin = this.#name === undefined ? `begin ${this.#mode}` : `savepoint ${this.#name}`
     await this.client.query({ text: begin })
+    const work = workInTransaction()
+    const hadUndoneWrites = work?.hasUndoneWrites === true
     let result: unknown
     try {
       const returned = callback(this.#viewer.view(this.#send, new Members(this)))
@@ -74,8 +77,8 @@ export class Scope {
       const ending = this.isOpen ? this.#undo() : this.#rolledBack
       this.#hasEnded = true
       await ending?.catch(() => {})
-      const work = workInTransaction()
-      if (work !== undefined) work.undoneBy = error
+      // This driver shows why it rolls back, so a redirect that follows another error is no false success.
+      if (work !== undefined && !isThrownSuccess(error)) work.hasUndoneWrites = hadUndoneWrites
       throw sqlState(error) === ABORTED_STATE ? (this.#uncaught ?? error) : error
     }
     if (this.#isStopped) {

@@ -14,6 +14,7 @@
 
 import { OnceError } from '../../../../shared/errors.ts'
 import { after, nextTurn } from '../../../../shared/fake-timer-safe-waits.ts'
+import type { WriteDetector } from '../transaction/write-detection.ts'
 
 /** How long an owner must be silent to let in a caller that came after its BEGIN, and so was probably called by it. */
 const SILENCE_MS = 10
@@ -29,6 +30,8 @@ export interface NestedTransaction {
   readonly savepoint: string
   /** When it was begun, as a count of `now()`. */
   readonly begunAt: number
+  /** Has its statements that have succeeded. */
+  readonly written: WriteDetector
   /** Its owner was found to wait for others. */
   letsIn: boolean
   /** `SharedTransaction.keptWrites` when it was begun. */

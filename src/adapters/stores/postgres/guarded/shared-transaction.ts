@@ -14,6 +14,7 @@ import { owned } from '../connection/type-parsers.ts'
 import { inlined } from '../connection/wire/inline-values.ts'
 import { isConnectionLoss } from '../transaction/failure.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'
+import { WriteDetector } from '../transaction/write-detection.ts'
 import type { Session } from './client-settings.ts'
 import { ConnectionMutex, type NestedTransaction } from './connection-mutex.ts'
 import { DeferredConstraints } from './deferred-constraints.ts'
@@ -234,7 +235,14 @@ export class SharedTransaction {
     const { keptWrites } = this
     await this.#save(savepoint, isReadOnly)
     this.#last = 'none'
-    const begun = { owner, savepoint, begunAt: this.turns.now(), letsIn: false, keptWrites }
+    const begun = {
+      owner,
+      savepoint,
+      begunAt: this.turns.now(),
+      letsIn: false,
+      keptWrites,
+      written: new WriteDetector(),
+    }
     this.turns.open.push(begun)
     return begun
   }
@@ -249,18 +257,16 @@ export class SharedTransaction {
         await this.#send(`${due}${release}`)
       }
     } catch (error) {
-      await this.rollback(open, error).catch(() => {})
+      await this.rollback(open).catch(() => {})
       throw error
     }
     this.#close(open)
     this.#kept += 1
   }
 
-  /** @param failure - The error of the statement that has ended the transaction. None if the application has sent ROLLBACK. */
-  async rollback(open: NestedTransaction, failure?: unknown): Promise<void> {
+  async rollback(open: NestedTransaction): Promise<void> {
     this.checkRollback(open.keptWrites)
-    this.#work.hasUndoneWrites ||= this.#transaction.written.isPossible
-    this.#work.undoneBy = failure
+    this.#work.hasUndoneWrites ||= open.written.isPossible
     this.#close(open)
     if (this.turns.open.length === 0) this.#deferred.forget()
     await this.rollBackBy(`rollback to savepoint ${open.savepoint}; release savepoint ${open.savepoint}`)
