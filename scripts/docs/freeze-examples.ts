@@ -24,7 +24,7 @@ for (const part of ['run', 'starters', 'drills', 'examples', 'projects', 'test',
   rmSync(join(folder, part), { recursive: true, force: true })
 }
 const blocks = [...writeExamples(join(folder, 'types')), ...writeDocstringExamples(join(folder, 'docstrings'))]
-const files = git('ls-files', 'examples', ':!examples/zoo', ':!examples/starters/*/package.json').split('\n')
+const files = git('ls-files', 'examples', ':!examples/zoo', ':!*.md', ':!examples/starters/*/package.json').split('\n')
 for (const file of files) {
   cpSync(file, join(folder, placeOf(file.slice('examples/'.length))))
   for (const [, imported = ''] of readFileSync(file, 'utf8').matchAll(/ from '(?:\.\.\/)+(test\/[^']+)'/g)) {

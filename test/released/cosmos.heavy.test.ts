@@ -32,6 +32,7 @@ const inPartition = (key: string, payload: unknown = null) => ({ ...operation(ke
 describe.skipIf(isRealAccount).each([
   { commit: '21815d9', minor: 3 },
   { commit: '8f26f7a', minor: 4 },
+  { commit: 'ef7a131', minor: 5 },
 ])('the database of $commit', ({ commit, minor }) => {
   let database: CosmosDatabase
   let loaded: Loaded

@@ -7,6 +7,7 @@ import { memoryBroker } from '../../tools/testing/index.ts'
 import { controlCases } from './controls.cases.ts'
 import { endingCases, openCallCases } from './endings.cases.ts'
 import { jobCases } from './jobs.cases.ts'
+import { longLivedCases } from './long-lived.cases.ts'
 import { detailsCase, messageCases } from './messages.cases.ts'
 import { operatorCases } from './operator.cases.ts'
 import { readerCases } from './readers.cases.ts'
@@ -298,6 +299,9 @@ export function databaseCases(minor: number, loaded: () => Loaded): void {
   jobCases(loaded)
   messageCases(loaded)
   if (minor >= 4) casesSince040(loaded)
+  describe.each(minor >= 5 ? ['', '-sealed'] : [])('long-lived work%s', (suffix) => {
+    longLivedCases(() => loaded()[suffix === '' ? 'once' : 'sealed'], suffix)
+  })
   // They stand last, because they expect that the other cases have accounted for their calls.
   operatorCases(loaded, `0.${minor}.0`)
 }

@@ -26,11 +26,19 @@ const STATES_SINCE_040 = [
   ["the position of Debezium's slot", 'outbox_slot'],
 ]
 
+const STATES_SINCE_050 = [
+  ['each format of time-outs that keep a signal open', "step having array_agg(result_version::int) @> '{2005, 3005}'"],
+  ['a step in a loop', "step where name = 'round::2'"],
+  ['a job that waits for its turn', 'operation where lined_at = due_at'],
+  ['the hold of a scope', "control where part = 'scope'"],
+]
+
 describe.each([
   { commit: '5e9edd9', minor: 1, newestFile: 11 },
   { commit: '45c9c98', minor: 2, newestFile: 23 },
   { commit: '21815d9', minor: 3, newestFile: 35 },
   { commit: '8f26f7a', minor: 4, newestFile: 51 },
+  { commit: 'ef7a131', minor: 5, newestFile: 55 },
 ])('the database of $commit', ({ commit, minor, newestFile }) => {
   const rows = readFileSync(`test/released/${commit}/data/rows.sql`, 'utf8')
   const isFirstRelease = minor === 1
@@ -74,6 +82,7 @@ describe.each([
       ['a message that sleeps behind another', "inbox_waiting where due_at = 'epoch'"],
       ['a message without a handler', "inbox_waiting where due_at < 'epoch'"],
       ...(minor >= 4 ? STATES_SINCE_040 : []),
+      ...(minor >= 5 ? STATES_SINCE_050 : []),
     ])('it has %s', async ([, from]) => {
       expect((await pool.query(`select from effectively_once.${from}`)).rowCount).toBeGreaterThan(0)
     })

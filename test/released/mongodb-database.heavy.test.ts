@@ -13,6 +13,7 @@ import { takeOverCases } from './take-over.cases.ts'
 describe.skipIf(sharedMongo === undefined).each([
   { commit: '21815d9', minor: 3 },
   { commit: '8f26f7a', minor: 4 },
+  { commit: 'ef7a131', minor: 5 },
 ])('the database of $commit', ({ commit, minor }) => {
   let database: TestDatabase
   let loaded: Loaded

@@ -83,8 +83,9 @@ describe.each(FROZEN)('programs documented in %s', (commit) => {
   if (!existsSync(projects)) return
 
   const suites = readdirSync(`${projects}/tests`).filter((name) => name.endsWith('.suite.ts'))
-  test.concurrent.for(suites)('the tests in %s still pass', async (name) => {
-    await runExample(`${projects}/tests/${name}`, {})
+  const hasChanged = changedIn(`${projects}/tests`, 'examples/tests').length > 0
+  test.concurrent.for(hasChanged ? suites : [])('the tests in %s still pass', { timeout: 600_000 }, async (name) => {
+    await runExample(`${projects}/tests/${name}`, {}, 540_000)
   })
 
   // Later releases have a command for it.

@@ -11,7 +11,9 @@ export const FURTHER_SERVER: RegExp = /KAFKA_BROKERS|MONGODB_URL|SQS_ENDPOINT/
 export function changedIn(frozen: string, today: string): readonly string[] {
   const textOf = (path: string) =>
     existsSync(path) && statSync(path).isFile() ? readFileSync(path, 'utf8') : undefined
-  return readdirSync(frozen).filter((name) => textOf(`${frozen}/${name}`) !== textOf(`${today}/${name}`))
+  const hasChanged = (name: string) =>
+    textOf(`${frozen}/${name}`) !== textOf(`${today}/${name.replace('.suite.', '.test.')}`)
+  return readdirSync(frozen).filter(hasChanged)
 }
 
 /** A program in a folder of examples/, and its frozen copies if that folder has changed since their release. */

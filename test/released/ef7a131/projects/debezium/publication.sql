@@ -1,0 +1,1 @@
+create publication outbox for table effectively_once.outbox with (publish = 'insert');

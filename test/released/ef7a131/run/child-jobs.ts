@@ -1,0 +1,43 @@
+/** A monthly run makes one statement for each customer, and counts how they have ended. */
+import { createOnce, rejected } from 'effectively-once'
+import { pglite } from 'effectively-once/pglite'
+import { postgres } from 'effectively-once/postgres'
+
+const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
+const once = createOnce({ store: postgres(pool) })
+await once.migrate()
+
+const DAY = 86_400_000
+type Account = { month: string; customer: number }
+const accountsOf = async (month: string) => [1, 2, 3].map((customer) => ({ month, customer }))
+const render = async ({ customer }: Account) =>
+  customer === 2 ? rejected({ code: 'CLOSED' }) : 'sent'
+
+// #region fan-out
+const statement = once.define('statement', {
+  key: ({ month, customer }: Account) => `${month}:${customer}`,
+  handler: (_op, account) => render(account),
+})
+
+const monthly = once.define('statements.monthly', {
+  key: (month: string) => month,
+  async handler(op, month) {
+    const accounts = await op.memo('accounts', () => accountsOf(month))
+    const jobs = await op.startChildren('statements', statement, accounts, { mayStay: true })
+    const all = await op.waitUntil('done', () => statement.outcomes(jobs), { timeoutMs: 7 * DAY })
+    if (all.timedOut) return { isLate: true }
+    return { sent: all.value.filter(({ state }) => state === 'succeeded').length }
+  },
+})
+// #endregion
+
+await once.work()
+await monthly.add('2026-11')
+while ((await monthly.outcomes([monthly.job('2026-11')])) === undefined)
+  await new Promise((resolve) => setTimeout(resolve, 100))
+console.log(await monthly.outcomes([monthly.job('2026-11')]))
+await once.close()
+await pool.end()
+
+// Output:
+// [ { state: 'succeeded', value: { sent: 2 } } ]

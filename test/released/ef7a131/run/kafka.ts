@@ -1,0 +1,52 @@
+import { createOnce } from 'effectively-once'
+import { kafka, kafkaTopic } from 'effectively-once/kafka'
+import { postgres } from 'effectively-once/postgres'
+import { Kafka, logLevel } from 'kafkajs'
+import pg from 'pg'
+
+const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL })
+const once = createOnce({ store: postgres(pool) })
+await once.migrate()
+await pool.query('create table if not exists orders (id text)')
+await pool.query('create table if not exists invoices (order_id text)')
+
+const client = new Kafka({
+  brokers: (process.env.KAFKA_BROKERS ?? '127.0.0.1:9092').split(','),
+  connectionTimeout: 10_000,
+  logLevel: logLevel.NOTHING,
+})
+const admin = client.admin()
+await admin.connect()
+await admin.createTopics({ topics: [{ topic: 'orders', numPartitions: 6 }], waitForLeaders: false })
+await admin.disconnect()
+
+const relay = once.relay({ broker: kafka(client, { topic: 'orders' }) })
+const consumer = once.consumer({
+  name: 'billing',
+  source: kafkaTopic(client, 'orders', { group: 'billing' }),
+  orderBy: true,
+  handlers: {
+    'order.created.v1': async ({ tx, message }) => {
+      const { id } = message.body as { id: string }
+      await tx.query('insert into invoices values ($1)', [id])
+    },
+  },
+  otherTypes: 'ignore',
+})
+await Promise.all([relay.start(), consumer.start()])
+
+const order = { id: 'o-7' }
+await once.transaction({ scope: 'orders', key: 'k-1', payload: order }, async ({ tx, outbox }) => {
+  await tx.query('insert into orders values ($1)', [order.id])
+  await outbox.add({ topic: 'order.created.v1', orderingKey: order.id, payload: order })
+})
+
+while ((await pool.query('select from invoices')).rowCount === 0) {
+  await new Promise((resolve) => setTimeout(resolve, 50))
+}
+console.log((await pool.query('select * from invoices')).rows)
+await once.close() // do this on SIGTERM
+await pool.end()
+
+// Output:
+// [ { order_id: 'o-7' } ]

@@ -1,0 +1,36 @@
+import { createOnce } from 'effectively-once'
+import { idempotency, onceOf } from 'effectively-once/express'
+import { postgres } from 'effectively-once/postgres'
+import express from 'express'
+
+export const TABLES =
+  'create table if not exists orders (id serial primary key, cents int not null)'
+
+/** In place of your authentication. */
+function signIn(req, _res, next) {
+  req.user = { id: 'customer-1' }
+  next()
+}
+
+export function openShop(pool, sendMail) {
+  const once = createOnce({ store: postgres(pool) })
+  const app = express().use(express.json(), signIn)
+
+  // #region order
+  const confirmation = once.define('order.confirm', {
+    key: (order) => order.id,
+    handler: (op, order) =>
+      op.effect('send', { request: order, call: sendMail, delivery: 'keyed' }),
+  })
+
+  app.post('/orders', idempotency(once, { scope: (req) => req.user.id }), async (req, res) => {
+    const { tx } = onceOf(once, req) // your pg client, in the transaction that stores the response
+    const insert = 'insert into orders (cents) values ($1) returning *'
+    const [order] = (await tx.query(insert, [req.body.cents])).rows
+    await confirmation.add(order) // the job commits with the order
+    res.status(201).json(order)
+  })
+  // #endregion
+
+  return { once, app }
+}
