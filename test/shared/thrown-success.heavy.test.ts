@@ -154,7 +154,7 @@ describe('a redirect inside a transaction of the application', () => {
     [
       'fails it although a later transaction has another error',
       onSql,
-      () => withSql(redirectNow).catch((thrown) => withSql(soldOut).catch(() => Promise.reject(thrown))),
+      () => withSql(redirectNow).catch((thrown: Error) => withSql(soldOut).catch(() => Promise.reject(thrown))),
       REFUSED,
     ],
     [
