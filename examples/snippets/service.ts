@@ -14,7 +14,6 @@ await pool.query(
   'create table if not exists orders (id serial primary key, cents int, charge text)',
 )
 
-// #region payment
 const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
 // #region call
@@ -48,7 +47,6 @@ const payment = once.define('order.pay', {
 })
 // #endregion
 const worker = await once.work()
-// #endregion
 
 // #region route
 const app = express()

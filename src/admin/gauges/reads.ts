@@ -80,7 +80,8 @@ async function debezium({ store }: Engine<unknown>): Promise<Reading[]> {
   })
 }
 
-async function stranded({ store }: Engine<unknown>): Promise<Reading[]> {
+async function stranded({ store, parts }: Engine<unknown>): Promise<Reading[]> {
+  if (parts.missing.includes('jobs')) return []
   const found = await strandedFindings(store, await processes(store, ALL_RUNNING))
   const oldestMs = Math.max(0, ...found.map((finding) => finding.oldestMs ?? 0))
   const count = found.reduce((sum, finding) => sum + (finding.count ?? 0), 0)

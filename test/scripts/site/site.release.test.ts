@@ -62,7 +62,8 @@ describe.skipIf(!installedForHeavy('chromium', hasChromium))('the search', { tim
 
   test.for([
     ['How do I use it with Prisma?', 'database-libraries.html#prisma'],
-    ['How long are keys kept?', 'guides/http.html#how-long-a-key-is-remembered'],
+    ['How long are keys kept?', 'guides/http.html#how-long-keys-are-kept'],
+    ['run a job every night', 'guides/schedules.html'],
     ['Why do I get a 409?', 'guides/http.html#what-a-retry-gets'],
     ['verify a Stripe webhook', 'guides/webhooks.html#stripe'],
     ['How do I retry a failed job?', 'guides/jobs.html#failures'],
