@@ -6,6 +6,13 @@ import { exampleFiles } from '../../scripts/docs/examples.ts'
 import { linksOf } from '../../scripts/docs/markdown.ts'
 
 const ONE_ROUTE = ['README.md', 'docs/start/first-route.md', 'docs/guides/http.md']
+const SHOP = [
+  ...ONE_ROUTE,
+  'docs/integrations/fastify.md',
+  'docs/start/service.md',
+  ...['effects', 'jobs', 'webhooks', 'listeners', 'schedules', 'testing'].map((name) => `docs/guides/${name}.md`),
+  'docs/operate/deployment.md',
+]
 const SUBSCRIPTIONS = ['subscriptions', 'webhooks', 'http'].map((name) => `docs/guides/${name}.md`)
 
 /** One route on Next.js needs its page only up to here. */
@@ -16,14 +23,18 @@ const wordsOf = (pages: readonly string[]): number =>
   pages.reduce((sum, page) => sum + (textOf(page)?.match(/\S+/g)?.length ?? 0), 0)
 
 test.for(['express', 'fastify', 'hono', 'koa', 'nestjs', 'nextjs', 'node-http'])(
-  'one route with an ORM on %s takes at most 3,700 words of reading',
+  'one route with an ORM on %s takes at most 3,500 words of reading',
   (framework) => {
-    expect(wordsOf([...ONE_ROUTE, `docs/integrations/${framework}.md`])).toBeLessThanOrEqual(3_700)
+    expect(wordsOf([...ONE_ROUTE, `docs/integrations/${framework}.md`])).toBeLessThanOrEqual(3_500)
   },
 )
 
 test('an e-mail job takes at most 900 words of reading', () => {
   expect(wordsOf(['docs/start/first-job.md'])).toBeLessThanOrEqual(900)
+})
+
+test('a shop with payments, webhooks, listeners and a schedule takes at most 10,500 words of reading', () => {
+  expect(wordsOf(SHOP)).toBeLessThanOrEqual(10_500)
 })
 
 test('subscriptions with dunning take at most 6,000 words of reading', () => {
