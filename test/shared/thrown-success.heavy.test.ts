@@ -131,10 +131,24 @@ describe('a redirect inside a transaction of the application', () => {
       await tx.execute(first)
       await tx.execute('insert into orders (ref) values (1 / 0)')
     })
+  /** Keeps what the savepoint throws until the transaction has committed. */
+  const afterSavepoint = async (statement: string) => {
+    await orm.transaction((tx: typeof orm) =>
+      tx.transaction((inner: typeof orm) => inner.execute(statement).then(redirectNow)).catch(() => {}),
+    )
+    redirectNow()
+  }
+  const onTx = async (tx: pg.PoolClient, statements: readonly string[]) => {
+    for (const text of statements) await tx.query(text).catch(() => {})
+    redirectNow()
+  }
+  const inSavepoint = (tx: typeof sql, end: () => never) =>
+    (tx as unknown as { savepoint: typeof sql.begin }).savepoint((own) => own.unsafe(INSERT).then(end))
+  const FAILING = 'insert into orders (ref) values (1 / 0)'
   const [onPg, onSql] = [postgres(pool), postgresJs(sql)]
   const REFUSED = /after the transaction/
 
-  test.for<[string, Store<unknown>, () => Promise<unknown>, RegExp]>([
+  test.for<[string, Store<unknown>, (tx: never) => Promise<unknown>, RegExp]>([
     ['fails the route with Drizzle', onPg, () => withDrizzle(redirectNow), REFUSED],
     ['fails the route with postgres.js', onSql, () => withSql(redirectNow), REFUSED],
     ['fails the route with BEGIN and ROLLBACK by hand', onPg, () => byHand(redirectNow), REFUSED],
@@ -158,6 +172,33 @@ describe('a redirect inside a transaction of the application', () => {
       REFUSED,
     ],
     [
+      'fails it after a savepoint of Drizzle, whose transaction has committed',
+      onPg,
+      () => afterSavepoint(INSERT),
+      REFUSED,
+    ],
+    ['fails it in a savepoint of tx with postgres.js', onSql, (tx) => inSavepoint(tx, redirectNow), REFUSED],
+    [
+      'fails it after savepoints of one name on tx',
+      onPg,
+      (tx) => onTx(tx, ['savepoint a', INSERT, 'savepoint a', 'release a', 'rollback to a']),
+      REFUSED,
+    ],
+    ['differs from one after a savepoint whose write has failed', onPg, () => afterSavepoint(FAILING), /^307$/],
+    [
+      'differs from one after such a savepoint on tx, whose neighbour has written',
+      onPg,
+      (tx) =>
+        onTx(tx, ['savepoint a', "insert into orders (ref) values ('outer')", 'savepoint b', FAILING, 'rollback to b']),
+      /^307$/,
+    ],
+    [
+      'differs from one after another error in a savepoint with postgres.js',
+      onSql,
+      (tx) => inSavepoint(tx, soldOut).catch(redirectNow),
+      /^307$/,
+    ],
+    [
       'differs from one after a first write that has failed',
       onPg,
       () => failInDatabase('select 1').catch(redirectNow),
@@ -167,7 +208,11 @@ describe('a redirect inside a transaction of the application', () => {
     ['differs from a returned one', onPg, () => withDrizzle(soldOut).catch(() => redirect(303)), /^303$/],
   ])('%s', async ([, store, handle, answer]) => {
     const own = createOnce({ store, quiet: true })
-    const route = idempotency(own, { scope: () => 'shop', operation: 'POST /' }, () => handle() as Promise<Response>)
+    const route = idempotency(
+      own,
+      { scope: () => 'shop', operation: 'POST /' },
+      (_, { tx }) => handle(tx as never) as Promise<Response>,
+    )
     const request = new Request('http://127.0.0.1/', { method: 'POST', headers: { 'idempotency-key': randomUUID() } })
     expect(
       String(

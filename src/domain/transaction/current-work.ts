@@ -52,7 +52,7 @@ interface Running {
   untilIdle?: (() => Promise<void>) | undefined
   /** Set by a pool. Whether `beforeEnd` waits for a transaction or a cursor that the work has left open. */
   isLeftOpen?: (() => boolean) | undefined
-  /** Set by a pool when the application rolls back a transaction of its own after a write, perhaps for a thrown redirect. */
+  /** Set when the application rolls back a transaction or a savepoint of its own after a write, perhaps for a thrown redirect. */
   hasUndoneWrites?: boolean
   /** Called after the commit or the rollback, and then set to null. */
   afterEnd?: (() => void)[] | null | undefined

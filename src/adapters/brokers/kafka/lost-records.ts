@@ -56,7 +56,7 @@ export class LostRecords {
     return this.#keep(1, `${cause}. If it had later records, they are lost. ${RESEND}`)
   }
 
-  /** The topic has another id than the one that the group has read. */
+  /** The topic is not the one that the group has read. */
   reportOtherTopic(topic: string): Promise<void> {
     const cause = `Topic "${topic}" was created again, or is a copy on another cluster. If it was created again, its unread records are lost, and group "${this.#group}" may have skipped the first new ones`
     return this.#keep(1, `${cause}. Then reset the group to the oldest record: marks skip the applied ones`)

@@ -10,9 +10,6 @@ import { askOffsets, hasNoConsumers, type PartitionOffsets } from './admin.ts'
 import type { LostRecords } from './lost-records.ts'
 import type { SourceSettings } from './options.ts'
 
-/** The metadata of our commits. A reset of the offsets has none, which tells it from a consumer that crashed before it copied them. */
-export const OWN_COMMIT = 'effectively-once'
-
 interface Group {
   readonly settings: SourceSettings
   readonly lostRecords: LostRecords

@@ -3,13 +3,14 @@
  * offset, both clients go on there without a sign.
  *
  * In one log, the first offset after a fixed time never falls. In a new log it is 0. That is certain enough to move the offsets back.
- * ./topic-ids.ts reports the cases that it misses: a crash before the look, and new records with old times.
+ * A crash before the look, and new records with old times, are only reported: by ./topic-ids.ts, or by the time in a commit.
  *
  * @module
  */
 
 import { optional, withAdmin } from './admin.ts'
-import type { Admin, TopicPartition } from './client.ts'
+import type { Admin, Commit, TopicPartition } from './client.ts'
+import { signIn } from './commit-metadata.ts'
 import type { SourceSettings } from './options.ts'
 import { offsetsAt } from './start-offset.ts'
 
@@ -47,6 +48,31 @@ export class ReplacedPartitions {
       return replaced
     }
     return all.length === 0 ? [] : ((await optional(() => withAdmin(this.#settings, signal, look))) ?? [])
+  }
+
+  /** For a commit: a time by which the partition had records. */
+  sinceMs({ topic, partition }: TopicPartition): number | undefined {
+    const known = this.#known.get(topic)
+    return (known?.offsets[partition] ?? 0) > 0 ? known?.atMs : undefined
+  }
+
+  /** The topics in which a partition has no record from before the time in its commit. Empty if Kafka does not answer. */
+  async sinceCommits(commits: readonly Commit[], signal: AbortSignal): Promise<readonly string[]> {
+    const timed = commits.flatMap((one) => {
+      const { sinceMs } = signIn(one.metadata)
+      return sinceMs === undefined ? [] : [{ ...one, sinceMs }]
+    })
+    const look = async (admin: Admin) => {
+      const answers = new Map<string, Known['offsets']>()
+      const topics = new Set<string>()
+      for (const { topic, partition, sinceMs } of timed) {
+        const offsets = answers.get(`${topic} ${sinceMs}`) ?? (await offsetsAt(admin, topic, sinceMs))
+        answers.set(`${topic} ${sinceMs}`, offsets)
+        if (offsets[partition] === 0) topics.add(topic)
+      }
+      return [...topics]
+    }
+    return timed.length === 0 ? [] : ((await optional(() => withAdmin(this.#settings, signal, look))) ?? [])
   }
 
   forget(topic: string): void {

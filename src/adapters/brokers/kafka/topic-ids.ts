@@ -1,6 +1,6 @@
 /**
- * Topic ids: the database keeps the id of each topic that a group reads. Another id shows every topic that was created again, also after a
- * crash, and whatever the times of its records are.
+ * Topic ids: the database keeps the id of each topic that a group reads, and so do its commits. Another id shows every topic that was
+ * created again, also after a crash, and whatever the times of its records are.
  *
  * A copy on another cluster has another id too, and its offsets are right. So a new id is only reported, and moves no offset.
  *
@@ -9,7 +9,8 @@
 
 import type { LogPositions } from '../../../contracts/broker/contract.ts'
 import { optional, withAdmin } from './admin.ts'
-import type { Admin } from './client.ts'
+import type { Admin, Commit } from './client.ts'
+import { signIn } from './commit-metadata.ts'
 import type { LostRecords } from './lost-records.ts'
 import type { SourceSettings } from './options.ts'
 
@@ -21,10 +22,24 @@ export class TopicIds {
   readonly #store: LogPositions | undefined
   /** Saves reading the store at each look. */
   readonly #known: Map<string, number> = new Map()
+  /** By topic: the ids in the group's commits, for a store that keeps none. */
+  readonly #committed: Map<string, Set<number>> = new Map()
 
   constructor(settings: SourceSettings, store: LogPositions | undefined) {
     this.#settings = settings
     this.#store = store
+  }
+
+  /** For a commit. */
+  of(topic: string): number | undefined {
+    return this.#known.get(topic) ?? [...(this.#committed.get(topic) ?? [])][0]
+  }
+
+  learn(commits: readonly Commit[]): void {
+    for (const { topic, metadata } of commits) {
+      const { id } = signIn(metadata)
+      if (id !== undefined) this.#committed.set(topic, (this.#committed.get(topic) ?? new Set<number>()).add(id))
+    }
   }
 
   /** False if Kafka or the database did not answer. The old id stays until the report is stored. */
@@ -36,10 +51,12 @@ export class TopicIds {
         if (id === this.#known.get(topic)) continue
         // No topic has a colon in its name.
         const name = `id:${topic} ${this.#settings.group}`
-        const before = (await this.#store?.reached(name))?.[0] ?? this.#known.get(topic)
+        const stored = (await this.#store?.reached(name))?.[0]
+        // A quiet partition keeps the old id after a report, so one commit with the new id is enough.
+        const before = stored ?? (this.#committed.get(topic)?.has(id) === true ? id : this.of(topic))
         if (before !== undefined && before !== id) await lostRecords.reportOtherTopic(topic)
         signal.throwIfAborted()
-        if (before !== id) await this.#store?.reach(name, { 0: id })
+        if (stored !== id) await this.#store?.reach(name, { 0: id })
         this.#known.set(topic, id)
       }
       return ids !== undefined

@@ -2,16 +2,40 @@
 import { once as eventOf } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { ConfigResourceTypes, PartitionAssigners } from 'kafkajs'
-import { describe, test, vi } from 'vitest'
+import { describe, type TestContext, test, vi } from 'vitest'
 import { kafka, kafkaTopic } from '../../../../src/adapters/brokers/kafka/index.ts'
+import type { Subscription } from '../../../../src/contracts/broker/contract.ts'
 import { pause } from '../../../../src/shared/waiting.ts'
 import { Latch } from '../../../support/http/latch.ts'
-import { createTopic, sharedKafka, withAdmin } from '../../../support/kafka.ts'
+import { createTopic, kafkaClient, sharedKafka, withAdmin } from '../../../support/kafka.ts'
 import { clientOf, installedClients } from '../../../support/kafka-clients.ts'
-import { kafkaScene, numbered, overtaken, upTo } from '../../../support/scenes/kafka.ts'
+import { type KafkaScene, kafkaScene, numbered, overtaken, upTo } from '../../../support/scenes/kafka.ts'
 import { apply, type Handled } from '../../../support/scenes/kafka-handler.ts'
 
 const clients = sharedKafka === undefined ? [] : installedClients()
+
+/** The adapter cannot ask a wrapped kafkajs for ids, as it cannot ask an old broker. */
+function withoutTopicIds() {
+  const client = kafkaClient({ brokers: sharedKafka?.brokers ?? [] })
+  return Object.assign(client, { admin: client.admin.bind(client) })
+}
+
+/** Reads the topic to its end. */
+async function warningsWithoutStore(scene: KafkaScene, { signal }: TestContext): Promise<string[]> {
+  const warnings: string[] = []
+  const subscribing: Promise<Subscription> = scene.source().subscribe(
+    {
+      prefetch: 10,
+      onDelivery: (delivery) => void subscribing.then((subscription) => subscription.ack([delivery])),
+      onSkipped: async (_, warning) => void warnings.push(warning),
+    },
+    signal,
+  )
+  const subscription = await subscribing
+  await scene.hasNoLag()
+  await subscription.close()
+  return warnings
+}
 
 describe.concurrent.for(clients)('Kafka with %s', (name) => {
   test.for([
@@ -150,6 +174,31 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     await later.start()
     context.expect(later.health().warning).toBeUndefined()
   })
+
+  test.for(name === 'kafkajs' ? ['id', 'since'] : ['id'])(
+    'without a store, the %s in the commit of a killed consumer shows a new topic',
+    async (sign, context) => {
+      const scene = await kafkaScene(name, context, sign === 'id' ? {} : { client: withoutTopicIds() })
+      const { topic, group: groupId, plain } = scene
+      await scene.produce(upTo(4).map((n) => numbered(n)))
+      const beforeDeletion = [await warningsWithoutStore(scene, context), await warningsWithoutStore(scene, context)]
+      const [commits] = await withAdmin(plain, (admin) => admin.fetchOffsets({ groupId, topics: [topic] }))
+      const { metadata = null } = commits?.partitions[0] ?? {}
+      context.expect([beforeDeletion, metadata]).toEqual([[[], []], context.expect.stringContaining(` ${sign}=`)])
+
+      await withAdmin(plain, (admin) => admin.deleteTopics({ topics: [topic] }))
+      await vi.waitFor(scene.create, { timeout: 60_000 })
+      await scene.produce(upTo(6).map((n) => numbered(100 + n)))
+      const killed = plain.consumer({ groupId })
+      await killed.subscribe({ topics: [topic] })
+      await killed.run({ autoCommit: false, eachBatch: async () => {} })
+      await killed.commitOffsets([{ topic, partition: 0, offset: '5', metadata }])
+      await killed.disconnect()
+      context
+        .expect([await warningsWithoutStore(scene, context), await warningsWithoutStore(scene, context)])
+        .toEqual([[context.expect.stringContaining('reset the group')], []])
+    },
+  )
 
   test('records that Kafka deleted before the group read them are a warning', async (context) => {
     const scene = await kafkaScene(name, context)

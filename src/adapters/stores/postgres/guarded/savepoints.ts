@@ -4,21 +4,8 @@
  * @module
  */
 
+import type { SavepointAct } from '../transaction/transaction-control.ts'
 import type { Locals, Session } from './client-settings.ts'
-
-const SAVEPOINT =
-  /^\s*(savepoint|release(?:\s+savepoint)?|rollback(?:\s+(?:work|transaction))?\s+to(?:\s+savepoint)?)\s+([^\s;]+)/i
-
-export interface SavepointAct {
-  readonly kind: 'savepoint' | 'release' | 'rollback'
-  readonly name: string
-}
-
-export function savepointAct(text: string): SavepointAct | undefined {
-  const [, words, name] = SAVEPOINT.exec(text) ?? []
-  if (words === undefined || name === undefined) return undefined
-  return { kind: words.toLowerCase().split(/\s/)[0] as SavepointAct['kind'], name: name.toLowerCase() }
-}
 
 export class Savepoints {
   /** The innermost last. A second one of a name hides the first until it is released. */

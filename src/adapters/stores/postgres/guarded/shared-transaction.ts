@@ -191,6 +191,12 @@ export class SharedTransaction {
     return changes.length === 0 ? undefined : session.remember(this, changes)
   }
 
+  /** Called after each statement of the application that has succeeded. */
+  succeeded(text: string, open: NestedTransaction | undefined): void {
+    open?.written.note(text)
+    this.#transaction.undone.follow(text, this.#work)
+  }
+
   /** Runs the deferred triggers of a statement outside the application's transactions. Undefined if none is due. */
   commitStatement(isCursor: boolean): Promise<void> | undefined {
     // Those of another client's open transaction are not due yet, and neither are those of statements on `tx`.

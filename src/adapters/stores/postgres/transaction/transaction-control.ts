@@ -1,5 +1,5 @@
 /**
- * Transaction control: finds the statements of a text that begin or end a transaction.
+ * Transaction control: finds the statements of a text that begin or end a transaction, or a savepoint.
  *
  * They must not reach a connection whose transaction is ours: a nested `db.transaction()` of a query builder would commit the
  * application's rows without the record that makes a retry harmless. Savepoints pass. A procedure that commits needs no rule
@@ -99,4 +99,18 @@ function isControl([first = '', second, third]: readonly string[]): boolean {
     default:
       return false
   }
+}
+
+const SAVEPOINT =
+  /^\s*(savepoint|release(?:\s+savepoint)?|rollback(?:\s+(?:work|transaction))?\s+to(?:\s+savepoint)?)\s+([^\s;]+)/i
+
+export interface SavepointAct {
+  readonly kind: 'savepoint' | 'release' | 'rollback'
+  readonly name: string
+}
+
+export function savepointAct(text: string): SavepointAct | undefined {
+  const [, words, name] = SAVEPOINT.exec(text) ?? []
+  if (words === undefined || name === undefined) return undefined
+  return { kind: words.toLowerCase().split(/\s/)[0] as SavepointAct['kind'], name: name.toLowerCase() }
 }

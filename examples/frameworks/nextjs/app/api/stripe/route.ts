@@ -3,7 +3,7 @@ import { stripe } from 'effectively-once/webhooks'
 import { once } from '@/lib/shop'
 
 // #region webhook
-const from = stripe({ secrets: process.env.STRIPE_WEBHOOK_SECRET as string })
+const from = stripe({ secrets: process.env.STRIPE_WEBHOOK_SECRET })
 
 export const POST = webhook(
   once,

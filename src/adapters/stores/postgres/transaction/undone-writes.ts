@@ -1,0 +1,35 @@
+/**
+ * Undone writes: tells the work when the application rolls back to a savepoint after a write. A redirect that is thrown afterwards may
+ * have caused that rollback, and would then report a false success.
+ *
+ * @module
+ */
+
+import type { WorkInTransaction } from '../../../../domain/transaction/current-work.ts'
+import { type SavepointAct, savepointAct } from './transaction-control.ts'
+import { mayWrite } from './write-detection.ts'
+
+/** Our own savepoints undo a write only if another one takes its place. */
+const OWN = 'effectively_once'
+
+export class UndoneWrites {
+  /** The innermost last. */
+  readonly #savepoints: { readonly name: string; readonly writes: number }[] = []
+  #writes = 0
+
+  /** Call it for each statement of the application that has succeeded. */
+  follow(text: string, work: WorkInTransaction | undefined): void {
+    const act = savepointAct(text)
+    if (act?.kind === 'savepoint') this.#savepoints.push({ name: act.name, writes: this.#writes })
+    else if (act !== undefined && this.#end(act) && work !== undefined) work.hasUndoneWrites = true
+    if (this.#savepoints.length > 0 && (text === '' || mayWrite(text))) this.#writes += 1
+  }
+
+  /** Whether it has undone a write. */
+  #end({ kind, name }: SavepointAct): boolean {
+    const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name)
+    const hasWritten = this.#writes > (this.#savepoints[at]?.writes ?? 0)
+    if (at >= 0) this.#savepoints.length = kind === 'rollback' ? at + 1 : at
+    return kind === 'rollback' && hasWritten && !name.startsWith(OWN)
+  }
+}
