@@ -5,10 +5,10 @@ import { HELP } from './errors-help.ts'
 const yesNo = (value: boolean): string => (value ? 'yes' : 'no')
 
 function row([code, facts]: readonly [string, ErrorFacts]): string {
-  const { status, retryable, retryAfter, safeNewKey, when } = facts
+  const { status, retryable, retryAfter, safeNewKey } = facts
   const retry = retryable && retryAfter ? 'yes, after `retryAfterMs`' : yesNo(retryable)
   const newKey = safeNewKey === null ? '' : yesNo(safeNewKey)
-  return `| [${code}](#${code.toLowerCase()}) | ${when} | ${status ?? ''} | ${retry} | ${newKey} |`
+  return `| [${code}](#${code.toLowerCase()}) | ${status ?? ''} | ${retry} | ${newKey} |`
 }
 
 /** docs/errors.md as it must be. */
@@ -30,8 +30,8 @@ export function statusOf(error: unknown): number {
 }
 \`\`\`
 
-| Code | Meaning | HTTP status | Retry with the same key | New key is safe |
-| --- | --- | --- | --- | --- |
+| Code | HTTP status | Retry with the same key | New key is safe |
+| --- | --- | --- | --- |
 ${codes.map(row).join('\n')}
 
 ${codes.map(([code, { when }]) => `## ${code}\n\n${when}\n\n${HELP[code].trim()}`).join('\n\n')}

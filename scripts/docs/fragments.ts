@@ -94,7 +94,7 @@ declare const handler: ${HANDLER}, former: ${HANDLER}`,
 declare const sendInvoice: ${HANDLER}, checkOut: ${HANDLER}
 type User = { id: number; company: string }
 declare const user: User, sendMail: (user: User) => Promise<void>, handler: ${HANDLER}
-const report = once.define('report.make', { key: (month: string) => month, handler })`,
+const report = once.define('report.make', { key: ({ month }: { month: string; rows: number }) => month, handler })`,
   'docs/reference/jobs.md': `
 declare const tx: pg.PoolClient, id: number
 const index = once.define('index', { handler: async (_op, _payload: { id: number }) => {} })`,
