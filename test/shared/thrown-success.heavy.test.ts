@@ -144,6 +144,16 @@ describe('a redirect inside a transaction of the application', () => {
   }
   const inSavepoint = (tx: typeof sql, end: () => never) =>
     (tx as unknown as { savepoint: typeof sql.begin }).savepoint((own) => own.unsafe(INSERT).then(end))
+  const beforeRollback = async () => {
+    const client = await pool.connect()
+    await client.query('begin')
+    await client.query(INSERT)
+    void client
+      .query('select 1')
+      .then(() => client.query('rollback'))
+      .finally(() => client.release())
+    redirectNow()
+  }
   const FAILING = 'insert into orders (ref) values (1 / 0)'
   const [onPg, onSql] = [postgres(pool), postgresJs(sql)]
   const REFUSED = /after the transaction/
@@ -184,6 +194,24 @@ describe('a redirect inside a transaction of the application', () => {
       (tx) => onTx(tx, ['savepoint a', INSERT, 'savepoint a', 'release a', 'rollback to a']),
       REFUSED,
     ],
+    [
+      'fails it after savepoints that follow a comment or another statement',
+      onPg,
+      (tx) => onTx(tx, ['/* coupon */ savepoint "a"', INSERT, 'select 1; -- undo\nrollback to "a"']),
+      REFUSED,
+    ],
+    [
+      'fails it after a rollback on tx that it does not await',
+      onPg,
+      async (tx: pg.PoolClient) => {
+        await tx.query('savepoint a')
+        await tx.query(INSERT)
+        void tx.query('rollback to a')
+        redirectNow()
+      },
+      REFUSED,
+    ],
+    ['fails it if a parallel transaction rolls back afterwards', onPg, beforeRollback, REFUSED],
     ['differs from one after a savepoint whose write has failed', onPg, () => afterSavepoint(FAILING), /^307$/],
     [
       'differs from one after such a savepoint on tx, whose neighbour has written',

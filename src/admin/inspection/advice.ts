@@ -25,7 +25,7 @@ type EntryState = 'unknown' | 'parked' | 'refused' | 'needs-caller' | 'unaccount
 
 export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep> = {
   'no-worker': [
-    'No worker takes these jobs. Start once.worker with this kind and version. If one runs, read its log: it is busy (raise concurrency), or gets no database connection, as when hanging handlers hold the pool',
+    'No worker takes these jobs. Call once.work() in a process that defines this kind and version. If a worker runs, read its log: it is busy (raise concurrency), or gets no database connection, as when hanging handlers hold the pool',
   ],
   'job-fails': [
     'Workers retry these jobs until they are parked, and wait up to 12 hours for a provider. Fix the cause. To retry one at once',

@@ -90,7 +90,7 @@ export class RouteFinish<Tx, Req> {
     reporter.failed(
       'job-unclaimed',
       `Failed requests wait for job "${name}" of version ${Math.abs(job.version)}, and no worker has taken them. ` +
-        'Start once.worker with this kind, or raise its concurrency; `npx --no effectively-once list` shows them',
+        'Call once.work() in a process that defines this kind, or raise its concurrency; `npx --no effectively-once list` shows them',
       `${job.kind} ${job.version}`,
     )
   }

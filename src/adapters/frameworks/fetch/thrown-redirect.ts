@@ -4,7 +4,7 @@
  * @module
  */
 
-import { workInTransaction } from '../../../domain/transaction/current-work.ts'
+import { type WorkInTransaction, workInTransaction } from '../../../domain/transaction/current-work.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { responseOfThrown } from '../../../shared/thrown-success.ts'
 
@@ -17,7 +17,17 @@ export function responseInstead(thrown: unknown): Response {
     throw inOwnWords(
       new TypeError('The handler was rolled back, because its redirect has no address. Use redirect({ href })'),
     )
-  if (workInTransaction()?.hasUndoneWrites !== true) return response
+  const work = workInTransaction()
+  if (work === undefined) return response
+  refuseAfterRollback(work)
+  // A parallel transaction of the handler may still roll back.
+  const { beforeEnd } = work
+  if (beforeEnd !== undefined) work.beforeEnd = () => beforeEnd().then(() => refuseAfterRollback(work))
+  return response
+}
+
+function refuseAfterRollback({ hasUndoneWrites }: WorkInTransaction): void {
+  if (hasUndoneWrites !== true) return
   // It has no `cause`, because Next.js would find the redirect there and follow it.
   const cause = 'The handler threw a redirect after a rollback of its own writes, so the redirect was not sent'
   const cure =

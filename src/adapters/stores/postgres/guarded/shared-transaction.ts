@@ -49,6 +49,8 @@ export class SharedTransaction {
   #last: 'none' | 'used' | 'clean' = 'none'
   /** `keptWrites` when the innermost savepoint was set or rolled back to. */
   #before = 0
+  /** `savepointStatements` of the transaction when that savepoint was set. */
+  #savepointsBefore = 0
   #names = 0
   /** Statements sent through this class. The work has sent all others directly on `tx`. */
   #sent = 0
@@ -335,7 +337,11 @@ export class SharedTransaction {
   async #save(savepoint: string, isReadOnly = false): Promise<void> {
     this.#before = this.keptWrites
     const texts = [`savepoint ${savepoint}`]
-    if (this.#last !== 'none') texts.unshift(`release savepoint ${SAVEPOINT}`)
+    const { savepointStatements } = this.#transaction
+    // A release would also end a later savepoint on `tx`, and the end of an earlier one there has ended ours.
+    const isInnermost = this.#last !== 'none' && savepointStatements === this.#savepointsBefore
+    if (isInnermost) texts.unshift(`release savepoint ${SAVEPOINT}`)
+    this.#savepointsBefore = savepointStatements
     const asks = this.#catalog.takeQuestion()
     // BEGIN waits for the gate, so that the code after it does not run for a duplicate.
     if (!asks && !isReadOnly && this.#transaction.holdBack(texts, savepoint === SAVEPOINT)) return

@@ -6,23 +6,36 @@
  */
 
 import type { WorkInTransaction } from '../../../../domain/transaction/current-work.ts'
+import { inCode } from './strip-literals.ts'
 import { type SavepointAct, savepointAct } from './transaction-control.ts'
 import { mayWrite } from './write-detection.ts'
 
 /** Our own savepoints undo a write only if another one takes its place. */
 const OWN = 'effectively_once'
+const MENTIONS = /savepoint|release|rollback/i
+const LEADING_COMMENTS = /^(?:\s+|--.*|\/\*[\s\S]*?\*\/)*/
+
+export function mayUseSavepoint(text: string): boolean {
+  return MENTIONS.test(text)
+}
 
 export class UndoneWrites {
   /** The innermost last. */
   readonly #savepoints: { readonly name: string; readonly writes: number }[] = []
   #writes = 0
 
-  /** Call it for each statement of the application that has succeeded. */
+  /** Call it for each text of the application that has succeeded. */
   follow(text: string, work: WorkInTransaction | undefined): void {
+    for (const statement of mayUseSavepoint(text) ? statementsIn(text) : [text]) this.#follow(statement, work)
+    // The text of a query object may be unknown.
+    if (text === '') this.#writes += 1
+  }
+
+  #follow(text: string, work: WorkInTransaction | undefined): void {
     const act = savepointAct(text)
     if (act?.kind === 'savepoint') this.#savepoints.push({ name: act.name, writes: this.#writes })
     else if (act !== undefined && this.#end(act) && work !== undefined) work.hasUndoneWrites = true
-    if (this.#savepoints.length > 0 && (text === '' || mayWrite(text))) this.#writes += 1
+    if (this.#savepoints.length > 0 && mayWrite(text)) this.#writes += 1
   }
 
   /** Whether it has undone a write. */
@@ -32,4 +45,10 @@ export class UndoneWrites {
     if (at >= 0) this.#savepoints.length = kind === 'rollback' ? at + 1 : at
     return kind === 'rollback' && hasWritten && !name.startsWith(OWN)
   }
+}
+
+/** No statement contains U+0000, so it marks the semicolons outside literals and comments. */
+function statementsIn(text: string): readonly string[] {
+  const marked = inCode(text, (code) => code.replaceAll(';', '\0'))
+  return marked.split('\0').map((statement) => statement.replace(LEADING_COMMENTS, ''))
 }

@@ -182,6 +182,20 @@ describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o'
     expect(await written()).toEqual(['reported as committed'])
   })
 
+  test('a savepoint on tx works with queries of the pool before it, inside it and after it', async () => {
+    await once.transaction({ scope: 'shop', key: randomUUID(), payload: null }, async ({ tx }) => {
+      await insert('before')
+      await tx.query('savepoint a')
+      await insert('undone')
+      await tx.query('rollback to a')
+      await inTransaction((client) => insert('inside', client))
+      await insert('inside too')
+      await tx.query('release a')
+      await insert('later')
+    })
+    expect(await written()).toEqual(['before', 'inside', 'inside too', 'later'])
+  })
+
   test('two concurrent transactions take turns, and one rolls back alone', async () => {
     await run(async () => {
       const results = await Promise.allSettled([
