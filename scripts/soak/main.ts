@@ -145,7 +145,7 @@ async function soak(): Promise<readonly string[]> {
   const operating = operate(server, history, { acts: ACTS, stopped: () => stopped })
   const kind = server.once.define(TICKET, { handler: (_op, _ticket: Ticket) => {} })
   const buyers = new Buyers({ kind, provider, random: seededRandom(seed + 2), givesUp })
-  const travellers = new Travellers(defineTours(server.once).tour, seededRandom(seed + 3), givesUp)
+  const travellers = new Travellers(defineTours(server.once), seededRandom(seed + 3), givesUp)
   const onFault = (what: string): void => {
     done += 1
     buyers.buy(done)

@@ -10,6 +10,8 @@ export interface Tour {
   readonly tenant: string
   readonly id: string
   readonly seats: number
+  /** It ends only by a cancel, which comes after its first seat is taken. So a run frees seats, however long its backlog is. */
+  readonly waitsForCancel?: boolean
 }
 
 export interface AskedTour extends Tour {
@@ -18,13 +20,17 @@ export interface AskedTour extends Tour {
   readonly isCancelled: boolean
 }
 
-type TourKind = KeyedKind<unknown, Tour, unknown>
+interface Kinds<Tx> {
+  readonly tour: KeyedKind<Tx, Tour, unknown>
+  readonly seat: KeyedKind<Tx, string, unknown>
+}
 
 const TENANTS = 20
 const SEATS = 12
 const FLOOD = { everyKills: 10, tours: 30 }
 const CANCELLED = 0.4
 const CANCEL_WITHIN_MS = 1_000
+const WAITS_FOR_CANCEL_EVERY = 10
 
 const seatsOf = ({ id, seats }: Tour) => Array.from({ length: seats }, (_, n) => `${id}/${n}`)
 
@@ -33,7 +39,7 @@ export function defineTours<Tx>(
   once: Pick<LiveOnce<Tx>, 'define'>,
   options: object = {},
   note?: Application<Tx>['note'],
-): { tour: KeyedKind<Tx, Tour, unknown>; seat: KeyedKind<Tx, string, unknown> } {
+): Kinds<Tx> {
   const seat = once.define('seat', {
     ...options,
     key: (key: string) => key,
@@ -51,6 +57,7 @@ export function defineTours<Tx>(
         undo: ({ tx }, _value, key) => note?.(tx, { key, seat: 'freed' }),
       })
       await op.waitUntil('booked', () => seat.outcomes(seats), { timeoutMs: 3_600_000, everyMs: 300 })
+      if (payload.waitsForCancel === true) await op.sleep('unconfirmed', 3_600_000)
     },
   })
   return { tour, seat }
@@ -60,19 +67,21 @@ export function defineTours<Tx>(
 export class Travellers {
   readonly asked: Omit<AskedTour, 'outcome'>[] = []
   readonly #running: Promise<void>[] = []
-  readonly #kind: TourKind
+  readonly #kinds: Kinds<unknown>
   readonly #random: () => number
   readonly #givesUp: () => boolean
 
-  constructor(kind: TourKind, random: () => number, givesUp: () => boolean) {
-    this.#kind = kind
+  constructor(kinds: Kinds<unknown>, random: () => number, givesUp: () => boolean) {
+    this.#kinds = kinds
     this.#random = random
     this.#givesUp = givesUp
   }
 
   /** Starts the tours that belong to one kill. */
   book(kill: number): void {
-    this.#start({ tenant: `tenant-${kill % TENANTS}`, id: `tour-${kill}`, seats: SEATS }, this.#random() < CANCELLED)
+    const waitsForCancel = kill % WAITS_FOR_CANCEL_EVERY === 0
+    const tour = { tenant: `tenant-${kill % TENANTS}`, id: `tour-${kill}`, seats: SEATS, waitsForCancel }
+    this.#start(tour, this.#random() < CANCELLED || waitsForCancel)
     for (let n = 0; kill % FLOOD.everyKills === 0 && n < FLOOD.tours; n++)
       this.#start({ tenant: 'flood', id: `flood-${kill}-${n}`, seats: 1 }, false)
   }
@@ -84,13 +93,20 @@ export class Travellers {
   #start(tour: Tour, isCancelled: boolean): void {
     const afterMs = this.#random() * CANCEL_WITHIN_MS
     const play = async () => {
-      await this.#until(() => this.#kind.add(tour))
+      await this.#until(() => this.#kinds.tour.add(tour))
       if (!isCancelled) return
+      if (tour.waitsForCancel === true) await this.#until(() => this.#firstSeatOf(tour))
       await pause(afterMs)
-      await this.#until(() => this.#kind.cancel({ tenant: tour.tenant, key: tour.id }))
+      await this.#until(() => this.#kinds.tour.cancel({ tenant: tour.tenant, key: tour.id }))
     }
     this.asked.push({ ...tour, isCancelled })
     this.#running.push(play())
+  }
+
+  /** Rejects before the tour has started its children. */
+  async #firstSeatOf({ id }: Tour): Promise<'taken' | 'busy'> {
+    const { seat } = this.#kinds
+    return (await seat.outcomes([seat.job(`${id}/0`)])) === undefined ? 'busy' : 'taken'
   }
 
   /** Repeats a call that is busy or fails, as it does while the database is away. */
