@@ -131,7 +131,7 @@ describe('a redirect inside a transaction of the application', () => {
       await tx.execute(first)
       await tx.execute('insert into orders (ref) values (1 / 0)')
     })
-  /** Keeps what the savepoint throws until the transaction has committed. */
+  /** Catches what the savepoint throws, commits, and then redirects. */
   const afterSavepoint = async (statement: string) => {
     await orm.transaction((tx: typeof orm) =>
       tx.transaction((inner: typeof orm) => inner.execute(statement).then(redirectNow)).catch(() => {}),

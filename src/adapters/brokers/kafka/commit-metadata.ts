@@ -7,22 +7,22 @@
  * @module
  */
 
-export interface TopicSign {
+export interface CommitMetadata {
   readonly id?: number | undefined
   /** The partition had records by then. It stands in for the id where the broker has none. */
   readonly sinceMs?: number | undefined
 }
 
 const OWN = 'effectively-once'
-const SIGN = /^effectively-once (id|since)=(\d{1,16})$/
+const FORMAT = /^effectively-once (id|since)=(\d{1,16})$/
 
-export function metadataOf({ id, sinceMs }: TopicSign): string {
+export function formatMetadata({ id, sinceMs }: CommitMetadata): string {
   if (id !== undefined) return `${OWN} id=${id}`
   return sinceMs === undefined ? OWN : `${OWN} since=${sinceMs}`
 }
 
-export function signIn(metadata: string | null | undefined): TopicSign {
-  const [, kind, value] = SIGN.exec(metadata ?? '') ?? []
+export function parseMetadata(metadata: string | null | undefined): CommitMetadata {
+  const [, kind, value] = FORMAT.exec(metadata ?? '') ?? []
   if (kind === undefined) return {}
   return kind === 'id' ? { id: Number(value) } : { sinceMs: Number(value) }
 }

@@ -10,7 +10,7 @@
 
 import { optional, withAdmin } from './admin.ts'
 import type { Admin, Commit, TopicPartition } from './client.ts'
-import { signIn } from './commit-metadata.ts'
+import { parseMetadata } from './commit-metadata.ts'
 import type { SourceSettings } from './options.ts'
 import { offsetsAt } from './start-offset.ts'
 
@@ -59,7 +59,7 @@ export class ReplacedPartitions {
   /** The topics in which a partition has no record from before the time in its commit. Empty if Kafka does not answer. */
   async sinceCommits(commits: readonly Commit[], signal: AbortSignal): Promise<readonly string[]> {
     const timed = commits.flatMap((one) => {
-      const { sinceMs } = signIn(one.metadata)
+      const { sinceMs } = parseMetadata(one.metadata)
       return sinceMs === undefined ? [] : [{ ...one, sinceMs }]
     })
     const look = async (admin: Admin) => {

@@ -10,7 +10,7 @@
 import type { LogPositions } from '../../../contracts/broker/contract.ts'
 import { optional, withAdmin } from './admin.ts'
 import type { Admin, Commit } from './client.ts'
-import { signIn } from './commit-metadata.ts'
+import { parseMetadata } from './commit-metadata.ts'
 import type { LostRecords } from './lost-records.ts'
 import type { SourceSettings } from './options.ts'
 
@@ -37,7 +37,7 @@ export class TopicIds {
 
   learn(commits: readonly Commit[]): void {
     for (const { topic, metadata } of commits) {
-      const { id } = signIn(metadata)
+      const { id } = parseMetadata(metadata)
       if (id !== undefined) this.#committed.set(topic, (this.#committed.get(topic) ?? new Set<number>()).add(id))
     }
   }

@@ -177,14 +177,14 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
 
   test.for(name === 'kafkajs' ? ['id', 'since'] : ['id'])(
     'without a store, the %s in the commit of a killed consumer shows a new topic',
-    async (sign, context) => {
-      const scene = await kafkaScene(name, context, sign === 'id' ? {} : { client: withoutTopicIds() })
+    async (field, context) => {
+      const scene = await kafkaScene(name, context, field === 'id' ? {} : { client: withoutTopicIds() })
       const { topic, group: groupId, plain } = scene
       await scene.produce(upTo(4).map((n) => numbered(n)))
       const beforeDeletion = [await warningsWithoutStore(scene, context), await warningsWithoutStore(scene, context)]
       const [commits] = await withAdmin(plain, (admin) => admin.fetchOffsets({ groupId, topics: [topic] }))
       const { metadata = null } = commits?.partitions[0] ?? {}
-      context.expect([beforeDeletion, metadata]).toEqual([[[], []], context.expect.stringContaining(` ${sign}=`)])
+      context.expect([beforeDeletion, metadata]).toEqual([[[], []], context.expect.stringContaining(` ${field}=`)])
 
       await withAdmin(plain, (admin) => admin.deleteTopics({ topics: [topic] }))
       await vi.waitFor(scene.create, { timeout: 60_000 })
