@@ -7,22 +7,29 @@
  * @module
  */
 
+/** Where a partition ended at a time. */
+export interface End {
+  readonly atMs: number
+  readonly offset: number
+}
+
 export interface CommitMetadata {
   readonly id?: number | undefined
-  /** The partition had records by then. It stands in for the id where the broker has none. */
-  readonly sinceMs?: number | undefined
+  /** It stands in for the id where the broker has none. */
+  readonly end?: End | undefined
 }
 
 const OWN = 'effectively-once'
-const FORMAT = /^effectively-once (id|since)=(\d{1,16})$/
+const FORMAT = /^effectively-once (?:id=(\d{1,16})|since=(\d{1,16})(?: end=(\d{1,16}))?)$/
 
-export function formatMetadata({ id, sinceMs }: CommitMetadata): string {
+export function formatMetadata({ id, end }: CommitMetadata): string {
   if (id !== undefined) return `${OWN} id=${id}`
-  return sinceMs === undefined ? OWN : `${OWN} since=${sinceMs}`
+  return end === undefined ? OWN : `${OWN} since=${end.atMs} end=${end.offset}`
 }
 
 export function parseMetadata(metadata: string | null | undefined): CommitMetadata {
-  const [, kind, value] = FORMAT.exec(metadata ?? '') ?? []
-  if (kind === undefined) return {}
-  return kind === 'id' ? { id: Number(value) } : { sinceMs: Number(value) }
+  // A time alone says that the partition had records.
+  const [, id, atMs, offset = 1] = FORMAT.exec(metadata ?? '') ?? []
+  if (id !== undefined) return { id: Number(id) }
+  return atMs === undefined ? {} : { end: { atMs: Number(atMs), offset: Number(offset) } }
 }

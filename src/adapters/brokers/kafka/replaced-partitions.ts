@@ -3,16 +3,15 @@
  * offset, both clients go on there without a sign.
  *
  * In one log, the first offset after a fixed time never falls. In a new log it is 0. That is certain enough to move the offsets back.
- * A crash before the look, and new records with old times, are only reported: by ./topic-ids.ts, or by the time in a commit.
+ * A crash before the look, and new records with old times, are only reported: by ./topic-ids.ts, or by ./partition-ends.ts.
  *
  * @module
  */
 
 import { optional, withAdmin } from './admin.ts'
-import type { Admin, Commit, TopicPartition } from './client.ts'
-import { parseMetadata } from './commit-metadata.ts'
+import type { Admin, TopicPartition } from './client.ts'
 import type { SourceSettings } from './options.ts'
-import { offsetsAt } from './start-offset.ts'
+import { offsetsAt, steadyOffsetsAt } from './start-offset.ts'
 
 interface Known {
   readonly atMs: number
@@ -50,31 +49,6 @@ export class ReplacedPartitions {
     return all.length === 0 ? [] : ((await optional(() => withAdmin(this.#settings, signal, look))) ?? [])
   }
 
-  /** For a commit: a time by which the partition had records. */
-  sinceMs({ topic, partition }: TopicPartition): number | undefined {
-    const known = this.#known.get(topic)
-    return (known?.offsets[partition] ?? 0) > 0 ? known?.atMs : undefined
-  }
-
-  /** The topics in which a partition has no record from before the time in its commit. Empty if Kafka does not answer. */
-  async sinceCommits(commits: readonly Commit[], signal: AbortSignal): Promise<readonly string[]> {
-    const timed = commits.flatMap((one) => {
-      const { sinceMs } = parseMetadata(one.metadata)
-      return sinceMs === undefined ? [] : [{ ...one, sinceMs }]
-    })
-    const look = async (admin: Admin) => {
-      const answers = new Map<string, Known['offsets']>()
-      const topics = new Set<string>()
-      for (const { topic, partition, sinceMs } of timed) {
-        const offsets = answers.get(`${topic} ${sinceMs}`) ?? (await offsetsAt(admin, topic, sinceMs))
-        answers.set(`${topic} ${sinceMs}`, offsets)
-        if (offsets[partition] === 0) topics.add(topic)
-      }
-      return [...topics]
-    }
-    return timed.length === 0 ? [] : ((await optional(() => withAdmin(this.#settings, signal, look))) ?? [])
-  }
-
   forget(topic: string): void {
     this.#known.delete(topic)
   }
@@ -90,13 +64,7 @@ export class ReplacedPartitions {
   }
 }
 
-/** Asks twice: without a later record the clients ask for the end, and a record can arrive between their two requests. */
 async function offsetsNow(admin: Admin, topic: string): Promise<Known> {
   const atMs = Date.now() + 1
-  const [first, second] = [await offsetsAt(admin, topic, atMs), await offsetsAt(admin, topic, atMs)]
-  const lower = Object.entries(first).map(([partition, offset]) => [
-    partition,
-    Math.min(offset, second[Number(partition)] ?? 0),
-  ])
-  return { atMs, offsets: Object.fromEntries(lower) as Known['offsets'] }
+  return { atMs, offsets: await steadyOffsetsAt(admin, topic, atMs) }
 }

@@ -111,6 +111,14 @@ export async function offsetsAt(admin: Admin, topic: string, atMs: number): Prom
   return byPartition(await admin.fetchTopicOffsetsByTimestamp(topic, atMs))
 }
 
+/** Asks twice: without a later record the clients ask for the end, and a record can arrive between their two requests. */
+export async function steadyOffsetsAt(admin: Admin, topic: string, atMs: number): Promise<PartPositions> {
+  const [first, second] = [await offsetsAt(admin, topic, atMs), await offsetsAt(admin, topic, atMs)]
+  return Object.fromEntries(
+    Object.entries(first).map(([partition, offset]) => [partition, Math.min(offset, second[Number(partition)] ?? 0)]),
+  )
+}
+
 function byPartition(all: readonly { readonly partition: number; readonly offset: string }[]): PartPositions {
   const known = all.filter(({ offset }) => Number(offset) >= 0)
   return Object.fromEntries(known.map(({ partition, offset }) => [partition, Number(offset)]))

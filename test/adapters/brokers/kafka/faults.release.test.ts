@@ -200,6 +200,54 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     },
   )
 
+  if (name === 'kafkajs') {
+    test.for([
+      [30, 1, 'Topic "[^"]+" was created again'],
+      [60, 0, 'may have been created again'],
+    ] as const)(
+      'without ids, a new topic that begins with %d old records does not pass for one of 40',
+      async ([old, listed, warning], context) => {
+        const scene = await kafkaScene(name, context, { client: withoutTopicIds() })
+        await scene.produce(upTo(40).map((n) => numbered(n)))
+        const slow = new Latch()
+        const consumer = scene.consumer({ prefetch: 20, handle: (handled) => slow.wait().then(() => apply(handled)) })
+        await consumer.start()
+        await slow.reached
+        await withAdmin(scene.plain, (admin) => admin.deleteTopics({ topics: [scene.topic] }))
+        await vi.waitFor(scene.create, { timeout: 60_000 })
+        const timestamp = String(Date.now() - 3_600_000)
+        await scene.produce(upTo(60).map((n) => numbered(100 + n, n < old ? { timestamp } : {})))
+        slow.open()
+        await scene.until('the warning', () => new RegExp(warning).test(consumer.health().warning ?? ''))
+        context.expect(await scene.skipped()).toBe(listed)
+      },
+    )
+
+    test('without ids, an old backlog and deleted records that were read do not pass for a new topic', async (context) => {
+      const scene = await kafkaScene(name, context, { client: withoutTopicIds() })
+      const timestamp = String(Date.now() - 3_600_000)
+      await scene.produce(upTo(4).map((n) => numbered(n, { timestamp })))
+      const first = scene.consumer()
+      await first.start()
+      await scene.hasApplied(4)
+      await scene.produce(upTo(4).map((n) => numbered(4 + n)))
+      await scene.hasApplied(8)
+      await scene.hasNoLag()
+      const whileRunning = first.health().warning
+      await first.stop()
+      const read = { topic: scene.topic, partitions: [{ partition: 0, offset: '8' }] }
+      await withAdmin(scene.plain, async (admin) => {
+        // kafkajs deletes only in a topic whose metadata it has loaded.
+        await admin.fetchTopicOffsets(scene.topic)
+        await admin.deleteTopicRecords(read)
+      })
+      const next = scene.consumer()
+      await next.start()
+      const warnings = `${whileRunning} ${next.health().warning}`
+      context.expect([warnings.includes('created again'), await scene.skipped()]).toEqual([false, 0])
+    })
+  }
+
   test('records that Kafka deleted before the group read them are a warning', async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce(upTo(10).map((n) => numbered(n)))
