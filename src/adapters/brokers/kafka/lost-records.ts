@@ -62,6 +62,13 @@ export class LostRecords {
     return this.#keep(1, `${cause}. Then reset the group to the oldest record: marks skip the applied ones`)
   }
 
+  /** The topic has no id, and the times of its records do not show whether it is the one that the group has read. */
+  reportOldRecords(topic: string): Promise<void> {
+    const cause = `Topic "${topic}" may have been created again: it has no id, and records were added with old timestamps, or compacted`
+    const step = `If somebody has deleted it, reset group "${this.#group}" to the oldest record: marks skip the applied ones`
+    return this.#keep(1, `${cause}. ${step}. If not, nothing is lost`)
+  }
+
   #keep(count: number, warning: string): Promise<void> {
     this.#reporting = this.#reporting
       .then(async () => {

@@ -2,13 +2,12 @@
  * Partition ends: they stand in for the id of a topic where the broker has none. Each look notes where the partitions end, and each
  * commit carries that.
  *
- * In one log, the first offset after the time of a look never falls. So a new log with fewer old records is certain, and is reported.
- * One with more looks like records that were added with old timestamps, and is a warning.
+ * In one log, the first offset after the time of a look never falls. So a new log with fewer old records is certain.
+ * One with more cannot be told from records that were added with old timestamps. Both are reported.
  *
  * @module
  */
 
-import type { Session } from '../kit/reconnecting-link.ts'
 import { optional, type PartitionOffsets, withAdmin } from './admin.ts'
 import type { Admin, TopicPartition } from './client.ts'
 import { type End, parseMetadata } from './commit-metadata.ts'
@@ -33,6 +32,8 @@ interface Change {
 export class PartitionEnds {
   readonly #settings: SourceSettings
   readonly #ends: Map<string, readonly KnownEnd[]> = new Map()
+  /** Some producers always set old timestamps, so each topic is reported once. */
+  readonly #withOldRecords: Set<string> = new Set()
 
   constructor(settings: SourceSettings) {
     this.#settings = settings
@@ -52,25 +53,22 @@ export class PartitionEnds {
   }
 
   /** False if Kafka did not answer. The old ends stay until the report is stored. */
-  async compare(topics: readonly string[], lostRecords: LostRecords, session: Session): Promise<boolean> {
+  async compare(topics: readonly string[], lostRecords: LostRecords, signal: AbortSignal): Promise<boolean> {
     for (const topic of new Set(topics)) {
       // In this order, so that a topic that is created again between the two shows now.
       const look = async (admin: Admin) => ({
         ends: await endsNow(admin, topic),
         ...(await changeSince(admin, topic, this.#ends.get(topic) ?? [])),
       })
-      const seen = await optional(() => withAdmin(this.#settings, session.signal, look))
-      if (seen?.hasFallen === true) await lostRecords.reportOtherTopic(topic)
-      else if (seen?.hasOldRecords === true) session.warn(`old records ${topic}`, this.#warningOf(topic))
-      if (seen === undefined || session.signal.aborted) return false
+      const seen = await optional(() => withAdmin(this.#settings, signal, look))
+      if (seen === undefined) return false
+      if (seen.hasFallen) await lostRecords.reportOtherTopic(topic)
+      else if (seen.hasOldRecords && !this.#withOldRecords.has(topic)) await lostRecords.reportOldRecords(topic)
+      if (signal.aborted) return false
+      if (seen.hasOldRecords) this.#withOldRecords.add(topic)
       this.#ends.set(topic, seen.ends)
     }
     return true
-  }
-
-  #warningOf(topic: string): string {
-    const cause = `Topic "${topic}" may have been created again: the broker gives no topic ids, and records were added with old timestamps, or compacted`
-    return `${cause}. If it was, reset group "${this.#settings.group}" to the oldest record: marks skip the applied ones. Use a broker with topic ids, or set message.timestamp.type to LogAppendTime.`
   }
 }
 

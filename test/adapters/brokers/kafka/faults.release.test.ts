@@ -202,11 +202,11 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
 
   if (name === 'kafkajs') {
     test.for([
-      [30, 1, 'Topic "[^"]+" was created again'],
-      [60, 0, 'may have been created again'],
+      [30, 'Topic "[^"]+" was created again'],
+      [60, 'may have been created again'],
     ] as const)(
       'without ids, a new topic that begins with %d old records does not pass for one of 40',
-      async ([old, listed, warning], context) => {
+      async ([old, warning], context) => {
         const scene = await kafkaScene(name, context, { client: withoutTopicIds() })
         await scene.produce(upTo(40).map((n) => numbered(n)))
         const slow = new Latch()
@@ -219,7 +219,7 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
         await scene.produce(upTo(60).map((n) => numbered(100 + n, n < old ? { timestamp } : {})))
         slow.open()
         await scene.until('the warning', () => new RegExp(warning).test(consumer.health().warning ?? ''))
-        context.expect(await scene.skipped()).toBe(listed)
+        context.expect(await scene.skipped()).toBe(1)
       },
     )
 
