@@ -218,7 +218,8 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
         const timestamp = String(Date.now() - 3_600_000)
         await scene.produce(upTo(60).map((n) => numbered(100 + n, n < old ? { timestamp } : {})))
         slow.open()
-        await scene.until('the warning', () => new RegExp(warning).test(consumer.health().warning ?? ''))
+        await scene.until('the entry', async () => (await scene.skipped()) > 0)
+        context.expect(consumer.health().warning).toMatch(new RegExp(warning))
         context.expect(await scene.skipped()).toBe(1)
       },
     )
