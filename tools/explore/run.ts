@@ -374,7 +374,8 @@ export class Run {
 }
 
 function refusalOf(address: string): string {
-  const cure = 'Give its client the `url` of `provider`, and its store the `pool`. MongoDB cannot be explored.'
+  const cure =
+    'Give its client the `url` of `provider`, and its store the `pool`. MongoDB and other stores cannot be explored.'
   return `The application has tried to reach ${address}, which is not its provider. ${cure}`
 }
 
