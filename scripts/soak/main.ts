@@ -54,6 +54,7 @@ const MORE_BURSTS_MAX = 20
 const OPERATIONS_PER_KILL_MIN = 2
 /** The listener begins with a backlog. If orders come slowly, it would otherwise get a batch only by chance. */
 const SERVED_BEFORE_RELAYS = 30
+const FIRST_BATCH_LOOKS_MAX = 60
 /** Clocks of the processes, in turn, milliseconds from the right one. */
 const CLOCKS_AHEAD_MS = [0, 3_600_000, -3_600_000]
 
@@ -158,6 +159,7 @@ async function soak(): Promise<readonly string[]> {
   for (const role of ['relay', 'relay']) add(role)
   const faults = new Faults({ server, slots, random: seededRandom(seed + 1), onFault, served: () => callers.served() })
   await Promise.all(slots.map((slot) => slot.ready()))
+  if (kills >= ALL_PATHS_KILLS) await firstBatch()
   const ofFaults = await faults.run(kills).catch((error: unknown) => {
     // A node that starts too slowly ends the faults. The work up to here can still be judged.
     console.error(error)
@@ -176,6 +178,15 @@ async function soak(): Promise<readonly string[]> {
   console.log(`${callers.keys.length} operations were asked for`)
   const ofWait = givesUp() ? [`I12: the run is ${waitLimit.state}`] : []
   return [...ofFaults, ...ofWait, ...(await judge(buyers, travellers, from))]
+}
+
+/** A kill during the backlog's batch would make the listener take its events one by one. */
+async function firstBatch(): Promise<void> {
+  for (let looks = 0; looks < FIRST_BATCH_LOOKS_MAX; looks += 1) {
+    const stored = await server.stored().catch(() => undefined)
+    if (stored?.notes.some(({ event }) => event !== undefined && event.among > 1) === true) return
+    await pause(LOOK_MS)
+  }
 }
 
 /** Waits until `asking` has ended and no work is left. False if the run gives up first. */
