@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { once as eventOf } from 'node:events'
 import { type Kafka, type KafkaMessage, type Message, Partitioners } from 'kafkajs'
 import pg from 'pg'
-import type { TestContext } from 'vitest'
+import { type TestContext, vi } from 'vitest'
 import {
   type KafkaClient,
   type KafkaTopicOptions,
@@ -63,6 +63,8 @@ export interface KafkaScene {
   /** Adds messages `{ n }` to the outbox, numbered from 0 on. */
   add(count: number, membersOf?: (n: number) => object): Promise<void>
   produce(messages: Message[], compression?: number, topic?: string): Promise<void>
+  /** Deletes the topic, and creates an empty one. */
+  createAgain(): Promise<void>
   /** As the topic's retention does. */
   deleteBefore(offset: number, partitions?: readonly number[]): Promise<void>
   /** The largest count of skipped records in the stored rows of processes. */
@@ -172,6 +174,11 @@ export async function kafkaScene(
       await producer.connect()
       await producer.send({ topic: to, messages, compression })
       await producer.disconnect()
+    },
+
+    async createAgain() {
+      await withAdmin(plain, (admin) => admin.deleteTopics({ topics: [topic] }))
+      await vi.waitFor(create, { timeout: WAIT_MS })
     },
 
     deleteBefore: (offset, numbers = [0]) =>

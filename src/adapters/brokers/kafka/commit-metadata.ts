@@ -11,6 +11,14 @@
 export interface End {
   readonly atMs: number
   readonly offset: number
+  /** A record that the topic had then, in any of its partitions. */
+  readonly record?: KnownRecord | undefined
+}
+
+export interface KnownRecord {
+  readonly partition: number
+  readonly offset: number
+  readonly timestamp: number
 }
 
 export interface CommitMetadata {
@@ -20,16 +28,24 @@ export interface CommitMetadata {
 }
 
 const OWN = 'effectively-once'
-const FORMAT = /^effectively-once (?:id=(\d{1,16})|since=(\d{1,16})(?: end=(\d{1,16}))?)$/
+const FORMAT =
+  /^effectively-once (?:id=(\d{1,16})|since=(\d{1,16})(?: end=(\d{1,16}))?(?: record=(\d{1,10}):(\d{1,16})@(\d{1,16}))?)$/
 
 export function formatMetadata({ id, end }: CommitMetadata): string {
   if (id !== undefined) return `${OWN} id=${id}`
-  return end === undefined ? OWN : `${OWN} since=${end.atMs} end=${end.offset}`
+  if (end === undefined) return OWN
+  const { atMs, offset, record } = end
+  const text = `${OWN} since=${atMs} end=${offset}`
+  return record === undefined ? text : `${text} record=${record.partition}:${record.offset}@${record.timestamp}`
 }
 
 export function parseMetadata(metadata: string | null | undefined): CommitMetadata {
   // A time alone says that the partition had records.
-  const [, id, atMs, offset = 1] = FORMAT.exec(metadata ?? '') ?? []
+  const [, id, atMs, offset = 1, partition, recordOffset, timestamp] = FORMAT.exec(metadata ?? '') ?? []
   if (id !== undefined) return { id: Number(id) }
-  return atMs === undefined ? {} : { end: { atMs: Number(atMs), offset: Number(offset) } }
+  if (atMs === undefined) return {}
+  const end = { atMs: Number(atMs), offset: Number(offset) }
+  if (timestamp === undefined) return { end }
+  const record = { partition: Number(partition), offset: Number(recordOffset), timestamp: Number(timestamp) }
+  return { end: { ...end, record } }
 }

@@ -3,14 +3,16 @@
  * commit carries that.
  *
  * In one log, the first offset after the time of a look never falls. So a new log with fewer old records is certain.
- * One with more cannot be told from records that were added with old timestamps. Both are reported.
+ * One with more looks like records that were added with old timestamps. Both are reported, unless ./known-record.ts shows that the
+ * log is the same.
  *
  * @module
  */
 
 import { optional, type PartitionOffsets, withAdmin } from './admin.ts'
-import type { Admin, TopicPartition } from './client.ts'
+import type { Admin, Batch, TopicPartition } from './client.ts'
 import { type End, parseMetadata } from './commit-metadata.ts'
+import { findRecord, stateOfRecord } from './known-record.ts'
 import type { LostRecords } from './lost-records.ts'
 import type { SourceSettings } from './options.ts'
 import { offsetsAt, steadyOffsetsAt } from './start-offset.ts'
@@ -24,16 +26,16 @@ interface KnownEnd extends End {
   readonly committed?: number
 }
 
-interface Change {
-  readonly hasFallen: boolean
-  readonly hasOldRecords: boolean
+interface Look {
+  readonly ends: readonly KnownEnd[]
+  readonly topicIs: 'same' | 'new' | 'maybe-new'
 }
 
 export class PartitionEnds {
   readonly #settings: SourceSettings
   readonly #ends: Map<string, readonly KnownEnd[]> = new Map()
-  /** Some producers always set old timestamps, so each topic is reported once. */
-  readonly #withOldRecords: Set<string> = new Set()
+  /** By topic: the latest timestamp among the records that were fetched since the last look. */
+  readonly #latest: Map<string, number> = new Map()
 
   constructor(settings: SourceSettings) {
     this.#settings = settings
@@ -52,24 +54,48 @@ export class PartitionEnds {
     }
   }
 
+  fetched({ topic, messages }: Batch): void {
+    let latest = this.#latest.get(topic) ?? 0
+    for (const { timestamp } of messages) latest = Math.max(latest, Number(timestamp))
+    this.#latest.set(topic, latest)
+  }
+
   /** False if Kafka did not answer. The old ends stay until the report is stored. */
   async compare(topics: readonly string[], lostRecords: LostRecords, signal: AbortSignal): Promise<boolean> {
     for (const topic of new Set(topics)) {
-      // In this order, so that a topic that is created again between the two shows now.
-      const look = async (admin: Admin) => ({
-        ends: await endsNow(admin, topic),
-        ...(await changeSince(admin, topic, this.#ends.get(topic) ?? [])),
-      })
-      const seen = await optional(() => withAdmin(this.#settings, signal, look))
+      const latest = this.#latest.get(topic) ?? 0
+      this.#latest.delete(topic)
+      const ask = (admin: Admin) => look(admin, topic, this.#ends.get(topic) ?? [], latest)
+      const seen = await optional(() => withAdmin(this.#settings, signal, ask))
       if (seen === undefined) return false
-      if (seen.hasFallen) await lostRecords.reportOtherTopic(topic)
-      else if (seen.hasOldRecords && !this.#withOldRecords.has(topic)) await lostRecords.reportOldRecords(topic)
+      if (seen.topicIs === 'new') await lostRecords.reportOtherTopic(topic)
+      if (seen.topicIs === 'maybe-new') await lostRecords.reportOldRecords(topic)
       if (signal.aborted) return false
-      if (seen.hasOldRecords) this.#withOldRecords.add(topic)
       this.#ends.set(topic, seen.ends)
     }
     return true
   }
+}
+
+async function look(admin: Admin, topic: string, all: readonly KnownEnd[], latest: number): Promise<Look> {
+  // Commits can be from many looks. Comparing with each of them could take longer than a look may.
+  const lastMs = Math.max(...all.map(({ atMs }) => atMs))
+  const before = all.filter(({ atMs }) => atMs === lastMs)
+  const known = before[0]?.record
+  // The present comes first, so that a topic that is created again meanwhile shows in the comparison.
+  const now = await endsNow(admin, topic)
+  const found = latest > 0 ? await findRecord(admin, topic, latest) : undefined
+  const state = known === undefined ? undefined : await stateOfRecord(admin, topic, known)
+  const kept = state === 'present' ? known : undefined
+  const ends = now.map((end) => ({ ...end, record: found ?? kept }))
+
+  if (before.length === 0) return { ends, topicIs: 'same' }
+  const since = await offsetsAt(admin, topic, lastMs)
+  if (before.some(({ partition, offset }) => (since[partition] ?? offset) < offset)) return { ends, topicIs: 'new' }
+  // Offset 0 proves nothing: a producer that gives all records one timestamp has it there in each new topic too.
+  if (kept !== undefined && kept.offset > 0) return { ends, topicIs: 'same' }
+  const isInDoubt = state === 'missing' || (await hasOldRecords(admin, topic, before, lastMs))
+  return { ends, topicIs: isInDoubt ? 'maybe-new' : 'same' }
 }
 
 async function endsNow(admin: Admin, topic: string): Promise<KnownEnd[]> {
@@ -78,17 +104,12 @@ async function endsNow(admin: Admin, topic: string): Promise<KnownEnd[]> {
   return offsets.flatMap(([partition, offset]) => (offset > 0 ? [{ partition: Number(partition), offset, atMs }] : []))
 }
 
-async function changeSince(admin: Admin, topic: string, ends: readonly KnownEnd[]): Promise<Change> {
-  const lows = ends.length === 0 ? [] : await admin.fetchTopicOffsets(topic)
+/** Whether records after these ends are older than the look that has noted them. */
+async function hasOldRecords(admin: Admin, topic: string, ends: readonly KnownEnd[], atMs: number): Promise<boolean> {
+  const lows = await admin.fetchTopicOffsets(topic)
   const lowOf = (partition: number) => Number(lows.find((one) => one.partition === partition)?.low ?? 0)
-  let [hasFallen, hasOldRecords] = [false, false]
-  for (const atMs of new Set(ends.map((end) => end.atMs))) {
-    const since = await offsetsAt(admin, topic, atMs)
-    const recent = await steadyOffsetsAt(admin, topic, atMs - OLD_AFTER_MS)
-    for (const { partition, offset, committed = 0 } of ends.filter((end) => end.atMs === atMs)) {
-      hasFallen ||= (since[partition] ?? offset) < offset
-      hasOldRecords ||= (recent[partition] ?? 0) > Math.max(offset, committed, lowOf(partition))
-    }
-  }
-  return { hasFallen, hasOldRecords }
+  const recent = await steadyOffsetsAt(admin, topic, atMs - OLD_AFTER_MS)
+  return ends.some(
+    ({ partition, offset, committed = 0 }) => (recent[partition] ?? 0) > Math.max(offset, committed, lowOf(partition)),
+  )
 }
