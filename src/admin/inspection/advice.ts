@@ -133,7 +133,7 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
     'Consumers with different names read one queue or group, so each misses the messages that the others get. Give each name its own, then deliver the messages of that period again with their ids: marks skip the applied ones. On Kafka, reset the offsets of each group to when the sharing began. Elsewhere, resend needs a relay with history: true',
   ],
   'records-skipped': [
-    'The broker has deleted records before this consumer read them, its offsets were moved past records, its topic was created again, or several records have inherited one id. Its log names the cause and the cure. After a new topic, reset the group to the oldest record. Otherwise send only those messages again that were not applied. This entry ends within 6 hours',
+    'The broker has deleted records before this consumer read them, its offsets were moved past records, its topic was or may have been created again, or several records have inherited one id. Its log names the cause and the cure. After a new topic, reset the group to the oldest record. Otherwise send only those messages again that were not applied. This entry ends within 6 hours, and a cure does not end it sooner',
   ],
   'not-captured': [
     'Debezium had no slot or publication for these events, so they are kept. Start its connector, or set outbox.slotOn if it reads a standby. A process then inserts them again at its next check. If none has added events since its start',

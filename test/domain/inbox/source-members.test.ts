@@ -1,4 +1,4 @@
-/** The consumer's side of the optional members of the broker contract: `onPart`, `positions`, `reject`, `depth`, and `onLost` after `ack`. */
+/** The consumer's side of the optional members of the broker contract: `onPart`, `onSkipped`, `positions`, `reject`, `depth`, and `onLost` after `ack`. */
 import { randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import type { Delivery } from '../../../src/contracts/broker/contract.ts'
@@ -97,6 +97,13 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     expect(answers).toEqual([false, false, true, true, true, true, false, false])
     expect(await (await owner()).takes(71, 'orders/1')).toBe(false)
     expect(await (await owner({ name: 'shipping' })).takes(71)).toBe(false)
+  })
+
+  test('each loss of a source is logged at once, and only a repeat of one is summed up', async () => {
+    const own = ownSource()
+    await make(own.source).start()
+    for (const part of ['orders/0', 'orders/1', 'orders/0']) await own.options().onSkipped?.(1, `Lost in ${part}.`)
+    expect(warnings.filter((code) => code === 'records-skipped')).toHaveLength(2)
   })
 
   test('an idle part is not suspected after a clean stop, or when it returns to its owner', async () => {
