@@ -1,8 +1,8 @@
 /**
  * A consumer of ../scenes/kafka.ts in a process, until its input closes.
  *
- * Environment: DATABASE_URL, CLIENT, BROKERS, TOPIC, GROUP. The handler of the message KILL_IN kills the process, and that of
- * FREEZE_IN stops it. With KILL_AFTER, it dies when that message is committed in the database.
+ * Environment: DATABASE_URL, CLIENT, BROKERS, TOPIC, GROUP, SESSION_TIMEOUT_MS. The handler of the message KILL_IN kills the process,
+ * and that of FREEZE_IN stops it. With KILL_AFTER, it dies when that message is committed in the database.
  */
 import { writeSync } from 'node:fs'
 import pg from 'pg'
@@ -19,11 +19,12 @@ pool.on('error', () => {})
 process.stdin.on('close', () => process.exit()).resume()
 
 const client = clientOf(env('CLIENT') as ClientName, env('BROKERS').split(','))
+const sessionTimeoutMs = Number(env('SESSION_TIMEOUT_MS') || 3_000)
 let hasFrozen = false
 await createOnce({ store: postgres(pool), quiet: true })
   .consumer({
     name: 'billing',
-    source: kafkaTopic(client, env('TOPIC'), { group: env('GROUP'), sessionTimeoutMs: 3_000 }),
+    source: kafkaTopic(client, env('TOPIC'), { group: env('GROUP'), sessionTimeoutMs }),
     orderBy: true,
     stopKeyOnWaiting: env('KILL_IN') === '',
     concurrency: 4,

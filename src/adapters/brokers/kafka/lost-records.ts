@@ -65,8 +65,14 @@ export class LostRecords {
   /** The topic has no id, and the times of its records do not show whether it is the one that the group has read. */
   reportOldRecords(topic: string): Promise<void> {
     const cause = `Topic "${topic}" may have been created again: it has no id, and records were added with old timestamps, or compacted`
-    const step = `If somebody has deleted it, reset group "${this.#group}" to the oldest record: marks skip the applied ones`
+    const step = `If the topic was deleted, reset group "${this.#group}" to the oldest record: marks skip the applied ones`
     return this.#keep(1, `${cause}. ${step}. If not, nothing is lost`)
+  }
+
+  /** The topic has no id, and the group reads it from its start again. */
+  reportNoOffsets(topic: string): Promise<void> {
+    const cause = `Topic "${topic}" may have been created again: it has no id, and Kafka no longer has offsets of group "${this.#group}" there`
+    return this.#keep(1, `${cause}. If the topic was deleted, its unread records are lost. ${RESEND}`)
   }
 
   #keep(count: number, warning: string): Promise<void> {

@@ -35,6 +35,20 @@ export async function reportLostWhileOffline(group: Group, signal: AbortSignal):
   return all
 }
 
+/** For topics without an id. Kafka deletes a group's offsets with their topic, so a group that lacks them may be in a new one. */
+export async function reportFallenBack(
+  group: Group,
+  all: readonly PartitionOffsets[],
+  nextOf: (one: PartitionOffsets) => number,
+): Promise<void> {
+  const fallen = all.filter((one) => {
+    const copied = copiedOf(group, one) ?? 0
+    // A copy beyond the end is already reported.
+    return one.offset < 0 && nextOf(one) < copied && copied <= one.high
+  })
+  for (const topic of new Set(fallen.map((one) => one.topic))) await group.lostRecords.reportNoOffsets(topic)
+}
+
 /** Without a copy, a group whose offsets Kafka has forgotten looks like a new one. Only a person knows which it is. */
 export function warningWithoutCopy(group: string, all: readonly PartitionOffsets[]): string | undefined {
   const known = new Set(all.filter(({ offset }) => offset >= 0).map(({ topic }) => topic))

@@ -1,6 +1,8 @@
 /** A topic that is deleted and created again. ./partition-ends.release.test.ts has the rules for a broker without topic ids. */
 import { describe, type TestContext, test, vi } from 'vitest'
+import { FETCH_WAIT_MS } from '../../../../src/adapters/brokers/kafka/client.ts'
 import type { Subscription } from '../../../../src/contracts/broker/contract.ts'
+import { pause } from '../../../../src/shared/waiting.ts'
 import { Latch } from '../../../support/http/latch.ts'
 import { kafkaClient, sharedKafka, withAdmin } from '../../../support/kafka.ts'
 import { installedClients } from '../../../support/kafka-clients.ts'
@@ -8,6 +10,8 @@ import { type KafkaScene, kafkaScene, numbered, upTo } from '../../../support/sc
 import { apply } from '../../../support/scenes/kafka-handler.ts'
 
 const clients = sharedKafka === undefined ? [] : installedClients()
+/** Longer than the pause between two looks at a topic. */
+const IDLE_MS = 17_000
 
 /** The adapter cannot ask a wrapped kafkajs for ids, as it cannot ask an old broker. */
 function withoutTopicIds() {
@@ -58,6 +62,22 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     const fresh = async () => (await scene.numbers()).filter((n) => n >= 100)
     await scene.until('all new records are applied', async () => (await fresh()).length >= 60)
     context.expect(await fresh()).toEqual(upTo(60).map((n) => 100 + n))
+  })
+
+  test('a new topic that ends at the old offset is read, although no further record arrives', async (context) => {
+    const scene = await kafkaScene(name, context)
+    await scene.produce(upTo(4).map((n) => numbered(n)))
+    const { child } = await scene.process({ SESSION_TIMEOUT_MS: '120000' })
+    await scene.hasNoLag()
+    // The consumer is idle, and then frozen for longer than a fetch. Otherwise an error of a request shows the new topic.
+    await pause(IDLE_MS)
+    child.kill('SIGSTOP')
+    await pause(2 * FETCH_WAIT_MS)
+    await scene.createAgain()
+    await scene.produce(upTo(4).map((n) => numbered(100 + n)))
+    child.kill('SIGCONT')
+    await scene.hasApplied(8)
+    context.expect(await scene.numbers()).toEqual([...upTo(4), ...upTo(4).map((n) => 100 + n)])
   })
 
   test('a new topic whose records carry old timestamps is listed, and a reset reads it', async (context) => {
@@ -175,6 +195,25 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
       await next.start()
       const warnings = `${whileRunning} ${next.health().warning}`
       context.expect([warnings.includes('created again'), await scene.skipped()]).toEqual([false, 0])
+    })
+
+    test('without ids, a group that was stopped lists a new topic once, and reads it whole', async (context) => {
+      const scene = await kafkaScene(name, context, { client: withoutTopicIds() })
+      const warningOfRun = async () => {
+        const consumer = scene.consumer()
+        await consumer.start()
+        await scene.hasNoLag()
+        const { warning } = consumer.health()
+        await consumer.stop()
+        return warning ?? ''
+      }
+      await scene.produce(upTo(4).map((n) => numbered(n)))
+      await warningOfRun()
+      await scene.createAgain()
+      await scene.produce(upTo(4).map((n) => numbered(100 + n)))
+      context.expect(await warningOfRun()).toContain('its unread records are lost')
+      context.expect(await warningOfRun()).not.toContain('created again')
+      context.expect([await scene.skipped(), (await scene.numbers()).length]).toEqual([1, 8])
     })
 
     test('without ids, a producer that always sets old timestamps causes no entry at a restart', async (context) => {
