@@ -1,4 +1,6 @@
 /** A topic that is deleted and created again. ./partition-ends.release.test.ts has the rules for a broker without topic ids. */
+import type { ChildProcess } from 'node:child_process'
+import type { Message } from 'kafkajs'
 import { describe, type TestContext, test, vi } from 'vitest'
 import { FETCH_WAIT_MS } from '../../../../src/adapters/brokers/kafka/client.ts'
 import type { Subscription } from '../../../../src/contracts/broker/contract.ts'
@@ -17,6 +19,15 @@ const IDLE_MS = 17_000
 function withoutTopicIds() {
   const client = kafkaClient({ brokers: sharedKafka?.brokers ?? [] })
   return Object.assign(client, { admin: client.admin.bind(client) })
+}
+
+/** Freezes the consumer for longer than a fetch. Otherwise the error of that fetch would show the new topic. */
+async function createAgainUnseen(scene: KafkaScene, consumer: ChildProcess, records: Message[]): Promise<void> {
+  consumer.kill('SIGSTOP')
+  await pause(2 * FETCH_WAIT_MS)
+  await scene.createAgain()
+  await scene.produce(records)
+  consumer.kill('SIGCONT')
 }
 
 /** Reads the topic to its end. */
@@ -69,13 +80,12 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
     await scene.produce(upTo(4).map((n) => numbered(n)))
     const { child } = await scene.process({ SESSION_TIMEOUT_MS: '120000' })
     await scene.hasNoLag()
-    // The consumer is idle, and then frozen for longer than a fetch. Otherwise an error of a request shows the new topic.
     await pause(IDLE_MS)
-    child.kill('SIGSTOP')
-    await pause(2 * FETCH_WAIT_MS)
-    await scene.createAgain()
-    await scene.produce(upTo(4).map((n) => numbered(100 + n)))
-    child.kill('SIGCONT')
+    await createAgainUnseen(
+      scene,
+      child,
+      upTo(4).map((n) => numbered(100 + n)),
+    )
     await scene.hasApplied(8)
     context.expect(await scene.numbers()).toEqual([...upTo(4), ...upTo(4).map((n) => 100 + n)])
   })
@@ -83,25 +93,22 @@ describe.concurrent.for(clients)('Kafka with %s', (name) => {
   test('a new topic whose records carry old timestamps is listed, and a reset reads it', async (context) => {
     const scene = await kafkaScene(name, context)
     await scene.produce(upTo(40).map((n) => numbered(n)))
-    const slow = new Latch()
-    const consumer = scene.consumer({ prefetch: 20, handle: (handled) => slow.wait().then(() => apply(handled)) })
-    await consumer.start()
-    await slow.reached
-    await scene.createAgain()
+    const { child } = await scene.process({ SESSION_TIMEOUT_MS: '20000' })
+    await scene.hasNoLag()
     const timestamp = String(Date.now() - 3_600_000)
-    await scene.produce(upTo(60).map((n) => numbered(100 + n, { timestamp })))
-    slow.open()
+    await createAgainUnseen(
+      scene,
+      child,
+      upTo(60).map((n) => numbered(100 + n, { timestamp })),
+    )
     await scene.until('the entry', async () => (await scene.skipped()) > 0)
     await scene.hasNoLag()
-    await consumer.stop()
+    child.kill('SIGKILL')
     const reset = { groupId: scene.group, topic: scene.topic, earliest: true }
     await vi.waitFor(() => withAdmin(scene.plain, (admin) => admin.resetOffsets(reset)), { timeout: 60_000 })
     await scene.consumer().start()
-    await scene.hasNoLag()
-    // A consumer that reconnects drops the records of the deleted topic that it has not begun. The entry stands for those.
-    const numbers = await scene.numbers()
-    context.expect(numbers.filter((n) => n >= 100)).toEqual(upTo(60).map((n) => 100 + n))
-    context.expect(numbers).toEqual([...new Set(numbers)])
+    await scene.hasApplied(100)
+    context.expect(await scene.numbers()).toEqual([...upTo(40), ...upTo(60).map((n) => 100 + n)])
   })
 
   test('an old offset that a killed consumer has committed to a new topic is listed at the next start', async (context) => {
