@@ -128,7 +128,7 @@ export interface LiveAdmin extends OnceAdmin {
   resume(reference: PauseReference, act: ActOptions): Promise<'resumed' | 'notPaused'>
   /**
    * Prepares a database that was restored to an earlier time, while all processes are stopped. Each call of the work that may have
-   * run in the lost window is then in doubt. Without `confirm` it only returns the plan. Written to the audit log. Needs PostgreSQL.
+   * run in the lost window is then in doubt. Without `confirm` it only returns the plan. Written to the audit log. Needs PostgreSQL or MongoDB.
    */
   restored(options: RestoredOptions): Promise<RestorePlan>
 }

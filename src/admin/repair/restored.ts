@@ -49,9 +49,10 @@ export async function restored(store: Store<unknown>, options: RestoredOptions):
     throw new TypeError(`${WHERE} skipSequences takes a count of numbers, got ${describe(skipSequences)}`)
   if (!Array.isArray(keepSequences)) throw new TypeError(`${WHERE} keepSequences takes a list of names`)
   const confirm = flagOf('confirm', options.confirm)
-  if (store.moves?.restored === undefined) throw new TypeError(`${WHERE} needs PostgreSQL, not the store ${store.name}`)
+  const prepare = store.moves?.restored?.bind(store.moves) ?? store.restored
+  if (prepare === undefined) throw new TypeError(`${WHERE} needs PostgreSQL or MongoDB, not the store ${store.name}`)
   const tickIds = await lostTicks(store, window)
-  return await store.moves.restored({ actor, reason }, { window, tickIds, skipSequences, keepSequences, confirm })
+  return await prepare({ actor, reason }, { window, tickIds, skipSequences, keepSequences, confirm })
 }
 
 /** The ids of the jobs that the stored schedules may have started in the window. */

@@ -5,7 +5,7 @@
  */
 
 import type { Reporter } from '../../shared/reporter.ts'
-import type { MoveStore } from './admin/after-database-move.ts'
+import type { MoveStore, Restore, RestorePlan } from './admin/after-database-move.ts'
 import type { BulkStore } from './admin/bulk.ts'
 import type { CallFinder } from './admin/call-finder.ts'
 import type { CallStore } from './admin/compared-calls.ts'
@@ -20,6 +20,7 @@ import type { HistoryStore } from './admin/outbox-history.ts'
 import type { RepairStore } from './admin/repair.ts'
 import type { EvidenceStore } from './admin/repair-evidence.ts'
 import type { Wiper } from './admin/test-data-wiper.ts'
+import type { Act } from './admin-act.ts'
 import type { InboxStore } from './inbox/inbox-store.ts'
 import type { JobStore } from './job/job-store.ts'
 import type { MigrateOptions, MigrationReport } from './migration.ts'
@@ -97,6 +98,8 @@ export interface Store<Tx> {
   readonly repairs?: RepairStore | undefined
   /** Absent in stores whose data cannot be moved or copied. */
   readonly moves?: MoveStore | undefined
+  /** @internal For a store without `moves`. */
+  readonly restored?: ((act: Act, restore: Restore) => Promise<RestorePlan>) | undefined
   /** Creates or updates the tables. Safe to call in several processes at once. */
   migrate(options?: MigrateOptions): Promise<MigrationReport>
   /**

@@ -2,15 +2,12 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import pg from 'pg'
-import { expect, onTestFinished, test } from 'vitest'
-import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { createOnce, found } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
-import { startPostgres } from '../../../tools/services/postgres.ts'
-import { migratedDatabase } from '../../support/database.ts'
+import { sharedMongo } from '../../support/mongodb.ts'
 import { codeOf } from '../../support/released-code.ts'
-import { takeBackup } from '../../support/services/standby.ts'
+import { type Databases, onMongo, onPostgres, type Release } from './restored-shops.ts'
 
 interface Order {
   readonly id: number
@@ -28,9 +25,14 @@ interface Charge {
 const ACT = { actor: 'ann', reason: 'test' }
 
 /** One process of a shop whose jobs are keyed by a serial id. Only `keyed` calls reach a provider that knows keys. */
-function shop(url: string, charges: Charge[], code = { createOnce, postgres }) {
-  const pool = new pg.Pool({ connectionString: url }).on('error', () => {})
-  const once = code.createOnce({ store: code.postgres(pool), quiet: true })
+function shop<Tx>(
+  databases: Databases<Tx>,
+  url: string,
+  charges: Charge[],
+  code?: Release & { createOnce: typeof createOnce },
+) {
+  const database = databases.connect(url, code)
+  const once = (code?.createOnce ?? createOnce)({ store: database.store, quiet: true })
   const pay = once.define('order.pay', {
     key: (order: Order) => order.id,
     async handler(op, { id, name, delivery }) {
@@ -47,17 +49,16 @@ function shop(url: string, charges: Charge[], code = { createOnce, postgres }) {
         },
       })
       await op.transaction('book', async ({ tx }) => {
-        await tx.query('update orders set charge = $1 where id = $2', [charge.id, id])
+        await database.book(tx, id, charge.id)
       })
     },
   })
   const order = (name: string, delivery: Order['delivery']) =>
     once.transaction({ scope: 'shop', key: name, payload: null }, async ({ tx }) => {
-      const { rows } = await tx.query('insert into orders (name) values ($1) returning id', [name])
-      await pay.add({ id: rows[0].id, name, delivery })
+      await pay.add({ id: await database.insertOrder(tx, name), name, delivery })
     })
-  const stop = () => once.close().then(() => pool.end())
-  return { once, pool, order, stop, work: () => once.work({ forMs: 10_000 }) }
+  const stop = () => once.close().then(() => database.close())
+  return { once, database, order, stop, work: () => once.work({ forMs: 10_000 }) }
 }
 
 async function commandsOfPage(): Promise<string[][]> {
@@ -66,34 +67,36 @@ async function commandsOfPage(): Promise<string[][]> {
   return lines.map((line) => (line.match(/'[^']*'|\S+/g) ?? []).map((word) => word.replace(/^['"]|['"]$/g, '')))
 }
 
-test('a shop that follows the runbook charges each order once, and finds the payment of a lost order', async () => {
-  const old = await startPostgres()
-  onTestFinished(() => old.stop())
+describe('PostgreSQL', () => runbookTests(onPostgres))
+describe.skipIf(sharedMongo === undefined)('MongoDB', () => runbookTests(onMongo(sharedMongo)))
+
+function runbookTests<Tx>(databases: Databases<Tx>): void {
+  test('a shop that follows the runbook charges each order once, and finds the payment of a lost order', () =>
+    followRunbook(databases))
+  test('a worker of release 0.5.0 calls no provider for a job in doubt, and runs new jobs', () => rollBack(databases))
+}
+
+async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
+  const [oldUrl, backUp] = await databases.createWithBackup()
   const cwd = await mkdtemp(join(tmpdir(), 'effectively-once-runbook-'))
   onTestFinished(() => rm(cwd, { recursive: true }))
   const charges: Charge[] = []
-  const before = shop(old.url, charges)
-  await before.once.migrate()
-  await before.pool.query('create table orders (id serial, name text, charge text)')
+  const before = shop(databases, oldUrl, charges)
   await before.order('paid', 'at-most-once')
   await before.order('keyed', 'keyed')
   await before.order('unpaid', 'at-most-once')
   const [paidId, , unpaidId] = (await before.once.admin.unfinished({ states: ['processing'] })).map(({ id }) => id)
   const from = new Date().toISOString()
-  const backup = await takeBackup(old)
+  const restore = await backUp()
   await before.once.admin.cancel({ id: unpaidId ?? '' }, ACT)
   await before.work()
-  // A recovered sequence skips 32 numbers by itself.
-  await before.pool.query(`select setval('orders_id_seq', 33)`)
   await before.order('lost', 'keyed')
   await before.order('by webhook', 'at-most-once')
   await before.work()
 
   // Steps 1 and 2.
   await before.stop()
-  const copy = await backup.restore('point-in-time')
-  onTestFinished(() => copy.stop())
-  const { url } = copy
+  const url = await restore()
   const chargeOf = (name: string) => charges.find((charge) => charge.name === name)?.id ?? ''
   const values: Record<string, string | undefined> = {
     $FROM: from,
@@ -116,21 +119,24 @@ test('a shop that follows the runbook charges each order once, and finds the pay
 
   // Steps 3 and 4.
   await next('migrate')
-  expect(await next('restored')).toMatch(/3 unfinished: order\.pay.*orders_id_seq skips 0 .*Nothing was changed/s)
-  expect(await next('restored')).toMatch(/orders_id_seq skips 1000000 .*steps remain.*compare FILE/s)
+  expect(await next('restored')).toMatch(
+    new RegExp(`3 unfinished: order.pay.*${databases.skips(0)}.*Nothing was changed`, 's'),
+  )
+  expect(await next('restored')).toMatch(new RegExp(`${databases.skips(1_000_000)}.*steps remain.*compare FILE`, 's'))
+  await databases.raiseCounters?.(url)
 
   // Step 5.
   await next('pause')
-  const paused = shop(url, charges)
+  const paused = shop(databases, url, charges)
   await paused.order('by webhook', 'at-most-once')
   await paused.work()
   await paused.stop()
-  await expect.poll(() => sessionsOf(url)).toBe(0)
+  await databases.idle?.(url)
   expect(await next('restored')).toContain('4 unfinished')
   await next('resume')
 
   // Step 6.
-  const after = shop(url, charges)
+  const after = shop(databases, url, charges)
   onTestFinished(after.stop)
   await after.order('new', 'keyed')
   await after.work()
@@ -141,11 +147,10 @@ test('a shop that follows the runbook charges each order once, and finds the pay
   const [byWebhook] = await after.once.admin.unfinished({ states: ['unknown'] })
   const proof = found({ id: chargeOf('by webhook') })
   await after.once.admin.resolve({ id: byWebhook?.id ?? '', effect: 'charge' }, proof, ACT)
-  await after.pool.query(`update effectively_once.operation set due_at = now() where due_at is not null`)
+  await after.database.makeJobsDue()
   await after.work()
   const names = ['by webhook', 'keyed', 'new', 'paid', 'unpaid']
-  const { rows } = await after.pool.query('select name, charge from orders order by name')
-  expect(rows).toEqual(names.map((name) => ({ name, charge: chargeOf(name) })))
+  expect(await after.database.orders()).toEqual(names.map((name) => ({ name, charge: chargeOf(name) })))
   expect(charges.map(({ name }) => name).sort()).toEqual([...names, 'lost'].sort())
 
   // Step 7.
@@ -153,34 +158,23 @@ test('a shop that follows the runbook charges each order once, and finds the pay
   const statement = ['id,amount,currency,created', ...inWindow.map(({ id, at }) => `${id},42.00,EUR,${at}`)]
   await writeFile(join(cwd, 'statement.csv'), statement.join('\n'))
   const report = await next('compare', 3)
-  expect(new Set(report.match(/ch_\d+/g)), report).toEqual(new Set([chargeOf('lost')]))
+  expect(report).toMatch(new RegExp(`^unknown: row .*: ${chargeOf('lost')} [^]*Differences: 1 unknown\\.`, 'm'))
   expect(commands).toEqual([])
   expect(await after.once.admin.audit({ act: 'database.restored' })).toHaveLength(2)
-})
+}
 
-test('a worker of release 0.5.0 calls no provider for a job in doubt, and runs new jobs', async () => {
-  const database = await migratedDatabase()
-  onTestFinished(() => database.drop())
+async function rollBack<Tx>(databases: Databases<Tx>): Promise<void> {
+  const url = await databases.create()
   const charges: Charge[] = []
-  const today = shop(database.url, charges)
+  const today = shop(databases, url, charges)
   onTestFinished(today.stop)
-  await today.pool.query('create table orders (id serial, name text, charge text)')
   await today.order('doubted', 'at-most-once')
   await today.once.admin.restored({ ...ACT, fromMs: Date.now() - 60_000, toMs: Date.now(), confirm: true })
-  const earlier = shop(database.url, charges, await codeOf('ef7a131'))
+  const earlier = shop(databases, url, charges, await codeOf<Release>('ef7a131', ['mongodb']))
   onTestFinished(earlier.stop)
   await earlier.order('new', 'at-most-once')
   await earlier.once.work()
   const reasons = async () => (await today.once.admin.unfinished({ states: ['processing'] })).map((job) => job.reason)
   await expect.poll(reasons, { timeout: 30_000 }).toEqual([expect.stringContaining('SECRET_MISSING')])
   expect(charges.map(({ name }) => name)).toEqual(['new'])
-})
-
-async function sessionsOf(url: string): Promise<number | null> {
-  const client = new pg.Client({ connectionString: url })
-  await client.connect()
-  const others = `select from pg_stat_activity where backend_type = 'client backend' and pid <> pg_backend_pid()`
-  const { rowCount } = await client.query(others)
-  await client.end()
-  return rowCount
 }

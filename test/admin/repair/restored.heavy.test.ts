@@ -1,288 +1,107 @@
-/** Which calls are in doubt after `restored`. The provider's record stands for the lost window. */
+/** `restored` on each store that has it, and what only one of them does. */
 import pg from 'pg'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { HEARTBEATS } from '../../../src/adapters/stores/mongodb/connection/heartbeat/documents.ts'
+import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
+import { JOBS } from '../../../src/adapters/stores/mongodb/job/documents.ts'
+import { LANES } from '../../../src/adapters/stores/mongodb/outbox/documents.ts'
+import { PROGRESS } from '../../../src/adapters/stores/mongodb/progress/documents.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, found, type JobMessage, type LiveOp, notApplied, rejected } from '../../../src/index.ts'
+import { createOnce } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { ACT, application } from '../../adapters/stores/postgres/moves.ts'
-import { eventually } from '../../support/eventually.ts'
+import { advance, freshDatabase, reusedDatabase, sharedMongo } from '../../support/mongodb.ts'
+import { type Database, lost, restoredTests } from './restored.cases.ts'
 
 const HOUR = 3_600_000
-const DAY = 24 * HOUR
-type Op = LiveOp<pg.PoolClient>
-type Way = 'keyed' | 'keyed with reconcile' | 'reconciled' | 'at-most-once' | 'at-least-once'
 
-async function scene() {
-  const { root, role, url } = await application()
+async function onPostgres(): Promise<Database> {
+  const { root, url } = await application()
   const pool = new pg.Pool({ connectionString: url }).on('error', () => {})
-  const once = createOnce({ store: postgres(pool), quiet: true })
-  onTestFinished(() => once.close().then(() => pool.end()))
-  const calls: string[] = []
-  const applied = new Set<string>()
-  const send = (op: Op, name: string, way: Way = 'at-most-once') =>
-    op.effect<string, { id: string }>(name, {
-      request: name,
-      delivery: way === 'keyed with reconcile' ? 'keyed' : way,
-      provider: 'stripeV1',
-      call: () => ({ id: `call-${calls.push(name)}` }),
-      ...(way.includes('reconcile') && { reconcile: () => (applied.has(name) ? found({ id: 'old' }) : notApplied()) }),
-    } as never)
-  /** The hour that ended `agoMs` ago. */
-  const lost = (agoMs = HOUR) => ({ ...ACT, fromMs: Date.now() - agoMs - HOUR, toMs: Date.now() - agoMs })
-  /** A stopped worker's session would count as one at work. */
-  const forgetSessions = async () => {
-    const clients = await Promise.all(Array.from({ length: pool.totalCount }, () => pool.connect()))
-    await Promise.all(clients.map((client) => client.query('select').finally(() => client.release())))
+  onTestFinished(() => pool.end())
+  return {
+    store: postgres(pool),
+    async states() {
+      const { rows } = await root.query(`select kind || ' ' || state as job from effectively_once.operation
+        where kind is not null order by kind, state::text`)
+      return rows.map((row: { job: string }) => row.job)
+    },
+    age: (ms) =>
+      root.query(`update effectively_once.step set created_at = created_at - interval '${ms} ms';
+        update effectively_once.operation set created_at = created_at - interval '${ms} ms'`),
+    endWaits: () => root.query('update effectively_once.operation set due_at = now(), waits_until = now()'),
+    moveSchedules: (at) =>
+      root.query(
+        `update effectively_once.progress set position = position::jsonb || jsonb_build_object('at', $1::text)`,
+        [at],
+      ),
+    async forgetSessions() {
+      const clients = await Promise.all(Array.from({ length: pool.totalCount }, () => pool.connect()))
+      await Promise.all(clients.map((client) => client.query('select').finally(() => client.release())))
+    },
   }
-  const restore = async (agoMs?: number) => {
-    await forgetSessions()
-    const plan = await once.admin.restored({ ...lost(agoMs), confirm: true })
-    expect(plan.answer).toBe('restored')
-    return plan
-  }
-  const states = async () => {
-    const { rows } = await root.query(`select kind || ' ' || state as job from effectively_once.operation
-      where kind is not null order by kind, state::text`)
-    return rows.map((row: { job: string }) => row.job)
-  }
-  return { root, role, once, calls, applied, send, lost, restore, states, drain: () => once.work({ forMs: 10_000 }) }
 }
 
-test.for<[Way, number, boolean, number, string]>([
-  ['keyed', HOUR, true, 1, 'succeeded'],
-  ['keyed', DAY, true, 0, 'unknown'],
-  ['keyed with reconcile', DAY, true, 0, 'succeeded'],
-  ['keyed with reconcile', DAY, false, 1, 'succeeded'],
-  ['reconciled', HOUR, true, 0, 'succeeded'],
-  ['reconciled', HOUR, false, 1, 'succeeded'],
-  ['reconciled', 0, false, 0, 'unknown'],
-  ['at-most-once', HOUR, true, 0, 'unknown'],
-  ['at-least-once', DAY, true, 1, 'succeeded'],
-])(
-  'a call without a step (%s, %i ms after the window, applied: %s) is made %i times, and its job is %s',
-  async (row) => {
-    const [way, agoMs, isApplied, count, state] = row
-    const { once, calls, applied, send, restore, states, drain } = await scene()
-    await once.define('pay', { key: () => 'order', handler: (op: Op) => send(op, 'charge', way) }).add(null)
-    if (isApplied) applied.add('charge')
-    await restore(agoMs)
-    await drain()
-    expect([calls.length, await states()]).toEqual([count, [`pay ${state}`]])
-  },
-)
-
-test('a call that is stored as not applied is in doubt again, and a person decides', async () => {
-  const { once, calls, send, restore, states, drain } = await scene()
-  await once.define('pay', { key: () => 'order', handler: (op: Op) => send(op, 'charge') }).add(null)
-  await restore()
-  await drain()
-  const id = (await once.admin.unfinished())[0]?.id ?? ''
-  const deny = async () => {
-    await once.admin.resolve({ id, effect: 'charge' }, notApplied(), ACT)
-    await once.admin.redrive({ id }, ACT)
+async function onMongo(): Promise<Database> {
+  const { db } = await reusedDatabase(sharedMongo)
+  const [jobs, progress] = [db.collection(JOBS.name), db.collection(PROGRESS.name)]
+  return {
+    store: mongodb(db),
+    states: async () =>
+      (await jobs.find({ 'job.kind': { $type: 'string' } }).toArray())
+        .map(({ job, state }) => `${job.kind} ${state}`)
+        .sort(),
+    age: (ms) => advance(db, ms),
+    endWaits: () => jobs.updateMany({}, [{ $set: { 'job.dueAt': '$$NOW', 'job.waitsUntil': '$$NOW' } }]),
+    async moveSchedules(at) {
+      for (const { _id, position } of await progress.find().toArray())
+        await progress.updateOne({ _id }, { $set: { position: JSON.stringify({ ...JSON.parse(position), at }) } })
+    },
   }
-  await deny()
-  await restore()
-  await drain()
-  expect([calls, await states()]).toEqual([[], ['pay unknown']])
-  await deny()
-  await drain()
-  expect([calls, await states()]).toEqual([['charge'], ['pay succeeded']])
-})
+}
 
-test('after a second restore, a key has the age of the first window', async () => {
-  const { once, calls, send, restore, drain } = await scene()
-  await once.define('pay', { key: () => 'order', handler: (op: Op) => send(op, 'charge', 'keyed') }).add(null)
-  await restore(DAY)
-  await restore(HOUR)
-  await drain()
-  expect(calls).toEqual([])
-})
+describe('PostgreSQL', () => {
+  restoredTests(onPostgres)
 
-test('children, their children and refunds inherit the doubt, and new work has none', async () => {
-  const { once, calls, applied, send, restore, states, drain } = await scene()
-  const refund = once.defineRefund('refund', { handler: (op) => send(op, 'refund') })
-  const mail = once.define('mail', { key: (to: string) => to, handler: (op: Op, to) => send(op, to) })
-  const payout = once.define('payout', {
-    handler: (op: Op, to: string) => op.transaction('mail', () => mail.add(to, { whenExists: 'latest' })),
-  })
-  const payroll = once.define('payroll', {
-    key: () => 'march',
-    async handler(op: Op) {
-      await op.startChildren('payouts', payout, ['ann', 'bob'])
-    },
-  })
-  const order = once.define('order', {
-    key: () => 'order',
-    async handler(op: Op) {
-      const call = () => ({ id: 'ch_1' })
-      await op.effect('charge', { request: null, delivery: 'keyed', provider: 'stripeV1', call, undo: refund })
-      return rejected('sold out')
-    },
-  })
-  applied.add('charge')
-  await Promise.all([payroll.add(null), order.add(null)])
-  await restore()
-  await mail.add('new')
-  await drain()
-  expect(calls).toEqual(['new'])
-  const unknown = (await states()).filter((job) => job.endsWith('unknown'))
-  expect(unknown).toEqual(['mail unknown', 'mail unknown', 'refund unknown'])
-})
-
-test.for([
-  ['before the window', '1 day', ['ann']],
-  ['again after it', '0', []],
-] as const)(
-  'a child without a key repeats its key only if it is the same: parent started %s',
-  async ([, age, made]) => {
-    const { root, once, calls, send, restore, drain } = await scene()
-    const payout = once.define('payout', { handler: (op: Op, to: string) => send(op, to, 'keyed') })
-    const handler = async (op: Op) => (await op.startChildren('payouts', payout, ['ann'])).length
-    await once.define('payroll', { key: () => 'march', handler }).add(null)
-    await root.query('update effectively_once.operation set created_at = created_at - $1::interval', [age])
-    await restore()
-    await drain()
-    expect(calls).toEqual(made)
-  },
-)
-
-// A waiting event keeps its id, and so its job has the same provider key. The event of a repeated step does not.
-test.for<[Way, string[]]>([
-  ['at-most-once', ['new']],
-  ['keyed', ['new', 'waiting']],
-])('the %s calls for waiting events, and for those of a job in doubt, are in doubt', async ([way, made]) => {
-  const { once, calls, send, restore, states } = await scene()
-  const ship = once.define('ship', {
-    handler: (op: Op, { body }: JobMessage<string | number>) => send(op, `${body}`, way),
-  })
-  const emit = (key: string) =>
-    once.transaction({ scope: 's', key, payload: null }, ({ outbox }) => outbox.add({ topic: 'paid', payload: key }))
-  const pay = once.define('pay', {
-    key: () => 'order',
-    handler: (op: Op) =>
-      op.transaction('book', async ({ outbox }) => {
-        // More than the links of a step hold.
-        for (let n = 0; n < 22; n++) await outbox.add({ topic: 'paid', payload: n })
-      }),
-  })
-  await Promise.all([emit('waiting'), pay.add(null)])
-  expect(await restore()).toMatchObject({ messages: 1 })
-  await once.listen({ ship: { topics: ['paid'], job: ship } })
-  await once.work()
-  await emit('new')
-  const ended = async () => (await states()).filter((job) => /^ship (unknown|succeeded)/.test(job))
-  await eventually('all jobs have ended', async () => (await ended()).length === 24)
-  expect(calls.sort()).toEqual(made)
-})
-
-test('the ticks up to the end of the window are in doubt, and later ones are not', async () => {
-  const { root, once, calls, send, lost, states, drain } = await scene()
-  const kind = once.define('bill', { handler: (op: Op) => send(op, 'bill') })
-  const schedule = () =>
-    once.schedule('hourly', { kind, payload: null, everyMs: HOUR, catchUp: 'all', scope: ['a', 'b'] })
-  const before = schedule()
-  await before.start()
-  await before.stop()
-  const lastMs = Math.floor(Date.now() / HOUR) * HOUR
-  await root.query(
-    `update effectively_once.progress set position = position::jsonb || jsonb_build_object('at', $1::text)`,
-    [new Date(lastMs - 4 * HOUR).toISOString()],
-  )
-  const window = { ...lost(), fromMs: lastMs - 2.5 * HOUR, toMs: lastMs - HOUR, confirm: true }
-  expect(await once.admin.restored(window)).toMatchObject({ ticks: 3 })
-  await schedule().start()
-  await drain()
-  expect((await states()).filter((job) => job === 'bill unknown')).toHaveLength(3)
-  expect(calls).not.toEqual([])
-})
-
-test('a job that was due after the window is not in doubt', async () => {
-  const { once, send, restore } = await scene()
-  const kind = once.define('remind', { key: (name: string) => name, handler: (op: Op, name) => send(op, name) })
-  await kind.add('soon', { delayMs: HOUR / 2 })
-  await kind.add('later', { delayMs: 2 * HOUR })
-  expect((await restore()).operations).toEqual([{ kind: 'remind', count: 1 }])
-})
-
-test.for([
-  ['a sleep that is longer than the window ends', 2 * HOUR, 'sleep', ['charge']],
-  ['a sleep that fits into the window keeps', HOUR / 2, 'sleep', []],
-  ['a wait for a signal keeps', 2 * HOUR, 'signal', []],
-] as const)('%s the doubt', async ([, ms, wait, made]) => {
-  const { root, once, calls, send, restore, drain } = await scene()
-  const kind = once.define('renew', {
-    key: () => 'plan',
-    async handler(op: Op) {
-      await (wait === 'sleep' ? op.sleep('due', ms) : op.waitFor('due', { timeoutMs: ms }))
-      await send(op, 'charge')
-    },
-  })
-  await kind.add(null)
-  await drain()
-  await root.query(`update effectively_once.step set created_at = created_at - interval '3 hours';
-    update effectively_once.operation set created_at = created_at - interval '3 hours', due_at = now(), waits_until = now()`)
-  await restore(2 * HOUR - 60_000)
-  await drain()
-  expect(calls).toEqual(made)
-})
-
-test('a refused call that is redriven after a restore is in doubt', async () => {
-  const { once, restore, states, drain } = await scene()
-  let calls = 0
-  const call = () => (calls++ === 0 ? new Response('{}', { status: 400 }) : { id: 're_1' })
-  const refund = once.defineRefund('refund', {
-    handler: (op) => op.effect('refund', { request: null, delivery: 'at-most-once', call }),
-  })
-  await refund.add({ id: 'ch_1' })
-  await drain()
-  expect(await states()).toEqual(['refund parked'])
-  await restore()
-  const id = (await once.admin.unfinished())[0]?.id ?? ''
-  await once.admin.redrive({ id }, ACT)
-  await drain()
-  expect([calls, await states()]).toEqual([1, ['refund unknown']])
-})
-
-test('an encrypted job is in doubt too, also with refusePlain', async () => {
-  const { once, calls, send, restore, states, drain } = await scene()
-  const encryption = { keys: { k1: Buffer.alloc(32, 1) }, current: 'k1', refusePlain: true }
-  await once.define('pay', { key: () => 'order', encryption, handler: (op: Op) => send(op, 'charge') }).add(null)
-  await restore()
-  await drain()
-  expect([calls, await states()]).toEqual([[], ['pay unknown']])
-})
-
-test('sequences skip only when asked and confirmed, and keep half of their remaining numbers', async () => {
-  const { root, role, once, lost } = await scene()
-  await root.query(`create table orders (id serial, invoice bigint generated always as identity, small smallint);
+  test('sequences skip only when asked and confirmed, and keep half of their remaining numbers', async () => {
+    const { root, role, pool } = await application()
+    const once = createOnce({ store: postgres(pool), quiet: true })
+    await root.query(`create table orders (id serial, invoice bigint generated always as identity, small smallint);
     create sequence wide owned by orders.small; create sequence down increment -2; create sequence round maxvalue 9 cycle;
     insert into orders default values; grant all on all sequences in schema public to ${role}`)
-  const next = async () => {
-    const names = ['orders_id_seq', 'orders_invoice_seq', 'wide', 'down', 'round']
-    const { rows } = await root.query('select nextval(name)::int as n from unnest($1::text[]) name', [names])
-    return rows.map((row: { n: number }) => row.n)
-  }
-  const skip = { skipSequences: 1_000_000, keepSequences: ['public.orders_invoice_seq'] }
-  expect(await once.admin.restored({ ...lost(), ...skip })).toMatchObject({ answer: 'planned' })
-  expect(await once.admin.audit()).toEqual([])
-  await once.admin.restored({ ...lost(), confirm: true })
-  expect(await next()).toEqual([2, 2, 1, -1, 1])
-  const { sequences } = await once.admin.restored({ ...lost(), ...skip, confirm: true })
-  expect(sequences).toHaveLength(4)
-  expect(await next()).toEqual([1_000_003, 3, 16_385, -2_000_003, 2])
-  await expect(once.admin.restored({ ...lost(), keepSequences: ['orders'] })).rejects.toThrow(/as the plan lists them/)
+    const next = async () => {
+      const names = ['orders_id_seq', 'orders_invoice_seq', 'wide', 'down', 'round']
+      const { rows } = await root.query('select nextval(name)::int as n from unnest($1::text[]) name', [names])
+      return rows.map((row: { n: number }) => row.n)
+    }
+    const skip = { skipSequences: 1_000_000, keepSequences: ['public.orders_invoice_seq'] }
+    expect(await once.admin.restored({ ...lost(), ...skip })).toMatchObject({ answer: 'planned' })
+    expect(await once.admin.audit()).toEqual([])
+    await once.admin.restored({ ...lost(), confirm: true })
+    expect(await next()).toEqual([2, 2, 1, -1, 1])
+    const { sequences } = await once.admin.restored({ ...lost(), ...skip, confirm: true })
+    expect(sequences).toHaveLength(4)
+    expect(await next()).toEqual([1_000_003, 3, 16_385, -2_000_003, 2])
+    await expect(once.admin.restored({ ...lost(), keepSequences: ['orders'] })).rejects.toThrow(
+      /as the plan lists them/,
+    )
+  })
 })
 
-test('nothing is changed while a worker uses the database', async () => {
-  const { once, lost } = await scene()
-  let finish: (() => void) | undefined
-  const handler = () => new Promise<void>((resolve) => (finish = resolve))
-  await once.define('pay', { key: () => 'order', handler }).add(null)
-  await once.work()
-  await eventually('the job runs', () => finish !== undefined)
-  const plan = await once.admin.restored({ ...lost(), confirm: true }).finally(finish)
-  expect([plan.answer, await once.admin.audit()]).toEqual(['inUse', []])
+describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
+  restoredTests(onMongo)
+
+  test('a process with a heartbeat counts as one at work, and afterwards the database is adopted', async () => {
+    const { db } = await freshDatabase(sharedMongo)
+    const { admin } = createOnce({ store: mongodb(db), quiet: true })
+    const confirm = async () => (await admin.restored({ ...lost(), confirm: true })).answer
+    await db.collection(LANES.name).insertOne({ cluster: 'the original', leaseUntil: null })
+    await db.collection(HEARTBEATS).insertOne({ process: '1 on another host', at: new Date(Date.now() + HOUR) })
+    expect(await confirm()).toBe('inUse')
+    await db.collection(HEARTBEATS).updateMany({}, { $set: { at: new Date(Date.now() - HOUR) } })
+    expect(await confirm()).toBe('restored')
+    expect(await db.collection(LANES.name).countDocuments({ cluster: 'the original' })).toBe(0)
+  })
 })
 
 test('a wrong window, and a store without the act, are refused', async () => {
@@ -290,5 +109,5 @@ test('a wrong window, and a store without the act, are refused', async () => {
   const [fromMs, toMs] = [Date.now() - HOUR, Date.now()]
   await expect(admin.restored({ ...ACT, fromMs: toMs, toMs: fromMs })).rejects.toThrow(/must end after it begins/)
   await expect(admin.restored({ ...ACT, fromMs, toMs: toMs + HOUR })).rejects.toThrow(/in the future/)
-  await expect(admin.restored({ ...ACT, fromMs, toMs })).rejects.toThrow(/needs PostgreSQL/)
+  await expect(admin.restored({ ...ACT, fromMs, toMs })).rejects.toThrow(/needs PostgreSQL or MongoDB/)
 })

@@ -202,7 +202,6 @@ test.for(['--databse=', '--config=', '--limit='])(
 test.for([
   ['the command reset-copy', ['reset-copy', '--environment', 'staging', ...ACT]],
   ['adopt --environment', ['adopt', '--environment', 'staging', ...ACT]],
-  ['the command restored', ['restored', '--from', '2h', '--to', '1h', ...ACT]],
   ['the command probe', ['probe', 'http://127.0.0.1:1/', '--count', 'select 1']],
   ['the command kill-test', ['kill-test', 'http://127.0.0.1:1/', '--start', 'true']],
   ['the command drill', ['drill', 'orders.drill.mjs']],

@@ -25,7 +25,7 @@ const ENDS = {
   planned: 'Nothing was changed. Add --confirm to carry out this plan.',
   inUse:
     'Nothing was changed, because a relay, worker or consumer uses this database. Stop all processes, and try again after the lease (30 seconds by default).',
-  busy: 'Nothing was changed, because other transactions held locks on the tables. Run the command again.',
+  busy: 'The command did not finish, because other transactions held locks. Run it again before you start any process.',
 }
 
 export function restored(program: Command, io: CliIo): void {
@@ -44,9 +44,7 @@ export function restored(program: Command, io: CliIo): void {
     .action(async (flags: RestoredFlags) => {
       const { actor, reason, from: fromMs, to: toMs, skipSequences, keepSequence: keepSequences, confirm } = flags
       const options = { actor, reason, fromMs, toMs, skipSequences, keepSequences, confirm }
-      const plan = await withOnce(flags, io, ({ admin }) => admin.restored(options), {
-        needsPostgres: 'the command restored',
-      })
+      const plan = await withOnce(flags, io, ({ admin }) => admin.restored(options))
       io.out(flags.json === true ? JSON.stringify(plan) : textOf(plan, flags))
       if (plan.answer === 'inUse' || plan.answer === 'busy') throw new ToldError()
     })

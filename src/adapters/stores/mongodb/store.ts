@@ -87,6 +87,7 @@ export function storeOn(
     admit: contenders(database, transactionsMax, () => heartbeat.reporter),
   }
   const inbox = new MongoInbox(host)
+  const events = mongoOutbox(outbox)
   return {
     name: 'mongodb',
     identity,
@@ -101,7 +102,7 @@ export function storeOn(
     routes: mongoRoutes(database),
     inbox,
     progress: new MongoProgress(database),
-    outbox: mongoOutbox(outbox),
+    outbox: events,
     repairs: mongoRepairs(host, inbox),
     inspector: async () => (await import('./admin/inspection/inspector.ts')).mongoInspector(database),
     finder: async () => (await import('./admin/search/finder.ts')).mongoFinder(database),
@@ -117,6 +118,7 @@ export function storeOn(
     eraser: async () => (await import('./admin/erasure/eraser.ts')).mongoEraser(database),
     bulk: async () => (await import('./admin/bulk/store.ts')).mongoBulk(outbox, inbox),
     calls: async () => (await import('./admin/compared-calls.ts')).mongoCalls(database),
+    restored: async (act, restore) => (await import('./admin/restored.ts')).restored(database, events, act, restore),
     wiper: async () => (await import('./admin/test-data-wiper.ts')).mongoWiper(database, COLLECTIONS),
     migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
     check: () => checkSchema(database, COLLECTIONS),

@@ -37,7 +37,7 @@ export interface CopyReset {
 export interface RestorePlan {
   /**
    * Only `restored` changes something. `planned`: `confirm` was not set. `inUse`: a relay or a job holds a lease, or a worker or
-   * consumer looks for work. `busy`: other transactions held locks.
+   * consumer looks for work. `busy`: other transactions held locks. MongoDB may then have done a part, so run it again.
    */
   readonly answer: 'restored' | 'planned' | 'inUse' | 'busy'
   /** The unfinished operations whose calls are in doubt. Requests and `once.run` have no kind. */

@@ -17,6 +17,7 @@ import {
   type StoredEffect,
   type UnknownEffect,
 } from '../job/job-store.ts'
+import type { LostWindow } from '../job/lost-window.ts'
 import { idHashOf, referenceHashOf } from './call-hashes.ts'
 import { type EffectFacts, isInDoubt, type ProvenCall, withProof } from './effect-resolution.ts'
 
@@ -42,13 +43,17 @@ export interface StepRow extends Omit<NewStep, 'effect'> {
   readonly extraHashes?: readonly number[] | undefined
 }
 
-/** An effect's first attempt is counted with its intent. */
-export function newStepRow({ effect: intent, ...step }: NewStep, fence: bigint, nowMs: number): StepRow {
+/** An effect's first attempt is counted with its intent. One of a lost window may have been made at any time in it. */
+export function newStepRow({ effect: intent, lostWindow, ...step }: NewStep, fence: bigint, nowMs: number): StepRow {
   if (intent === undefined) return { ...step, fence }
   const counts = { attempts: 1, keyGeneration: 0, looks: 0, unused: false, formerKeys: [], answeredAttempt: null }
   const unknownSinceMs = step.state === 'unknown' ? nowMs : null
   const request = step.state === 'done' || step.state === 'refused' ? 'null' : intent.request
-  const instants = { firstAttemptAtMs: nowMs, lastAttemptAtMs: nowMs, unknownSinceMs }
+  const instants = {
+    firstAttemptAtMs: lostWindow?.fromMs ?? nowMs,
+    lastAttemptAtMs: lostWindow?.toMs ?? nowMs,
+    unknownSinceMs,
+  }
   const effect = { ...intent, request, referenceHash: referenceHashOf(intent), ...counts, ...instants }
   return { ...step, fence, idHash: idHashOf(step), effect }
 }
@@ -98,13 +103,16 @@ export function changedStepRow(
   }
 }
 
-/** The step after `reopen` (../effect/refused-work.ts). A key that stays keeps its age. */
-export function reopenedStepRow(step: StepRow, intent: EffectIntent, fence: bigint): StepRow {
+/**
+ * The step after `reopen` (../effect/refused-work.ts). A key that stays keeps its age. After a restore the call is in doubt,
+ * because the same redrive may have been lost.
+ */
+export function reopenedStepRow(step: StepRow, intent: EffectIntent, fence: bigint, lost?: LostWindow): StepRow {
   if (step.state !== 'refused' || step.effect === undefined) return step
   const { facts: _facts, ...effect } = step.effect
   const newKey = { keyGeneration: effect.keyGeneration + 1, unused: true, formerKeys: keysBefore(effect) }
   const open = { ...effect, ...intent, looks: LOOKS_PROVEN, ...(intent.providerKey !== effect.providerKey && newKey) }
-  const hashed = { ...open, referenceHash: referenceHashOf(intent) }
+  const hashed = { ...(lost ? withLostAttempt(open, lost) : open), referenceHash: referenceHashOf(intent) }
   return { ...step, state: 'intended', result: null, resultVersion: 1, idHash: null, fence, effect: hashed }
 }
 
@@ -172,6 +180,17 @@ export function unknownEffectsOf(steps: readonly StepRow[], isHeld: boolean, now
     if (effect === undefined || !isInDoubt(state, effect.looks) || (isHeld && state !== 'unknown')) return []
     return [{ name, ageMs: nowMs - (effect.unknownSinceMs ?? effect.lastAttemptAtMs), providerKey: effect.providerKey }]
   })
+}
+
+function withLostAttempt(effect: EffectRow, { fromMs, toMs }: LostWindow): EffectRow {
+  const firstAttemptAtMs = effect.unused ? fromMs : Math.min(effect.firstAttemptAtMs, fromMs)
+  return {
+    ...effect,
+    looks: 0,
+    unused: false,
+    firstAttemptAtMs,
+    lastAttemptAtMs: Math.max(effect.lastAttemptAtMs, toMs),
+  }
 }
 
 function evidenceOf({ evidence }: Pick<EffectRow, 'evidence'>): Pick<EffectRow, 'evidence'> {

@@ -10,6 +10,7 @@ import { NOW } from '../connection/expressions.ts'
 import { CONTROLS } from '../control/documents.ts'
 import { MARKS } from '../inbox/documents.ts'
 import { JOBS, STEPS, UNFINISHED } from '../job/documents.ts'
+import { DOUBTS } from '../job/doubt.ts'
 import { LANES } from '../outbox/documents.ts'
 import { PROGRESS } from '../progress/documents.ts'
 import type { CollectionDeclaration } from '../schema/collection-declaration.ts'
@@ -18,7 +19,7 @@ import { ROUTES, SECRETS } from './secret-and-route-documents.ts'
 
 export function mongoWiper(database: MongoDatabase, collections: readonly CollectionDeclaration[]): Wiper {
   const kept = [LANES, ROUTES, SECRETS].map(({ name }) => name)
-  const wiped = [...collections, REPEATS].filter(({ name }) => !kept.includes(name))
+  const wiped = [...collections, REPEATS, DOUBTS].filter(({ name }) => !kept.includes(name))
   return {
     async ageJobs(ms) {
       const earlier = (field: string) => ({ $subtract: [`$job.${field}`, ms] })

@@ -124,6 +124,8 @@ export interface StepDocument extends Omit<StepRow, 'fence' | 'effect'> {
   readonly effect?: EffectFields | undefined
   /** Only of a transaction. Absent if an earlier release wrote it. */
   readonly createdAt?: Date | undefined
+  /** Only of a memo, for the start of a sleep (./doubt.ts). Absent if an earlier release wrote it. */
+  readonly storedAt?: Date | undefined
 }
 
 /** An erased `request` is the text `null`. */

@@ -45,7 +45,7 @@ export interface MongoHooks<Verdict, Record> {
   /** Whether the work can go on under any verdict that allows it, if the transaction is started again. */
   readonly mayAskAgain?: boolean | undefined
   /** Writes the record, or returns the reason why not; the transaction is then rolled back. */
-  record(session: MongoSession, record: Record): Promise<'exists' | 'fenced' | undefined>
+  record(session: MongoSession, record: Record, outbox: readonly OutboxRow[]): Promise<'exists' | 'fenced' | undefined>
   /** Called after the rollback if `record` conflicted, to name a lost race. Default: `conflict`. */
   endOfConflict?(): Promise<'exists' | 'fenced' | undefined>
   /** Called once, after the session has ended. Must not reject. */
@@ -234,7 +234,7 @@ class MongoTransaction<Verdict extends AnyVerdict, Record> implements GuardedTra
     const { database } = this.#host
     const refusal = await database.answer(this.#hooks.doing.commit, async () => {
       await this.#contender.beforeCommit(this.#own.session)
-      const reason = await this.#hooks.record(this.#own.session, record)
+      const reason = await this.#hooks.record(this.#own.session, record, outbox)
       if (reason === undefined && outbox.length > 0) await this.#host.addRows(this.#own.session, outbox)
       return reason
     })

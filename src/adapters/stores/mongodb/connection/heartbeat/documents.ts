@@ -6,6 +6,7 @@
  * @module
  */
 
+import { hostname } from 'node:os'
 import type { Collection, Document, DriverDb } from '../../driver-types.ts'
 import { fromNow, msUntil, NOW } from '../expressions.ts'
 
@@ -54,6 +55,10 @@ export interface HeartbeatDocument {
 export interface Silent extends HeartbeatDocument {
   readonly silentMs: number
   readonly limitMs: number
+}
+
+export function ownProcess(): string {
+  return `${process.pid} on ${hostname()}`
 }
 
 export function heartbeats(db: DriverDb): Collection<HeartbeatDocument> {
