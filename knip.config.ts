@@ -20,7 +20,7 @@ const config: KnipConfig = {
     'scripts/mutants/{vitest.config,server}.ts',
     'scripts/soak/child.ts',
     'scripts/soak/failover/child.ts',
-    'scripts/soak/stores/mongodb-application.ts',
+    'scripts/soak/{stores,failover}/mongodb-application.ts',
     // Compiled by npm run windows.
     'scripts/windows/paths/entry.ts',
     'bench/**/*.ts',

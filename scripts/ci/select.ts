@@ -44,6 +44,13 @@ export const PROOFS: readonly Proof[] = [
   { script: 'soak', flags: '--failovers 30', allFlags: '--failovers 100', folder: 'scripts/soak/', areas: LIBRARY },
   { script: 'windows', flags: '', folder: 'scripts/windows/', areas: LIBRARY },
   { script: 'soak', flags: '--store mongodb --kills 100', folder: 'scripts/soak/', areas: ['mongodb'] },
+  {
+    script: 'soak',
+    flags: '--store mongodb --failovers 10',
+    allFlags: '--store mongodb --failovers 30',
+    folder: 'scripts/soak/',
+    areas: ['mongodb'],
+  },
   { script: 'soak', flags: '--broker kafka --kills 100', folder: 'scripts/soak/', areas: ['kafka'] },
   onStandIn('sqs', 'aws'),
   onStandIn('service-bus', 'azure'),

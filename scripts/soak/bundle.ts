@@ -32,6 +32,7 @@ export async function bundleChild(entry: string, { broker, store, mutant }: Part
           './brokers/rabbitmq.ts': join(folder, `brokers/${broker}.ts`),
           '../brokers/rabbitmq.ts': join(folder, `brokers/${broker}.ts`),
           './stores/postgres-application.ts': join(folder, `stores/${store}-application.ts`),
+          './postgres-application.ts': join(folder, `failover/${store}-application.ts`),
         },
       },
       external: (id) => !/^[./]/.test(id),

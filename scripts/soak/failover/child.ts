@@ -12,7 +12,7 @@ import { idempotency, type NodeListener } from '../../../src/adapters/frameworks
 import type { Op } from '../../../src/index.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import { type At, chargeEffect } from '../../../test/support/scenes/charge.ts'
-// The bundle has the file of `--broker` in this place.
+// The bundle has the files of `--broker` and `--store` in the place of these two.
 import { brokerAt, sourceAt } from '../brokers/rabbitmq.ts'
 import type { Route } from '../history.ts'
 import { PROJECTION, SCOPE, TOPIC } from '../names.ts'

@@ -28,12 +28,17 @@ export interface Replacing {
 }
 
 export interface Cluster {
+  readonly canRestore: boolean
+  /** Between two operations of a caller. A backlog would hide how long a recovery takes. */
+  readonly restMs: number
   /** The processes get it as DATABASE_URL. */
   readonly url: string
   /** Of the present primary. */
   admin(): LiveOnce<unknown>['admin']
   /** Resolves when the new primary takes writes at the same address. */
   replace(fault: Fault, replacing: Replacing): Promise<Loss>
+  /** Brings the old primary back as a secondary, and returns a remark for the run's line. */
+  rejoin?(): Promise<string>
   /** @param since - Milliseconds since 1970. */
   marks(since: number): Promise<readonly Mark[]>
   /** The open calls of operations that are `unknown`. */

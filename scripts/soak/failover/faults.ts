@@ -21,11 +21,12 @@ const FIRST: readonly Fault[] = [
 const RESTORES = 0.06
 const SILENT = 0.25
 
-export function faultsOf(count: number, random: () => number): readonly Fault[] {
+export function faultsOf(count: number, random: () => number, canRestore: boolean): readonly Fault[] {
+  const first = FIRST.filter(({ kind }) => canRestore || kind !== 'restore')
   return Array.from({ length: count }, (_, at): Fault => {
     const [kind, lag, length] = [random(), random(), Math.round(random() * 1_000)]
-    if (FIRST[at] !== undefined) return FIRST[at]
-    if (kind < RESTORES) return { kind: 'restore', lagMs: 2_000 + 2 * length }
+    if (first[at] !== undefined) return first[at]
+    if (kind < RESTORES && canRestore) return { kind: 'restore', lagMs: 2_000 + 2 * length }
     const lagMs = lag < 0.3 ? 0 : lag < 0.65 ? 1 + length : REPORTED_LAG_MS + length
     return { kind: kind < RESTORES + SILENT ? 'silent' : 'reset', lagMs }
   })

@@ -54,6 +54,8 @@ export async function startCluster(): Promise<Cluster> {
 
   return {
     url: address.through(primary.service.url),
+    canRestore: true,
+    restMs: 150,
     admin: () => primary.once.admin,
     async replace(fault, { lagging, stopProcesses }) {
       const { kind, lagMs } = fault

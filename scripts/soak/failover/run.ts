@@ -18,19 +18,17 @@ import { type Fault, faultsOf } from './faults.ts'
 import { Fleet, NAMES } from './fleet.ts'
 import { countsOf, type Facts, isOwn, judge, mustBeReported, type Replacement } from './judge.ts'
 import { Operator } from './operator.ts'
-import { startCluster } from './postgres.ts'
 
 interface Options {
   readonly failovers: number
   readonly seed: number
   readonly script: string
+  readonly store: string
   readonly loadBroker: () => Promise<{ startServer(): Promise<BrokerServer> }>
   readonly waitMsMax: number
 }
 
 const CALLERS = 4
-/** Between two operations of a caller. A backlog would hide how long a recovery takes. */
-const REST_MS = 150
 const LOOK_MS = 250
 /** Several times what is promised, because a busy machine is no failure. The run prints the times. */
 const RECOVERS_WITHIN_MS = 90_000
@@ -38,11 +36,11 @@ const WARNS_WITHIN_MS = 20_000
 
 /** Returns the exit code. */
 export async function soakFailovers(options: Options): Promise<number> {
-  const { seed, loadBroker } = options
+  const { seed, store, loadBroker } = options
   const historyFile = join(FOLDER, `failovers-${seed}.jsonl`)
   const history = new History(historyFile)
   const [cluster, broker, withKeys, withoutKeys] = await Promise.all([
-    startCluster(),
+    (store === 'mongodb' ? import('./mongodb.ts') : import('./postgres.ts')).then((file) => file.startCluster()),
     loadBroker().then((file) => file.startServer()),
     fakeProvider({ faults: { seed, rate: 0.05, perKeyMax: 1, kinds: ['answerLost', 'unavailable'] } }),
     fakeProvider({ keys: 'none' }),
@@ -61,7 +59,7 @@ export async function soakFailovers(options: Options): Promise<number> {
   const { lines, summary, exitCode } = verdictOf(findings)
   for (const line of lines) console.log(line)
   if (exitCode !== 0) console.log(`history: ${historyFile}`)
-  console.log(`soak: ${run.replacements.length} fail-overs, ${summary}, seed ${seed}`)
+  console.log(`soak: ${run.replacements.length} fail-overs on ${store}, ${summary}, seed ${seed}`)
   return exitCode
 }
 
@@ -89,17 +87,17 @@ class Run {
   constructor(parts: Parts) {
     this.#parts = parts
     const givesUp = () => this.#waitLimit.state !== 'waiting'
-    this.#callers = new Callers({ ...parts, random: seededRandom(parts.seed), givesUp, restMs: REST_MS })
+    this.#callers = new Callers({ ...parts, random: seededRandom(parts.seed), givesUp, restMs: parts.cluster.restMs })
     this.#operator = new Operator(parts.cluster, parts.providers)
   }
 
   async findings(): Promise<readonly string[]> {
-    const { fleet, failovers, seed, waitMsMax } = this.#parts
+    const { cluster, fleet, failovers, seed, waitMsMax } = this.#parts
     await fleet.start()
     let isStopped = false
     const load = Promise.all(Array.from({ length: CALLERS }, (_, n) => this.#callers.run(`c${n}`, () => isStopped)))
     let stalled = await this.#stalled(0)
-    for (const fault of faultsOf(failovers, seededRandom(seed + 1))) {
+    for (const fault of faultsOf(failovers, seededRandom(seed + 1), cluster.canRestore)) {
       if (stalled.length === 0) stalled = await this.#cause(fault)
     }
     isStopped = true
@@ -128,13 +126,14 @@ class Run {
     await fleet.start()
     const stalled = await this.#stalled(replacedAt)
     const seconds = ((Date.now() - replacedAt) / 1_000).toFixed(1)
+    const remark = (await cluster.rejoin?.()) ?? ''
     // A slower process may warn during the next fault, so the window says which one it means.
     const since = this.replacements.at(-1)?.replacedAt ?? 0
     const isReported = () => fleet.lostFrom.some((from) => from > since && from <= replacedAt)
     if (mustBeReported({ ...fault, loss })) await until(isReported, WARNS_WITHIN_MS)
     this.replacements.push({ ...fault, loss, replacedAt, isReported })
     const lost = `lost ${loss.marks.length} rows and ${loss.calls.length} records of calls`
-    console.log(`${what}, ${lost}, ${stalled.length > 0 ? 'stalled' : 'recovered'} after ${seconds} s`)
+    console.log(`${what}, ${lost}, ${stalled.length > 0 ? 'stalled' : 'recovered'} after ${seconds} s${remark}`)
     return stalled
   }
 

@@ -39,9 +39,7 @@ export async function startServer(): Promise<StoreServer> {
         .collection('counter')
         .insertMany(Array.from({ length: KEYS_OF_ORDERS }, (_, n) => ({ key: `k${n}`, n: 0 })))
       await db.collection('stock').insertOne({ ...HOT, sold: 0 })
-      // Without a checkpoint, a restarted node would make every collection and index again from its log.
-      const { lastWrite } = await db.command({ hello: 1 })
-      await Promise.all(deployment.nodes.map((node) => checkpoint(node, lastWrite.opTime.ts)))
+      await checkpoints(db, deployment.nodes)
     },
     clock: async () => Number((await db.command({ hello: 1 }))['localTime']),
     async deadly() {
@@ -64,6 +62,12 @@ export async function startServer(): Promise<StoreServer> {
       await deployment.stop()
     },
   }
+}
+
+/** Without a checkpoint, a restarted node would make every collection and index again from its log. */
+export async function checkpoints(db: Db, nodes: readonly MongoNode[]): Promise<void> {
+  const { lastWrite } = await db.command({ hello: 1 })
+  await Promise.all(nodes.map((node) => checkpoint(node, lastWrite.opTime.ts)))
 }
 
 /** A checkpoint has only the writes that the node has applied and knows a majority to have, so the first may be too early. */
@@ -95,13 +99,25 @@ function hotDocumentIn(db: Db): HotDocument {
   }
 }
 
-function all<Row extends Document = Document>(
+export function all<Row extends Document = Document>(
   db: Db,
   name: string,
   filter: Document = {},
   sort: Document = {},
 ): Promise<Row[]> {
   return db.collection(name).find<Row>(filter, { sort }).toArray()
+}
+
+export async function unfinishedMessagesIn(db: Db): Promise<readonly string[]> {
+  return [
+    ...(await all(db, MESSAGES.name)).map(({ id, state }) => `message ${id} is ${state}`),
+    ...(await all(db, WAITING.name)).map(
+      ({ messageId, reason }) => `message ${messageId} waits at the consumer: ${reason}`,
+    ),
+    ...(await all(db, QUARANTINE.name)).map(
+      ({ messageId, reason }) => `message ${messageId} is quarantined at the consumer: ${reason}`,
+    ),
+  ]
 }
 
 async function leftIn(db: Db): Promise<readonly string[]> {
@@ -111,13 +127,7 @@ async function leftIn(db: Db): Promise<readonly string[]> {
   const appliedOf = (key: string) => new Set(projected.filter((one) => one['key'] === key).map(({ n }) => n)).size
   return [
     ...unfinished.map(({ _id, state, job }) => `operation ${_id} is ${state}, ${job.reason ?? 'without reason'}`),
-    ...(await all(db, MESSAGES.name)).map(({ id, state }) => `message ${id} is ${state}`),
-    ...(await all(db, WAITING.name)).map(
-      ({ messageId, reason }) => `message ${messageId} waits at the consumer: ${reason}`,
-    ),
-    ...(await all(db, QUARANTINE.name)).map(
-      ({ messageId, reason }) => `message ${messageId} is quarantined at the consumer: ${reason}`,
-    ),
+    ...(await unfinishedMessagesIn(db)),
     ...counters
       .filter(({ key, n }) => n !== appliedOf(key))
       .map(({ key, n }) => `${n - appliedOf(key)} messages of ${key} are not applied`),
