@@ -17,13 +17,23 @@ import { brokerAt, sourceAt } from '../brokers/rabbitmq.ts'
 import type { Route } from '../history.ts'
 import { PROJECTION, SCOPE, TOPIC } from '../names.ts'
 import { applicationAt } from './postgres-application.ts'
-import { HOLDS_MS, type Mark, type Payment, SETTLE_MS, SLEEPS_MS, type Work, workOf } from './work.ts'
+import {
+  HOLDS_MS,
+  type Mark,
+  type Payment,
+  type ProviderName,
+  providerOf,
+  SETTLE_MS,
+  SLEEPS_MS,
+  type Work,
+  workOf,
+} from './work.ts'
 
 type Tx = pg.PoolClient
 type Context = Parameters<Parameters<Op<Tx>['transaction']>[1]>[0]
 
 const { NAME: by = '', PORT, DATABASE_URL: url = '', BROKER_ADDRESS: address = '', PROVIDERS = '' } = process.env
-const providers = JSON.parse(PROVIDERS) as Readonly<Record<'withKeys' | 'withoutKeys', At>>
+const providers = JSON.parse(PROVIDERS) as Readonly<Record<ProviderName, At>>
 const { once, write } = applicationAt({
   url,
   isImpatient: by === 'api-1',
@@ -88,12 +98,11 @@ async function mark({ tx, outbox }: Pick<Context, 'tx' | 'outbox'>, key: string,
 
 async function pay(op: Op<Tx>, { reference, delivery, pace }: Payment): Promise<number> {
   await op.transaction('reserve', (context) => mark(context, reference, 'reserve'))
-  // A provider that knows keys would hide a second call.
-  const at = delivery === 'keyed' ? providers.withKeys : providers.withoutKeys
+  const name = providerOf(delivery)
   // The judge reads the facts, because the request is erased with the answer.
   await op.effect(
-    'charge',
-    chargeEffect(at, { reference, delivery, settleAfterMs: SETTLE_MS }, { facts: { reference } }),
+    name,
+    chargeEffect(providers[name], { reference, delivery, settleAfterMs: SETTLE_MS }, { facts: { reference } }),
   )
   if (pace === 'holds') await pause(HOLDS_MS, op.signal)
   return await op.transaction('book', (context) => mark(context, reference, 'book'))

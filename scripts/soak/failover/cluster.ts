@@ -6,6 +6,7 @@ import type { Mark } from './work.ts'
 /** The stored step of a call. */
 export interface CallRecord {
   readonly operationId: string
+  readonly effect: string
   readonly reference: string
   readonly attempts: number
 }
@@ -39,6 +40,8 @@ export interface Cluster {
   replace(fault: Fault, replacing: Replacing): Promise<Loss>
   /** Brings the old primary back as a secondary, and returns a remark for the run's line. */
   rejoin?(): Promise<string>
+  /** The charge of each order that was keyed by a sequence. */
+  readonly invoices?: readonly string[]
   /** @param since - Milliseconds since 1970. */
   marks(since: number): Promise<readonly Mark[]>
   /** The open calls of operations that are `unknown`. */

@@ -8,6 +8,8 @@
  * | an answer names a stored row | that row was lost |
  * | a `keyed` call is made once | it is a child's, and the start of the parent was lost |
  * | another call is made once | its record was lost; in a restore, only if the start of its work was lost too |
+ * | no two orders with serial numbers share a charge | |
+ * | `compare` names the window's calls of lost work, and no call of finished work | that call was repeated |
  */
 import type { Loss } from './cluster.ts'
 import { type Fault, REPORTED_LAG_MS } from './faults.ts'
@@ -19,6 +21,13 @@ export interface Replacement extends Fault {
   readonly isReported: boolean
 }
 
+/** The result of `compare` for the windows of all restores. */
+export interface Compared {
+  readonly rows: readonly { readonly reference: string; readonly isNamed: boolean }[]
+  /** At that time, before the callers have repeated their lost requests. */
+  readonly marks: readonly Mark[]
+}
+
 export interface Facts {
   /** Each with the numbers that its answers have named. */
   readonly requests: readonly (Request & { readonly answers: readonly number[] })[]
@@ -28,12 +37,15 @@ export interface Facts {
   readonly published: ReadonlySet<number>
   /** How many calls the providers have applied, by reference. */
   readonly calls: ReadonlyMap<string, number>
+  /** The charge of each order that was keyed by a sequence. */
+  readonly invoices: readonly string[]
+  readonly compared: Compared
   /** Otherwise a missing result may still come. */
   readonly isFinished: boolean
 }
 
 export function judge(facts: Facts): readonly string[] {
-  return [...ofRequests(facts), ...ofEvents(facts), ...ofReports(facts)]
+  return [...ofRequests(facts), ...ofEvents(facts), ...ofReports(facts), ...ofRestores(facts)]
 }
 
 export function mustBeReported({ kind, lagMs, loss }: Omit<Replacement, 'isReported'>): boolean {
@@ -91,6 +103,23 @@ function* ofReports({ replacements }: Facts): Iterable<string> {
     if (mustBeReported(one) && !one.isReported) yield `reports: fail-over ${at + 1} lost commits without a warning`
     if (one.loss.isNone && one.isReported) yield `reports: fail-over ${at + 1} lost nothing, but a process warned`
   }
+}
+
+function* ofRestores({ invoices, compared: { rows, marks }, calls }: Facts): Iterable<string> {
+  for (const [charge, count] of countsOf(invoices))
+    if (count > 1) yield `sequences: ${count} orders have the charge ${charge}`
+  for (const { reference, isNamed } of rows) {
+    const progress = progressOf(reference, marks)
+    if (progress === 'lost' && !isNamed) yield `compare: the call of the lost work ${reference} is not named`
+    if (progress === 'finished' && isNamed && calls.get(reference) === 1)
+      yield `compare: the only call of ${reference} is named as unknown`
+  }
+}
+
+/** A child is `lost` only with its parent, which would otherwise start it again. */
+export function progressOf(reference: string, marks: readonly Mark[]): 'lost' | 'begun' | 'finished' {
+  if (marks.some(({ key, step }) => key === reference && step === 'book')) return 'finished'
+  return marks.some((mark) => mark.key === reference.split('/')[0] && isOwn(mark)) ? 'begun' : 'lost'
 }
 
 /** For the search of a cause. */

@@ -62,8 +62,9 @@ export async function startCluster(): Promise<Cluster> {
     async unknownCalls() {
       const ids = (await all(db, OPERATIONS.name, { state: 'unknown' })).map(({ _id }) => _id)
       const steps = await all(db, STEPS.name, { operation: { $in: ids }, type: 'effect', result: null })
-      return steps.map(({ operation, effect }) => ({
+      return steps.map(({ operation, name, effect }) => ({
         operationId: operation,
+        effect: name,
         reference: JSON.parse(effect.facts).reference,
         attempts: effect.attempts,
       }))

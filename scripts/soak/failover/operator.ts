@@ -19,7 +19,7 @@ export class Operator {
   async resolve(): Promise<void> {
     const before = this.#seenAt
     this.#seenAt = new Map()
-    for (const { operationId: id, reference, attempts } of await this.#cluster.unknownCalls()) {
+    for (const { operationId: id, effect: name, reference, attempts } of await this.#cluster.unknownCalls()) {
       const seenAt = before.get(`${id} ${attempts}`) ?? performance.now()
       this.#seenAt.set(`${id} ${attempts}`, seenAt)
       // The call may still arrive, and `reconcile` should have its turn.
@@ -27,7 +27,7 @@ export class Operator {
       const effect = this.#providers.flatMap((one) => one.effects()).find((one) => one.reference === reference)
       const proof = effect === undefined ? notApplied() : found({ id: effect.id })
       const act = { actor: 'soak', reason: 'looked up at the provider' }
-      if ((await this.#cluster.admin().resolve({ id, effect: 'charge' }, proof, act)) === 'resolved') this.resolved += 1
+      if ((await this.#cluster.admin().resolve({ id, effect: name }, proof, act)) === 'resolved') this.resolved += 1
     }
   }
 }

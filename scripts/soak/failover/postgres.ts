@@ -6,19 +6,22 @@ import { pause } from '../../../src/shared/waiting.ts'
 import { movingAddress } from '../../../test/support/services/moving-address.ts'
 import { type Copy, type Primary, startStandby, takeBackup } from '../../../test/support/services/standby.ts'
 import { startPostgres } from '../../../tools/services/postgres.ts'
+import { fakeProvider } from '../../../tools/testing/provider/index.ts'
 import { PROJECTION } from '../names.ts'
 import { UNFINISHED_MESSAGES } from '../stores/postgres.ts'
 import type { CallRecord, Cluster, Loss } from './cluster.ts'
 import type { Fault } from './faults.ts'
+import { LOG_EXACT_NUMBER, SEQUENCE, sellInvoice } from './invoices.ts'
 import type { Mark } from './work.ts'
 
 const SETTINGS = { wal_level: 'replica', max_wal_senders: '4', wal_keep_size: '128MB' }
 const TABLES = `
   create table marks (key text, step text, n float8, by text, at timestamptz default clock_timestamp());
-  create index on marks (at)`
+  create index on marks (at);
+  ${SEQUENCE}`
 const CALLS = `
-  select s.operation_id as "operationId", s.facts::json ->> 'reference' as reference, s.attempts
-  from effectively_once.step s join effectively_once.operation o on o.id = s.operation_id where s.type = 'effect'`
+  select s.operation_id as "operationId", s.name as effect, s.facts::json ->> 'reference' as reference, s.attempts
+  from effectively_once.step s join effectively_once.operation o on o.id = s.operation_id where s.facts is not null`
 /** The broker has the acknowledgement of a waiting message, so its loss counts as that of the consumer's row. */
 const WAITING = `
   select payload ->> 'key' as key, 'applied' as step, (payload ->> 'n')::float8 as n, consumer as by
@@ -28,6 +31,7 @@ const LEFT = `
   select 'operation ' || id || ' is ' || state || ', ' || coalesce(reason, 'without reason') as what
     from effectively_once.operation where state <> 'succeeded'
   union all ${UNFINISHED_MESSAGES}`
+const SKIPPED_NUMBERS = 1_000_000
 const RESTORED_TRIES_MAX = 90
 const END_CLIENTS = `
   select pg_terminate_backend(pid) from pg_stat_activity
@@ -40,6 +44,8 @@ export async function startCluster(): Promise<Cluster> {
   const address = await movingAddress(primary.service)
   /** When the primary took over. */
   let since = 0
+  const provider = await fakeProvider()
+  const invoices: string[] = []
 
   async function takeOver(next: Server, { kind, lagMs }: Fault): Promise<Loss> {
     const [old, loss] = [primary, await lossOf(primary, next, since)]
@@ -55,23 +61,34 @@ export async function startCluster(): Promise<Cluster> {
   return {
     url: address.through(primary.service.url),
     canRestore: true,
+    invoices,
     restMs: 150,
     admin: () => primary.once.admin,
     async replace(fault, { lagging, stopProcesses }) {
       const { kind, lagMs } = fault
       if (kind === 'restore') {
         const fromMs = Date.now()
+        await primary.ask(LOG_EXACT_NUMBER)
         const backup = await takeBackup(primary.service)
+        invoices.push(await sellInvoice(primary, provider))
         await lagging()
         await stopProcesses()
         await primary.endClients()
         const restored = new Server(await backup.restore(lagMs % 4 === 0 ? 'snapshot' : 'point-in-time'))
         const loss = await takeOver(restored, fault)
-        const window = { fromMs, toMs: Date.now(), confirm: true, actor: 'soak', reason: 'restore' }
+        const window = {
+          fromMs,
+          toMs: Date.now(),
+          skipSequences: SKIPPED_NUMBERS,
+          confirm: true,
+          actor: 'soak',
+          reason: 'restore',
+        }
         // The database counts as in use until the leases of the backup have ended.
         const isDone = async () => (await restored.once.admin.restored(window)).answer === 'restored'
         for (let tries = 1; !(await isDone()); tries += 1, await pause(1_000))
           if (tries === RESTORED_TRIES_MAX) throw new Error('`restored` does not act')
+        invoices.push(await sellInvoice(restored, provider))
         return loss
       }
       const standby = await startStandby(primary.service)
@@ -87,7 +104,7 @@ export async function startCluster(): Promise<Cluster> {
     left: async () => (await primary.ask<{ what: string }>(LEFT)).map(({ what }) => what),
     async stop() {
       address.close()
-      await primary.stop()
+      await Promise.all([primary.stop(), provider.stop()])
     },
   }
 }

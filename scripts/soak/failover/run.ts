@@ -16,8 +16,18 @@ import { WaitLimit } from '../wait-limit.ts'
 import type { Cluster } from './cluster.ts'
 import { type Fault, faultsOf } from './faults.ts'
 import { Fleet, NAMES } from './fleet.ts'
-import { countsOf, type Facts, isOwn, judge, mustBeReported, type Replacement } from './judge.ts'
+import {
+  type Compared,
+  countsOf,
+  type Facts,
+  isOwn,
+  judge,
+  mustBeReported,
+  progressOf,
+  type Replacement,
+} from './judge.ts'
 import { Operator } from './operator.ts'
+import { Statements } from './statements.ts'
 
 interface Options {
   readonly failovers: number
@@ -49,7 +59,16 @@ export async function soakFailovers(options: Options): Promise<number> {
   const env = { DATABASE_URL: cluster.url, BROKER_ADDRESS: broker.address, PROVIDERS }
   const ports = [await freePort(), await freePort()]
   const fleet = new Fleet({ script: options.script, env, ports, history })
-  const run = new Run({ ...options, cluster, broker, providers: [withKeys, withoutKeys], fleet, history, ports })
+  const run = new Run({
+    ...options,
+    cluster,
+    broker,
+    providers: [withKeys, withoutKeys],
+    statements: new Statements({ withKeys, withoutKeys }),
+    fleet,
+    history,
+    ports,
+  })
   const findings = await run.findings().catch((error: unknown): undefined => {
     console.error(error)
   })
@@ -67,6 +86,7 @@ interface Parts extends Options {
   readonly cluster: Cluster
   readonly broker: BrokerServer
   readonly providers: readonly FakeProvider[]
+  readonly statements: Statements
   readonly fleet: Fleet
   readonly history: History
   readonly ports: readonly number[]
@@ -96,30 +116,33 @@ class Run {
     await fleet.start()
     let isStopped = false
     const load = Promise.all(Array.from({ length: CALLERS }, (_, n) => this.#callers.run(`c${n}`, () => isStopped)))
+    let hasStopped = false
+    void load.then(() => (hasStopped = true))
     let stalled = await this.#stalled(0)
     for (const fault of faultsOf(failovers, seededRandom(seed + 1), cluster.canRestore)) {
       if (stalled.length === 0) stalled = await this.#cause(fault)
     }
     isStopped = true
     this.#waitLimit.begin(stalled.length === 0 ? waitMsMax : 0)
+    await until(() => hasStopped, RECOVERS_WITHIN_MS)
+    const compared = await this.#compare()
     const left = await this.#settle(load.then(() => this.#callers.repeatAll(2 * CALLERS)))
     await fleet.stop()
     return [
       ...stalled.map((name) => `I12: ${name} commits nothing after fail-over ${this.replacements.length}`),
       ...left.map((what) => `I12: ${what}`),
       ...fleet.crashed.map((name) => `crashes: ${name} has ended by itself`),
-      ...judge(await this.#facts(left.length === 0)),
+      ...judge(await this.#facts(compared, left.length === 0)),
     ]
   }
 
   /** Returns the processes that have not recovered. */
   async #cause(fault: Fault): Promise<readonly string[]> {
-    const { cluster, fleet, history } = this.#parts
+    const { cluster, fleet, history, statements } = this.#parts
     await this.#operator.resolve()
-    const loss = await cluster.replace(fault, {
-      lagging: () => this.#lagging(fault.lagMs),
-      stopProcesses: () => fleet.stop(),
-    })
+    const replace = () =>
+      cluster.replace(fault, { lagging: () => this.#lagging(fault.lagMs), stopProcesses: () => fleet.stop() })
+    const loss = await (fault.kind === 'restore' ? statements.during(replace) : replace())
     const replacedAt = Date.now()
     const what = `${this.replacements.length + 1}: ${fault.kind}, ${fault.lagMs} ms of lag`
     history.add({ kind: 'disturbed', at: performance.now(), what })
@@ -156,6 +179,22 @@ class Run {
     return missing
   }
 
+  /** As the runbook says, when no job in doubt is left. A request in doubt stays unfinished until its caller repeats it. */
+  async #compare(): Promise<Compared> {
+    const { cluster, statements } = this.#parts
+    const ofRoutes = new Set(this.#callers.keys.flatMap(({ key, route }) => (route === 'charge' ? key : [])))
+    await until(async () => {
+      await this.#operator.resolve()
+      const marks = await cluster.marks(0)
+      return statements.references.every((one) => ofRoutes.has(one) || progressOf(one, marks) !== 'begun')
+    }, RECOVERS_WITHIN_MS)
+    const compared = await statements.compare(cluster)
+    const named = compared.rows.filter(({ isNamed }) => isNamed)
+    if (cluster.canRestore)
+      console.log(`compare: ${named.length} of ${compared.rows.length} calls in the windows of restores are unknown`)
+    return compared
+  }
+
   /** Waits until `asking` has ended and no work is left, or the run gives up. Returns what is left. */
   async #settle(asking: Promise<unknown>): Promise<readonly string[]> {
     const { cluster, broker } = this.#parts
@@ -174,7 +213,7 @@ class Run {
     }
   }
 
-  async #facts(isFinished: boolean): Promise<Facts> {
+  async #facts(compared: Compared, isFinished: boolean): Promise<Facts> {
     const { cluster, broker, providers, history, fleet } = this.#parts
     const answers = answersIn(history.entries)
     const requests = this.#callers.keys.map((request) => ({ ...request, answers: answers.get(request.key) ?? [] }))
@@ -186,7 +225,16 @@ class Run {
       `${requests.length} operations, ${published.size} events, ${calls.size} calls, of which ${repeated} were repeated and ${this.#operator.resolved} looked up by the operator`,
     )
     const replacements = this.replacements.map((one) => ({ ...one, isReported: one.isReported() }))
-    return { requests, replacements, marks: await cluster.marks(0), published, calls, isFinished }
+    return {
+      requests,
+      replacements,
+      marks: await cluster.marks(0),
+      published,
+      calls,
+      invoices: cluster.invoices ?? [],
+      compared,
+      isFinished,
+    }
   }
 }
 

@@ -32,6 +32,13 @@ export interface Work {
   readonly children: readonly Payment[]
 }
 
+/** Also the name of the effect, because the ids of the two providers overlap. */
+export type ProviderName = 'withKeys' | 'withoutKeys'
+
+/** A provider that knows keys would hide a second call. */
+export const providerOf = (delivery: Payment['delivery']): ProviderName =>
+  delivery === 'keyed' ? 'withKeys' : 'withoutKeys'
+
 export const HOLDS_MS = 2_500
 export const SLEEPS_MS = 2_000
 /** A call is applied within this time, also on a busy machine. */

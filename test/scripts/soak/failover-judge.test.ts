@@ -19,10 +19,13 @@ const RIGHT: Facts = {
   marks: MARKS,
   published: new Set([0, 1, 2]),
   calls: new Map([[KEY, 1]]),
+  invoices: ['fx_1', 'fx_2'],
+  compared: { rows: [{ reference: KEY, isNamed: false }], marks: MARKS },
   isFinished: true,
 }
 const TWICE = { calls: new Map([[KEY, 2]]) }
-const CALL = { calls: [{ operationId: 'a', reference: KEY, attempts: 1 }] }
+const CALL = { calls: [{ operationId: 'a', effect: 'withoutKeys', reference: KEY, attempts: 1 }] }
+const compared = (isNamed: boolean, marks: Mark[]) => ({ compared: { rows: [{ reference: KEY, isNamed }], marks } })
 
 function lost(loss: Partial<Loss>, more: Partial<Replacement> = {}): Partial<Facts> {
   const usual = { kind: 'reset', lagMs: REPORTED_LAG_MS, isReported: true } as const
@@ -43,6 +46,9 @@ test.for<readonly [string, string, Partial<Facts>]>([
   ['a second call of a job that the backup has', 'calls', { ...TWICE, ...lost(CALL, { kind: 'restore' }) }],
   ['a loss without a warning', 'reports', lost({ marks: [mark('book', 9)] }, { isReported: false })],
   ['a warning without a loss', 'reports', lost(NO_LOSS, { lagMs: 0 })],
+  ['an order with the charge of another', 'sequences', { invoices: ['fx_1', 'fx_1'] }],
+  ['a call of lost work that `compare` does not name', 'compare', compared(false, [])],
+  ['a call of finished work that `compare` names', 'compare', compared(true, MARKS)],
 ])('the judge finds %s', ([, rule, change]) => {
   expect(judge({ ...RIGHT, ...change }).map((finding) => finding.split(':')[0])).toEqual([rule])
 })
@@ -54,6 +60,7 @@ test.for<readonly [string, Partial<Facts>]>([
   ['an answer whose commit was lost', { requests: job('keyed', 9), ...lost({ marks: [mark('order', 9)] }) }],
   ['an unreported loss of the last second', lost({ marks: [mark('book', 9)] }, { lagMs: 500, isReported: false })],
   ['a missing step while work is left', { marks: without('book', 2), isFinished: false }],
+  ['a call of lost work that `compare` names', compared(true, [])],
 ])('the judge accepts %s', ([, change]) => {
   expect(judge({ ...RIGHT, ...change })).toEqual([])
 })
