@@ -53,7 +53,8 @@ export async function startCluster(): Promise<Cluster> {
       rejoin = async () => {
         await (thaw ? thaw() : restarted)
         await until('the old primary follows', () => follows(old, others))
-        return (await rollbacksOf(old)) > rollbacks ? ', rolled back' : ''
+        // The start after a kill raises the number too.
+        return (await rollbacksOf(old)) > rollbacks + (thaw ? 0 : 1) ? ', rolled back' : ''
       }
       return NO_LOSS
     },
