@@ -44,7 +44,8 @@ export interface StepRow extends Omit<NewStep, 'effect'> {
 }
 
 /** An effect's first attempt is counted with its intent. One of a lost window may have been made at any time in it. */
-export function newStepRow({ effect: intent, lostWindow, ...step }: NewStep, fence: bigint, nowMs: number): StepRow {
+export function newStepRow(given: NewStep, fence: bigint, nowMs: number): StepRow {
+  const { effect: intent, lostWindow, ...step } = given
   if (intent === undefined) return { ...step, fence }
   const counts = { attempts: 1, keyGeneration: 0, looks: 0, unused: false, formerKeys: [], answeredAttempt: null }
   const unknownSinceMs = step.state === 'unknown' ? nowMs : null
