@@ -13,10 +13,11 @@ export const CSV_HEADER =
   '\ufeffkind,operation,effect,called_at,our_amount,our_currency,line,id,provider_key,reference,amount,currency,row_at,sentence,command,our_reference,our_id,our_provider_key\r\n'
 const CONVERTED = /^(?:\P{L}|(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)\p{L}*\W*\d|(?:true|false)$)/iu
 
-/** By kind, because a flood of one kind must not hide the only double charge. */
+/** By kind, because a flood of one kind must not hide the only double charge. Nor must rows without a call hide one that has a call. */
 export function keepFirst(kept: Map<DifferenceKind, Difference[]>, difference: Difference, eachMax: number): void {
   const alike = kept.get(difference.kind) ?? []
-  if (alike.length < eachMax) kept.set(difference.kind, [...alike, difference])
+  const count = alike.filter(({ call }) => (call === null) === (difference.call === null)).length
+  if (count < eachMax) kept.set(difference.kind, [...alike, difference])
 }
 
 export function csvLine({ kind, call, row, sentence, command }: Difference): string {

@@ -24,6 +24,7 @@ import { REFUSED } from '../repair/notices.ts'
 import { explain } from '../repair/read-state-for-notice.ts'
 import { CallTable, NAMES, ROWS_MAX } from './call-table.ts'
 import { type FileRows, storedIdsOf } from './file-reader-interface.ts'
+import { LostWindows } from './lost-windows.ts'
 import { Matching } from './matching.ts'
 import type { CompareOptions, CompareReport } from './options-and-report-types.ts'
 import { readCalls } from './read-calls.ts'
@@ -87,13 +88,16 @@ export async function compare(
   const kept = await Promise.all(effects.map((effect) => store.keptSinceMs(effect, RETENTION_DEFAULT_MS)))
   const known = kept.filter((sinceMs) => sinceMs !== undefined)
   const matching = new Matching(calls, { ...settings, keptSinceMs: known.length === 0 ? Infinity : Math.max(...known) })
+  const lost = new LostWindows(settings)
+  await lost.read(engine.store)
   const file = rows as Partial<FileRows>
   file.useStoredIds?.(storedIdsOf(calls))
   for await (const row of rows) {
     const line = row?.line ?? counts.rows + 1
     checkRow(row, line)
     counts.rows += 1
-    const difference = counts.add(matching.ofRow(row, line))
+    const origin = lost.covers(row) ? await lost.originOf(row, matching.operationsOf(row)) : undefined
+    const difference = counts.add(matching.ofRow(row, line, origin))
     if (difference !== undefined) await onDifference?.(difference)
     if (counts.rows % PROGRESS_EVERY === 0) await pause()
   }
@@ -106,7 +110,11 @@ export async function compare(
     if (call % PROGRESS_EVERY === 0) await pause()
   }
   await pause()
-  return counts.report(known.length > 0, matching.remarks(), [...unchecked, ...matching.unchecked()])
+  return counts.report(
+    known.length > 0,
+    [...matching.remarks(), ...lost.remarks],
+    [...unchecked, ...matching.unchecked()],
+  )
 }
 
 /** A call in a loop is stored as `NAME`, `NAME::2` and so on. */

@@ -20,6 +20,7 @@ export type Finding =
         | 'notApplied'
         | 'otherPeriod'
         | 'older'
+        | 'lostWork'
     }
   /** `isRecorded`: the stored result names this row. */
   | { readonly is: 'twice'; readonly firstLine: number; readonly isRecorded: boolean }
@@ -99,6 +100,12 @@ function wordsOf(
         'The row is older than its call, so the provider may have answered with an earlier payment. After a restore or a fail-over, ' +
           'that can be the payment of a lost order with the same number. Check at the provider who has paid.',
       ]
+    case 'lostWork':
+      return [
+        'unknown',
+        'The row lies in a window whose commits were lost, and its operation was started later, so the row comes from lost work. ' +
+          'If a new order has got the number of a lost one, it was sold on that payment. Check at the provider who has paid.',
+      ]
     case 'amount': {
       const ours = [call.amount, call.currency].join(' ').trim()
       return ['amount', `The call was for ${ours}, and the row says otherwise. Correct or accept the difference.`]
@@ -172,6 +179,9 @@ export const NOTES: Readonly<Record<ApartReason | 'unreadable', string>> = {
 }
 
 export const MORE_OLDER_ROWS = 'Further rows that are older than their call, and are not listed'
+export const NO_TIMES =
+  'Commits were lost in this period. Rows without a time of day cannot show that a new order has got the payment of a lost one.'
+export const NO_AUDIT = 'The payments of lost work were not looked for, because this role may not read the audit log.'
 export const NO_AMOUNTS = 'Amounts that were not compared, because their rows have none'
 export const NO_CALLS = 'No stored call has this name of an effect. Check the name; otherwise all records have expired.'
 export const NO_MATCH = 'No row names a call. Check that the rows and the stored results have the same kind of id.'

@@ -17,6 +17,7 @@ export class VerdictCounts {
   total = 0
   unreadable = 0
   #matched = 0
+  #unknownWithoutCall = 0
   readonly #differences: Difference[] = []
   readonly #counts = { missing: 0, unknown: 0, twice: 0, amount: 0, 'failed-but-charged': 0, 'in-doubt': 0 }
   readonly #apart = { edgeRows: 0, edgeCalls: 0, expiredRows: 0, otherSignRows: 0, unmatchableCalls: 0, accounted: 0 }
@@ -40,6 +41,7 @@ export class VerdictCounts {
       if (alike.length < UNDECIDED_MAX) alike.push(verdict.call)
     } else {
       this.#counts[verdict.kind] += 1
+      if (verdict.kind === 'unknown' && verdict.call === null) this.#unknownWithoutCall += 1
       if (++this.total <= DIFFERENCES_MAX) this.#differences.push(verdict)
       return verdict
     }
@@ -60,7 +62,7 @@ export class VerdictCounts {
     if (!hasCalls) notes.push(NO_CALLS)
     else if (apart.expiredRows > 0) notes.push(KEEP_LONGER)
     if (isVoid) notes.push(INCONCLUSIVE)
-    else if (calls > 0 && rows > 0 && rows === uncompared + this.#counts.unknown) notes.push(NO_MATCH)
+    else if (calls > 0 && rows > 0 && rows === uncompared + this.#unknownWithoutCall) notes.push(NO_MATCH)
     if (isPartial && !isVoid) notes.push(PARTLY)
     const undecided = Object.entries(this.#undecided).flatMap(([doubt, alike]) =>
       alike.map((call) => ({ call, sentence: DOUBTS[doubt as Doubt] })),

@@ -27,7 +27,7 @@ export function reportText(
 ): string {
   const kinds = Object.entries(counts).flatMap(([kind, count]) => (count === 0 ? [] : `${count} ${kind}`))
   const none = isInconclusive || undecided.length > 0 ? 'not all could be checked' : 'none'
-  const summary = `Calls: ${calls}. Rows: ${rows}. Matched: ${matched}. Differences: ${kinds.join(', ') || none}.`
+  const summary = `Calls in the period: ${calls}. Rows: ${rows}. Rows that match a call of any time: ${matched}. Differences: ${kinds.join(', ') || none}.`
   const more = total > shown.length ? [`Not shown: ${total - shown.length}. --csv FILE writes all differences.`] : []
   const open = [...new Set(undecided.map(({ sentence }) => sentence))].map((reason) => {
     const alike = undecided.filter(({ sentence }) => sentence === reason).slice(0, UNDECIDED_MAX)
