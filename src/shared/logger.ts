@@ -53,6 +53,7 @@ export const NEEDS_PERSON: readonly string[] = [
   'consumer-dead-letter',
   'consumer-quarantined',
   'database-copied',
+  'effect-denied',
   'effect-unknown',
   'expired-kept',
   'finish-given-up',

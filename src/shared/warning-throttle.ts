@@ -43,7 +43,7 @@ export class WarningThrottle {
     return this.#byCode.get(code)?.get(about)?.recovered(message) ?? false
   }
 
-  /** Drops the planned reports and summaries. */
+  /** Reports the counts that wait for a summary, and drops the delayed reports. */
   end(): void {
     for (const failures of this.#byCode.values()) for (const failure of failures.values()) failure.end()
     this.#byCode.clear()
@@ -103,6 +103,7 @@ class RepeatedFailure {
   end(): void {
     this.#endDelay()
     clearTimeout(this.#summary)
+    if (this.#unreported > 0) this.#reportCount('until the close')
   }
 
   #endDelay(): void {
@@ -144,11 +145,15 @@ class RepeatedFailure {
     const goesOn = this.#unreported > 0
     this.#summary = goesOn ? this.#planSummary() : undefined
     if (!goesOn && !this.#isReported) this.#summaries = 0
-    this.#reportRecovery()
+    this.#reportCount(`in ${minutes} min`)
     this.#recoveries = 0
+  }
+
+  #reportCount(time: string): void {
+    this.#reportRecovery()
     const count = this.#unreported
     this.#unreported = 0
-    if (count > 0) this.#sayFailure(`${moreTimes(count)} in ${minutes} min: ${this.#message}`, count)
+    if (count > 0) this.#sayFailure(`${moreTimes(count)} ${time}: ${this.#message}`, count)
   }
 }
 

@@ -32,7 +32,7 @@ export async function returnedRefusalOf<Request, R>(
   const { failure, error, returned } = call
   if (returned === undefined) return undefined
   if (!isSettled) {
-    reportReturnedRefusal(port, settings, call, false)
+    reportReturnedRefusal(port, settings, call, false, port.held.gate?.kind)
     return undefined
   }
   const result = await resultOf(settings.name, settings, returned.value as R, port)
@@ -42,6 +42,6 @@ export async function returnedRefusalOf<Request, R>(
     reportFailure(port, settings, failure, error, false)
     return undefined
   }
-  reportReturnedRefusal(port, settings, call, true)
+  reportReturnedRefusal(port, settings, call, true, port.held.gate?.kind)
   return { failure, result }
 }

@@ -25,7 +25,8 @@ export function returnedFailureCases(open: () => Shop): void {
   function order(options: Options, after = (_op: LiveOp<unknown>, result: Returned): unknown => result) {
     const shop = open()
     const kind = shop.define(async (op) => await after(op, await effect(op, 'charge', options)), SOON)
-    const refusals = () => shop.warnings.filter(({ code }) => code === 'effect-refused').map(({ message }) => message)
+    const refusals = (of = 'effect-refused') =>
+      shop.warnings.filter(({ code }) => code === of).map(({ message }) => message)
     return { shop, kind, refusals, run: () => kind.run(shop.job, WAITS) }
   }
   const inTurn = (...answers: readonly Returned[]) => {
@@ -50,7 +51,10 @@ export function returnedFailureCases(open: () => Shop): void {
 
   test.for([401, 403])('a returned %i stays the result, and is logged as needing a person', async (status) => {
     const { run, refusals } = order({ call: inTurn(failure(status), PAID) })
-    expect([await run(), refusals()]).toMatchObject([{ value: failure(status) }, [expect.stringContaining('a person')]])
+    expect([await run(), refusals('effect-denied')]).toMatchObject([
+      { value: failure(status) },
+      [expect.stringContaining('a person')],
+    ])
   })
 
   test('a returned 409 of a call without a key stays the result', async () => {
