@@ -26,8 +26,6 @@ export async function planRestore(
     const skipsMax = Math.min(Math.floor(Number(row['room']) / 2), Number.MAX_SAFE_INTEGER)
     return { name, skips: keepSequences.includes(name) ? 0 : Math.min(skipSequences, skipsMax), skipsMax }
   })
-  if (keepSequences.some((kept) => !sequences.some(({ name }) => name === kept)))
-    throw new TypeError('once.admin.restored: keepSequences takes names as the plan lists them, with their schema')
   const carryOut = async () => {
     await send(sql.doubtOperations(window))
     await send(sql.doubtCalls(window))

@@ -15,6 +15,7 @@ import type {
   RestorePlan,
 } from '../../../../../contracts/store/admin/after-database-move.ts'
 import type { Act } from '../../../../../contracts/store/admin-act.ts'
+import { shown } from '../../../../../shared/options.ts'
 import { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgPool, PgResult } from '../../connection/driver-types.ts'
 import { actError, otherEnvironment, toStoreError } from '../../connection/errors.ts'
@@ -109,9 +110,12 @@ export class PostgresMoves implements MoveStore, MoveChecks {
   async restored(act: Act, restore: Restore): Promise<RestorePlan> {
     const { schema } = this.#settings
     const { window, tickIds, confirm } = restore
-    const result = await this.#act('preparing a restored database', async (send): Promise<RestorePlan> => {
+    const result = await this.#act('preparing a restored database', async (send): Promise<RestorePlan | TypeError> => {
       const [row = {}] = (await send(this.#sql.unfinished({ quotedSchema: schema }))).rows
       const [found, carryOut] = await planRestore(send, schema, restore)
+      const mistyped = restore.keepSequences.find((kept) => !found.sequences.some(({ name }) => name === kept))
+      // Not thrown, because an error without a state would count as a failed connection.
+      if (mistyped !== undefined) return noSuchSequence(mistyped)
       const plan = { ...found, messages: Number(row['outbox']) + Number(row['inbox']), ticks: tickIds.length }
       if (row['in_use'] === true) return { answer: 'inUse', ...plan }
       if (!confirm) return { answer: 'planned', ...plan }
@@ -120,6 +124,7 @@ export class PostgresMoves implements MoveStore, MoveChecks {
       await carryOut()
       return { answer: 'restored', ...plan }
     })
+    if (result instanceof TypeError) throw result
     return result === 'busy' ? { answer: result, operations: [], messages: 0, ticks: 0, sequences: [] } : result
   }
 
@@ -162,6 +167,11 @@ export class PostgresMoves implements MoveStore, MoveChecks {
       return result
     })
   }
+}
+
+function noSuchSequence(name: string): TypeError {
+  const cause = `once.admin.restored cannot keep the sequence ${shown(name)}, because there is none`
+  return new TypeError(`${cause}. Write the names as the plan lists them, with their schema`)
 }
 
 function nameIn({ rows }: PgResult): string | undefined {
