@@ -20,8 +20,8 @@ const DAYS_BACK = new Map([
   ['yesterday', 1],
 ])
 const SPAN = /^(\d{1,9})([smhd])$/
-const ISO = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,3})?)?)(Z|[+-]\d\d:\d\d)?)?$/
-const FORMS = '2026-03-01, 2026-03-01T09:30+01:00, yesterday, today, or an age such as 90m, 6h or 7d'
+const ISO = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,6})?)?)(Z|[+-]\d\d(?::\d\d)?)?)?$/
+const FORMS = '2026-03-01, 2026-03-01T09:30+01:00, yesterday, today, now, or an age such as 90m, 6h or 7d'
 
 export function periodOptions(command: Command): Command {
   return withEnds(command, 'UTC', (text) => instant(text))
@@ -48,11 +48,13 @@ export function spanMs(text: string): number {
 }
 
 export function instant(text: string, nowMs: number = Date.now(), zone: Zone = (clockMs) => clockMs): number {
+  if (text === 'now') return nowMs
   const daysBack = DAYS_BACK.get(text)
   if (daysBack !== undefined) return zone((Math.floor(clockOf(zone, nowMs) / UNIT_MS.d) - daysBack) * UNIT_MS.d)
   if (SPAN.test(text)) return Math.max(0, nowMs - spanMs(text))
   const [, day, time = '00:00', offset] = ISO.exec(text) ?? []
-  const atMs = Date.parse(`${day}T${time}${offset ?? 'Z'}`)
+  // PostgreSQL prints an offset without its minutes.
+  const atMs = Date.parse(`${day}T${time}${offset?.replace(/^.\d\d$/, '$&:00') ?? 'Z'}`)
   // Date.parse takes 30 February as a day in March.
   if (atMs >= 0 && new Date(`${day}T00:00Z`).toJSON().startsWith(`${day}`)) {
     return offset === undefined ? Math.max(0, zone(atMs)) : atMs

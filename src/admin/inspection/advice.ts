@@ -104,8 +104,7 @@ export const GROUP_STEPS_ON_MONGO: typeof GROUP_STEPS = {
 
 export function lossStep(from = 'FROM', to = 'TO'): NextStep {
   return [
-    'A fail-over or a restore has taken back the commits of this window. Work goes on, but calls of that time have no record and may repeat, and so may serial ids. Follow docs/operate/restore.md, which stops all processes for the first command. Then accept the loss',
-    actCommand(`restored --from ${from} --to ${to}`),
+    `A fail-over or a restore has taken back the commits of this window. Work goes on, but calls of that time have no record and may repeat, and so may serial ids. Follow all steps of docs/operate/restore.md, with the window from ${from} to ${to}. The next command repairs nothing: run it only after the last step, to accept the loss`,
     actCommand(`account --lost-until ${to}`),
   ]
 }

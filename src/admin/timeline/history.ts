@@ -17,6 +17,7 @@ import { placedEvent } from '../failure-source-lines.ts'
 import { reasonText } from '../operation-advice.ts'
 import type { TimelineEntry } from './entry.ts'
 import { entryOf, type LinkedOperation } from './linked-operation.ts'
+import { isBeforeRestore } from './restore.ts'
 
 /** A timeline has at most this many entries of each history and each audit, the newest. */
 export const HISTORY_MAX = 100
@@ -62,7 +63,8 @@ export function historyEntries(operation: LinkedOperation): TimelineEntry[] {
     const text = `about ${subject}: ${actSentence(act).replace(/\.$/, '')}`
     entries.push(entryOf(operation, 'audited', text, { atMs: act.atMs, part: 'act' }))
   }
-  if (job?.state === 'processing' && job.fence > 0n && job.leaseLeftMs === null && !wasGivenBack(history, job.fence)) {
+  const isLeaseOver = job?.state === 'processing' && job.fence > 0n && job.leaseLeftMs === null
+  if (isLeaseOver && !wasGivenBack(history, job.fence) && !isBeforeRestore(operation, job.fence)) {
     entries.push(
       entryOf(operation, 'crashed', `the process that ran ${noun} has crashed or stalled: its lease is over`),
     )
@@ -76,7 +78,8 @@ function failureOf({ event, detail, fence }: JobEvent): Pick<TimelineEntry, 'isF
   return { ...(isFailure && { isFailure }), ...(place !== undefined && { place }) }
 }
 
-function told({ noun, history }: LinkedOperation, happened: JobEvent, act?: AuditEntry): [event: string, text: string] {
+function told(operation: LinkedOperation, happened: JobEvent, act?: AuditEntry): [event: string, text: string] {
+  const { noun, history } = operation
   const { event, detail, fence, place } = placedEvent(happened, undefined)
   const why = detail === null ? '' : ` (${withPlace(reasonText(detail), place)})`
   const wait = event === 'released' ? waitIn(detail) : undefined
@@ -90,6 +93,8 @@ function told({ noun, history }: LinkedOperation, happened: JobEvent, act?: Audi
   switch (event) {
     case 'takenOver':
       if (waited !== undefined && attempt === 1n) return ['continued', `${noun} continued after its wait`]
+      if (isBeforeRestore(operation, fence - 1n) && !isBeforeRestore(operation, fence))
+        return ['continued', `${noun} continued after the restore`]
       // MongoDB drops the oldest entries, which would show how the attempt before has ended.
       return wasGivenBack(history, fence - 1n) || (happened === history[0] && fence > 2n)
         ? ['retried', `attempt ${attempt} of ${noun} began`]

@@ -22,6 +22,7 @@ import type { TimelineEntry } from './entry.ts'
 import { historyEntries } from './history.ts'
 import { entryOf, type LinkedOperation, type StoredLink } from './linked-operation.ts'
 import type { LinkedRecords } from './linked-records.ts'
+import { doubtOf } from './restore.ts'
 
 /** `placeMs` sorts it, also if its time is not stored. */
 export type Placed = readonly [placeMs: number, entry: TimelineEntry]
@@ -128,11 +129,17 @@ function callEntries(
   const call = (event: string, text: string, more?: Partial<TimelineEntry>) =>
     entryOf(operation, event, text, { part: 'call', name, providerKey, ...more })
   const [firstKey = providerKey, ...between] = formerKeys
-  const first = `${operation.noun} made the call ${name}, with the provider key ${firstKey}`
-  const entries = [call('called', first, { atMs: createdAtMs, providerKey: firstKey })]
+  // A restore counts one attempt that may have been lost, and dates it at the end of its window.
+  const doubt = doubtOf(operation)
+  const isAssumed = doubt !== undefined && effect.delivery !== 'at-least-once' && (createdAtMs ?? 0) >= doubt.sinceMs
+  const made = isAssumed ? `may have made the call ${name} in the lost window` : `made the call ${name}`
+  const first = `${operation.noun} ${made}, with the provider key ${firstKey}`
+  const entries = [call('called', first, { atMs: isAssumed ? undefined : createdAtMs, providerKey: firstKey })]
   if (attempts > 1) {
     const keys = formerKeys.length === 0 ? 'the same key' : `new keys: ${[...between, providerKey].join(', ')}`
-    const text = `the call ${name} was made again, ${attempts} times in all, with ${keys}`
+    const isLastAssumed = doubt?.toMs === Math.round(lastAttemptAtMs ?? Number.NaN)
+    const again = isLastAssumed ? 'may have been made again in the lost window' : 'was made again'
+    const text = `the call ${name} ${again}, ${isAssumed || isLastAssumed ? 'up to ' : ''}${attempts} times in all, with ${keys}`
     entries.push(call('calledAgain', text, { atMs: lastAttemptAtMs, count: attempts - 1 }))
   }
   const claim = operation.history.find(({ event, fence }) => event === 'takenOver' && fence === step.fence)

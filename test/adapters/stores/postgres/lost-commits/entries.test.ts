@@ -20,10 +20,10 @@ test('a loss is one entry in list, the console and the gauges until a person acc
 
   const { out } = await cli('list')
   expect(out).toMatch(new RegExp(`^Lost commits: 1\n.*commits-lost +${FROM} +${TO}`, 's'))
-  expect(out).toContain(`restored --from ${FROM} --to ${TO}`)
+  expect(out).toContain(`all steps of docs/operate/restore.md, with the window from ${FROM} to ${TO}`)
   expect(await attention(once.admin)).toMatchObject({
     findings: [{ state: 'commits-lost', name: `from ${FROM} to ${TO}` }],
-    advice: [{ commands: [expect.stringContaining(FROM), expect.stringContaining(`account --lost-until ${TO}`)] }],
+    advice: [{ commands: [expect.stringContaining(`account --lost-until ${TO}`)] }],
   })
   const registry = new Registry()
   prometheus(once, registry)
