@@ -105,6 +105,7 @@ async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
     $OTHER_ID: unpaidId,
     '{"id":"ch_1"}': JSON.stringify({ id: chargeOf('paid') }),
     'statement.csv': join(cwd, 'statement.csv'),
+    'differences.csv': join(cwd, 'differences.csv'),
   }
   const commands = await commandsOfPage()
   async function next(name: string, exitCode = 0): Promise<string> {
@@ -154,11 +155,15 @@ async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
   expect(charges.map(({ name }) => name).sort()).toEqual([...names, 'lost'].sort())
 
   // Step 7.
-  const inWindow = charges.filter(({ at }) => at < (values['$TO'] ?? ''))
-  const statement = ['id,amount,currency,created', ...inWindow.map(({ id, at }) => `${id},42.00,EUR,${at}`)]
+  expect(await next('list')).toContain('Nothing matches')
+  const statement = ['id,amount,currency,created', ...charges.map(({ id, at }) => `${id},42.00,EUR,${at}`)]
   await writeFile(join(cwd, 'statement.csv'), statement.join('\n'))
   const report = await next('compare', 3)
-  expect(report).toMatch(new RegExp(`^unknown: row .*: ${chargeOf('lost')} [^]*Differences: 1 unknown\\.`, 'm'))
+  // The job of the repeated webhook has a row of lost work too, which is listed if the restore has taken a second.
+  const listed = report
+    .match(/^(unknown|twice|missing): .*/gm)
+    ?.filter((line) => !line.includes(chargeOf('by webhook')))
+  expect(listed, report).toEqual([expect.stringMatching(`^unknown: row .*: ${chargeOf('lost')} `)])
   expect(commands).toEqual([])
   expect(await after.once.admin.audit({ act: 'database.restored' })).toHaveLength(2)
 }

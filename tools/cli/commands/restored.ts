@@ -74,8 +74,8 @@ function textOf({ answer, operations, messages, ticks, sequences }: RestorePlan,
     '  1. If webhooks or messages of the window are to be sent again, pause your kinds, take them in, and run this command again.',
     '  2. Start the processes soon, because providers forget their keys.',
     '  3. Run `effectively-once list`. Look up each unknown call at its provider, and `resolve` it.',
-    `  4. Export each provider's statement, and run \`effectively-once compare FILE --effect NAME --from ${from} --to ${to}\`.`,
-    '     Its unknown rows are the calls of lost work. Refund or book them.',
+    `  4. Export each provider's statement, and run \`effectively-once compare FILE --effect NAME --from ${from} --to now\`.`,
+    '     It lists the calls of lost work, those that were made twice, and new orders that have got the payment of a lost one.',
   ]
   const parts = [doubted, numbers, answer === 'restored' ? remaining : [ENDS[answer]]]
   return paragraphs(parts.map((lines) => lines.join('\n')))
