@@ -54,7 +54,7 @@ async function scene(context: TestContext, { agoMs = 10_000, hasFacts = true } =
     /** The jobs so far are from before the window. */
     backdate: () =>
       kept.pool.query(`update effectively_once.operation set created_at = created_at - interval '2 hours'`),
-    async restored() {
+    restored: async () => {
       const clients = await Promise.all(Array.from({ length: kept.pool.totalCount }, () => kept.pool.connect()))
       // A stopped worker's session would count as one at work.
       await Promise.all(clients.map((client) => client.query('select').finally(() => client.release())))
@@ -78,12 +78,13 @@ test.for(['listed', 'accepted', 'restored'])(
     expect(await compare()).toMatchObject({ matched: 5, total: 0 })
 
     const [from = '', to = ''] = Object.values(period()).map((ms) => new Date(ms).toJSON())
+    const losses = (await kept.store.lostCommits?.()) as PostgresLostCommits
     if (loss === 'restored') await restored()
-    else await ((await kept.store.lostCommits?.()) as PostgresLostCommits).add({ from, to }, 1, 1)
+    else await losses.add({ from, to }, 1, 1)
     if (loss === 'accepted')
       expect((await kept.cli('account', '--lost-until', to, '--actor', 'ann', '--reason', 'test')).code).toBe(0)
     const { differences, matched } = await compare()
-    expect([matched, ...differences.map(({ call }) => call?.reference).sort()]).toEqual([2, '34', '35', '36'])
+    expect([matched, ...differences.map(({ call }) => String(call?.reference)).sort()]).toEqual([2, '34', '35', '36'])
 
     await kept.once.admin.accountForRows({ id: differences[0]?.call?.id ?? '', effect: 'charge', rows: 1 }, ACT)
     expect(await compare()).toMatchObject({ total: 2, apart: { accounted: 1 } })
