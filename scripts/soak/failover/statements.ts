@@ -44,7 +44,8 @@ export class Statements {
     for (const { applied, ...options } of this.#all) {
       const statement = applied.map(({ id }) => ({ id, atMs: options.fromMs }))
       const { differences } = await cluster.admin().compare(statement, options)
-      const named = new Set(differences.flatMap(({ kind, row }) => (kind === 'unknown' ? row?.id : [])))
+      // A child that has found its own payment is listed too, but with its call.
+      const named = new Set(differences.flatMap(({ call, row }) => (call === null ? row?.id : [])))
       rows.push(...applied.map(({ id, reference = '' }) => ({ reference, isNamed: named.has(id) })))
     }
     return { rows, marks }
