@@ -472,9 +472,13 @@ $function$;
 -- From 0054_job_batches.sql
 -- Claims up to p_limit further jobs for a batch, as `claimAlong` of src/contracts/store/job/job-store.ts describes.
 -- It has the settings of job_claim, for the same reason.
+-- Replaced by 0057_job_family.sql
+-- Claims up to p_limit further jobs for a batch, as `claimAlong` of src/contracts/store/job/job-store.ts describes.
+-- It has the settings of job_claim, for the same reason.
 create or replace function :schema.job_claim_along(p_kind text, p_version integer,
     p_token uuid, p_lease_ms bigint, p_limit integer, p_bytes_max integer, p_floor timestamptz)
-  returns table(r_id uuid, r_scope text, r_payload text, r_trace text)
+  returns table(r_id uuid, r_scope text, r_payload text, r_trace text, r_causes text, r_parent uuid,
+    r_parent_start_ms bigint)
   language plpgsql
   set plan_cache_mode to 'force_generic_plan'
   set enable_seqscan to 'off'
@@ -507,7 +511,7 @@ begin
       for no key update of one skip locked
     ) free
     limit p_limit))
-  returning job.id, job.scope, job.payload, job.trace;
+  returning job.id, job.scope, job.payload, job.trace, job.causes, job.parent, job.parent_start_ms;
 end
 $function$;
 
@@ -621,6 +625,8 @@ $function$;
 -- Takes no predicate lock.
 -- Replaced by 0056_restore.sql
 -- Also passes on the doubt of the starter.
+-- Replaced by 0057_job_family.sql
+-- Also stores the family.
 create or replace function :schema.job_enqueue(p_xid text, p_id uuid, p_key_lock bigint,
     p_token uuid, p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text,
     p_fingerprint bytea, p_scope text, p_kind text, p_version integer, p_payload text, p_delay_ms bigint,
@@ -666,6 +672,8 @@ $function$;
 -- Takes no predicate lock.
 -- Replaced by 0056_restore.sql
 -- Also passes on the doubt of the starter.
+-- Replaced by 0057_job_family.sql
+-- Also stores the family.
 create or replace function :schema.job_enqueue(p_xid text, p_id uuid, p_key_lock bigint,
     p_token uuid, p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text,
     p_fingerprint bytea, p_scope text, p_kind text, p_version integer, p_payload text, p_delay_ms bigint,
@@ -703,6 +711,69 @@ begin
     p_scope, 0, 'infinity', 0,
     case when p_kind is not null then pg_catalog.clock_timestamp() + p_delay_ms * interval '1 millisecond' end,
     0, 0, p_kind, p_version, p_payload, p_member_digests, p_trace, p_started_by, p_retention_ms)
+  on conflict (id) do nothing;
+  if not found then
+    return 'exists';
+  end if;
+  if p_started_by is not null then
+    perform :schema.job_inherit_doubt(p_id, p_started_by);
+  end if;
+  return 'stored';
+end
+$function$;
+
+-- From 0034_timeline.sql
+-- As enqueue (0005) followed by job_keep (0030), but with one write.
+-- Replaced by 0040_acts.sql
+-- Also stores the retention.
+-- Replaced by 0042_serializable.sql
+-- Takes no predicate lock.
+-- Replaced by 0056_restore.sql
+-- Also passes on the doubt of the starter.
+-- Replaced by 0057_job_family.sql
+-- Also stores the family.
+create or replace function :schema.job_enqueue(p_xid text, p_id uuid, p_key_lock bigint,
+    p_token uuid, p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text,
+    p_fingerprint bytea, p_scope text, p_kind text, p_version integer, p_payload text, p_delay_ms bigint,
+    p_member_digests bytea, p_trace text, p_started_by text, p_retention_ms bigint, p_causes text,
+    p_parent uuid, p_parent_start_ms bigint)
+  returns text
+  language plpgsql
+as $function$
+declare
+  v_expires_at timestamptz;
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  if pg_catalog.pg_current_xact_id_if_assigned() is distinct from p_xid::xid8 then
+    return 'ended';
+  end if;
+  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then
+    return 'busy';
+  end if;
+  if pg_catalog.current_setting('transaction_isolation') = 'serializable' then
+    select expires_at into v_expires_at from :schema.operation_find(p_id, true);
+  else
+    select expires_at into v_expires_at from :schema.operation where id = p_id;
+  end if;
+  if found then
+    if v_expires_at > pg_catalog.clock_timestamp() then
+      return 'exists';
+    end if;
+    delete from :schema.operation where id = p_id and expires_at <= pg_catalog.clock_timestamp();
+  end if;
+  if p_parent is not null and p_parent::text is distinct from p_started_by then
+    p_causes := pg_catalog.concat_ws(' ', p_causes, (select causes from :schema.operation_find(p_parent, false)));
+  end if;
+  insert into :schema.operation (id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope,
+    outcome_version, expires_at, fence, due_at, claims, failures, kind, kind_version, payload, member_digests, trace, started_by,
+    retention_ms, causes, parent, parent_start_ms)
+  values (p_id, p_token, 'processing', p_fingerprint_mode, p_fingerprint_key, p_fingerprint,
+    p_scope, 0, 'infinity', 0,
+    case when p_kind is not null then pg_catalog.clock_timestamp() + p_delay_ms * interval '1 millisecond' end,
+    0, 0, p_kind, p_version, p_payload, p_member_digests, p_trace, p_started_by, p_retention_ms, p_causes, p_parent,
+    p_parent_start_ms)
   on conflict (id) do nothing;
   if not found then
     return 'exists';
@@ -848,6 +919,8 @@ $function$;
 -- As in 0034, and also adds the retention.
 -- Replaced by 0056_restore.sql
 -- Also passes on the doubt of the starter.
+-- Replaced by 0057_job_family.sql
+-- Also stores the causes.
 create or replace function :schema.job_keep_start(p_answer text, p_id uuid, p_token uuid,
     p_member_digests bytea, p_trace text, p_started_by text)
   returns text
@@ -870,6 +943,8 @@ $function$;
 -- As in 0034, and also adds the retention.
 -- Replaced by 0056_restore.sql
 -- Also passes on the doubt of the starter.
+-- Replaced by 0057_job_family.sql
+-- Also stores the causes.
 create or replace function :schema.job_keep_start(p_answer text, p_id uuid, p_token uuid,
     p_member_digests bytea, p_trace text, p_started_by text, p_retention_ms bigint)
   returns text
@@ -882,6 +957,37 @@ begin
     update :schema.operation
       set member_digests = coalesce(p_member_digests, member_digests), trace = coalesce(p_trace, trace),
         started_by = coalesce(p_started_by, started_by), retention_ms = coalesce(p_retention_ms, retention_ms)
+      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token
+      returning id into v_id;
+    if v_id is not null and p_started_by is not null then
+      perform :schema.job_inherit_doubt(v_id, p_started_by);
+    end if;
+  end if;
+  return p_answer;
+end
+$function$;
+
+-- From 0034_timeline.sql
+-- As job_keep (0030), and also adds the starter.
+-- Replaced by 0040_acts.sql
+-- As in 0034, and also adds the retention.
+-- Replaced by 0056_restore.sql
+-- Also passes on the doubt of the starter.
+-- Replaced by 0057_job_family.sql
+-- Also stores the causes.
+create or replace function :schema.job_keep_start(p_answer text, p_id uuid, p_token uuid,
+    p_member_digests bytea, p_trace text, p_started_by text, p_retention_ms bigint, p_causes text)
+  returns text
+  language plpgsql
+as $function$
+declare
+  v_id uuid;
+begin
+  if p_answer in ('started', 'replaced') then
+    update :schema.operation
+      set member_digests = coalesce(p_member_digests, member_digests), trace = coalesce(p_trace, trace),
+        started_by = coalesce(p_started_by, started_by), retention_ms = coalesce(p_retention_ms, retention_ms),
+        causes = coalesce(p_causes, causes)
       where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token
       returning id into v_id;
     if v_id is not null and p_started_by is not null then
@@ -1167,6 +1273,8 @@ $function$;
 
 -- From 0037_refused_jobs.sql
 -- Answers as `rerun` in src/contracts/store/effect/refused-work.ts. The key's lock keeps a start with `latest` out.
+-- Replaced by 0057_job_family.sql
+-- Also copies the family.
 create or replace function :schema.job_rerun(p_id uuid, p_run uuid, p_series uuid,
     p_key_lock bigint, p_actor text, p_reason text)
   returns text
@@ -1191,10 +1299,10 @@ begin
   perform :schema.job_unlist(p_id, null, null);
   insert into :schema.operation (id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope,
     outcome_version, expires_at, fence, due_at, claims, failures, kind, kind_version, payload, member_digests, trace, started_by,
-    retention_ms) -- From 0040, which belongs to the same release.
+    retention_ms, causes, parent, parent_start_ms)
   values (p_run, pg_catalog.gen_random_uuid(), 'processing', v_job.fingerprint_mode, v_job.fingerprint_key, v_job.fingerprint,
     v_job.scope, 0, 'infinity', 0, pg_catalog.clock_timestamp(), 0, 0, v_job.kind, v_job.kind_version, v_job.payload,
-    v_job.member_digests, v_job.trace, v_job.started_by, v_job.retention_ms);
+    v_job.member_digests, v_job.trace, v_job.started_by, v_job.retention_ms, v_job.causes, v_job.parent, v_job.parent_start_ms);
   insert into :schema.job_latest (series, job) values (p_series, p_run) on conflict (series) do update set job = excluded.job;
   insert into :schema.job_event (operation_id, fence, event, detail) values (p_run, 0, 'redriven', p_reason);
   insert into :schema.audit (actor, act, subject, reason, detail)

@@ -89,6 +89,9 @@ create table :schema.operation (
   -- The job stands in the line of its scope while this equals due_at. So every write of due_at, in every release, moves it to line 0,
   -- where it waits for its time. Null if it was started without limit.perScope.
   lined_at timestamptz,
+  causes text,
+  parent uuid,
+  parent_start_ms bigint,
   constraint operation_pkey primary key (id)
 );
 
@@ -104,6 +107,10 @@ create index operation_expiry on :schema.operation (least(expires_at, response_e
 -- From indexes/operation_line.sql
 -- why:      finds the next scope with a due job in a kind with limit.perScope. Other kinds have no entry in it.
 create index operation_line on :schema.operation (kind, kind_version, :schema.job_line(scope, lined_at = due_at), timezone('UTC'::text, due_at)) where lined_at is not null and due_at is not null;
+
+-- From indexes/operation_parent.sql
+-- why:      finds the children and refunds of a job. A job that a request has started has no entry in it.
+create index operation_parent on :schema.operation (parent) where parent is not null;
 
 -- From indexes/operation_refused.sql
 -- why:      lists the jobs that a provider has refused, oldest first.

@@ -33,6 +33,8 @@ export interface EraseReport {
 const LEFT_MAX = 1_000
 
 export class EraseBatches {
+  /** The operations that were selected one by one, also those that keep their data or were erased before. */
+  readonly taken: Map<string, StoredOperation> = new Map()
   readonly #eraser: Eraser
   /** Undefined in a dry run. */
   readonly #act: Act | undefined
@@ -68,8 +70,9 @@ export class EraseBatches {
     }
   }
 
-  async operation({ scope, id, isErased }: StoredOperation): Promise<void> {
-    if (!isErased) await this.operations(scope, id)
+  async operation(found: StoredOperation): Promise<void> {
+    this.taken.set(found.id, { ...found, content: undefined, digests: undefined })
+    if (!found.isErased) await this.operations(found.scope, found.id)
   }
 
   async stream(id: string): Promise<void> {
@@ -100,6 +103,12 @@ export class EraseBatches {
 
   found(searched: Searched): AsyncIterable<StoredOperation> {
     return this.#rows((page) => this.#eraser.search?.operations({ ...searched, ...page }))
+  }
+
+  async *foundPages(searched: Searched): AsyncIterable<readonly StoredOperation[]> {
+    const { search } = this.#eraser
+    if (search === undefined) return
+    for await (const { found } of this.#pages((page) => search.operations({ ...searched, ...page }))) yield found
   }
 
   streams(searched: Searched): AsyncIterable<Pick<StoredOperation, 'id' | 'scope'>> {

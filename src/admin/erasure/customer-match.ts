@@ -79,6 +79,8 @@ export function refuseBomOrLineBreak(name: string, value: unknown): void {
 
 /** `unreadable`: the row is damaged. `unmatched`: the row has data, and nothing to compare the matches with. */
 export class Matcher<Tx> {
+  /** The ids that were given, and those of the messages that have matched. */
+  readonly messageIds: Set<string>
   readonly #matches: readonly MessageMatch[]
   readonly #names: readonly Name[]
   readonly #engine: Engine<Tx>
@@ -91,6 +93,8 @@ export class Matcher<Tx> {
 
   constructor(matches: readonly MessageMatch[], engine: Engine<Tx>) {
     this.#matches = matches
+    const given = matches.flatMap((match) => ('messageId' in match ? match.messageId : []))
+    this.messageIds = new Set([...given, ...given.flatMap((id) => normalisedId(id) ?? [])])
     this.#names = matches.filter((match): match is Name => !('messageId' in match))
     this.#engine = engine
     this.#ring = engine.ring && { ...engine.ring, refusePlain: false }
@@ -100,6 +104,7 @@ export class Matcher<Tx> {
   ofMessage(message: StoredMessage): boolean | 'unreadable' | 'unmatched' {
     const match = this.#matches.some((one) => isNamedBy(message, one)) || this.#ofContent(message)
     if (match === true && message.of === 'outbox' && this.#matchedIds.size < IDS_MAX) this.#matchedIds.add(message.id)
+    if (match === true && this.messageIds.size < IDS_MAX) this.messageIds.add(message.messageId ?? message.id)
     return match
   }
 

@@ -17,6 +17,7 @@ import { checkId } from '../reference.ts'
 import { EraseBatches, type EraseReport } from './batches.ts'
 import { eraseAcceptedBy, eraseKey, isSender } from './by-key.ts'
 import { checkMatches, Matcher, type MessageMatch, refuseBomOrLineBreak } from './customer-match.ts'
+import { listFamily } from './family.ts'
 import { AUDIT_ID, leftAudit, leftMessage, leftOperation, leftResent, leftStream } from './not-erased.ts'
 import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 
@@ -64,7 +65,14 @@ export async function erase<Tx>(
     if (search === undefined) await batches.operations(JSON.stringify(parts), identify(parts, key).id)
     else await eraseKey(batches, search, parts, key)
   }
-  if (matches !== undefined) await eraseMessages(batches, engine, new Matcher(matches, engine))
+  const matcher = matches && new Matcher(matches, engine)
+  if (matcher !== undefined) await eraseMessages(batches, engine, matcher)
+  const named = parts !== undefined && key !== undefined ? identify(parts, key).id : id
+  await listFamily(batches, engine.store, {
+    parts: key === undefined ? parts : undefined,
+    id: named === AUDIT_ID ? undefined : named,
+    messageIds: matcher?.messageIds ?? [],
+  })
   await batches.forgetActs()
   for await (const error of batches.auditedErrors()) {
     if (!mayBeSelected(error, id, parts, matches !== undefined)) continue

@@ -7,7 +7,7 @@
 import type { MessagePlace, OperationLeft, StoredMessage } from '../../contracts/store/admin/eraser.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 
-type Doubt = 'ambiguous' | 'unmatched'
+type Doubt = 'ambiguous' | 'unmatched' | 'caused' | 'copied'
 
 /** Something that keeps its data. Take the next step, and erase again. */
 export interface NotErased {
@@ -39,6 +39,8 @@ export function leftOperation(id: string, reason: OperationLeft | Doubt): NotEra
     unaccounted: 'refund or accept its listed call, then `account` the provider key that `list` shows',
     busy: 'another transaction held it; erase again',
     ambiguous: `it has this key in a longer scope; erase with the whole scope, or ${ifTheirs}`,
+    caused: `the selected work has caused this job, which other customers may share; ${ifTheirs}`,
+    copied: `it may have copied a result of its selected child; after it has ended, \`erase --id ${id}\``,
     unmatched: `it was stored without the names to compare; ${ifTheirs}, ${EXPIRES}, once you have accounted for its calls that \`list\` shows`,
   }
   return { of: 'operation', id, reason, next: next[reason] }

@@ -33,6 +33,7 @@ import { peek } from '../peek-operation.ts'
 import { auditRead, checkRead, READ_OPTIONS, type ReadOptions } from '../reading/audited.ts'
 import { checkReference, findId, isName, type OperationReference } from '../reference.ts'
 import { type RefusedJob, refusedJobOf } from '../refused/list.ts'
+import { childrenOf, relativesOf, type ShownChildren } from './children.ts'
 import { type ListedCall, listedOf, withOrders } from './unaccounted-calls.ts'
 
 /** Names an operation, also by any key that a provider got for one of its effects. */
@@ -87,6 +88,8 @@ export interface ShownOperation {
     JobSummary,
     'kind' | 'version' | 'cancelled' | 'ageMs' | 'leaseLeftMs' | 'dueInMs' | 'failures' | 'reason'
   > | null
+  /** Absent if it has none. */
+  readonly children?: ShownChildren | undefined
   readonly steps: readonly ShownStep[]
   /** The steps and signals that it has left, until a person accounts for them. */
   readonly listed?: readonly ListedCall[] | undefined
@@ -121,6 +124,7 @@ export async function show(
     live ?? (kept && { scope: kept.scope, state: left?.hasSucceeded ? ('succeeded' as const) : ('rejected' as const) })
   if (record === undefined) return undefined
   const resource = resourceOf(record, steps, id, ring)
+  const children = steps.length === 0 ? undefined : childrenOf(await relativesOf(store, id))
   const shown = {
     id,
     scope: record.scope,
@@ -132,6 +136,7 @@ export async function show(
     ...(left && { listed: await withOrders(store, await listedOf(store, { id })) }),
     ...(refused && { refused: refusedJobOf(refused) }),
     unfinished: job === undefined ? null : progressOf(job, steps),
+    ...(children && { children }),
     steps: pathOf(data ? steps.map((step) => opened(step, id, ring)) : steps).steps.map((step) =>
       shownStep(step, data),
     ),

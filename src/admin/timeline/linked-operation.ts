@@ -8,6 +8,7 @@ import type { AuditEntry } from '../../contracts/store/admin/inspector.ts'
 import type { Lineage } from '../../contracts/store/admin/lineage.ts'
 import type { RefusedEntry } from '../../contracts/store/effect/refused-work.ts'
 import type { UnaccountedEffect } from '../../contracts/store/effect/unaccounted-calls.ts'
+import type { Relatives } from '../../contracts/store/job/family.ts'
 import type { JobEvent, JobRecord, StepRecord } from '../../contracts/store/job/job-store.ts'
 import { isEndOfWait } from '../../contracts/store/rules/wait-names.ts'
 import { withReadableErrors } from '../../domain/encrypted/error-text.ts'
@@ -17,6 +18,7 @@ import { leftStepsOf, nowOf, refusedJobsOf } from '../../domain/operation/option
 import { finisherOf } from '../../domain/operation/unfinished-request-data.ts'
 import { PROGRESS_SCOPE } from '../../domain/progress/stream-identity.ts'
 import type { Link, Links } from '../../domain/transaction/links.ts'
+import { relativesOf } from '../inspection/children.ts'
 import { peek } from '../peek-operation.ts'
 import type { TimelineEntry } from './entry.ts'
 
@@ -34,6 +36,7 @@ export interface LinkedOperation extends Pick<TimelineEntry, 'id' | 'part' | 'na
   readonly audit: readonly AuditEntry[]
   readonly lineage: Lineage
   readonly links: readonly StoredLink[]
+  readonly relatives: Relatives
   /** Jobs and events beyond `LINKS_MAX`. */
   readonly omitted: number
 }
@@ -82,6 +85,7 @@ export async function readLinkedOperation(
     refused,
     audit,
     lineage,
+    relatives: mayHaveSteps ? await relativesOf(store, id) : { counts: {}, first: [] },
     ...linksOf(lineage),
   }
 }

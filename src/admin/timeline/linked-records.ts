@@ -4,10 +4,12 @@
  * @module
  */
 
+import { marksOf, operationMark } from '../../contracts/store/rules/causes.ts'
 import { isRunOf, runIdsOf } from '../../contracts/store/rules/job-runs-per-key.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
 import { SHARED_ID_CHARS } from '../../domain/outbox/message.ts'
+import { needsPerson } from '../inspection/children.ts'
 import { UUID } from '../reference.ts'
 import type { Entries } from './entry.ts'
 import { type LinkedOperation, readLinkedOperation } from './linked-operation.ts'
@@ -63,7 +65,7 @@ export class LinkedRecords {
   /** With `whenExists: 'latest'`, a link has the id of the key, and the starter's own run has another. */
   async #job(id: string, startedBy: string | undefined): Promise<LinkedOperation | undefined> {
     const operation = await this.#operation(id)
-    if (startedBy === undefined || operation?.lineage.startedBy === startedBy) return operation
+    if (startedBy === undefined || (operation !== undefined && isStartedBy(operation, startedBy))) return operation
     const run = await (await this.#engine.store.inspector?.())?.linking?.(startedBy, ...runIdsOf(id))
     return run === undefined ? undefined : await this.#operation(run)
   }
@@ -77,7 +79,10 @@ export class LinkedRecords {
       const id = await (await this.#engine.store.inspector?.())?.linking?.(messageId, bound('0'), bound('f'))
       return id !== undefined && (await this.#operation(id)) !== undefined ? { id } : undefined
     }
-    const { startedBy } = (await this.#operation(reference.id))?.lineage ?? {}
+    const { startedBy, family, createdAtMs = 0 } = (await this.#operation(reference.id))?.lineage ?? {}
+    const parent = family?.parent === undefined ? undefined : await this.#operation(family.parent)
+    if (parent !== undefined && (parent.lineage.createdAtMs ?? 0) <= (family?.parentStartMs ?? createdAtMs))
+      return { id: parent.id }
     if (startedBy === undefined) return undefined
     if (!UUID.test(startedBy)) return { messageId: JSON.parse(startedBy) as string }
     // The starter may have expired, and its key may now name other work.
@@ -87,7 +92,9 @@ export class LinkedRecords {
     return mayBeOwn ? { id: startedBy } : undefined
   }
 
-  #withinLimits(level: readonly Linked[]): readonly Linked[] {
+  #withinLimits(given: readonly Linked[]): readonly Linked[] {
+    const ids = new Set<string>()
+    const level = given.filter((one) => !('id' in one) || (!ids.has(one.id) && ids.add(one.id)))
     const jobs = level.filter((one) => 'id' in one).slice(0, Math.max(0, OPERATIONS_MAX - this.operations.size))
     const events = level.filter((one) => 'messageId' in one).slice(0, Math.max(0, MESSAGES_MAX - this.messageIds.size))
     this.isCut ||= jobs.length + events.length < level.length
@@ -103,6 +110,7 @@ export class LinkedRecords {
     for (const operation of await Promise.all(jobs.map(({ id, startedBy }) => this.#job(id, startedBy)))) {
       if (operation === undefined || this.operations.has(operation.id)) continue
       this.operations.set(operation.id, operation)
+      next.unshift(...followedOf(operation))
       for (const { part, id } of operation.links)
         next.push(part === 'job' ? { id, startedBy: operation.id } : { messageId: id })
     }
@@ -117,6 +125,18 @@ export class LinkedRecords {
 
 /** With `startedBy`, a job belongs to the chain only if it names this starter. */
 type Linked = RecordReference & { readonly startedBy?: string }
+
+/** The job of a batch names only one starter, and has the others among its causes. A redriven run has those of its first. */
+export function isStartedBy({ lineage }: LinkedOperation, starter: string): boolean {
+  const { startedBy, family } = lineage
+  return startedBy === starter || marksOf(family).includes(operationMark(starter))
+}
+
+/** These come before the links, which name only the first children. One that waits may have children that need a person. */
+function followedOf({ relatives: { first } }: LinkedOperation): Linked[] {
+  const waiting = first.filter(({ isChild, state }) => isChild && state === 'processing').slice(0, 1)
+  return [...first.filter((one) => needsPerson(one) || !one.isChild), ...waiting].map(({ id }) => ({ id }))
+}
 
 /** A mark stores no links, but the job of a listener has the message's id as its key. */
 function listenerJobs({ entries }: Entries): readonly Linked[] {

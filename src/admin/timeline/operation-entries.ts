@@ -21,8 +21,8 @@ import { isSignal } from '../../domain/job/step/signal-value-and-answers.ts'
 import type { TimelineEntry } from './entry.ts'
 import { historyEntries } from './history.ts'
 import { entryOf, type LinkedOperation, type StoredLink } from './linked-operation.ts'
-import type { LinkedRecords } from './linked-records.ts'
 import { doubtOf } from './restore.ts'
+import { isStartedBy, type LinkedRecords } from './linked-records.ts'
 
 /** `placeMs` sorts it, also if its time is not stored. */
 export type Placed = readonly [placeMs: number, entry: TimelineEntry]
@@ -86,9 +86,7 @@ function linkEntries(
   const about = { atMs, part, id, name }
   if (part === 'event')
     return [entryOf(operation, 'added', `${operation.noun} added the event ${name}, with the id ${id}`, about)]
-  const isTold = [...records.operations.values()].some(
-    (job) => isRunOf(job.id, id) && job.lineage.startedBy === operation.id,
-  )
+  const isTold = [...records.operations.values()].some((job) => isRunOf(job.id, id) && isStartedBy(job, operation.id))
   if (isTold) return []
   const rest = records.lacks(id)
     ? 'It has expired, or was rolled back'

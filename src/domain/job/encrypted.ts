@@ -8,6 +8,7 @@
  * @module
  */
 
+import type { Ended } from '../../contracts/store/job/family.ts'
 import {
   type EffectCall,
   ENCRYPTED,
@@ -52,8 +53,9 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     | 'complete'
     | 'release'
     // The published types lack these.
-    | Extract<keyof JobStore<Tx>, 'left' | 'refused' | 'reportCall' | 'endDoubt'>
+    | Extract<keyof JobStore<Tx>, 'left' | 'refused' | 'reportCall' | 'endDoubt' | 'families'>
     | 'history'
+    | 'cancel'
   >
 }
 
@@ -92,6 +94,8 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
   return {
     left: jobs.left,
     refused: jobs.refused,
+    families: jobs.families,
+    cancel: async (cancel) => (await jobs.cancel?.(cancel)) ?? 'busy',
     endDoubt: async (lease, slept) => (await jobs.endDoubt?.(lease, slept)) ?? 'kept',
     history: (id) => jobs.history(id),
     find: (id) => jobs.find(id),
@@ -204,7 +208,10 @@ export function encryptedOutcome(
 }
 
 /** The record with its outcome decrypted. @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */
-export function decryptedRecord(record: OperationRecord, encryption: Encryption | undefined): OperationRecord {
+export function decryptedRecord<Stored extends Ended & Pick<OperationRecord, 'unreadable'>>(
+  record: Stored,
+  encryption: Encryption | undefined,
+): Stored {
   const { id, state, outcome, outcomeVersion } = record
   if (encryption?.outcome !== true || record.unreadable === null) return record
   if (outcome !== null && outcomeVersion >= ENCRYPTED) {

@@ -279,6 +279,8 @@ export const OUR_KEYS: unique symbol = Symbol.for(`${RELEASE} our keys`)
 
 /** A member of a job that a listener or `accept` starts: `digests` of `Wanted`. */
 export const DIGESTS: unique symbol = Symbol.for(`${RELEASE} digests`)
+/** A member of a job that the package itself starts: its `Tie` (./family/cause.ts). */
+export const PARENT: unique symbol = Symbol.for(`${RELEASE} parent`)
 
 export const KIND_NAME: RegExp = /^[a-z][\w.-]{0,99}$/i
 

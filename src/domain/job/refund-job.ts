@@ -11,8 +11,9 @@ import { inOwnWords } from '../../shared/error-name.ts'
 import type { Money } from '../effect/payment-facts.ts'
 import type { RefundKind } from '../effect/undo-options.ts'
 import { type ScopeInput, scopeParts } from '../operation/identity.ts'
-import { definedKind, type LiveKind } from './kind.ts'
-import type { LeaseSettings, Refunds } from './options.ts'
+import type { Cause } from '../transaction/links.ts'
+import { definedKind, type LiveKind, PARENT } from './kind.ts'
+import type { LeaseSettings, Payer, Refunds } from './options.ts'
 import { isClosedByOperator } from './start.ts'
 import { checkName } from './step/step-name.ts'
 
@@ -53,24 +54,29 @@ export function refundsThrough(
   const kind = given as RefundKind & LiveKind<unknown, unknown, unknown>
   const jobOf = (id: string, scope: ScopeInput) =>
     kind.job(settings.naming?.hasTenants ? { id, tenant: tenantOf(scopeParts(scope), payer) } : { id })
-  const send = async (signal: string, value: Paid, scope: ScopeInput, tx?: unknown) => {
+  const send = async (signal: string, value: Paid, { scope }: Payer, tx?: unknown) => {
     const job = jobOf(value.id, scope)
     const answer = await (tx === undefined ? kind.signal(job, signal, value) : kind.signalIn(tx, job, signal, value))
     return answer !== 'ended' && answer !== 'succeeded' && answer !== 'notFound'
   }
-  const startAndSend: typeof send = async (signal, value, scope, tx) => {
-    const job = jobOf(value.id, scope)
+  const startAndSend: typeof send = async (signal, value, from, tx) => {
+    const job = { ...jobOf(value.id, from.scope), [PARENT]: from.tie }
     await (tx === undefined ? kind.start(job) : kind.startIn(tx, job)).catch((error: unknown) => {
       if (!isClosedByOperator(error)) throw error
     })
-    return await send(signal, value, scope, tx)
+    return await send(signal, value, from, tx)
   }
   return {
     kind: name,
-    undo: (id, scope, paid) => startAndSend(UNDONE_CALL, { id, ...(paid && { paid }) }, scope),
-    handOver: (id, scope, tx) => startAndSend(UNUSED_PAYMENT, { id }, scope, tx),
-    handOverIfStarted: (id, scope, tx) => send(UNUSED_PAYMENT, { id }, scope, tx),
+    undo: (id, from, paid) => startAndSend(UNDONE_CALL, { id, ...(paid && { paid }) }, from),
+    handOver: (id, from, tx) => startAndSend(UNUSED_PAYMENT, { id }, from, tx),
+    handOverIfStarted: (id, from, tx) => send(UNUSED_PAYMENT, { id }, from, tx),
   }
+}
+
+/** A payer that starts the refund itself. */
+export function payerOf(run: { readonly op: { id: string; scope: ScopeInput }; cause(): Cause }): Payer {
+  return { scope: run.op.scope, tie: { parent: run.op.id, payer: run.cause() } }
 }
 
 function needOf(refund: LeaseSettings, payer: LeaseSettings): string | undefined {

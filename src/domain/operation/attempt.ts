@@ -7,10 +7,13 @@
  */
 
 import type { Attempt, Isolation, NewRecord } from '../../contracts/store/operation/operation-store.ts'
+import { causesAfter } from '../../contracts/store/rules/causes.ts'
 import { openOperation } from '../../contracts/store/rules/open-transaction.ts'
 import type { GuardedTransaction, OperationVerdict } from '../../contracts/store/transaction/guarded-transaction.ts'
+import type { ExpirySettings } from '../retention/late-repeat-options.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import type { End } from '../transaction/ends.ts'
+import type { Cause } from '../transaction/links.ts'
 import {
   DISCARD,
   type FlowOptions,
@@ -22,7 +25,7 @@ import type { Engine } from './engine.ts'
 import { newRecord } from './operation.ts'
 import { endingOf } from './work-result.ts'
 
-export interface AttemptOptions extends FlowOptions {
+export interface AttemptOptions extends FlowOptions, Pick<ExpirySettings, 'encryption'> {
   /** False skips the question; the record's unique constraint then decides alone. */
   readonly gated: boolean
   readonly isolation: Isolation | undefined
@@ -75,6 +78,11 @@ class OperationHooks<Tx> implements TransactionHooks<Tx, OperationVerdict, NewRe
 
   work(context: LiveWorkContext<Tx>): unknown {
     return this.#rejection === undefined ? this.#work.call(undefined, context) : undefined
+  }
+
+  cause(): Cause {
+    const isEncrypted = this.#options.encryption !== undefined
+    return { startedBy: this.id, causes: causesAfter([this.#attempt]), isEncrypted }
   }
 
   record(returned: unknown): NewRecord | typeof DISCARD {

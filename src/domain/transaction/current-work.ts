@@ -12,7 +12,7 @@ import { processWide } from '../../shared/process-wide.ts'
 import type { Outbox } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
 import { Joined, type Origin } from './joined-calls.ts'
-import type { Link } from './links.ts'
+import type { Cause, CauseSource, Link } from './links.ts'
 
 /** A function of the user. Its timers and promises keep this context after it has ended, so `open` marks the end. */
 interface Running {
@@ -42,8 +42,9 @@ interface Running {
   /** The jobs that it has started, and the messages of `once.in(tx)`, for its links. */
   jobs?: Link[] | undefined
   rows?: OutboxRow[] | undefined
-  /** Set by a consumer that handles one message. */
-  messageId?: string | undefined
+  readonly source?: CauseSource | undefined
+  /** The answer of `source`, from the first start on. */
+  cause?: Cause | undefined
   /** Set by a consumer without marks, for the messages of `once.in(tx)`. */
   withIds?: (message: Message) => Message
   /** Called before a work that has returned counts as ended. A pool sets it, to wait for statements still on their way. */
@@ -79,21 +80,26 @@ class Work implements Running {
   thrown: unknown
   added = 0
   jobs: Link[] | undefined
-  messageId: string | undefined
+  readonly source: Source
+  cause: Cause | undefined
   beforeEnd: (() => Promise<void>) | undefined
   untilIdle: (() => Promise<void>) | undefined
   isLeftOpen: (() => boolean) | undefined
   afterEnd: (() => void)[] | null | undefined
   reportLateWrite: ((write: string | undefined) => void) | undefined
 
-  constructor(id: string | undefined, around: Running | undefined, { tx, outbox }: Transaction, origin?: Origin) {
-    this.id = id
+  constructor(source: Source, around: Running | undefined, { tx, outbox }: Transaction, origin?: Origin) {
+    this.id = source.id
+    this.source = source
     this.around = around
     this.tx = tx
     this.outbox = outbox
     this.origin = origin
   }
 }
+
+/** `id` is that of the operation, if the work is one. */
+type Source = CauseSource & { readonly id?: string | undefined }
 
 interface Transaction {
   readonly tx: unknown
@@ -174,6 +180,22 @@ export function stepAround<T>(Attempt: new () => T): T | undefined {
   return around?.stepOf as T | undefined
 }
 
+/** The nearest work or step around the caller that can name itself as the cause of a job. */
+function causingWork(): Running | undefined {
+  let around = running.getStore()
+  while (around !== undefined && !(around.open && around.source?.cause !== undefined)) around = around.around
+  return around
+}
+
+export function causeSourceAround(): CauseSource | undefined {
+  return causingWork()?.source
+}
+
+export function causeAround(): Cause | undefined {
+  const work = causingWork()
+  return work && (work.cause ??= work.source?.cause?.())
+}
+
 /** The work in whose transaction the caller runs, or ran before that work ended; undefined outside of all. */
 export function workInTransaction(): WorkInTransaction | undefined {
   const work = running.getStore()
@@ -248,18 +270,16 @@ function openAround(): Running | undefined {
 /**
  * Runs a work so that operations started inside it are refused until it has ended. It takes callbacks to save a
  * promise (./run-transaction.ts).
- *
- * @param id - Of the operation, when it is one.
  */
 export function startWork<T>(
   work: () => Promise<T> | T,
   succeed: (value: T) => void,
   failed: (error: Error) => void,
   transaction: Transaction,
-  id?: string,
+  source: Source = {},
   origin?: Origin,
 ): WorkInTransaction {
-  const own = new Work(id, openAround(), transaction, origin)
+  const own = new Work(source, openAround(), transaction, origin)
   const fail = (error: unknown) => {
     own.open = false
     own.isUndone = true
@@ -292,7 +312,7 @@ function started<T>(work: () => Promise<T> | T): Promise<T> {
 
 /** Runs the function of a step that is not a transaction, so that no other step of its attempt starts in it. */
 export async function runStep<T>(attempt: object, step: () => T): Promise<Awaited<T>> {
-  const own: Running = { open: true, id: undefined, stepOf: attempt, around: openAround() }
+  const own: Running = { open: true, id: undefined, stepOf: attempt, source: attempt, around: openAround() }
   try {
     return await running.run(own, step)
   } finally {

@@ -15,6 +15,21 @@ export type Link = readonly [id: string, name: string]
 /** Stored as JSON. Later releases may append members. */
 export type Links = readonly [jobs: readonly Link[], events: readonly Link[], omitted: number]
 
+/** What the jobs store that a work starts (../job/family/cause.ts). */
+export interface Cause {
+  readonly startedBy?: string | undefined
+  /** As in `Family`. */
+  readonly causes: string
+  /** The id of the leased operation whose step it is. */
+  readonly stepOf?: string | undefined
+  readonly isEncrypted: boolean
+}
+
+/** It is asked only if the work starts a job. */
+export interface CauseSource {
+  cause?(): Cause
+}
+
 /** Of jobs, and of events. */
 export const LINKS_MAX = 20
 
@@ -31,4 +46,15 @@ export function storedLinks(work: Linking | undefined, rows: readonly OutboxRow[
   const events = added.slice(0, LINKS_MAX).map(({ id, topic }): Link => [id, topic])
   const omitted = Math.max(0, jobs.length - LINKS_MAX) + added.length - events.length
   return JSON.stringify([jobs.slice(0, LINKS_MAX), events, omitted] satisfies Links)
+}
+
+/**
+ * For one job of a batch, to which all started jobs belong. If they are too many, each job of the batch links another part of them.
+ *
+ * @param place - Of the job in its batch, from 0 to 1.
+ */
+export function sharedLinks(jobs: readonly Link[], place: number): string {
+  const omitted = Math.max(0, jobs.length - LINKS_MAX)
+  const from = Math.min(Math.round(place * jobs.length), omitted)
+  return JSON.stringify([jobs.slice(from, from + LINKS_MAX), [], omitted] satisfies Links)
 }

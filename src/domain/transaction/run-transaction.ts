@@ -27,7 +27,7 @@ import { type LiveWorkContext, TransactionContext } from './context.ts'
 import { noteTransactionEnd, startWork, type WorkInTransaction } from './current-work.ts'
 import { type End, endedByWork, type FailureJudge, leftOpen, Reasons, refusalBy, type WorkKind } from './ends.ts'
 import type { Origin } from './joined-calls.ts'
-import { storedLinks } from './links.ts'
+import { type CauseSource, storedLinks } from './links.ts'
 
 /** The part that differs by kind. `T` is the store's transaction. */
 export interface TransactionHooks<
@@ -36,7 +36,7 @@ export interface TransactionHooks<
   Record,
   Result = End<Verdict, Record>,
   T = GuardedTransaction<Tx, Verdict, Record>,
-> {
+> extends CauseSource {
   /** The operation that the work must not claim again. With it, the record is an object and gets `links`. */
   readonly id?: string
   readonly stop?: StopSource
@@ -153,7 +153,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
       // On a busy machine the server's limit can come before our timer.
       (error) => (performance.now() >= deadlineMs ? this.#timeOut(error) : this.#fail(this.#failureOf(error))),
       this.#context,
-      this.#hooks.id,
+      this.#hooks,
       this.#host.origin,
     )
   }

@@ -12,7 +12,9 @@ import type {
   OperationLeft,
   Searched,
   StoredMessage,
+  StoredOperation,
 } from '../../../src/contracts/store/admin/eraser.ts'
+import { matcherOf } from '../../../src/contracts/store/rules/causes.ts'
 import type { MemoryInbox } from './inbox.ts'
 import type { MemoryJobOperator } from './job-operator.ts'
 import type { MemoryOutbox } from './outbox.ts'
@@ -120,11 +122,13 @@ export function memoryEraser({ jobs, outbox, inbox, progress }: Parts, audit: Au
   }
 }
 
-function foundIn<Row extends { readonly id: string; readonly scope: string }>(
+function foundIn<Row extends Pick<StoredOperation, 'id' | 'scope' | 'startedBy' | 'family'>>(
   rows: readonly Row[],
-  { scopeStart, first = '', last, ...page }: Searched & ErasePage,
+  { scopeStart, first = '', last, marks, ...page }: Searched & ErasePage,
 ): Found<Row> {
-  const named = rows.filter(({ id, scope }) => id >= first && id <= (last ?? id) && scope.startsWith(scopeStart))
+  const mayBeCaused = matcherOf(marks)
+  const inRange = rows.filter(({ id }) => id >= first && id <= (last ?? id))
+  const named = inRange.filter((row) => row.scope.startsWith(scopeStart) || mayBeCaused(row))
   const { taken, after } = pageOf(named, ({ id }) => id, page)
   return { found: taken, after }
 }

@@ -183,10 +183,22 @@ export class MemoryJobReplacing implements JobReplacing<MemoryTx> {
   }
 
   #replace(found: JobRow, job: NewJob, delayMs: number | null): void {
-    const { token, fingerprint, version, payload, retentionMs, trace } = job
+    const { token, fingerprint, version, payload, retentionMs, trace, startedBy = found.startedBy } = job
+    const family = job.family === undefined ? found.family : { ...found.family, causes: job.family.causes }
     const dueAtMs = delayMs === null ? found.dueAtMs : this.#table.now + delayMs
     this.#table.put(
-      { ...found, token, fingerprint, version, payload, retentionMs, dueAtMs, ...(trace && { trace }) },
+      {
+        ...found,
+        token,
+        fingerprint,
+        version,
+        payload,
+        retentionMs,
+        dueAtMs,
+        startedBy,
+        family,
+        ...(trace && { trace }),
+      },
       'replaced',
     )
   }

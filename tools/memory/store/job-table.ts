@@ -7,6 +7,7 @@
 import type { LeftCause } from '../../../src/contracts/store/effect/unaccounted-calls.ts'
 import type { JobEvent, Lease, NewJob } from '../../../src/contracts/store/job/job-store.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
+import { lacksCauses, withCausesOf } from '../../../src/contracts/store/rules/causes.ts'
 import type { MemoryOperations } from './operations.ts'
 import { type JobRow, leftMs, type MemoryRecords } from './records.ts'
 import { type Audit, MemoryUnaccounted } from './unaccounted.ts'
@@ -57,7 +58,8 @@ export class JobTable {
   }
 
   /** Stores an unclaimed job. */
-  add(job: NewJob, delayMs: number, behind: string | null = null): JobRow {
+  add(given: NewJob, delayMs: number, behind: string | null = null): JobRow {
+    const job = lacksCauses(given) ? withCausesOf(this.records.row(given.family?.parent ?? '')?.job, given) : given
     this.records.makeWayFor(job.id)
     const counts = { fence: 0n, claims: 0, failures: 0 }
     const instants = { createdAtMs: this.now, leaseUntilMs: null, dueAtMs: this.now + delayMs }

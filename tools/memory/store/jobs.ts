@@ -27,6 +27,7 @@ import { withRunFacts } from '../../../src/contracts/store/rules/job-runs-per-ke
 import { asLegacyStep } from '../../../src/contracts/store/rules/legacy-transactions.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import type { MemoryTx } from './database.ts'
+import { MemoryFamilies } from './families.ts'
 import { MemoryJobCancelling } from './job-cancel.ts'
 import { MemoryLimits } from './job-limits.ts'
 import { MemoryJobOperator } from './job-operator.ts'
@@ -44,6 +45,8 @@ type Jobs = Required<JobStore<MemoryTx>>
 export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> {
   readonly refused: MemoryRefused
   readonly controls: MemoryLimits
+  /** @internal */
+  readonly families: MemoryFamilies
   readonly #table: JobTable
   readonly #steps: MemorySteps
   readonly #replacing: MemoryJobReplacing
@@ -55,6 +58,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
     super(table, audit)
     this.#table = table
     this.controls = new MemoryLimits(table)
+    this.families = new MemoryFamilies(table)
     this.#steps = new MemorySteps(table)
     this.#replacing = new MemoryJobReplacing(table)
     this.refused = new MemoryRefused(table, audit, this.#replacing)

@@ -14,6 +14,7 @@ import type {
   PurgedOperations,
 } from '../../../src/contracts/store/operation/operation-store.ts'
 import type { PurgeBatch } from '../../../src/contracts/store/purge.ts'
+import { isLivingParent } from '../../../src/contracts/store/rules/causes.ts'
 import { runIdsOf } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
 import type { StepRow } from '../../../src/contracts/store/rules/step-row-transitions.ts'
 import { withWait } from '../../../src/contracts/store/rules/wait-names.ts'
@@ -76,8 +77,27 @@ export class MemoryRecords {
   /** Whether the key is taken. An expired record frees it at once. */
   has(id: string): boolean {
     if (this.finished(id) !== undefined || this.unfinished(id) !== undefined) return true
-    if (!this.refused.has(id)) this.#rows.delete(id)
+    if (!this.refused.has(id) && !this.#isNeeded(id)) this.#rows.delete(id)
     return false
+  }
+
+  /** Also if it has expired. */
+  row(id: string): Row | undefined {
+    return this.#rows.get(id)
+  }
+
+  /** All leased operations, expired ones too, in the order in which they were stored. */
+  storedJobs(): JobRow[] {
+    return [...this.#rows.values()].flatMap(({ job }) => job ?? [])
+  }
+
+  /** A child stays while its parent is unfinished. */
+  #isNeeded(id: string): boolean {
+    const family = this.#rows.get(id)?.job?.family
+    const parent = this.unfinished(family?.parent ?? '')
+    return (
+      family !== undefined && isLivingParent(parent && { isFinished: false, startedAtMs: parent.createdAtMs }, family)
+    )
   }
 
   /** The live record, by the store's clock. */
@@ -116,11 +136,15 @@ export class MemoryRecords {
   /** A new operation takes the place of the refused jobs of its key. */
   makeWayFor(id: string): void {
     const [first, last] = runIdsOf(id)
-    if (this.refused.has(id)) this.#rows.delete(id)
+    if (this.refused.has(id) || !this.has(id)) this.#rows.delete(id)
     for (const listed of this.refused.keys()) if (listed >= first && listed <= last) this.refused.delete(listed)
   }
 
   ageJobs(ms: number): void {
+    for (const { family, ...job } of this.storedJobs()) {
+      if (family?.parentStartMs !== undefined && this.unfinished(family.parent ?? '') !== undefined)
+        this.put({ ...job, family: { ...family, parentStartMs: family.parentStartMs - ms } })
+    }
     for (const job of this.allJobs()) {
       this.put({ ...job, steps: new Map([...job.steps].map(([name, step]) => [name, withOlderCall(step, ms)])) })
     }
@@ -173,7 +197,7 @@ export class MemoryRecords {
   /** Removes expired records, and erases expired responses of others; not of those that are busy. */
   purge(batch: PurgeBatch, busy: (id: string) => boolean): PurgedOperations {
     const before = this.#database.now() - batch.graceMs
-    const free = new Map([...this.#finished()].filter(([id]) => !busy(id)))
+    const free = new Map([...this.#finished()].filter(([id]) => !busy(id) && !this.#isNeeded(id)))
     const { taken, after } = batchOf(free, dueAtMs, before, batch)
     let erased = 0
     for (const [id, finished] of taken) {
@@ -200,7 +224,16 @@ export class MemoryRecords {
         ) ||
         (job?.events ?? []).some(({ event, detail }) => detail !== null && !OWN_DETAIL.includes(event))
       const named = { id, scope, kind: job?.kind ?? null, digests: fingerprint.memberDigests }
-      return { ...named, isFinished, isErased, hasData, mayBeOldRun: false, content }
+      return {
+        ...named,
+        startedBy: job?.startedBy,
+        family: job?.family,
+        isFinished,
+        isErased,
+        hasData,
+        mayBeOldRun: false,
+        content,
+      }
     })
   }
 
@@ -239,7 +272,11 @@ export class MemoryRecords {
   }
 
   overdueMs(graceMs: number): number {
-    return overdueMs(this.#finished().values(), dueAtMs, this.#database.now() - graceMs)
+    // A child is never late, because its parent may just have ended.
+    const late = [...this.#finished().values()].filter(
+      ({ id }) => this.row(id)?.job?.family?.parentStartMs === undefined,
+    )
+    return overdueMs(late, dueAtMs, this.#database.now() - graceMs)
   }
 
   /** The records that a purge may take, when they are due. */

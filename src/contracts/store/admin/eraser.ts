@@ -7,6 +7,7 @@
 
 import type { Act } from '../admin-act.ts'
 import type { KeptDelivery } from '../inbox/inbox-store.ts'
+import type { Family } from '../job/family.ts'
 import type { PendingRow } from '../outbox/outbox-store.ts'
 
 /** `outcomeVersion` of an erased record. Earlier releases have no reader for it, so they refuse the retry too. */
@@ -76,6 +77,8 @@ export interface Searched {
   readonly last?: string | undefined
   /** Also read `digests` and `content` of operations. */
   readonly withContent?: boolean | undefined
+  /** @internal In any scope, also finds the jobs with one of these among their causes, and those with a starter but no family. */
+  readonly marks?: readonly string[] | undefined
 }
 
 export interface Found<Row> {
@@ -96,6 +99,10 @@ export interface StoredOperation {
   readonly hasData: boolean
   /** It may be a run of `whenExists: 'latest'` to which release 0.2.0 gave a random id, and whose key is not known. */
   readonly mayBeOldRun: boolean
+  /** @internal As in `NewJob`. */
+  readonly startedBy?: string | undefined
+  /** @internal */
+  readonly family?: Family | undefined
   /** `memberDigests` of its fingerprint. */
   readonly digests?: Uint8Array | undefined
   /** Its stored outcome if it is finished, otherwise its payload. A store may leave out a long one. */

@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { Family } from '../job/family.ts'
+
 export interface Lineage {
   readonly nowMs: number
   /** Of a transaction, the time of its record. Absent if it was not stored. */
@@ -13,6 +15,8 @@ export interface Lineage {
   readonly kind?: string | undefined
   /** As in `NewJob`. */
   readonly startedBy?: string | undefined
+  /** @internal */
+  readonly family?: Family | undefined
   /** As in `NewRecord`. */
   readonly links?: string | undefined
   readonly steps: readonly StepLineage[]

@@ -22,6 +22,7 @@ import type { GuardedTransaction, StepVerdict } from '../transaction/guarded-tra
 import type { LegacyStep } from '../transaction/legacy.ts'
 import type { Opens } from '../transaction/opener-interface.ts'
 import type { Cancels } from './cancel.ts'
+import type { Families, Family } from './family.ts'
 import type { HandsOver } from './hand-over-to-workers.ts'
 import type { ClaimLimit, KindControls } from './limits.ts'
 import type { LostWindow, Slept } from './lost-window.ts'
@@ -71,6 +72,8 @@ export interface JobRecord extends OperationIdentity {
   readonly ageMs: number
   /** @internal When it was started, by the database's clock. Set by `find`. */
   readonly startedAtMs?: number | undefined
+  /** @internal Set by `find` and the claims. */
+  readonly family?: Family | undefined
   /** An earlier job with the same key, which this one replaces. */
   readonly behind?: string | null | undefined
   /** @internal */
@@ -314,10 +317,10 @@ export type StepTransaction<Tx> = GuardedTransaction<Tx, StepVerdict, NewStep>
 export type OpenStep<Tx> = LegacyStep<Tx, NewStep>
 
 /** @internal A job that `claimAlong` took. It has the token and the lease time of the first job, and the fence 1. */
-export type BatchJob = Pick<JobRecord, 'id' | 'scope' | 'payload' | 'trace'>
+export type BatchJob = Pick<JobRecord, 'id' | 'scope' | 'payload' | 'trace' | 'family'>
 
 /** @internal The success of a job whose fence is 1. */
-export type BatchOutcome = Pick<NewRecord, 'id' | 'token' | 'outcome' | 'outcomeVersion'>
+export type BatchOutcome = Pick<NewRecord, 'id' | 'token' | 'outcome' | 'outcomeVersion' | 'links'>
 
 /** @internal Its commit completes the jobs. It is `fenced` unless all of them are still held. */
 export type BatchTransaction<Tx> = GuardedTransaction<Tx, StepVerdict, readonly BatchOutcome[]>
@@ -602,4 +605,6 @@ export interface JobStore<Tx>
   readonly left?: LeftSteps<Lease> | undefined
   /** @internal */
   readonly refused?: RefusedWork<Lease, EffectIntent> | undefined
+  /** @internal Without it, children are known only by their keys, and live only for their retention. */
+  readonly families?: Families | undefined
 }

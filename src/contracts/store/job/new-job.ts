@@ -6,6 +6,7 @@
 
 import type { StoredFingerprint } from '../../../fingerprint/stored.ts'
 import type { OperationIdentity } from '../operation/operation-store.ts'
+import type { Family } from './family.ts'
 
 export interface NewJob extends OperationIdentity {
   readonly token: string
@@ -18,8 +19,10 @@ export interface NewJob extends OperationIdentity {
   readonly payload: string | null
   /** The trace context of its start, at most 600 ASCII characters. A store may ignore it. */
   readonly trace?: string | undefined
-  /** Text that names the operation or message in whose transaction it is started. A store may ignore it. */
+  /** Text that names the operation or message whose work starts it. A store may ignore it. */
   readonly startedBy?: string | undefined
+  /** @internal Set if work starts it. */
+  readonly family?: Family | undefined
   /** @internal For `EvidenceStore.runs`. */
   readonly retentionMs?: number | undefined
   /** @internal Its kind has `limit.perScope`, so it stands in the line of its scope while it is due. */

@@ -17,7 +17,7 @@ import type { LeaseSettings } from '../options.ts'
 import type { OpRun } from '../step/op-run.ts'
 import type { Judgement } from './uncompensated-steps.ts'
 
-type Run = Pick<OpRun<unknown>, 'finished' | 'hasChildren' | 'history' | 'uncaught' | 'waits'>
+type Run = Pick<OpRun<unknown>, 'finished' | 'children' | 'history' | 'uncaught' | 'waits'>
 
 /** A declined payment needs no person, but a refund that gets a 402 is still owed. */
 export function isDeclinedPayment(error: EffectRefused, { isRefund }: LeaseSettings): boolean {
@@ -39,7 +39,7 @@ export function releaseAfterRefusal(error: EffectRefused, settings: LeaseSetting
 /** The entry for a job that a worker rejects; undefined if it needs no person. */
 export function listingOf(
   { cause, isUndone }: Judgement,
-  { finished, hasChildren, uncaught, waits }: Run,
+  { finished, children, uncaught, waits }: Run,
   job: JobRecord,
   settings: LeaseSettings,
 ): RefusedListing | undefined {
@@ -49,7 +49,7 @@ export function listingOf(
   const hasSpentKey = finished.ended.some(({ end, hasCustomKey }) => hasCustomKey && end === 'done')
   // The signals of its key would still go to the first run.
   const hasWaited = waits?.hasAwaitedSignal === true || settings.refunds !== undefined
-  if (!isUndone || hasSpentKey || hasWaited || hasChildren || settings.finishes === true)
+  if (!isUndone || hasSpentKey || hasWaited || children.length > 0 || settings.finishes === true)
     return { state: 'half-done', reason }
   return { state: isAcceptedJob((JSON.parse(job.scope) as string[]).at(-1)) ? 'read' : 'unread', reason }
 }

@@ -8,6 +8,7 @@
 import type { Verdict, Verdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
 import { signalName } from '../../../contracts/store/rules/wait-names.ts'
 import { readAgain, writeStep } from '../../effect/step-writes.ts'
+import { payerOf } from '../refund-job.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { decodeSignal, isSignal, paymentIdIn } from '../step/signal-value-and-answers.ts'
 import { timeOutRow } from '../step/waits.ts'
@@ -19,7 +20,7 @@ import { timeOutRow } from '../step/waits.ts'
  * @param hasRefunded - The job has made a refund itself, perhaps of the same payment. A person then decides.
  */
 export async function refundUnused<Tx>(run: OpRun<Tx>, hasRefunded: boolean): Promise<Verdicts> {
-  const { port, op, settings, finished } = run
+  const { port, settings, finished } = run
   const verdicts = new Map<string, Verdict>()
   for (const [signal, declared] of settings.refunds ?? []) {
     const name = signalName(signal)
@@ -30,7 +31,7 @@ export async function refundUnused<Tx>(run: OpRun<Tx>, hasRefunded: boolean): Pr
     const id = hasRefunded ? undefined : paymentIdIn(decodeSignal(end.result ?? '{}').value)
     // The `undo` of a call such as a capture may have given this payment to another kind.
     const undone = finished.ended.find(({ refunds, result }) => refunds !== undefined && paymentIdIn(result) === id)
-    const isTaken = id !== undefined && (await (undone?.refunds ?? declared).handOver(id, op.scope))
+    const isTaken = id !== undefined && (await (undone?.refunds ?? declared).handOver(id, payerOf(run)))
     verdicts.set(name, isTaken ? 'settled' : 'signal')
   }
   return verdicts

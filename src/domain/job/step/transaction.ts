@@ -18,10 +18,17 @@ import { Rejected } from '../../operation/rejected.ts'
 import { AFTER_CONFLICT, Contention } from '../../transaction/contention.ts'
 import type { LiveWorkContext } from '../../transaction/context.ts'
 import type { End } from '../../transaction/ends.ts'
+import type { Cause } from '../../transaction/links.ts'
 import { type FlowHost, runGuarded, serverLimitMs, type TransactionHooks } from '../../transaction/run-transaction.ts'
 import type { OwnerEngine } from '../encrypted.ts'
 import { STEP_OPTIONS, type StepTransactionOptions } from '../options.ts'
 import type { StartedStep } from './history.ts'
+
+/** The parts of ./op-run.ts that a transaction needs. */
+interface Run<Tx> {
+  readonly engine: OwnerEngine<Tx>
+  cause(): Cause
+}
 
 const RETRY = { minMs: 5, maxMs: 250 }
 
@@ -31,7 +38,7 @@ const RETRY = { minMs: 5, maxMs: 250 }
  *   OUTCOME_TOO_LARGE; errors of the work come through, rolled back.
  */
 export async function runStepTransaction<Tx, W>(
-  engine: OwnerEngine<Tx>,
+  run: Run<Tx>,
   held: HeldLease,
   started: StartedStep,
   work: (context: LiveWorkContext<Tx>) => W,
@@ -39,7 +46,7 @@ export async function runStepTransaction<Tx, W>(
 ): Promise<Pick<NewStep, 'result' | 'resultVersion'>> {
   let unblock: (() => void) | undefined
   try {
-    const step = await runTries(engine, held, started, work, options, () => (unblock ??= held.onBlocked?.()))
+    const step = await runTries(run, held, started, work, options, () => (unblock ??= held.onBlocked?.()))
     held.written?.stored(started.name, 'done')
     return step
   } finally {
@@ -48,7 +55,7 @@ export async function runStepTransaction<Tx, W>(
 }
 
 async function runTries<Tx, W>(
-  engine: OwnerEngine<Tx>,
+  run: Run<Tx>,
   held: HeldLease,
   started: StartedStep,
   work: (context: LiveWorkContext<Tx>) => W,
@@ -56,6 +63,7 @@ async function runTries<Tx, W>(
   onConflict: () => void,
 ): Promise<Pick<NewStep, 'result' | 'resultVersion'>> {
   const { timeoutMs, attemptsMax } = STEP_OPTIONS.read('op.transaction', options)
+  const { engine } = run
   const { jobs } = engine.store
   const { name, position } = started
   const lease = held.afterSteps
@@ -64,6 +72,7 @@ async function runTries<Tx, W>(
   const hooks: TransactionHooks<Tx, StepVerdict, NewStep> = {
     id: held.lease.id,
     stop: held,
+    cause: () => run.cause(),
     open: () => openStep(jobs, lease, { idleTimeoutMs: serverLimitMs(timeoutMs), hasCaller: !held.isOfWorker }),
     work(context, _verdict, transaction) {
       last = transaction

@@ -8,9 +8,10 @@
 import { inOwnWords } from '../../../shared/error-name.ts'
 import type { RefundKind } from '../../effect/undo-options.ts'
 import type { LiveWorkContext } from '../../transaction/context.ts'
+import type { Cause } from '../../transaction/links.ts'
 import type { OwnerEngine } from '../encrypted.ts'
 import type { LeaseSettings, LiveStepOptions, StepTransactionOptions } from '../options.ts'
-import { refundsThrough } from '../refund-job.ts'
+import { payerOf, refundsThrough } from '../refund-job.ts'
 import type { Compensation } from './compensation.ts'
 import type { OpenStep } from './finished-steps.ts'
 import type { StepHistory } from './history.ts'
@@ -25,6 +26,7 @@ interface Run<Tx> {
   readonly settings: LeaseSettings
   readonly history: StepHistory
   readonly compensation: Compensation<Tx>
+  cause(): Cause
 }
 
 type Undo<Tx> = (context: LiveWorkContext<Tx>, result: never) => unknown
@@ -42,7 +44,7 @@ export function undoEffect<Tx>(run: Run<Tx>, open: OpenStep, kind: RefundKind): 
   open.refunds = refunds
   register(run, open, (_context, result) => {
     const id = paymentIdIn(result)
-    if (id !== undefined) return refunds.undo(id, run.op.scope, open.money)
+    if (id !== undefined) return refunds.undo(id, payerOf(run), open.money)
     throw inOwnWords(new TypeError(`the stored result of "${open.name}" has no id for its undo; refund it by hand`))
   })
 }

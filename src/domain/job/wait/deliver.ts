@@ -10,6 +10,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { identify } from '../../operation/identity.ts'
 import { joinedOf, workInTransaction } from '../../transaction/current-work.ts'
+import { absentPayer } from '../family/cause.ts'
 import type { JobReference } from '../naming.ts'
 import { paymentIdIn, type SignalAnswer } from '../step/signal-value-and-answers.ts'
 import { type Receiving, signalsOf } from './kind-methods.ts'
@@ -62,13 +63,14 @@ export function deliveriesOf<Tx>(receiving: Receiving<Tx>): Deliveries<Tx> {
     const value = { id: typeof given === 'number' ? given : id }
     const sending = into ? signals.signalIn(into.tx, job, name, value) : signals.signal(job, name, value)
     const answer = (await sending) as Answer
-    if (answer === 'listed' && (await refund.handOverIfStarted(id, job.scope, into?.tx))) return
+    const payer = { scope: job.scope, tie: absentPayer(identify(job.scope, job.key)) }
+    if (answer === 'listed' && (await refund.handOverIfStarted(id, payer, into?.tx))) return
     const doubt = DOUBTS[answer]
     if (doubt !== undefined) throw notTaken(kind, answer, doubt)
     if (answer !== 'ended' && answer !== 'other') return
     // The answer may rest on a cancel of this transaction, so the refund must not commit without it.
     if (work?.open !== wasOpen) throw new OnceError('NOT_A_TRANSACTION', 'The transaction ended during deliver')
-    if (await refund.handOver(id, job.scope, into?.tx)) return
+    if (await refund.handOver(id, payer, into?.tx)) return
     throw notTaken(kind, 'notRefunded', `its job of ${refund.kind} ${NOT_REFUNDED}`)
   }
   return {

@@ -8,6 +8,7 @@
  */
 
 import type { BatchJob, BatchOutcome, DueJob } from '../../../contracts/store/job/job-store.ts'
+import { causesAfter } from '../../../contracts/store/rules/causes.ts'
 import type { StepVerdict } from '../../../contracts/store/transaction/guarded-transaction.ts'
 import { type Activity, during } from '../../../shared/events/activity-span.ts'
 import { carriersOfTrace } from '../../../shared/events/stored-trace.ts'
@@ -17,12 +18,15 @@ import type { HeldLease, LeaseKeeper } from '../../lease/lease.ts'
 import { reportNotStored } from '../../lease/warnings.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../../operation/outcome.ts'
+import { type WorkInTransaction, workInTransaction } from '../../transaction/current-work.ts'
 import type { End } from '../../transaction/ends.ts'
+import { sharedLinks } from '../../transaction/links.ts'
 import { runGuarded, serverLimitMs, type TransactionHooks } from '../../transaction/run-transaction.ts'
 import { Watchdog } from '../../transaction/slow-work-watchdog.ts'
 import { type BatchedJob, type Batching, resultsOf } from '../batch.ts'
 import { outputOfNew } from '../checked-payload.ts'
 import { decryptedPayload, encryptedOutcome } from '../encrypted.ts'
+import { hasCancelledAncestor } from '../family/ancestors.ts'
 import type { DefinedKind } from '../kind.ts'
 import { refuseRejected } from '../step/transaction.ts'
 import { jobOf } from '../stored-job.ts'
@@ -70,7 +74,7 @@ export class BatchRun<Tx> {
   }
 
   async #runOrSplit(members: readonly Member[]): Promise<void> {
-    const live = members.filter(({ held }) => held.stopped === undefined)
+    const live = await this.#mayBegin(members)
     const together = live.length > 1 ? live : []
     for (const member of members.filter((one) => !together.includes(one))) await this.#runAlone(member)
     if (together.length === 0) return
@@ -79,6 +83,17 @@ export class BatchRun<Tx> {
     if (end.kind === 'failed' || end.kind === 'conflict' || end.kind === 'timedOut') this.#failure ??= end
     const size = SLOW_ENDS.includes(end.kind) ? 1 : Math.ceil(together.length / 2)
     for (let at = 0; at < together.length; at += size) await this.#runOrSplit(together.slice(at, at + size))
+  }
+
+  /** The ordinary attempt deals with the others: it cancels a child of a cancelled job, and reports a store that is away. */
+  async #mayBegin(members: readonly Member[]): Promise<readonly Member[]> {
+    const { jobs } = this.#parts.engine.store
+    const nowMs = performance.now()
+    const below = new Set<Member>()
+    for (const member of members.filter(({ job }) => job.family?.parentStartMs !== undefined)) {
+      if (await hasCancelledAncestor(jobs, member.job, this.#kind.settings, nowMs).catch(() => true)) below.add(member)
+    }
+    return members.filter((member) => member.held.stopped === undefined && !below.has(member))
   }
 
   /** If the store cannot be asked, the lease runs out. */
@@ -170,16 +185,27 @@ export class BatchRun<Tx> {
     const { timeoutMs } = this.#batch
     const first = (members[0] as Member).held
     const limit = { idleTimeoutMs: serverLimitMs(timeoutMs) }
+    let work: WorkInTransaction | undefined
     const hooks: TransactionHooks<Tx, StepVerdict, readonly BatchOutcome[]> = {
       stop: first,
+      cause: () => ({
+        startedBy: first.lease.id,
+        causes: causesAfter(members.map(({ job }) => job)),
+        isEncrypted: encryption !== undefined,
+      }),
       open: () => store.jobs.openBatch?.(first.lease, retentionMs, limit) ?? Promise.reject(new Error('no openBatch')),
-      work: (context) => resultsOf(this.#batch, context, jobs),
+      work: (context) => {
+        work = workInTransaction()
+        return resultsOf(this.#batch, context, jobs)
+      },
       record: (results) =>
         members.map(({ held }, at) => {
           const { id, token } = held.lease
           const outcome = encodeOutcome(refuseRejected((results as unknown[])[at]), outcomeBytesMax)
           const plain = { outcome, outcomeVersion: OUTCOME_VERSION }
-          return { id, token, ...(encryption === undefined ? plain : encryptedOutcome(plain, id, encryption.ring)) }
+          const stored = encryption === undefined ? plain : encryptedOutcome(plain, id, encryption.ring)
+          const links = work?.jobs && sharedLinks(work.jobs, at / members.length)
+          return { id, token, ...stored, ...(links !== undefined && { links }) }
         }),
       report: (end) => end,
     }

@@ -17,6 +17,8 @@ import type { CollectionDeclaration } from '../schema/collection-declaration.ts'
 import { REPEATS } from './repeats.ts'
 import { ROUTES, SECRETS } from './secret-and-route-documents.ts'
 
+const STARTED = 'job.family.parentStartMs'
+
 export function mongoWiper(database: MongoDatabase, collections: readonly CollectionDeclaration[]): Wiper {
   const kept = [LANES, ROUTES, SECRETS].map(({ name }) => name)
   const wiped = [...collections, REPEATS, DOUBTS].filter(({ name }) => !kept.includes(name))
@@ -40,7 +42,15 @@ export function mongoWiper(database: MongoDatabase, collections: readonly Collec
         // Before the jobs, because a worker may take one as soon as it is due.
         await database.collection(STEPS).updateMany(calls, [{ $set: ofCalls }])
         await database.collection(CONTROLS).updateMany({ hold: { $exists: true } }, [{ $set: ofHolds }])
+        const parents = await database
+          .collection(JOBS)
+          .find(jobs, { projection: { _id: 1 } })
+          .toArray()
+        const children = { 'job.family.parent': { $in: parents.map(({ _id }) => _id) } }
         await database.collection(JOBS).updateMany(jobs, [{ $set }])
+        await database
+          .collection(JOBS)
+          .updateMany({ ...children, [STARTED]: { $exists: true } }, { $inc: { [STARTED]: -ms } })
       })
     },
     async ageKeys(ms) {

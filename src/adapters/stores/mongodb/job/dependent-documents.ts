@@ -8,6 +8,7 @@ import type { MongoDatabase } from '../connection/call-runner.ts'
 import type { LeasedParts } from '../operation/documents.ts'
 import { listUnlistedSignals } from './backfill-unread-signals.ts'
 import { LATEST, STEPS, UNACCOUNTED } from './documents.ts'
+import { neededChildren } from './family.ts'
 
 export function dependentDocuments(database: MongoDatabase): LeasedParts {
   return {
@@ -18,6 +19,7 @@ export function dependentDocuments(database: MongoDatabase): LeasedParts {
       const listed = await database.run('listing effects', () => list.aggregate(pipeline).toArray())
       return [...unlisted, ...listed.map(({ _id }) => _id)]
     },
+    needed: (children) => neededChildren(database, children),
     async remove(ids, session) {
       await database.collection(STEPS).deleteMany({ operation: { $in: ids } }, { session })
       await database.collection(LATEST).deleteMany({ job: { $in: ids } }, { session })

@@ -7,6 +7,7 @@
 
 import type { RefusedState } from '../../../../contracts/store/effect/refused-work.ts'
 import type { UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
+import type { Family } from '../../../../contracts/store/job/family.ts'
 import type { JobEvent } from '../../../../contracts/store/job/job-store.ts'
 import type { EffectRow, StepRow } from '../../../../contracts/store/rules/step-row-transitions.ts'
 import { OPERATIONS, type OperationDocument, type UnfinishedDocument } from '../operation/documents.ts'
@@ -37,6 +38,7 @@ export interface JobFields {
   readonly trace?: string | undefined
   readonly retentionMs?: number | undefined
   readonly startedBy?: string | undefined
+  readonly family?: Family | undefined
   /** Random; distinguishes the operation from a later one that reuses its expired key. */
   readonly life: string
   /** Random; every write except a renewal sets a new one. Writes outside a transaction compare it. */
@@ -112,6 +114,7 @@ export const JOBS: CollectionDeclaration<OperationDocument<JobFields>> = {
       partialFilterExpression: { state: 'processing', $or: [{ 'job.dueAt': { $type: 'null' } }, ...HAS_FAILED] },
     },
     { name: 'signals', key: { 'job.signals': 1 }, partialFilterExpression: ENDED_WITH_SIGNALS },
+    wherePresent('parent', 'job.family.parent'),
   ],
 }
 

@@ -59,6 +59,7 @@ export function jobRecordOf(found: ReadJob): JobRecord {
     ...stored,
     ...withWait(awaitedBy(job)),
     ...(job.trace !== undefined && { trace: job.trace }),
+    ...(job.family !== undefined && { family: job.family }),
     ...(job.excused !== undefined && {
       excused: {
         attempts: job.excused.attempts,

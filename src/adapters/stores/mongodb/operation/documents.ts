@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Family } from '../../../../contracts/store/job/family.ts'
 import type { NewRecord } from '../../../../contracts/store/operation/operation-store.ts'
 import type { StoredFingerprint } from '../../../../fingerprint/stored.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
@@ -83,6 +84,8 @@ export const HOLDS_KEY: Document = {
 export interface LeasedParts {
   /** The operations whose left steps are listed. Their records name the order, so a purge spares them. */
   spared(): Promise<readonly string[]>
+  /** The ids of those children whose parent is unfinished. A purge spares them too. */
+  needed(children: readonly { readonly _id: string; readonly family: Family }[]): Promise<readonly string[]>
   /** The records are removed or replaced in this transaction; their steps go with them. */
   remove(ids: readonly string[], session: MongoSession): Promise<void>
   /** The responses are erased in this transaction; the requests of their effects go with them. */

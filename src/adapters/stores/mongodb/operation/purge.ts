@@ -6,6 +6,7 @@
  * @module
  */
 
+import type { Family } from '../../../../contracts/store/job/family.ts'
 import type { PurgedOperations } from '../../../../contracts/store/operation/operation-store.ts'
 import type { PurgeBatch } from '../../../../contracts/store/purge.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
@@ -20,6 +21,7 @@ interface Due {
   readonly purgeAt: Date
   readonly expiresAt?: Date
   readonly isLeased?: boolean
+  readonly family?: Family
 }
 
 type Counts = Pick<PurgedOperations, 'removed' | 'erased'>
@@ -31,9 +33,11 @@ export async function purge(
 ): Promise<PurgedOperations> {
   const before = new Date((await database.now()).getTime() - graceMs)
   const spared = (await leased?.spared()) ?? []
-  const due = await oldest(database, spared, { $gte: new Date(Number(after ?? 0)), $lte: before }, limit)
+  const due = await oldest(database, spared, { purgeAt: { $gte: new Date(Number(after ?? 0)), $lte: before } }, limit)
   const counts = { removed: 0, erased: 0 }
-  const ids = due.map(({ _id }) => _id)
+  const children = due.flatMap(({ _id, family }) => (family?.parentStartMs === undefined ? [] : { _id, family }))
+  const needed = new Set(await leased?.needed(children))
+  const ids = due.map(({ _id }) => _id).filter((id) => !needed.has(id))
   const groups: string[][] = []
   for (let at = 0; at < ids.length; at += PER_TRANSACTION_MAX) groups.push(ids.slice(at, at + PER_TRANSACTION_MAX))
   for (const group of groups) {
@@ -60,13 +64,15 @@ export async function overdueMs(
   graceMs: number,
 ): Promise<number> {
   const beforeMs = (await database.now()).getTime() - graceMs
-  const [first] = await oldest(database, (await leased?.spared()) ?? [], { $lte: new Date(beforeMs) }, 1)
+  // A child is never late, because its parent may just have ended.
+  const late = { purgeAt: { $lte: new Date(beforeMs) }, 'job.family.parentStartMs': null }
+  const [first] = await oldest(database, (await leased?.spared()) ?? [], late, 1)
   return first === undefined ? 0 : beforeMs - first.purgeAt.getTime()
 }
 
-function oldest(database: MongoDatabase, spared: readonly string[], purgeAt: object, limit: number): Promise<Due[]> {
-  const filter = { purgeAt, $nor: [{ _id: { $in: spared }, responseExpiresAt: null }] }
-  const options = { sort: { purgeAt: 1 }, limit, projection: { purgeAt: 1 } }
+function oldest(database: MongoDatabase, spared: readonly string[], due: object, limit: number): Promise<Due[]> {
+  const filter = { ...due, $nor: [{ _id: { $in: spared }, responseExpiresAt: null }] }
+  const options = { sort: { purgeAt: 1 }, limit, projection: { purgeAt: 1, family: '$job.family' } }
   return database.run('looking for expired records', () =>
     database.collection(OPERATIONS).find<Due>(filter, options).toArray(),
   )

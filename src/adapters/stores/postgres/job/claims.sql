@@ -6,7 +6,7 @@ select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode,
   job.kind, job.kind_version, job.payload,
   extract(epoch from job.lease_until - pg_catalog.clock_timestamp()) * 1000 as lease_left_ms,
   extract(epoch from job.due_at - pg_catalog.clock_timestamp()) * 1000 as due_in_ms,
-  job.claims, job.failures, job.reason, job.behind, job.trace, job.excused,
+  job.claims, job.failures, job.reason, job.behind, job.trace, job.excused, job.causes, job.parent, job.parent_start_ms,
   extract(epoch from pg_catalog.clock_timestamp() - job.waiting_since) * 1000 as waited_ms,
   extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000 as age_ms,
   job.compensates, job.replaced_by, (select true from :schema.job_latest where series = job.id) as has_runs,
@@ -25,7 +25,8 @@ from :schema.job_claim(
 cross join lateral (select (taken.r_job).*) job;
 
 -- name: job.claim_along
-select r_id as id, r_scope as scope, r_payload as payload, r_trace as trace
+select r_id as id, r_scope as scope, r_payload as payload, r_trace as trace, r_causes as causes, r_parent as parent,
+  r_parent_start_ms as parent_start_ms
 from :schema.job_claim_along(
   :kind::text, :version::integer, :token::uuid, :leaseMs::bigint, :limit::integer, :bytesMax::integer,
   coalesce(pg_catalog.to_timestamp(:floorAtMs::float8 / 1000), '-infinity')

@@ -112,6 +112,25 @@ where :schema.sees_operations() and pg_catalog.pg_try_advisory_xact_lock_shared(
 on conflict (id) do nothing
 returning 's' as flags;
 
+-- name: job.insert_caused
+-- columns: flags
+-- Jobs that work starts outside its transaction. Returns a letter for each row: s = stored, b = busy, e = exists.
+select pg_catalog.string_agg(pg_catalog.left(:schema.job_keep_line(:schema.job_enqueue(
+  pg_catalog.pg_current_xact_id()::text, id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms,
+  member_digests, trace, started_by, retention_ms, causes, parent, parent_start_ms
+), id, token, has_line), 1), '' order by place) as flags
+from unnest(
+  (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
+  (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
+  (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
+  (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[]), (select :startedBy::text[]),
+  (select :retentionMs::bigint[]), (select :hasLine::boolean[]), (select :causes::text[]), (select :parent::uuid[]),
+  (select :parentStartMs::bigint[])
+) with ordinality
+  as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms, member_digests, trace,
+    started_by, retention_ms, has_line, causes, parent, parent_start_ms, place)
+where :schema.sees_operations();
+
 -- name: job.remove_expired
 -- prepared: no
 delete from :schema.operation

@@ -9,7 +9,7 @@ import type { PgClient, PgResult } from '../connection/driver-types.ts'
 import type { StatementRunner } from '../connection/statement-runner.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
 import { type Statements, statements } from './inserts.sql.ts'
-import { columnsOf, type JobValues } from './parameters.ts'
+import { type CausedValues, columnsOf, type JobValues } from './parameters.ts'
 import { flagsOf } from './rows.ts'
 import { StatementBatcher } from './statement-batcher.ts'
 
@@ -31,17 +31,34 @@ export class JobInserts<C extends PgClient> {
   readonly #settings: PostgresSettings
   readonly #sql: Statements
   readonly #batcher: StatementBatcher<JobValues, InsertAnswer | 'expired'>
+  readonly #caused: StatementBatcher<CausedValues, InsertAnswer>
   #repeats = 0
 
   constructor(runner: StatementRunner<C>, settings: PostgresSettings) {
     this.#runner = runner
     this.#settings = settings
     this.#sql = statements(settings.schema)
-    this.#batcher = new StatementBatcher({
-      keyOf: (job) => job.id,
-      sizeOf: (job) => job.scope.length + (job.payload?.length ?? 0),
-      run: (items) => this.#insert(items),
+    const rows = {
+      keyOf: (job: JobValues) => job.id,
+      sizeOf: (job: JobValues) => job.scope.length + (job.payload?.length ?? 0),
+    }
+    this.#batcher = new StatementBatcher({ ...rows, run: (items) => this.#insert(items) })
+    this.#caused = new StatementBatcher<CausedValues, InsertAnswer>({
+      ...rows,
+      run: (items) => this.#insertCaused(items),
     })
+  }
+
+  /** A statement of its own, so that other inserts do not pay for the columns of a family. */
+  insertCaused(job: CausedValues): Promise<InsertAnswer> {
+    return this.#caused.add(job)
+  }
+
+  async #insertCaused(items: readonly CausedValues[]): Promise<readonly InsertAnswer[]> {
+    const result = await this.#runner.write(this.#sql.insertCaused(columnsOf(items)), 'starting jobs')
+    return items.map((_, n) =>
+      result === 'unresolved' ? result : (INSERTED[flagsOf(result)[n] ?? ''] as InsertAnswer),
+    )
   }
 
   /** If an expired record has the key, removes it and tries once more. */

@@ -17,6 +17,8 @@ import type { Statements as Steps } from './steps.sql.ts'
 
 export type LeaseValues = Readonly<Record<'id' | 'token' | 'fence', string>>
 export type JobValues = Parameters<Inserts['insert1']>[0] & Pick<NewJob, 'id' | 'scope'>
+type FamilyValues = Record<'startedBy' | 'causes' | 'parent', string | null> & { readonly parentStartMs: number | null }
+export type CausedValues = JobValues & FamilyValues
 export type OutcomeValues = Parameters<Leases['complete1']>[0] & LeaseValues
 export type StepValues = Parameters<Steps['writeStep']>[0]
 
@@ -52,6 +54,11 @@ export function jobValues(job: NewJob, keyLock: string, leaseMs: number, dueInMs
     leaseMs,
     dueInMs,
   }
+}
+
+export function familyValues({ startedBy, family }: NewJob): FamilyValues {
+  const { causes = null, parent = null, parentStartMs = null } = family ?? {}
+  return { startedBy: startedBy ?? null, causes, parent, parentStartMs }
 }
 
 export function outcomeValues(lease: Lease, record: NewRecord): OutcomeValues {

@@ -17,7 +17,7 @@ do 'begin discard plans; end';
 select nullif(:schema.job_keep_line(:schema.job_enqueue(
   :transactionId::text, :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode,
   :keyId::text, :fingerprint::bytea, :scope::text, :kind::text, :version::integer, :payload::text, :dueInMs::bigint,
-  :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint
+  :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint, :causes::text, :parent::uuid, :parentStartMs::bigint
 ), :id::uuid, :token::uuid, :hasLine::boolean), 'ended') as answer
 where :mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ','));
 
@@ -26,7 +26,7 @@ where :mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_cat
 select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead' else :schema.job_keep_line(:schema.job_keep_start(:schema.job_replace(
   :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode, :keyId::text,
   :fingerprint::bytea, :kind::text, :version::integer, :payload::text, :dueInMs::bigint
-), :id::uuid, :token::uuid, :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint
+), :id::uuid, :token::uuid, :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint, :causes::text
 ), :id::uuid, :token::uuid, :hasLine::boolean) end as answer
 where (:transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8)
   and (:mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ',')));
@@ -38,7 +38,7 @@ select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead
   :id::uuid, :keyLock::bigint, :transactionId::xid8 is not null, :spareId::uuid, :token::uuid,
   :mode:: :schema.operation_fingerprint_mode, :keyId::text, :fingerprint::bytea, :scope::text, :kind::text,
   :version::integer, :payload::text, :dueInMs::bigint
-), :id::uuid, :token::uuid, :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint
+), :id::uuid, :token::uuid, :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint, :causes::text
 ), :id::uuid, :token::uuid, :hasLine::boolean) end as answer
 where (:transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8)
   and (:mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ',')));

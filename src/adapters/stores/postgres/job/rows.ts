@@ -5,6 +5,7 @@
  */
 
 import type { LeftCause, UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
+import type { Family } from '../../../../contracts/store/job/family.ts'
 import type {
   DueJob,
   FoundEffect,
@@ -59,6 +60,7 @@ export function toJob(row: Row): JobRecord {
     ageMs: Number(row['age_ms']),
     ...(row['started_at_ms'] !== undefined && { startedAtMs: Number(row['started_at_ms']) }),
     behind: textOrNull(row['behind']),
+    ...withFamily(row),
     ...withWait(row['waits_for']),
     ...withRunFacts({
       hasRuns: row['has_runs'] === true,
@@ -68,6 +70,13 @@ export function toJob(row: Row): JobRecord {
     ...(typeof row['trace'] === 'string' && { trace: row['trace'] }),
     ...(attempts !== null && { excused: { attempts, waitedMs: numberOrNull(row['waited_ms']) } }),
   }
+}
+
+export function withFamily(row: Row): { readonly family: Family } | undefined {
+  const { causes, parent, parent_start_ms: startMs } = row
+  if (typeof causes !== 'string') return undefined
+  const parentStartMs = numberOrNull(startMs) ?? undefined
+  return { family: { causes, parent: textOrNull(parent) ?? undefined, parentStartMs } }
 }
 
 export function toDueJob(row: Row): DueJob {

@@ -56,13 +56,11 @@ export function batchHooks(
     asksBeforeCommit: false,
     verdictOfRow: () => 'held',
     verdictOfError: fencedBy,
-    record: (outcomes, transactionId) => [
-      sql.sealBatch({
-        ...columnsOf(outcomes, ['token', 'outcomeVersion']),
-        retentionMs,
-        transactionId: transactionId ?? null,
-      }),
-    ],
+    record(outcomes, transactionId) {
+      const { links, ...columns } = columnsOf(outcomes, ['token', 'outcomeVersion'])
+      const seal = sql.sealBatch({ ...columns, retentionMs, transactionId: transactionId ?? null })
+      return links === undefined ? [seal] : [seal, sql.linkBatch({ id: columns.id, links })]
+    },
     // An open transaction has cancelled one of the jobs.
     endOfError: (error) => (sqlState(error) === LOCK_TIMEOUT ? 'fenced' : fencedBy(error)),
   }

@@ -138,6 +138,11 @@ select :schema.job_seal_batch(
   :transactionId::text, :retentionMs::bigint, :id::uuid[], :token::uuid[], :outcomeVersion::smallint[], :outcome::text[]
 );
 
+-- name: job.link_batch
+update :schema.operation job set links = given.links
+from unnest((select :id::uuid[]), (select :links::text[])) given (id, links)
+where job.id = given.id and job.id = any(:id::uuid[]);
+
 -- name: job.seal
 -- columns: sealed
 -- Compares the lease and the transaction, and keeps takeovers out until COMMIT. transactionId is null if nothing ran.

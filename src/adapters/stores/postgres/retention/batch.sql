@@ -11,6 +11,7 @@
 -- Deletes expired records, and erases expired responses of live ones. `least(...)` is the expression of the index
 -- operation_expiry. The state is compared so that an unfinished operation is never removed by age.
 -- Only a record with left steps has a payload. It names their order, so it stays while they are listed.
+-- A child stays while its parent is unfinished.
 with due as materialized (
   select operation.id,
     least(operation.expires_at, operation.response_expires_at) as at,
@@ -26,6 +27,9 @@ with due as materialized (
     and operation.state in ('succeeded', 'rejected') and operation.refused is null
     and (operation.payload is null or operation.response_expires_at is not null or not exists (
       select from :schema.unaccounted where operation_id = operation.id and accounted_at is null offset 0))
+    and (operation.parent_start_ms is null or (
+      select parent.expires_at = 'infinity' and pg_catalog.floor(extract(epoch from parent.created_at) * 1000) <= operation.parent_start_ms
+      from :schema.operation parent where parent.id = operation.parent) is not true)
   order by least(operation.expires_at, operation.response_expires_at)
   limit :limit::int
   for update skip locked
@@ -49,14 +53,14 @@ from due;
 
 -- name: retention.operations_overdue
 -- prepared: no
--- It does not name the payload, which a read-only role may not read.
+-- It does not name the payload, which a read-only role may not read. A child is never late, because its parent may just have ended.
 select coalesce(extract(epoch from (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond') - (
   select least(operation.expires_at, operation.response_expires_at)
   from :schema.operation
   where least(operation.expires_at, operation.response_expires_at)
       <= (select pg_catalog.clock_timestamp() - :graceMs::bigint * interval '1 millisecond')
     and operation.expires_at < 'infinity'
-    and operation.state in ('succeeded', 'rejected') and operation.refused is null
+    and operation.state in ('succeeded', 'rejected') and operation.refused is null and operation.parent_start_ms is null
     and (operation.state = 'succeeded' or operation.response_expires_at is not null or not exists (
       select from :schema.unaccounted where operation_id = operation.id and accounted_at is null offset 0))
   order by least(operation.expires_at, operation.response_expires_at)

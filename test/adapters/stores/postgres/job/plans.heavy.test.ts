@@ -8,12 +8,14 @@ import * as claims from '../../../../../src/adapters/stores/postgres/job/claims.
 import * as controls from '../../../../../src/adapters/stores/postgres/job/controls.sql.ts'
 import { limitValues } from '../../../../../src/adapters/stores/postgres/job/controls.ts'
 import * as effects from '../../../../../src/adapters/stores/postgres/job/effects.sql.ts'
+import * as family from '../../../../../src/adapters/stores/postgres/job/family.sql.ts'
 import * as inserts from '../../../../../src/adapters/stores/postgres/job/inserts.sql.ts'
 import * as leases from '../../../../../src/adapters/stores/postgres/job/leases.sql.ts'
 import * as operator from '../../../../../src/adapters/stores/postgres/job/operator.sql.ts'
 import {
   cancelValues,
   columnsOf,
+  familyValues,
   jobValues,
   outcomeValues,
   stepValues,
@@ -38,6 +40,7 @@ const sql = {
   ...claims.statements(schema),
   ...controls.statements(schema),
   ...effects.statements(schema),
+  ...family.statements(schema),
   ...inserts.statements(schema),
   ...leases.statements(schema),
   ...operator.statements(schema),
@@ -78,7 +81,7 @@ afterAll(() => database.close())
 
 const lease = { id: randomUUID(), token: randomUUID(), fence: 1n }
 const job = newJob({ kind: 'k1', payload: '{}' })
-const insert = { startedBy: null, ...jobValues(job, '1', 1_000, 0), transactionId: null, mark: null, waits: true }
+const insert = { ...familyValues(job), ...jobValues(job, '1', 1_000, 0), transactionId: null, mark: null, waits: true }
 const outcome = outcomeValues(lease, recordOf(job))
 const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
 const act = { actor: 'a', reason: 'r' }
@@ -189,6 +192,11 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['storeStep', sql.storeStep(step)],
   ['removeExpired', sql.removeExpired(lease)],
   ['transactionId', sql.transactionId()],
+  ['members', sql.members({ ids: [lease.id] })],
+  ['moveAhead', sql.moveAhead({ id: lease.id, kind: 'k1', version: 1, headStartMs: 0 })],
+  ['cancelWaiting', sql.cancelWaiting({ ...outcome, parent: lease.id, ids: [lease.id] })],
+  ['relatives', sql.relatives({ parent: lease.id, limit: 10 })],
+  ['linkBatch', sql.linkBatch({ id: [lease.id], links: ['[]'] })],
 ]
 
 test.each(STATEMENTS)('%s reads no table of ours from end to end', async (_name, statement) => {
@@ -216,6 +224,7 @@ const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['seal', () => sql.seal({ ...step, transactionId: null })],
   ['sealStep', () => sql.sealStep({ ...step, transactionId: null, links: null })],
   ['enqueueIn', () => sql.enqueueIn(insert)],
+  ['insertCaused', () => sql.insertCaused(columnsOf([{ ...insert, causes: 'o1', parent: lease.id }]))],
   ['replace', () => sql.replace(insert)],
   ['latest', () => sql.latest({ ...insert, spareId: randomUUID() })],
   ['end', () => sql.end({ ...outcome, by: 'b', transactionId: null, waits: true })],

@@ -15,6 +15,7 @@ import {
   type StoredOperation,
 } from '../../../../../contracts/store/admin/eraser.ts'
 import type { Act } from '../../../../../contracts/store/admin-act.ts'
+import { matcherOf } from '../../../../../contracts/store/rules/causes.ts'
 import { randomUUID } from '../../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'
@@ -167,7 +168,9 @@ async function erase(
   return all
 }
 
-interface Searchable extends Head, Pick<StoredOperation, 'kind' | 'isFinished' | 'hasData' | 'digests' | 'content'> {
+interface Searchable
+  extends Head,
+    Pick<StoredOperation, 'kind' | 'isFinished' | 'hasData' | 'digests' | 'content' | 'startedBy' | 'family'> {
   readonly isLeased: boolean
 }
 
@@ -182,6 +185,8 @@ export async function searchOperations(
   const $project = {
     ...HEAD,
     kind: { $ifNull: ['$job.kind', null] },
+    startedBy: '$job.startedBy',
+    family: '$job.family',
     isLeased: { $gt: ['$job', null] },
     isFinished: IS_FINAL,
     hasData: {
@@ -192,15 +197,17 @@ export async function searchOperations(
       content: { $cond: [isShort, content, '$$REMOVE'] },
     }),
   }
+  const mayBeCaused = matcherOf(page.marks)
   const { rows, after } = await pageById<Searchable>(database, RECORDS, page, [{ $project }])
-  const named = rows.filter(({ scope }) => scope?.startsWith(page.scopeStart))
+  const named = rows.filter((one) => one.scope?.startsWith(page.scopeStart) === true || mayBeCaused(one))
   const withSteps = await withDataInSteps(
     database,
     named.filter((one) => one.isLeased && !one.hasData && !one.isErased),
   )
-  const found = named.map(({ _id: id, scope = '', kind, isFinished, isErased, hasData, digests, content: text }) => {
+  const found = named.map((one) => {
+    const { _id: id, scope = '', kind, startedBy, family, isFinished, isErased, hasData, digests, content: text } = one
     const facts = { isFinished, isErased, hasData: hasData || withSteps.includes(id), mayBeOldRun: false }
-    return { id, scope, kind, ...facts, digests, content: text }
+    return { id, scope, kind, startedBy, family, ...facts, digests, content: text }
   })
   return { found, after }
 }

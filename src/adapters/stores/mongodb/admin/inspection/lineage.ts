@@ -27,6 +27,7 @@ export function lineages(database: MongoDatabase): Lineages {
           isLeased: job !== undefined,
           kind: job?.kind ?? undefined,
           startedBy: job?.startedBy,
+          family: job?.family,
           links: record?.links,
           steps: (steps ?? []).map(({ name, createdAt, effect, links }) => ({
             name,

@@ -5,7 +5,9 @@
 -- The last row of the page is always returned, because it says where the next page begins.
 with page as materialized (
   select id, scope, kind, state in ('succeeded', 'rejected') as is_finished, fingerprint = '' as is_erased,
-    pg_catalog.starts_with(scope, :scopeStart::text) as is_found, member_digests,
+    pg_catalog.starts_with(scope, :scopeStart::text) or :marks::text[] is not null
+      and coalesce(pg_catalog.string_to_array(causes, ' ') && :marks::text[], started_by is not null) as is_found,
+    member_digests, started_by, causes, parent, parent_start_ms,
     response is not null or payload is not null as has_more,
     case when state in ('succeeded', 'rejected') then outcome else payload end as content
   from :schema.operation
@@ -14,6 +16,7 @@ with page as materialized (
   limit :limit::int
 )
 select id::text as id, scope, kind, is_found, is_finished, is_erased, (select pg_catalog.count(*) from page)::int as seen,
+  started_by, causes, parent, parent_start_ms,
   not is_erased and (not is_finished or content is not null or has_more
     or (select true from :schema.step where operation_id = page.id and (result is not null or request is not null) limit 1)
     or (select true from :schema.job_event where operation_id = page.id and detail is not null

@@ -13,6 +13,7 @@ import type {
 } from '../../../../../contracts/store/admin/eraser.ts'
 import type { PgClient, PgStatement } from '../../connection/driver-types.ts'
 import type { StatementRunner } from '../../connection/statement-runner.ts'
+import { withFamily } from '../../job/rows.ts'
 import { statements } from './search.sql.ts'
 
 type Row = Record<string, unknown>
@@ -27,7 +28,7 @@ export function eraseSearch<C extends PgClient>(runner: StatementRunner<C>, sche
   const read = async (statement: PgStatement) => (await runner.ask(statement, 'searching for data to erase')).rows
   return {
     async operations(page) {
-      const content = { withContent: page.withContent === true, bytesMax: CONTENT_BYTES_MAX }
+      const content = { withContent: page.withContent === true, bytesMax: CONTENT_BYTES_MAX, marks: page.marks ?? null }
       return foundIn(await read(sql.operations({ ...valuesOf(page), ...content })), page, toOperation)
     },
     newestRun: async (id) => (await read(sql.newestRun({ id })))[0]?.['id'] as string | undefined,
@@ -63,6 +64,8 @@ function toOperation(row: Row): StoredOperation {
     isErased: row['is_erased'] === true,
     hasData: row['has_data'] === true,
     mayBeOldRun: row['may_be_old_run'] === true,
+    startedBy: (row['started_by'] ?? undefined) as string | undefined,
+    ...withFamily(row),
     digests: (row['digests'] ?? undefined) as Uint8Array | undefined,
     content: (row['content'] ?? undefined) as string | undefined,
   }

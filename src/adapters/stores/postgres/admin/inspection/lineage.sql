@@ -6,6 +6,7 @@
 select extract(epoch from pg_catalog.clock_timestamp()) * 1000 as now_ms,
   extract(epoch from record.created_at) * 1000 as created_at_ms,
   record.fence is not null as is_leased, record.kind, record.started_by, record.links,
+  record.causes, record.parent, record.parent_start_ms,
   step.name, step.links as step_links, pg_catalog.to_json(step.former_keys)::text as former_keys,
   extract(epoch from step.created_at) * 1000 as step_at_ms,
   extract(epoch from step.last_attempt_at) * 1000 as last_attempt_at_ms

@@ -7,6 +7,7 @@
 import type { Lineages } from '../../../../../contracts/store/admin/lineage.ts'
 import type { PgClient } from '../../connection/driver-types.ts'
 import type { StatementRunner } from '../../connection/statement-runner.ts'
+import { withFamily } from '../../job/rows.ts'
 import { statements } from './lineage.sql.ts'
 
 const DOING = 'reading the links of an operation'
@@ -28,6 +29,7 @@ export function lineages<C extends PgClient>(runner: StatementRunner<C>, schema:
         isLeased: record['is_leased'] === true,
         kind: text(record['kind']),
         startedBy: text(record['started_by']),
+        ...withFamily(record),
         links: text(record['links']),
         steps: steps.map((row) => ({
           name: String(row['name']),

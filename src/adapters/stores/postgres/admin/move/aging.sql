@@ -18,6 +18,12 @@ set created_at = created_at - :ms::bigint * interval '1 millisecond',
   due_at = coalesce(lease_until, due_at - :ms::bigint * interval '1 millisecond')
 where expires_at = 'infinity' and kind is not null;
 
+-- name: move.age_children
+-- prepared: no
+-- Only for tests.
+update :schema.operation child set parent_start_ms = parent_start_ms - :ms::bigint
+where parent_start_ms is not null and (select expires_at = 'infinity' from :schema.operation where id = child.parent);
+
 -- name: move.age_keys
 -- prepared: no
 -- Only for tests.

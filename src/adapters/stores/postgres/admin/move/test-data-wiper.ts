@@ -29,7 +29,11 @@ export function wiper(moves: PostgresMoves, schema: string): Wiper {
   ]
   return {
     environment: () => moves.environment(),
-    ageJobs: (ms) => moves.transaction(async (send) => void (await send(statements(schema).ageJobs({ ms })))),
+    ageJobs: (ms) =>
+      moves.transaction(async (send) => {
+        await send(statements(schema).ageJobs({ ms }))
+        await send(statements(schema).ageChildren({ ms }))
+      }),
     ageKeys: (ms) => moves.transaction(async (send) => void (await send(statements(schema).ageKeys({ ms })))),
     endLeases: () => moves.transaction(async (send) => (await send(statements(schema).endLeases())).rows.length),
     wipe: (keptStreams) =>

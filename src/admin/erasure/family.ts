@@ -1,0 +1,102 @@
+/**
+ * Family: lists the jobs that the selected work has caused elsewhere, and the parents that may have copied its results.
+ *
+ * They are not erased, because other customers may share them, and the next `add` of an erased key throws.
+ *
+ * @module
+ */
+
+import type { StoredOperation } from '../../contracts/store/admin/eraser.ts'
+import type { StepRecord } from '../../contracts/store/job/job-store.ts'
+import { marksOf, messageMark, operationMark, scopeMark } from '../../contracts/store/rules/causes.ts'
+import { isEncryptedResult } from '../../contracts/store/rules/is-result-encrypted.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import { UUID } from '../reference.ts'
+import type { EraseBatches } from './batches.ts'
+import { leftOperation } from './not-erased.ts'
+
+/** Besides the operations that `batches` has taken one by one. */
+export interface Selection {
+  /** All operations whose scope begins with these. */
+  readonly parts?: readonly string[] | undefined
+  /** An operation, which may be purged already. */
+  readonly id?: string | undefined
+  readonly messageIds: Iterable<string>
+}
+
+/** No scope begins with this. */
+const NO_SCOPE = '-'
+/** The memo of src/domain/job/step/children.ts. */
+const LIST_OF_CHILDREN = '{"digest":'
+
+export async function listFamily(batches: EraseBatches, store: Store<unknown>, selection: Selection): Promise<void> {
+  const { parts, id, messageIds } = selection
+  const ids = [...batches.taken.keys(), ...(id === undefined ? [] : [id])]
+  const marks = new Set([...ids.map(operationMark), ...Array.from(messageIds, messageMark)])
+  if (parts !== undefined) marks.add(scopeMark(parts))
+  if (marks.size === 0 || store.jobs.families === undefined) return
+  const scopeStart = parts === undefined ? NO_SCOPE : JSON.stringify(parts).slice(0, -1)
+  const isSelected = (one: Pick<StoredOperation, 'id' | 'scope'>) =>
+    one.scope.startsWith(scopeStart) || batches.taken.has(one.id)
+  const parents = new Set([...batches.taken.values()].flatMap(parentOf))
+  const listed = new Set<string>()
+  for await (const page of batches.foundPages({ scopeStart, marks: [...marks] })) {
+    for (const parent of page.filter(isSelected).flatMap(parentOf)) parents.add(parent)
+    const others = page.filter((job) => job.hasData && !job.isErased && !isSelected(job))
+    // Earlier releases stored only the starter.
+    const starterIds = others.flatMap(({ family, startedBy = '' }) =>
+      !family && UUID.test(startedBy) ? startedBy : [],
+    )
+    const starters = starterIds.length === 0 ? [] : await store.jobs.families.members([...new Set(starterIds)])
+    const selectedStarters = new Set(starters.filter(isSelected).map((starter) => starter.id))
+    for (const job of others) {
+      if (!causesOf(job).some((mark) => marks.has(mark)) && !selectedStarters.has(job.startedBy ?? '')) continue
+      listed.add(job.id)
+      batches.leave(leftOperation(job.id, 'caused'))
+    }
+  }
+  for (const parentId of parents) {
+    for await (const parent of batches.found({ scopeStart: '', first: parentId, last: parentId, withContent: true })) {
+      if (parent.isErased || isSelected(parent) || listed.has(parentId)) continue
+      if (await mayHaveCopied(store, parent)) batches.leave(leftOperation(parentId, 'copied'))
+    }
+  }
+}
+
+function causesOf({ family, startedBy }: StoredOperation): readonly string[] {
+  if (family !== undefined || startedBy === undefined) return marksOf(family)
+  return [UUID.test(startedBy) ? operationMark(startedBy) : messageMark(JSON.parse(startedBy) as string)]
+}
+
+/** A job of an earlier release may be a child of its starter. */
+function parentOf({ family, startedBy = '' }: StoredOperation): string[] {
+  if (family === undefined) return UUID.test(startedBy) ? [startedBy] : []
+  return family.parent === undefined || family.parentStartMs === undefined ? [] : [family.parent]
+}
+
+/** A parent that has stored no text since it started its children has at most counted them. */
+async function mayHaveCopied({ jobs, operations }: Store<unknown>, parent: StoredOperation): Promise<boolean> {
+  const steps = await jobs.steps(parent.id)
+  const isList = ({ type, result, resultVersion }: StepRecord) =>
+    type === 'memo' && (isEncryptedResult(resultVersion) || result?.startsWith(LIST_OF_CHILDREN) === true)
+  const list = steps.find((step) => step.position >= 0 && isList(step))
+  if (list === undefined) return false
+  // The end of a wait has a negative position.
+  const later = steps.filter(({ position }) => position < 0 || position > list.position)
+  const record = parent.isFinished ? await operations.lookup(parent.id) : undefined
+  const outcome = record !== undefined && 'outcome' in record ? record.outcome : parent.isFinished && parent.content
+  const results = later.filter(({ result }) => !result?.startsWith(LIST_OF_CHILDREN))
+  return [outcome, ...results.flatMap(({ result, effect }) => [result, effect?.request])].some(hasText)
+}
+
+/** Also true for encrypted text. */
+function hasText(json: unknown): boolean {
+  if (typeof json !== 'string') return false
+  let isFound = false
+  try {
+    JSON.parse(json, (_name, value: unknown) => (isFound ||= typeof value === 'string'))
+  } catch {
+    return true
+  }
+  return isFound
+}

@@ -1,0 +1,147 @@
+/**
+ * Started children: the jobs of one call of `op.startChildren`, from their start to their compensation.
+ *
+ * @module
+ */
+
+import type { Member } from '../../../contracts/store/job/family.ts'
+import { OnceError } from '../../../shared/errors.ts'
+import { type EffectPort, untilAnswered, writeVerdicts } from '../../effect/step-writes.ts'
+import { reportLeft } from '../../effect/warnings.ts'
+import { identify } from '../../operation/identity.ts'
+import { cancelledEnding, storedOutcome } from '../cancel/outcome.ts'
+import type { OwnerEngine } from '../encrypted.ts'
+import { type Job, type LiveKind, PARENT } from '../kind.ts'
+import type { LeaseSettings } from '../options.ts'
+import { isClosedByOperator } from '../start.ts'
+import type { ChildOptions, JobOutcome } from '../step/child-options.ts'
+import type { LiveOp } from '../step/op.ts'
+import { WAIT_MS_MAX } from '../step/wait-length.ts'
+import { readOutcomes } from '../wait/outcomes.ts'
+import { isChildOf, newestRuns, type Parent } from './newest-runs.ts'
+
+/** The parts of ../step/op-run.ts that started children need. */
+export interface ParentRun<Tx> {
+  readonly op: LiveOp<Tx>
+  readonly engine: OwnerEngine<Tx>
+  readonly port: EffectPort
+  /** One for each call of `op.startChildren`, in their order. */
+  readonly children: { has(id: string): boolean }[]
+}
+
+/** The arguments of the call. */
+interface Call<Tx, Payload, Result> {
+  readonly name: string
+  readonly kind: LiveKind<Tx, Payload, Result>
+  readonly settings: LeaseSettings
+  readonly options: ChildOptions<Tx, Payload, Result>
+}
+
+/** Each of these portions is a step, and has two more in the compensation. */
+export const PORTION = 500
+
+export class StartedChildren<Tx, Payload, Result> implements Parent {
+  readonly id: string
+  readonly #run: ParentRun<Tx>
+  readonly #call: Call<Tx, Payload, Result>
+  /** Without the jobs that existed before, which belong to another starter. */
+  readonly #portions: Job<Payload>[][] = []
+  #ids: ReadonlySet<string> | undefined
+
+  constructor(run: ParentRun<Tx>, call: Call<Tx, Payload, Result>) {
+    this.id = run.port.operationId
+    this.#run = run
+    this.#call = call
+  }
+
+  async start(jobs: readonly Job<Payload>[]): Promise<void> {
+    const { op, port, engine } = this.#run
+    const { families } = engine.store.jobs
+    const [own] = families === undefined ? [] : await untilAnswered(port, () => families.members([this.id]))
+    const parent = { parent: this.id, parentStartMs: own?.startedAtMs }
+    for (let from = 0; from < jobs.length; from += PORTION) {
+      const portion = jobs.slice(from, from + PORTION)
+      const existing = await op.transaction(`${this.#call.name}:${this.#portions.length + 1}`, async () => {
+        const places: number[] = []
+        for (const [at, job] of portion.entries()) {
+          const child = { ...job, [PARENT]: parent }
+          const started = await this.#call.kind.start(child).catch((error: unknown) => {
+            if (!isClosedByOperator(error)) throw error
+          })
+          if (started !== 'started') places.push(at)
+        }
+        return places
+      })
+      this.#portions.push(portion.filter((_, at) => !existing.includes(at)))
+      this.#ids = undefined
+    }
+  }
+
+  has(id: string): boolean {
+    this.#ids ??= new Set(this.#portions.flat().map(idOf))
+    return this.#ids.has(id)
+  }
+
+  /** A later call of this same parent may have started the expired key again. */
+  hasLost(job: Member): boolean {
+    const { children } = this.#run
+    return !isChildOf(job, this.id) || children.slice(children.indexOf(this) + 1).some((later) => later.has(job.id))
+  }
+
+  async compensate(storedName: string): Promise<void> {
+    const { op, port } = this.#run
+    const { name, options } = this.#call
+    // No transaction, which would conflict with the children that run. A cancel can be repeated.
+    for (const [at, jobs] of [...this.#portions.entries()].reverse())
+      await op.memo(`${name}:cancel:${at + 1}`, () => this.#cancel(jobs))
+    if (options.mayStay === true) return
+    const haveEnded = async () => (await this.#outcomes(this.#portions.flat())) !== undefined
+    let isLeft = (await op.waitUntil(`${name}:ended`, haveEnded, { timeoutMs: WAIT_MS_MAX })).timedOut
+    for (const [at, jobs] of this.#portions.entries()) isLeft = !(await this.#undo(jobs, at)) || isLeft
+    if (isLeft) reportLeft(port, [storedName])
+    else await writeVerdicts(port, new Map([[storedName, 'settled']]))
+  }
+
+  /** The last jobs first, so that workers do not start those while the running ones are cancelled. */
+  async #cancel(jobs: readonly Job<Payload>[]): Promise<null> {
+    const { kind, settings } = this.#call
+    const { families } = this.#run.engine.store.jobs
+    let open = jobs
+    if (families !== undefined) {
+      const ids = jobs.map(idOf)
+      const outcome = storedOutcome(cancelledEnding(undefined, undefined), settings.retentionMs)
+      await families.cancelWaiting?.(this.id, ids, outcome)
+      const runs = await newestRuns(families, ids, this)
+      // A cancel takes a refused child off the list, so that no redrive charges for it later.
+      open = jobs.filter((_, at) => runs[at]?.isFinished === false || runs[at]?.isRefused === true)
+    }
+    for (const { scope, key } of open.toReversed()) {
+      if ((await kind.cancel({ scope, key })) === 'busy')
+        throw new OnceError('OPERATION_IN_PROGRESS', 'Another transaction has locked a child job')
+    }
+    return null
+  }
+
+  /** False if a child that has succeeded stays, or one is gone. The outcomes are read first, because that needs a connection of its own. */
+  async #undo(jobs: readonly Job<Payload>[], portion: number): Promise<boolean> {
+    const { name, options } = this.#call
+    const outcomes = await this.#outcomes(jobs)
+    return await this.#run.op.transaction(`${name}:undo:${portion + 1}`, async (context) => {
+      let isUndone = outcomes !== undefined
+      for (const [at, outcome] of outcomes?.entries() ?? []) {
+        if (outcome?.state === 'rejected') continue
+        if (options.undo === undefined || outcome === undefined || outcome.isUnavailable === true) isUndone = false
+        else await options.undo(context, outcome.value, (jobs[at] as Job<Payload>).payload)
+      }
+      return isUndone
+    })
+  }
+
+  #outcomes(jobs: readonly Job<Payload>[]): Promise<(JobOutcome<Result> | undefined)[] | undefined> {
+    return readOutcomes(this.#run.engine.store, this.#call.settings, jobs, { idOf, parent: this })
+  }
+}
+
+function idOf({ scope, key }: Pick<Job<unknown>, 'scope' | 'key'>): string {
+  return identify(scope, key).id
+}

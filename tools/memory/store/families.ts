@@ -1,0 +1,82 @@
+/**
+ * Families in memory.
+ *
+ * @module
+ */
+
+import type {
+  ChildState,
+  Families,
+  Member,
+  Queue,
+  Relative,
+  Relatives,
+} from '../../../src/contracts/store/job/family.ts'
+import { isCancelled } from '../../../src/contracts/store/rules/cancel.ts'
+import type { JobTable } from './job-table.ts'
+import type { JobRow } from './records.ts'
+
+export class MemoryFamilies implements Families {
+  readonly #table: JobTable
+
+  constructor(table: JobTable) {
+    this.#table = table
+  }
+
+  async members(ids: readonly string[]): Promise<Member[]> {
+    const { records, now } = this.#table
+    return ids.flatMap((id) => {
+      const { job, finished } = records.row(id) ?? {}
+      const scope = (job ?? finished)?.scope
+      if (scope === undefined) return []
+      return {
+        id,
+        scope,
+        isFinished: finished !== undefined,
+        isCancelled: isCancelled(job),
+        isDue: finished === undefined && (job?.dueAtMs ?? Number.POSITIVE_INFINITY) <= now,
+        isRefused: records.refused.has(id),
+        startedAtMs: job?.createdAtMs ?? 0,
+        startedBy: job?.startedBy,
+        family: job?.family,
+        rerun: job?.rerun,
+        expired: finished !== undefined && finished.expiresAtMs <= now ? finished : undefined,
+      }
+    })
+  }
+
+  async moveAhead(id: string, { kind, version, headStartMs }: Queue): Promise<void> {
+    const { records, locked, now } = this.#table
+    const parent = records.unfinished(id)
+    if (parent === undefined || parent.dueAtMs === null || parent.dueAtMs > now || locked.has(id)) return
+    const dueAtMs = records
+      .jobs()
+      .filter((job) => job.kind === kind && job.version === version && job.dueAtMs !== null)
+      .reduce((first, job) => Math.min(first, Number(job.dueAtMs) - headStartMs - 1), parent.dueAtMs)
+    this.#table.put({ ...parent, dueAtMs })
+  }
+
+  async relatives(parent: string, limit: number): Promise<Relatives> {
+    const { records } = this.#table
+    const sinceMs = records.row(parent)?.job?.createdAtMs ?? Number.POSITIVE_INFINITY
+    const [children, others] = [new Map<ChildState, number>(), new Map<ChildState, number>()]
+    const first: Relative[] = []
+    for (const job of records.storedJobs()) {
+      const { id, kind, family, rerun, createdAtMs } = job
+      if (family?.parent !== parent || rerun !== undefined || (family.parentStartMs ?? createdAtMs) < sinceMs) continue
+      const [state, isChild] = [this.#stateOf(job), family.parentStartMs !== undefined]
+      const counts = isChild ? children : others
+      const count = (counts.get(state) ?? 0) + 1
+      counts.set(state, count)
+      if (count <= limit) first.push({ id, kind: kind ?? '', state, isChild })
+    }
+    return { counts: Object.fromEntries(children), first }
+  }
+
+  #stateOf(job: JobRow): ChildState {
+    const { records } = this.#table
+    if (records.refused.has(job.id)) return 'refused'
+    const { state } = records.row(job.id)?.finished ?? job
+    return state === 'rejected' && isCancelled(job) ? 'cancelled' : state
+  }
+}
