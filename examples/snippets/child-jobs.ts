@@ -24,9 +24,10 @@ const monthly = once.define('statements.monthly', {
   async handler(op, month) {
     const accounts = await op.memo('accounts', () => accountsOf(month))
     const jobs = await op.startChildren('statements', statement, accounts, { mayStay: true })
-    const all = await op.waitUntil('done', () => statement.outcomes(jobs), { timeoutMs: 7 * DAY })
-    if (all.timedOut) return { isLate: true }
-    return { sent: all.value.filter(({ state }) => state === 'succeeded').length }
+    const count = async () =>
+      (await statement.outcomes(jobs))?.filter(({ state }) => state === 'succeeded').length
+    const sent = await op.waitUntil('done', count, { timeoutMs: 7 * DAY })
+    return sent.timedOut ? { isLate: true } : { sent: sent.value }
   },
 })
 // #endregion

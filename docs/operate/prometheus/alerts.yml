@@ -55,8 +55,8 @@ groups:
       # `unknown` follows a call that is already counted as `inDoubt`.
       - alert: OnceCallsFail
         expr: |
-          (sum without (result, declined) (effectively_once:calls:increase10m{result=~"failed|refused|inDoubt", declined=""}) >= 3)
-          / sum without (result, declined) (effectively_once:calls:increase10m{result!="unknown"}) > 0.2
+          (sum without (result, declined) (effectively_once:calls:increase10m{result=~"failed|refused|inDoubt", declined="", at_receiver=""}) >= 3)
+          / sum without (result, declined, at_receiver) (effectively_once:calls:increase10m{result!="unknown"}) > 0.2
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -72,8 +72,8 @@ groups:
 
       - alert: OnceOperationsFail
         expr: |
-          (sum without (result) (effectively_once:operations:increase10m{result=~"failed|unresolved|parked|leaseLost"}) >= 3)
-          / sum without (result) (effectively_once:operations:increase10m{result!~"replayed|busy|ignored|invalid|empty"}) > 0.2
+          (sum without (result) (effectively_once:operations:increase10m{result=~"failed|unresolved|parked|leaseLost", at_receiver=""}) >= 3)
+          / sum without (result, at_receiver) (effectively_once:operations:increase10m{result!~"replayed|busy|ignored|invalid|empty"}) > 0.2
         for: 2m
         labels: { severity: critical }
         annotations:
@@ -114,6 +114,8 @@ groups:
 
       - alert: OnceJobsWait
         expr: max without (instance, pod) (effectively_once_standstill_oldest_seconds{state="due"}) > 300
+        # Between two holds, the old jobs of a scope count for a moment.
+        for: 1m
         labels: { severity: critical }
         annotations:
           summary: A job has been due for {{ $value | humanizeDuration }}.

@@ -23,6 +23,7 @@ const OPERATION_PARTS = ['route', 'webhook', 'transaction', 'run', 'job', 'chunk
 const ALERTED_WARNINGS = ['route-timed-out', 'listeners-only', 'not-captured']
 const REDELIVERED = ' redelivered'
 const DECLINED = 'declined'
+const AT_RECEIVER = ' at receiver'
 
 type Count = (event: OnceEvent) => void
 type Labels = (name: string, result: string) => Sample['labels']
@@ -71,14 +72,16 @@ export class Counters {
         name: 'operations_total',
         type: 'counter',
         help: 'Requests, calls and attempts of jobs, by their result.',
-        samples: operations((bounded, part) => counts(bounded, (name, result) => ({ part, name, result }))),
+        samples: operations((bounded, part) =>
+          counts(bounded, (name, result) => ({ part, name, ...resultLabels(result) })),
+        ),
       },
       histogram('operation_duration_seconds', 'Duration of requests, calls and attempts of jobs.', (metric) =>
         operations((bounded, part) => durations(metric, bounded, (name) => ({ part, name })))(),
       ),
       counter('takeovers_total', 'Attempts that followed an ended lease.', this.#takeovers, (name) => ({ name })),
       counter('calls_total', 'Calls to providers.', this.#calls, (effect, result) =>
-        result === DECLINED ? { effect, result: 'refused', declined: 'true' } : { effect, result },
+        result === DECLINED ? { effect, result: 'refused', declined: 'true' } : { effect, ...resultLabels(result) },
       ),
       histogram('call_duration_seconds', 'Duration of calls to providers.', (metric) =>
         durations(metric, this.#calls, (effect) => ({ effect })),
@@ -109,7 +112,8 @@ export class Counters {
     if (operations !== undefined) {
       return result === 'takenOver'
         ? ({ name }) => this.#takeovers.add(name, result, 1)
-        : ({ name, durationMs }) => operations.add(name, result, 1, durationMs)
+        : ({ name, durationMs, atReceiver }) =>
+            operations.add(name, atReceiver ? result + AT_RECEIVER : result, 1, durationMs)
     }
     const into =
       (bounded: BoundedCounts): Count =>
@@ -117,7 +121,8 @@ export class Counters {
         bounded.add(name, result, count)
     switch (part) {
       case 'effect':
-        return ({ name, durationMs, declined }) => this.#calls.add(name, declined ? DECLINED : result, 1, durationMs)
+        return ({ name, durationMs, declined, atReceiver }) =>
+          this.#calls.add(name, declined ? DECLINED : atReceiver ? result + AT_RECEIVER : result, 1, durationMs)
       case 'relay':
         return ({ name, count = 1, durationMs }) => {
           this.#published.add(name, result, count)
@@ -139,6 +144,10 @@ export class Counters {
         return part === 'warning' && result === 'raised' ? into(this.#warnings) : () => {}
     }
   }
+}
+
+function resultLabels(result: string): Sample['labels'] {
+  return result.endsWith(AT_RECEIVER) ? { result: result.replace(AT_RECEIVER, ''), at_receiver: 'true' } : { result }
 }
 
 function counts({ rows }: BoundedCounts, labels: Labels): Sample[] {

@@ -5,9 +5,10 @@
  */
 
 import type { EffectOptions } from '../../domain/effect/options.ts'
-import { OF_ONE_SCOPE } from '../../domain/effect/pause-and-limit.ts'
 import { retryAfterOf } from '../../domain/effect/provider/classify-answer.ts'
+import { RECEIVER, type Receiver } from '../../domain/effect/receivers.ts'
 import type { SignOptions, WebhookProvider } from '../../http/webhook/provider.ts'
+import { isOnceError } from '../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 
 export interface SignedPostOptions extends Pick<SignOptions, 'type' | 'headers'> {
@@ -27,7 +28,6 @@ class NotAcknowledged extends Error {
     this.status = status
     const waitMs = retryAfterOf((name) => headers.get(name) ?? undefined) ?? 0
     this.headers = { 'retry-after': Math.ceil(Math.min(waitMs, RETRY_AFTER_MAX_MS) / 1_000) }
-    Object.defineProperty(this, OF_ONE_SCOPE, { value: true })
   }
 }
 
@@ -49,7 +49,9 @@ export function signedPost<Event>(
   }
   checkUrl(String(url))
   refuseUnknownOptions('signedPost', options, ['id', 'type', 'headers'])
+  const receiver: Receiver = { origin: new URL(url).origin, hasCaused }
   return {
+    ...{ [RECEIVER]: receiver },
     request: event,
     delivery: 'at-least-once',
     classify: (error) => (error instanceof NotAcknowledged ? 'transient' : undefined),
@@ -63,6 +65,12 @@ export function signedPost<Event>(
       return null
     },
   }
+}
+
+/** TOO_BUSY is `timeoutMs`. `fetch` has one message for each failure of the name, the connection, TLS or HTTP, and for a 407. */
+function hasCaused(error: unknown): boolean {
+  const isOfNetwork = (error as Partial<Error> | null | undefined)?.message === 'fetch failed'
+  return isOfNetwork || error instanceof NotAcknowledged || isOnceError(error, 'TOO_BUSY')
 }
 
 /** `fetch` answers a `data:` URL with 200 itself, and its error for a URL with a password quotes the password. */

@@ -11,9 +11,11 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { nowOf } from '../../domain/operation/optional-store-methods.ts'
 import { processes } from '../../domain/process/read.ts'
 import { scheduleLateness } from '../../domain/schedule/lateness.ts'
-import { isAmong, type Pause, pausesIn, unheldKinds } from '../../domain/standstill/pauses.ts'
+import { isAmong, type Pause, pausesIn } from '../../domain/standstill/pauses.ts'
+import { lackingWorker } from '../../domain/standstill/why-waiting.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { dueBacklog } from './due-backlog.ts'
 
 /** A member is null if the store lacks it, or if `unread` names it. */
 export interface Overview {
@@ -73,8 +75,16 @@ export async function overview(engine: Engine<unknown>): Promise<Overview> {
 }
 
 export async function backlogsOf(engine: Engine<unknown>, countMax: number): Promise<Ages> {
-  const inspector = await engine.store.inspector?.()
-  return (await inspector?.backlogs?.(countMax)) ?? (await ages(engine))
+  const { store } = engine
+  const all: Ages = (await (await store.inspector?.())?.backlogs?.(countMax)) ?? (await ages(engine))
+  const due = all['operations.due']
+  if (due === undefined || due.count === 0 || store.jobs.controls === undefined) return all
+  const { oldestMs, count = 0 } = await dueBacklog(store, store.jobs.controls, countMax).catch((error: unknown) => {
+    // A role that may not read scopes gets the jobs of all of them.
+    if (isOnceError(error, 'SCHEMA_MISSING')) return due
+    throw error
+  })
+  return { ...all, 'operations.due': due.count === undefined ? { oldestMs } : { oldestMs, count } }
 }
 
 /** Each process reports the whole queue, so the newest report counts. The deliveries that they hold are added up. */
@@ -112,7 +122,7 @@ async function ages({ store, parts }: Engine<unknown>): Promise<Ages> {
     found[name] = { oldestMs: ms ?? 0 }
   }
   if (!parts.missing.includes('jobs')) {
-    const due = await unheldKinds(store, await jobs.overdue())
+    const due = await lackingWorker(store, await jobs.overdue())
     note('operations.due', Math.max(0, ...due.map(({ overdueMs }) => overdueMs)))
     for (const state of ['unknown', 'parked'] as const) {
       note(`operations.${state}`, (await jobs.list({ states: [state], limit: 1 }))[0]?.ageMs)

@@ -6,7 +6,8 @@
 
 import { type JobRecord, LOOKS_PROVEN } from '../../contracts/store/job/job-store.ts'
 import { isCancelled } from '../../contracts/store/rules/cancel.ts'
-import { isAmong, type Pause } from '../../domain/standstill/pauses.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import { type Obstacles, obstaclesIn, type WhyWaiting, whyWaiting } from '../../domain/standstill/why-waiting.ts'
 import { age } from '../age-text.ts'
 import { awaitsCheck } from '../evidence/call-evidence.ts'
 import { listedText } from '../inspection/unaccounted-calls.ts'
@@ -36,12 +37,36 @@ type Next = readonly [event: string, advice: Advice, more?: Partial<TimelineEntr
 /** A placeholder, unless the name means the same in every shell. */
 const nameInCommand = (name: string) => (/^[a-z][\w.:-]*$/i.test(name) ? name : 'NAME')
 
-export function nextOf(operation: LinkedOperation, pauses: readonly Pause[]): TimelineEntry[] {
+const WAITS_FOR = {
+  'older-run': 'an older run of its key, which is still running',
+  limit: 'its turn under the limit of its kind',
+  timed: 'the next call of once.work',
+  worker: 'a worker with its kind and version. If one runs, its concurrency or that of the limit is used up',
+}
+
+/** By the id of each due job. */
+export async function whyEachWaits(
+  store: Store<unknown>,
+  operations: readonly LinkedOperation[],
+): Promise<Map<string, WhyWaiting>> {
+  const whys = new Map<string, WhyWaiting>()
+  let obstacles: Obstacles | undefined
+  for (const { id, job } of operations) {
+    if (job?.dueInMs !== 0) continue
+    obstacles ??= await obstaclesIn(store)
+    const older = job.behind ? await store.jobs.find(job.behind) : undefined
+    const isBehind = typeof older?.leaseLeftMs === 'number'
+    whys.set(id, whyWaiting(obstacles, { ...job, kind: job.kind ?? '', overdueMs: 0, isBehind }))
+  }
+  return whys
+}
+
+export function nextOf(operation: LinkedOperation, why: WhyWaiting | undefined): TimelineEntry[] {
   const { job } = operation
   const cancelled: Next[] = isCancelled(job) ? [['compensates', CANCELLED_STEP]] : []
   return [
     ...cancelled,
-    ...(job === undefined ? accountStep(operation) : steps(operation, job, pauses)),
+    ...(job === undefined ? accountStep(operation) : steps(operation, job, why)),
     ...undoStep(operation),
   ].map(([event, [text, ...commands], more]) =>
     entryOf(operation, event, text, { ...more, ...(commands.length > 0 && { commands }) }),
@@ -51,7 +76,7 @@ export function nextOf(operation: LinkedOperation, pauses: readonly Pause[]): Ti
 function steps(
   { id, steps, noun, lineage: { nowMs } }: LinkedOperation,
   job: JobRecord,
-  pauses: readonly Pause[],
+  why: WhyWaiting | undefined,
 ): Next[] {
   const { leaseLeftMs, dueInMs } = job
   if (leaseLeftMs !== null) {
@@ -87,15 +112,29 @@ function steps(
   if (job.state === 'parked' && isParkedByRefusal(job)) next.push(['needsCare', REFUSED_CALL_STEP])
   if (hasOtherCode(job)) next.push(['hasOtherCode', changedStep(id)])
   if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])
-  const pause = pauses.find((one) => isAmong([one], { part: 'kind', name: job.kind ?? '' }))
-  if (dueInMs === 0 && pause !== undefined) {
-    const text = `${noun} is due, but its kind has been paused for ${age(pause.ageMs)}`
-    next.push(['paused', [text, act(`resume --kind ${nameInCommand(pause.name)}`)]])
-  } else if (dueInMs === 0) next.push(['due', [`${noun} is due, and waits for a worker with its kind and version`]])
+  if (why !== undefined) next.push(dueStep(noun, why, nowMs))
   else if (dueInMs !== null) {
     next.push(['due', [`a worker can continue ${noun} in ${age(dueInMs)}`], { atMs: Math.round(nowMs + dueInMs) }])
   }
   return next
+}
+
+function dueStep(noun: string, why: WhyWaiting, nowMs: number): Next {
+  switch (why.cause) {
+    case 'paused': {
+      const text = `${noun} is due, but its kind has been paused for ${age(why.pause.ageMs)}`
+      return ['paused', [text, act(`resume --kind ${nameInCommand(why.pause.name)}`)]]
+    }
+    case 'retry-after': {
+      const { scope, call, endsInMs = 0 } = why
+      const text = `${noun} is due, but a Retry-After (${call}) holds its ${scope === undefined ? 'kind' : 'scope'} for ${age(endsInMs)} more`
+      return ['due', [text], { atMs: Math.round(nowMs + endsInMs) }]
+    }
+    case 'per-scope':
+      return ['due', [`${noun} is due, but its scope runs as many jobs as limit.perScope allows: ${why.running}`]]
+    default:
+      return ['due', [`${noun} is due, and waits for ${WAITS_FOR[why.cause]}`]]
+  }
 }
 
 function accountStep({ id, listed, refused }: LinkedOperation): Next[] {

@@ -21,8 +21,8 @@ import { isSignal } from '../../domain/job/step/signal-value-and-answers.ts'
 import type { TimelineEntry } from './entry.ts'
 import { historyEntries } from './history.ts'
 import { entryOf, type LinkedOperation, type StoredLink } from './linked-operation.ts'
-import { doubtOf } from './restore.ts'
 import { isStartedBy, type LinkedRecords } from './linked-records.ts'
+import { doubtOf } from './restore.ts'
 
 /** `placeMs` sorts it, also if its time is not stored. */
 export type Placed = readonly [placeMs: number, entry: TimelineEntry]

@@ -7,7 +7,6 @@
 import { normalisedId } from '../../domain/inbox/message/identity.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { repeatEntries } from '../../domain/repeat/timeline-entries.ts'
-import { pausesIn } from '../../domain/standstill/pauses.ts'
 import { LINKS_MAX } from '../../domain/transaction/links.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { findId, isName } from '../reference.ts'
@@ -15,7 +14,7 @@ import type { Hit } from '../search/query.ts'
 import type { Entries } from './entry.ts'
 import { HISTORY_MAX } from './history.ts'
 import { LinkedRecords, MESSAGES_MAX, OPERATIONS_MAX, type RecordReference, STARTERS_MAX } from './linked-records.ts'
-import { nextOf } from './next-step.ts'
+import { nextOf, whyEachWaits } from './next-step.ts'
 import { operationEntries, type Placed } from './operation-entries.ts'
 
 /** The id of an operation or its `op_` reference, or the id of a message. */
@@ -52,14 +51,17 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
   const gaps = hasLinks
     ? gapsOf(records, first)
     : [`The store "${name}" keeps no links between operations, jobs and events.`]
-  const pauses = operations.some(({ job }) => job?.kind) ? await pausesIn(engine.store) : []
+  const whys = await whyEachWaits(engine.store, operations)
   const entries = sorted(placed, others)
   const namedId = 'messageId' in named ? normalisedId(named.messageId) : undefined
   const message = records.messages.flatMap(({ hits = [] }) => hits).find(({ id }) => id === namedId)
   return {
     ...(message && { message }),
     entries,
-    next: [...operations.flatMap((operation) => nextOf(operation, pauses)), ...others.flatMap(({ next }) => next)],
+    next: [
+      ...operations.flatMap((operation) => nextOf(operation, whys.get(operation.id))),
+      ...others.flatMap(({ next }) => next),
+    ],
     unrecorded: [
       ...new Set([...(entries.length === 0 ? [] : gaps), ...others.flatMap(({ unrecorded }) => unrecorded)]),
     ],

@@ -10,6 +10,7 @@ import type { CallContext } from './options.ts'
 import { type CallFailure, isDenied } from './outage.ts'
 import { afterEarlierRequests } from './provider/earlier-requests.ts'
 import { type Classified, classifyFailure, isAnswerKind, readBodyOf } from './provider/index.ts'
+import { noteReceiverFailure } from './receivers.ts'
 import { type ReturnedFailure, returnedFailureOf } from './returned-failure.ts'
 import { SentRequests } from './sent-requests.ts'
 import type { EffectSettings } from './settings.ts'
@@ -70,7 +71,13 @@ export class Call<Request, Result> {
     const failure = afterEarlierRequests(byProfile, this.#requests.earlier)
     const kind = this.#askClassify(error)
     const { lastKind: _, ...facts } = failure
-    return { kind: 'failed', failure: kind === undefined ? failure : { ...facts, kind, decides: 'attempt' }, error }
+    const { receiver } = this.#settings
+    return {
+      kind: 'failed',
+      failure: kind === undefined ? failure : { ...facts, kind, decides: 'attempt' },
+      error,
+      ...(receiver?.hasCaused(error) && { receivers: noteReceiverFailure(this.#caller.reporter, receiver) }),
+    }
   }
 
   async #returned(value: unknown, { error, isBareRefusal }: ReturnedFailure): Promise<CallEnd> {

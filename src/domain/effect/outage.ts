@@ -7,10 +7,13 @@
 
 import type { Classified } from './provider/index.ts'
 import { isNetworkCode } from './provider/network-failure.ts'
+import type { FailingReceivers } from './receivers.ts'
 
 export interface CallFailure {
   readonly failure: Classified
   readonly error: unknown
+  /** Set if a tenant's own server has failed. */
+  readonly receivers?: FailingReceivers | undefined
 }
 
 const DENIED: ReadonlySet<number | undefined> = /* @__PURE__ */ new Set([401, 403, 407])
@@ -25,6 +28,7 @@ export function isDenied({ kind, status, codes }: Classified): boolean {
 }
 
 export function isProviderOutage(call: CallFailure): boolean {
+  if (call.receivers !== undefined) return true
   const { lastKind, kind, status, codes, retryAfterMs } = call.failure
   if ((lastKind ?? kind) === 'transient') return !isDenied(call.failure)
   if (kind === 'inProgress') return retryAfterMs !== undefined

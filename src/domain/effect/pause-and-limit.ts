@@ -7,9 +7,6 @@
 import type { CallFailure } from './outage.ts'
 import { type EffectPort, untilAnswered } from './step-writes.ts'
 
-/** A member of the error of a call to a tenant's own server, whose `Retry-After` says nothing about other scopes. */
-export const OF_ONE_SCOPE: unique symbol = /* @__PURE__ */ Symbol.for('effectively-once.of-one-scope')
-
 /** The error that ends the attempt, if the kind is paused or a stop is near. @param claimedMs - As in `KindControls`. */
 export async function pauseOf(port: EffectPort, claimedMs?: number): Promise<Error | undefined> {
   const { gate } = port.held
@@ -21,10 +18,10 @@ export async function pauseOf(port: EffectPort, claimedMs?: number): Promise<Err
 export async function shareRetryAfter(
   { held }: EffectPort,
   effect: string,
-  { failure, error }: CallFailure,
+  { failure, receivers }: CallFailure,
 ): Promise<void> {
   const { kind, status, retryAfterMs = 0 } = failure
   if (retryAfterMs === 0 || kind === 'inProgress') return
   const call = status === undefined ? effect : `${effect}: HTTP ${status}`
-  await held.gate?.holdBack(retryAfterMs, call, OF_ONE_SCOPE in Object(error))
+  await held.gate?.holdBack(retryAfterMs, call, receivers !== undefined)
 }

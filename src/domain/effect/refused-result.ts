@@ -29,7 +29,7 @@ export async function returnedRefusalOf<Request, R>(
   call: FailedCall,
   isSettled: boolean,
 ): Promise<FinalRefusal | undefined> {
-  const { failure, error, returned } = call
+  const { failure, returned } = call
   if (returned === undefined) return undefined
   if (!isSettled) {
     reportReturnedRefusal(port, settings, call, false, port.held.gate?.kind)
@@ -39,7 +39,7 @@ export async function returnedRefusalOf<Request, R>(
   if (result.decline !== undefined) return { failure: result.decline }
   // `keep` may expect the data of a success.
   if (lacksResult({ state: 'done', ...result.stored })) {
-    reportFailure(port, settings, failure, error, false)
+    reportFailure(port, settings, call, false)
     return undefined
   }
   reportReturnedRefusal(port, settings, call, true, port.held.gate?.kind)

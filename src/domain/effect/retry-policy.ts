@@ -46,7 +46,8 @@ export class RetryPolicy {
     const waitMs = Math.max(call.failure.retryAfterMs ?? 0, backoffMs(this.#failures, backoff))
     const freesSlot = sparesSlot && (waitMs > SLOT_PAUSE_MAX_MS || this.#failures > pausesMax || hasTimedOut(call))
     if (!freesSlot && this.#attempts < ATTEMPTS_MAX && this.lasts(waitMs)) return await this.wait(waitMs)
-    throw new Suspended(name, 'processing', waitMs, failureReason(call), { cause: call.error, isOutage })
+    const facts = { cause: call.error, isOutage, atReceiver: call.receivers === 'one' }
+    throw new Suspended(name, 'processing', waitMs, failureReason(call), facts)
   }
 
   /** Whether the handler may wait so long. */

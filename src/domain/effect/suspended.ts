@@ -15,6 +15,7 @@ interface SuspendedOptions {
   readonly cause?: unknown
   readonly isApplied?: boolean
   readonly isOutage?: boolean
+  readonly atReceiver?: boolean
 }
 
 /**
@@ -32,13 +33,15 @@ export class Suspended extends Error {
   readonly isApplied: boolean
   /** The provider is throttling or down, which is no fault of the operation. */
   readonly isOutage: boolean
+  /** The outage is that of one tenant's server. */
+  readonly atReceiver: boolean
 
   constructor(
     effect: string,
     state: 'processing' | 'unknown',
     dueInMs: number | null,
     reason: string,
-    { message, cause, isApplied = false, isOutage = false }: SuspendedOptions = {},
+    { message, cause, isApplied = false, isOutage = false, atReceiver = false }: SuspendedOptions = {},
   ) {
     const text = message ?? `effect "${effect}" is ${state === 'unknown' ? 'unknown' : 'not done yet'}: ${reason}`
     super(text)
@@ -51,6 +54,7 @@ export class Suspended extends Error {
     this.reason = reason
     this.isApplied = isApplied
     this.isOutage = isOutage
+    this.atReceiver = atReceiver
     Object.defineProperty(this, SUSPENDED, { value: true })
   }
 

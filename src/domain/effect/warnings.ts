@@ -14,7 +14,7 @@ import type { WarningFacts } from '../../shared/logger.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { type CallFailure, isDenied } from './outage.ts'
 import { failureText } from './provider/failure-text.ts'
-import type { Classified, ProviderProfile } from './provider/index.ts'
+import type { ProviderProfile } from './provider/index.ts'
 
 /** The operation that makes a call. */
 export interface Caller {
@@ -38,14 +38,9 @@ const FAILING_MAX = 100
 /** The first cause of each failing effect. It stands for the outage, so that one line ends it. */
 const failing = new WeakMap<Reporter, Map<string, string>>()
 
-export function reportFailure(
-  caller: Caller,
-  effect: Effect,
-  failure: Classified,
-  error: unknown,
-  isDecline: boolean,
-): void {
-  if (failure.kind !== 'applied' && !isDecline) {
+export function reportFailure(caller: Caller, effect: Effect, call: CallFailure, isDecline: boolean): void {
+  const { failure, error, receivers } = call
+  if (failure.kind !== 'applied' && !isDecline && receivers !== 'one') {
     const passedAs = failure.kind === 'refused' ? 'effect-refused' : 'provider-failed'
     caller.reporter.events.errors.failed(passedAs, factsOf(caller, effect, error))
   }
@@ -53,19 +48,26 @@ export function reportFailure(
   if (failure.kind === 'refused' || failure.kind === 'applied') return
   const { reporter } = caller
   const code = String(failure.status ?? failure.codes[0])
-  const causes = failing.get(reporter) ?? new Map<string, string>()
-  if (causes.size >= FAILING_MAX) causes.clear()
-  const first = causes.get(effect.name) ?? code
-  failing.set(reporter, causes.set(effect.name, first))
-  const about = code === first ? effect.name : `${effect.name} ${code}`
+  // The success of another receiver does not end this trouble.
+  const about = receivers === 'one' ? `${effect.name} receiver ${code}` : outageOf(reporter, effect, code)
   const cause = `The call of ${named(caller, effect)} failed: ${failureText(effect.profile, error)}`
-  const cure = isOnceError(error) ? '' : `. ${cureOf(failure, error)}`
+  const cure = isOnceError(error) && receivers === undefined ? '' : `. ${cureOf(call)}`
   const doubt = failure.kind === 'transient' ? '' : '. It may have taken effect, so do not repeat it by hand'
   reporter.failed('provider-failed', cause + cure + doubt, about, factsOf(caller, effect, error))
 }
 
-function cureOf(failure: Classified, error: unknown): string {
+function outageOf(reporter: Reporter, { name }: Effect, code: string): string {
+  const causes = failing.get(reporter) ?? new Map<string, string>()
+  if (causes.size >= FAILING_MAX) causes.clear()
+  const first = causes.get(name) ?? code
+  failing.set(reporter, causes.set(name, first))
+  return code === first ? name : `${name} ${code}`
+}
+
+function cureOf({ failure, error, receivers }: CallFailure): string {
   const { kind, status, codes } = failure
+  if (receivers === 'one') return "The receiver's owner has to mend that; a job retries the call meanwhile"
+  if (receivers === 'many') return 'Several receivers fail and none succeeds, so check your network and your signer'
   if (isDenied(failure)) return 'Check the API key that call sends, and its permissions'
   if (status === TOO_MANY_REQUESTS) return 'Lower the concurrency, or ask the provider for a higher limit'
   if (kind === 'mismatch') return 'The provider knows its key with other data: send only the stored request in call'

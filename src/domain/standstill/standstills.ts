@@ -21,8 +21,8 @@ import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { pause } from '../../shared/waiting.ts'
+import { explainedGroups } from './explained-groups.ts'
 import type { Finding, FindingSource } from './finding.ts'
-import { heldGroups } from './pauses.ts'
 import { withoutTimed } from './timed-workers.ts'
 
 export interface StandstillFilter {
@@ -96,7 +96,7 @@ export async function standstills(store: Store<unknown>, filter: StandstillFilte
   const errors = new Map<StandstillPlace, unknown>()
   const unpaused = async (of: StandstillPlace, most = limit): Promise<readonly Standstill[]> => {
     const all = await withoutTimed(store, await inspector.standstills(of, { limit: most, stillMs, rowsMax }))
-    const paused = await heldGroups(store, all, stillMs)
+    const paused = await explainedGroups(store, all, stillMs)
     if (paused.length === 0) return all
     // Paused groups must not push others off the list.
     if (most < GROUPS_MAX && paused.some(({ groups }) => groups > most)) return await unpaused(of, GROUPS_MAX)

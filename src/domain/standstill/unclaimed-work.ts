@@ -10,8 +10,8 @@ import type { Store } from '../../contracts/store/store.ts'
 import { LIST } from '../../shared/cli-command.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { quoted } from './connection-warnings.ts'
-import { unheldKinds } from './pauses.ts'
 import { standstills } from './standstills.ts'
+import { lackingWorker } from './why-waiting.ts'
 
 /** A worker or relay with the default `pollMs` takes new work sooner. */
 const UNCLAIMED_MS = 2_500
@@ -22,7 +22,7 @@ type Report = (store: Store<unknown>, reporter: Reporter) => Promise<boolean>
 
 export const REPORT_UNCLAIMED: Readonly<Record<'jobs' | 'outbox', Report>> = {
   async jobs(store, reporter) {
-    const due = await unheldKinds(store, await store.jobs.overdue(), UNCLAIMED_MS)
+    const due = await lackingWorker(store, await store.jobs.overdue(), UNCLAIMED_MS)
     if (due.every(({ overdueMs }) => overdueMs < UNCLAIMED_MS)) return false
     const groups = (await standstills(store, { of: 'operations', stillMs: UNCLAIMED_MS })).standstills
     const kind = groups.find(({ state }) => state === 'no-worker')?.name

@@ -13,7 +13,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import type { RequestedJob } from '../../domain/operation/new-job-record.ts'
 import { encodeOutcome, JOB_PAYLOAD } from '../../domain/operation/outcome.ts'
 import { type CallerRules, encodeCaller, finishingKind } from '../../domain/operation/unfinished-request-data.ts'
-import { unheldKinds } from '../../domain/standstill/pauses.ts'
+import { lackingWorker } from '../../domain/standstill/why-waiting.ts'
 import { detached } from '../../shared/detach-async-context.ts'
 import { describeError, inOwnWords } from '../../shared/error-name.ts'
 import { parseExactly } from '../../shared/exact-json.ts'
@@ -86,7 +86,7 @@ export class RouteFinish<Tx, Req> {
     const due = runs.isStopping ? [] : await store.jobs.overdue().catch(() => [])
     this.#isLooking = false
     const job = due.find(({ kind, overdueMs }) => kind === finishingKind(name) && overdueMs >= UNTAKEN_MS)
-    if (job === undefined || (await unheldKinds(store, [job]).catch(() => [])).length === 0) return
+    if (job === undefined || (await lackingWorker(store, [job]).catch(() => [])).length === 0) return
     reporter.failed(
       'job-unclaimed',
       `Failed requests wait for job "${name}" of version ${Math.abs(job.version)}, and no worker has taken them. ` +

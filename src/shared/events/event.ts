@@ -99,6 +99,8 @@ export interface EventFacts {
   readonly redelivered?: boolean | undefined
   /** Of `effect.refused`: the customer's means of payment was declined, which needs no operator. */
   readonly declined?: true | undefined
+  /** Of a failed call or job: the receiver of a `signedPost` has failed, which needs no operator. */
+  readonly atReceiver?: true | undefined
   /** Of `job.waiting`: the name of the wait, and its deadline by the clock of this process. */
   readonly waitsFor?: string | undefined
   readonly untilMs?: number | undefined

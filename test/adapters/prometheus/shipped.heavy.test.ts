@@ -49,6 +49,22 @@ describe.skipIf(!canStartPrometheus)('promtool', () => {
     )
   })
 
+  test('the moment between two holds of a scope fires no alert', async () => {
+    const series = { 'standstill_oldest_seconds{place="operations",state="due"}': '0x4 600 0x4 600x4' }
+    expect(await testRules(series, { 5: [], 6: [], 13: ['OnceJobsWait'] })).toBe('')
+  })
+
+  test.for([
+    [',at_receiver="true"', []],
+    ['', ['OnceCallsFail', 'OnceOperationsFail']],
+  ] as const)('failures with the label %j fire %j', async ([label, alerts]) => {
+    const series = {
+      [`calls_total{effect="post",result="failed"${label}}`]: '0+5x20',
+      [`operations_total{part="job",name="notice",result="failed"${label}}`]: '0+5x20',
+    }
+    expect(await testRules(series, { 15: [...alerts] })).toBe('')
+  })
+
   test('duplicates that last for half an hour fire one', async () => {
     const series = { [consumed('applied')]: '0+10x60', [consumed('duplicate')]: '0+5x40 200x20' }
     expect(await testRules(series, { 25: [], 35: ['OnceDuplicatesPersist'], 50: [] })).toBe('')
@@ -128,7 +144,8 @@ test.skipIf(!canStartPrometheus)(
     const server = await startPrometheus(port)
     context.onTestFinished(() => server.stop())
     // Only this alert: on a busy machine the database may also count as unavailable.
-    const firing = () => server.query('ALERTS{alertstate="firing", alertname="OnceJobsWait"}')
+    // Pending counts, because it fires only a minute later.
+    const firing = () => server.query('ALERTS{alertname="OnceJobsWait"}')
 
     const headers = { 'idempotency-key': `"${randomUUID()}"` }
     expect((await fetch(`http://127.0.0.1:${port}/orders`, { method: 'POST', headers })).status).toBe(200)

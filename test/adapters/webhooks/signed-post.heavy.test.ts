@@ -121,6 +121,24 @@ test('with perScope it holds back its own scope, for five minutes at most', asyn
   await eventually('the second post', () => receiver.ids.length === 2)
 })
 
+test('a 401 blames its receiver, until five receivers fail without a success between', async () => {
+  const warnings: string[] = []
+  const once = createOnce({ store: memory(), onEvent: ({ message }) => warnings.push(message) })
+  onTestFinished(() => once.close())
+  const post = async (status: number) => {
+    const server = createServer((_request, response) => response.writeHead(status).end())
+    await emitted(server.listen(0, '127.0.0.1'), 'listening')
+    onTestFinished(() => server.close().closeAllConnections())
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    const options = { ...signedPost(standard, url, {}), patienceMs: 0 }
+    await once.run({ ...JOB, key: url, payload: null }, (op) => op.effect('post', options)).catch(() => {})
+  }
+  for (const status of [401, 401, 401, 401, 204, 401, 401, 401, 401]) await post(status)
+  expect(warnings).toEqual([expect.stringContaining("The receiver's owner has to mend that")])
+  await post(401)
+  expect(warnings.at(-1)).toContain('check your network and your signer')
+})
+
 test('a 200 counts although its body never ends', async () => {
   const { receiver, reaches } = await open((response) => response.write('O'))
   await reaches('succeeded', JOB.key, 0)

@@ -59,6 +59,19 @@ export class MemoryLimits implements KindControls {
     return [...open.slice(0, limit), ...full.slice(0, limit)]
   }
 
+  async due(...[queue, limit, beside = []]: Parameters<KindControls['due']>): ReturnType<KindControls['due']> {
+    const { now, records } = this.#table
+    return records
+      .jobs()
+      .filter(({ kind, version, scope }) => kind === queue.kind && version === queue.version && !beside.includes(scope))
+      .flatMap(({ scope, dueAtMs, behind }) => {
+        const isBehind = this.#table.isHeld(records.unfinished(behind ?? ''))
+        return dueAtMs === null || dueAtMs > now ? [] : { scope, overdueMs: now - dueAtMs, isBehind }
+      })
+      .sort((one, other) => other.overdueMs - one.overdueMs)
+      .slice(0, limit)
+  }
+
   /** Those of the due jobs of a kind with `perScope` that may be claimed, in their order. */
   turns(limit: ClaimLimit, due: readonly JobRow[], nowMs: number): JobRow[] {
     if (due.length === 0 || this.allowance(limit, nowMs).room === 0) return []

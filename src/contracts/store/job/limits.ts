@@ -38,6 +38,23 @@ export interface KindControls {
   limited(): Promise<readonly Pick<ClaimLimit, 'name' | 'versions'>[]>
   /** Up to `limit` holds, those of whole kinds first. Then up to `limit` scopes at their limit that have a due job. */
   held(limit: number): Promise<readonly HeldJobs[]>
+  /**
+   * The oldest due jobs of a stored kind and version. With `beside`, the oldest ones of several other scopes, as far as they take
+   * turns. Its cost does not grow with the backlog of those in `beside`.
+   */
+  due(
+    queue: { readonly kind: string; readonly version: number },
+    limit: number,
+    beside?: readonly string[],
+  ): Promise<readonly DueSample[]>
+}
+
+/** @internal */
+export interface DueSample {
+  readonly scope: string
+  readonly overdueMs: number
+  /** An older run of its key has a lease. */
+  readonly isBehind: boolean
 }
 
 export interface HoldCause {

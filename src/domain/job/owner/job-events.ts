@@ -9,6 +9,7 @@ import { isOnceError } from '../../../shared/errors.ts'
 import { type Activity, during } from '../../../shared/events/activity-span.ts'
 import { reasonOf } from '../../../shared/events/error-code.ts'
 import { carriersOfTrace } from '../../../shared/events/stored-trace.ts'
+import { Suspended } from '../../effect/suspended.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
 import type { Attempted, Claimed } from './claimed.ts'
@@ -53,9 +54,10 @@ export async function runAsActivity<Tx>(
 function endUnfinished(activity: Activity<'job'>, state: JobRecord['state'], error: unknown): void {
   const isStopped = isOnceError(error) && error.cause instanceof Stopping
   const reason = isStopped ? 'stopping' : reasonOf(error)
-  if (state === 'parked') activity.end('parked', { reason })
+  const failure = { reason, ...(error instanceof Suspended && error.atReceiver && { atReceiver: true as const }) }
+  if (state === 'parked') activity.end('parked', failure)
   else if (state === 'unknown' || isOnceError(error, 'COMMIT_UNRESOLVED')) activity.end('unresolved', { reason })
   else if (isStopped || isGivenBack(error) || error instanceof LeftToCaller || isOnceError(error, 'SECRET_MISSING')) {
     activity.end('released', { reason })
-  } else activity.end('failed', { reason })
+  } else activity.end('failed', failure)
 }

@@ -11,7 +11,7 @@ import type { JobQueue } from '../../../contracts/store/admin/job-pages.ts'
 import type { ClaimableKind, JobStore } from '../../../contracts/store/job/job-store.ts'
 import type { Store as WholeStore } from '../../../contracts/store/store.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
-import { unheldKinds } from '../../standstill/pauses.ts'
+import { lackingWorker } from '../../standstill/why-waiting.ts'
 import { reportStranded, reportUnclaimed } from '../warnings.ts'
 import type { WorkerReport } from './events.ts'
 import { hasHeldJob, laterJobs } from './stranded-jobs.ts'
@@ -73,7 +73,7 @@ export class UnhandledJobs {
     const foreign = (await (this.#sharedLook(nowMs) ?? this.#ownLook(nowMs)))
       .filter((job) => job.overdueMs > 0 && !this.#isOurs(job))
       .map((job) => ({ ...job, version: Math.abs(job.version) }))
-    const waiting = await unheldKinds(this.#whole, foreign, UNTAKEN_MS)
+    const waiting = await lackingWorker(this.#whole, foreign, UNTAKEN_MS)
     this.#lookedMs = nowMs
     if (nowMs - this.#emittedMs >= REPEAT_MS) {
       this.#emittedMs = nowMs

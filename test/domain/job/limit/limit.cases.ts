@@ -1,6 +1,14 @@
 /** Jobs obey the pause and the limit of their kind. The cases hold on every store. */
+import { once as emitted } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { Registry } from 'prom-client'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { prometheus } from '../../../../src/adapters/prometheus/index.ts'
+import { signedPost, standardWebhooks } from '../../../../src/adapters/webhooks/index.ts'
+import { backlogsOf } from '../../../../src/admin/inspection/overview.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
+import { engineOf } from '../../../../src/domain/operation/engine.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { ACT, CANCELLED, Gate, Shop } from '../cancel/cancel.cases.ts'
@@ -32,6 +40,13 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
       pause: () => shop.once.admin.pause(target, ACT),
       resume: () => shop.once.admin.resume(target, ACT),
       stored: () => store.jobs.find(identify(shop.name.scope, shop.name.key).id),
+      next: async ({ scope, key }: { scope: string; key: string }) =>
+        (await shop.once.admin.timeline({ id: identify(scope, key).id })).next.map(({ text }) => text).join(),
+      /** Whether the gauge has a due job. */
+      alerts: async (countMax = 1_000) => {
+        await place.advance(10)
+        return Number((await backlogsOf(engineOf('test', shop.once), countMax))['operations.due']?.oldestMs) > 0
+      },
       jobs: (length: number) => Array.from({ length }, (_, n) => ({ ...shop.job, key: `${shop.job.key}-${n}` })),
     }
   }
@@ -50,7 +65,7 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
   })
 
   test('the jobs of other scopes pass a backlog whose jobs hang, however they were started, and no alarm is raised', async () => {
-    const { shop, jobs } = await open()
+    const { shop, jobs, next, alerts } = await open()
     const { once } = shop
     let release = () => {}
     const hanging = new Promise<void>((resolve) => (release = resolve))
@@ -83,6 +98,8 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
     const held = [{ kind: kind.name, scope: '["shop"]', cause: 'per-scope', running: 2 }]
     const listed = () => once.admin.standstills({ of: 'operations', stillMs: 0 })
     await vi.waitFor(async () => expect(await listed()).toEqual({ standstills: [], unread: [], held }), 20_000)
+    const texts = await Promise.all(jobs(3).map(next))
+    expect([texts.join(), await alerts()]).toEqual([expect.stringContaining('limit.perScope allows: 2'), false])
   })
 
   test.for([
@@ -92,7 +109,7 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
   ] as const)(
     'with the limit %j, a Retry-After lets %j pass, and is listed with its cause',
     async ([limit, passed, whose]) => {
-      const { shop } = await open()
+      const { shop, next, alerts } = await open()
       let isClosed = true
       const post = (scope: unknown) =>
         isClosed && scope === 'closed'
@@ -121,9 +138,70 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
         endsInMs: expect.any(Number),
       }
       expect([shop.done, (await shop.once.admin.standstills({ stillMs: 0 })).held]).toEqual([passed, [hold]])
+      const isOfKind = !('scope' in whose)
+      expect(await next({ ...first, key: 'second-event' })).toContain(
+        `a Retry-After (post: HTTP 503) holds its ${isOfKind ? 'kind' : 'scope'}`,
+      )
+      expect(await alerts()).toBe(isOfKind)
       await passTime(shop.once, 20 * MINUTE_MS)
       await shop.work(kind)
       expect(shop.done.toSorted()).toEqual(['closed', 'closed', 'open'])
+    },
+  )
+
+  test('the gauge sees a job that lacks a worker beyond the backlog of a held scope', async () => {
+    const { shop, jobs, alerts } = await open()
+    const call = () => Promise.reject(failure(429, { 'retry-after': '600' }))
+    const kind = shop.define((op) => op.effect('post', { request: null, delivery: 'at-least-once', call }), {
+      limit: { perScope: 1 },
+    })
+    await kind.startMany(jobs(6))
+    await shop.work(kind)
+    expect(await alerts(3)).toBe(false)
+    await kind.start({ ...shop.job, scope: 'other' })
+    expect([await alerts(3), await alerts()]).toEqual([true, true])
+  })
+
+  test('a run behind an older run of its key lacks no worker, and says so', async () => {
+    const { shop, next, alerts } = await open()
+    const gate = new Gate()
+    const kind = shop.define(() => gate.pass())
+    await kind.start(shop.job, { whenExists: 'latest' })
+    expect([await next(shop.job), await alerts()]).toEqual([expect.stringContaining('waits for a worker'), true])
+    const working = shop.work(kind)
+    await gate.reached
+    onTestFinished(() => gate.open())
+    await kind.start({ ...shop.job, payload: 'newer' as never }, { whenExists: 'latest' })
+    const runs = await shop.once.admin.unfinished({ states: ['processing'] })
+    const id = String(runs.find(({ leaseLeftMs }) => leaseLeftMs === null)?.id)
+    const texts = (await shop.once.admin.timeline({ id })).next.map(({ text }) => text)
+    expect([texts.join(), await alerts()]).toEqual([expect.stringContaining('an older run of its key'), false])
+    gate.open()
+    await working
+  })
+
+  test.for([401, 403, 404, 407, 'no HTTP', 'no TLS', 'no answer'])(
+    "a receiver's %s uses up no failures, and is not taken for our trouble",
+    async (answer) => {
+      const { shop, stored } = await open()
+      const server = createServer((request, response) => {
+        if (typeof answer === 'number') response.writeHead(answer).end()
+        else if (answer === 'no HTTP') request.socket.end('nonsense\r\n\r\n')
+      })
+      await emitted(server.listen(0, '127.0.0.1'), 'listening')
+      onTestFinished(() => server.close().closeAllConnections())
+      const url = `${answer === 'no TLS' ? 'https' : 'http'}://127.0.0.1:${(server.address() as AddressInfo).port}`
+      const post = signedPost(standardWebhooks({ secrets: `whsec_${btoa('the secret of this test')}` }), url, {})
+      const timeoutMs = answer === 'no answer' ? 20 : undefined
+      const kind = shop.define((op) => op.effect('post', { ...post, patienceMs: 0, timeoutMs }))
+      const registry = new Registry()
+      onTestFinished(prometheus(shop.once, registry, { readsDatabase: false }))
+      await expect(kind.run(shop.job)).rejects.toThrow()
+      expect(await stored()).toMatchObject({ state: 'processing', excused: { attempts: 1 } })
+      expect((await registry.metrics()).match(/\w+(?={.*at_receiver="true".*} 1$)/gm)).toEqual([
+        'effectively_once_operations_total',
+        'effectively_once_calls_total',
+      ])
     },
   )
 
@@ -250,7 +328,7 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
   )
 
   test('a backlog behind a limit lacks no worker until its turn passes, and hides no job that does', async () => {
-    const { shop, place, jobs } = await open()
+    const { shop, place, jobs, next, alerts } = await open()
     const gate = new Gate()
     const kind = shop.define(() => gate.pass(), { limit: { perSecond: 0.01 } })
     const unserved = async () => {
@@ -266,6 +344,8 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
     gate.open()
     await working
     expect(await unserved()).toEqual([2])
+    expect((await Promise.all(jobs(3).map(next))).join()).toContain('its turn under the limit')
+    expect([await next(shop.job), await alerts()]).toEqual([expect.stringContaining('waits for a worker'), true])
     await place.advance(2 * MINUTE_MS)
     expect(await unserved()).toEqual([1, 2])
   })

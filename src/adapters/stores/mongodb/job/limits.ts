@@ -32,6 +32,7 @@ import {
 } from '../control/documents.ts'
 import type { Document } from '../driver-types.ts'
 import { JOBS, type JobDocument, UNFINISHED } from './documents.ts'
+import { dueSample } from './due-sample.ts'
 import { DOING, holdBack, listFullScopes, listHolds } from './holds.ts'
 
 export type ReadControl = ControlDocument & { readonly now: Date }
@@ -74,6 +75,10 @@ export class MongoLimits implements KindControls {
     for (const control of await this.#read({ perScope: { $gt: 0 } }))
       full.push(...(await listFullScopes(this.#database, control)))
     return [...(await listHolds(this.#database, limit)), ...full.slice(0, limit)]
+  }
+
+  due(...question: Parameters<KindControls['due']>): ReturnType<KindControls['due']> {
+    return dueSample(this.#database, ...question)
   }
 
   async limited(): ReturnType<KindControls['limited']> {

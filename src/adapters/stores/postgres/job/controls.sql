@@ -60,3 +60,36 @@ where part = 'scope' and name = any(array(
 select name, pg_catalog.array_to_string(versions, ',') as versions
 from :schema.control
 where part = 'kind' and versions is not null and next_at > pg_catalog.now() - interval '3 seconds';
+
+-- name: job.due_oldest
+-- prepared: no
+-- ../admin/inspection/backlogs.sql explains the two limits.
+select scope, extract(epoch from pg_catalog.now() - due_at) * 1000 as overdue_ms,
+  case when behind is not null
+    then (select older.lease_until > pg_catalog.now() from :schema.operation older where older.id = walked.behind) end as is_behind
+from (
+  select scope, due_at, behind from :schema.operation
+  where kind = :kind::text and kind_version = :version::integer and due_at <= pg_catalog.now()
+  order by due_at limit (select :limit::integer)
+) walked
+limit :limit::integer;
+
+-- name: job.due_of_scopes
+-- prepared: no
+-- Jumps through the index operation_line to the first job of each scope, until it has enough.
+with recursive heads (line, scope, due_at, behind) as (
+  select 0::bigint, null::text, null::timestamptz, null::uuid
+  union all
+  select following.* from heads, lateral (
+    select :schema.job_line(job.scope, job.lined_at = job.due_at), job.scope, job.due_at, job.behind from :schema.operation job
+    where job.kind = :kind::text and job.kind_version = :version::integer and job.lined_at is not null and job.due_at is not null
+      and :schema.job_line(job.scope, job.lined_at = job.due_at) > heads.line
+    order by 1, pg_catalog.timezone('UTC', job.due_at) limit 1
+  ) following
+)
+select scope, extract(epoch from pg_catalog.now() - due_at) * 1000 as overdue_ms,
+  case when behind is not null
+    then (select older.lease_until > pg_catalog.now() from :schema.operation older where older.id = heads.behind) end as is_behind
+from heads
+where due_at <= pg_catalog.now() and scope not in (select pg_catalog.unnest(:beside::text[]))
+limit :limit::integer;

@@ -41,6 +41,15 @@ export function kindControls<C extends PgClient>(runner: StatementRunner<C>, sch
     async held(limit) {
       return (await runner.ask(sql.heldBack({ limit }), 'reading the limits of kinds')).rows.map(toHeld)
     },
+    async due({ kind, version }, limit, beside) {
+      const values = { kind, version, limit }
+      const statement = beside === undefined ? sql.dueOldest(values) : sql.dueOfScopes({ ...values, beside })
+      return (await runner.ask(statement, 'reading the backlogs')).rows.map((row) => ({
+        scope: String(row['scope']),
+        overdueMs: Number(row['overdue_ms']),
+        isBehind: row['is_behind'] === true,
+      }))
+    },
   }
 }
 

@@ -1,6 +1,7 @@
 /** The pages that a claim in turns reads. The release run has the million jobs that docs/reference/jobs.md names. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { statements } from '../../../../../src/adapters/stores/postgres/job/claims.sql.ts'
+import * as controls from '../../../../../src/adapters/stores/postgres/job/controls.sql.ts'
 import { limitValues } from '../../../../../src/adapters/stores/postgres/job/controls.ts'
 import { type JobsDatabase, openJobs } from '../../../../support/scenes/postgres-jobs.ts'
 import { sized } from '../../../../support/sized.ts'
@@ -81,3 +82,18 @@ test('a claim among 10,000 scopes with due jobs reads at most 700 pages, and 2,0
   await measure(3, 27, false)
   expect(await measure(3, 5, false)).toEqual({ jobs: 10, pages: expect.toSatisfy((pages: number) => pages <= 2_000) })
 }, 120_000)
+
+test('the gauge passes no backlog, and reads a few pages for each held scope', async () => {
+  const sql = controls.statements('"effectively_once"')
+  const queue = { kind: 'mail', version: 1, limit: 1_000 }
+  const beside = ['["flood"]', ...Array.from({ length: TENANTS / 2 }, (_, n) => `[${n}]`)]
+  for (const [{ text, values }, pagesMax] of [
+    [sql.dueOldest(queue), 2_000],
+    [sql.dueOfScopes({ ...queue, beside }), 15_000],
+  ] as const) {
+    const { rows } = await database.admin.query({ text: `explain (analyze, buffers, format json) ${text}`, values })
+    const [{ Plan: plan, JIT: compiled }] = rows[0]['QUERY PLAN']
+    expect([plan['Actual Rows'], compiled]).toEqual([1_000, undefined])
+    expect(plan['Shared Hit Blocks'] + plan['Shared Read Blocks']).toBeLessThan(pagesMax)
+  }
+})
