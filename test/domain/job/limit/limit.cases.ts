@@ -197,7 +197,7 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
       const registry = new Registry()
       onTestFinished(prometheus(shop.once, registry, { readsDatabase: false }))
       await expect(kind.run(shop.job)).rejects.toThrow()
-      expect(await stored()).toMatchObject({ state: 'processing', excused: { attempts: 1 } })
+      expect(await stored()).toMatchObject({ state: 'processing', excused: { waitedMs: expect.any(Number) } })
       expect((await registry.metrics()).match(/\w+(?={.*at_receiver="true".*} 1$)/gm)).toEqual([
         'effectively_once_operations_total',
         'effectively_once_calls_total',
