@@ -49,9 +49,9 @@ export function signedPost<Event>(
   }
   checkUrl(String(url))
   refuseUnknownOptions('signedPost', options, ['id', 'type', 'headers'])
-  const receiver: Receiver = { origin: new URL(url).origin, hasCaused }
+  const marked = { [RECEIVER]: { origin: new URL(url).origin, hasCaused } satisfies Receiver }
   return {
-    ...{ [RECEIVER]: receiver },
+    ...marked,
     request: event,
     delivery: 'at-least-once',
     classify: (error) => (error instanceof NotAcknowledged ? 'transient' : undefined),

@@ -132,7 +132,10 @@ function dueStep(noun: string, why: WhyWaiting, nowMs: number): Next {
     }
     case 'per-scope':
       return ['due', [`${noun} is due, but its scope runs as many jobs as limit.perScope allows: ${why.running}`]]
-    default:
+    case 'older-run':
+    case 'limit':
+    case 'timed':
+    case 'worker':
       return ['due', [`${noun} is due, and waits for ${WAITS_FOR[why.cause]}`]]
   }
 }

@@ -42,6 +42,8 @@ export type Attempted =
     }
   | {
       readonly kind: 'released'
+      /** As in `Suspended`. */
+      readonly atReceiver?: boolean
       readonly state: JobRecord['state']
       readonly reason: string
       readonly error: unknown

@@ -4,12 +4,10 @@
  * @module
  */
 
-import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import { type Activity, during } from '../../../shared/events/activity-span.ts'
 import { reasonOf } from '../../../shared/events/error-code.ts'
 import { carriersOfTrace } from '../../../shared/events/stored-trace.ts'
-import { Suspended } from '../../effect/suspended.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
 import type { Attempted, Claimed } from './claimed.ts'
@@ -42,7 +40,7 @@ export async function runAsActivity<Tx>(
     if (ended.kind === 'completed') activity?.end(ended.record.state === 'rejected' ? 'rejected' : 'succeeded')
     else if (ended.kind === 'lost') activity?.end('leaseLost')
     else if (ended.waiting !== undefined) activity?.end('waiting', ended.waiting.facts)
-    else if (activity !== undefined) endUnfinished(activity, ended.state, ended.error)
+    else if (activity !== undefined) endUnfinished(activity, ended)
     return ended
   } catch (error) {
     activity?.end('failed', { reason: 'unreported' })
@@ -51,10 +49,11 @@ export async function runAsActivity<Tx>(
 }
 
 /** Ends an attempt that has left the job in `state`, without an outcome. */
-function endUnfinished(activity: Activity<'job'>, state: JobRecord['state'], error: unknown): void {
+function endUnfinished(activity: Activity<'job'>, ended: Attempted & { kind: 'released' }): void {
+  const { state, error, atReceiver } = ended
   const isStopped = isOnceError(error) && error.cause instanceof Stopping
   const reason = isStopped ? 'stopping' : reasonOf(error)
-  const failure = { reason, ...(error instanceof Suspended && error.atReceiver && { atReceiver: true as const }) }
+  const failure = { reason, ...(atReceiver && { atReceiver }) }
   if (state === 'parked') activity.end('parked', failure)
   else if (state === 'unknown' || isOnceError(error, 'COMMIT_UNRESOLVED')) activity.end('unresolved', { reason })
   else if (isStopped || isGivenBack(error) || error instanceof LeftToCaller || isOnceError(error, 'SECRET_MISSING')) {
