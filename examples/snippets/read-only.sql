@@ -9,7 +9,7 @@ revoke insert, update, delete on effectively_once.migration, effectively_once.se
 set search_path = effectively_once;
 grant usage on schema effectively_once to shop_read;
 grant select (id, scope, state, kind, kind_version, fence, claims, failures, behind, waits_for, waits_until, lined_at,
-  created_at, due_at, lease_until, expires_at, response_expires_at, refused, refused_at) on operation to shop_read;
+  created_at, due_at, lease_until, expires_at, response_expires_at, refused, refused_at, parent_start_ms) on operation to shop_read;
 grant select (operation_id, name, position, type, state, provider_key, former_keys, attempts, looks,
   created_at, first_attempt_at, last_attempt_at, unknown_since) on step to shop_read;
 grant select (operation_id, scope, name, provider_key, applied, cause, found_at, accounted_at) on unaccounted to shop_read;

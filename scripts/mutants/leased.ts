@@ -172,7 +172,7 @@ export const leasedMutants: readonly Mutant[] = [
       'pipelined pool of many steps that are written at once, those with another fence are fenced',
     ],
   }),
-  ...inFile('sql/postgres/0056_restore.sql', {
+  ...inFile('sql/postgres/0057_job_family.sql', {
     'uncommitted-job-is-told': [
       "  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then\n    return 'busy';",
       "  if false then\n    return 'busy';",

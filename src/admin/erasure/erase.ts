@@ -68,7 +68,7 @@ export async function erase<Tx>(
   const matcher = matches && new Matcher(matches, engine)
   if (matcher !== undefined) await eraseMessages(batches, engine, matcher)
   const named = parts !== undefined && key !== undefined ? identify(parts, key).id : id
-  await listFamily(batches, engine.store, {
+  await listFamily(batches, engine, {
     parts: key === undefined ? parts : undefined,
     id: named === AUDIT_ID ? undefined : named,
     messageIds: matcher?.messageIds ?? [],

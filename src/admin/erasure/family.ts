@@ -7,10 +7,11 @@
  */
 
 import type { StoredOperation } from '../../contracts/store/admin/eraser.ts'
-import type { StepRecord } from '../../contracts/store/job/job-store.ts'
 import { marksOf, messageMark, operationMark, scopeMark } from '../../contracts/store/rules/causes.ts'
-import { isEncryptedResult } from '../../contracts/store/rules/is-result-encrypted.ts'
-import type { Store } from '../../contracts/store/store.ts'
+import { outcomePlace, stepPlace } from '../../domain/job/encrypted.ts'
+import type { Engine } from '../../domain/operation/engine.ts'
+import { decryptText, isEncrypted, opens } from '../../encryption/text.ts'
+import { peek } from '../peek-operation.ts'
 import { UUID } from '../reference.ts'
 import type { EraseBatches } from './batches.ts'
 import { leftOperation } from './not-erased.ts'
@@ -24,12 +25,15 @@ export interface Selection {
   readonly messageIds: Iterable<string>
 }
 
+type Reader = Pick<Engine<unknown>, 'store' | 'ring'>
+
 /** No scope begins with this. */
 const NO_SCOPE = '-'
 /** The memo of src/domain/job/step/children.ts. */
 const LIST_OF_CHILDREN = '{"digest":'
 
-export async function listFamily(batches: EraseBatches, store: Store<unknown>, selection: Selection): Promise<void> {
+export async function listFamily(batches: EraseBatches, reader: Reader, selection: Selection): Promise<void> {
+  const { store } = reader
   const { parts, id, messageIds } = selection
   const ids = [...batches.taken.keys(), ...(id === undefined ? [] : [id])]
   const marks = new Set([...ids.map(operationMark), ...Array.from(messageIds, messageMark)])
@@ -58,7 +62,7 @@ export async function listFamily(batches: EraseBatches, store: Store<unknown>, s
   for (const parentId of parents) {
     for await (const parent of batches.found({ scopeStart: '', first: parentId, last: parentId, withContent: true })) {
       if (parent.isErased || isSelected(parent) || listed.has(parentId)) continue
-      if (await mayHaveCopied(store, parent)) batches.leave(leftOperation(parentId, 'copied'))
+      if (await mayHaveCopied(reader, parent)) batches.leave(leftOperation(parentId, 'copied'))
     }
   }
 }
@@ -75,18 +79,24 @@ function parentOf({ family, startedBy = '' }: StoredOperation): string[] {
 }
 
 /** A parent that has stored no text since it started its children has at most counted them. */
-async function mayHaveCopied({ jobs, operations }: Store<unknown>, parent: StoredOperation): Promise<boolean> {
-  const steps = await jobs.steps(parent.id)
-  const isList = ({ type, result, resultVersion }: StepRecord) =>
-    type === 'memo' && (isEncryptedResult(resultVersion) || result?.startsWith(LIST_OF_CHILDREN) === true)
-  const list = steps.find((step) => step.position >= 0 && isList(step))
+async function mayHaveCopied({ store, ring }: Reader, parent: StoredOperation): Promise<boolean> {
+  const { id, isFinished, content } = parent
+  const opened = (text: string | null | undefined, place: string) =>
+    isEncrypted(text) && ring !== undefined && opens(text, place, ring) ? decryptText(text, place, ring) : text
+  const steps = (await store.jobs.steps(id)).map(({ name, type, position, result, effect }) => {
+    const text = opened(result, stepPlace('result', id, name))
+    const isList = type === 'memo' && text?.startsWith(LIST_OF_CHILDREN) === true
+    const texts = isList ? [] : [text, opened(effect?.request, stepPlace('request', id, name))]
+    return { position, texts, mayBeList: isList || (type === 'memo' && position >= 0 && isEncrypted(text)) }
+  })
+  const list = steps.find(({ mayBeList }) => mayBeList)
   if (list === undefined) return false
   // The end of a wait has a negative position.
   const later = steps.filter(({ position }) => position < 0 || position > list.position)
-  const record = parent.isFinished ? await operations.lookup(parent.id) : undefined
-  const outcome = record !== undefined && 'outcome' in record ? record.outcome : parent.isFinished && parent.content
-  const results = later.filter(({ result }) => !result?.startsWith(LIST_OF_CHILDREN))
-  return [outcome, ...results.flatMap(({ result, effect }) => [result, effect?.request])].some(hasText)
+  // The search leaves out a long outcome, and a look-up an expired one.
+  const record = isFinished && content === undefined ? await peek(store, id) : undefined
+  const outcome = record !== undefined && 'outcome' in record ? record.outcome : content
+  return [isFinished && opened(outcome, outcomePlace(id)), ...later.flatMap(({ texts }) => texts)].some(hasText)
 }
 
 /** Also true for encrypted text. */

@@ -23,6 +23,8 @@ export interface Cause {
   /** The id of the leased operation whose step it is. */
   readonly stepOf?: string | undefined
   readonly isEncrypted: boolean
+  /** It may have run in a window that a restore has lost. */
+  readonly isInDoubt?: boolean | undefined
 }
 
 /** It is asked only if the work starts a job. */

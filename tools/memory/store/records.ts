@@ -141,10 +141,6 @@ export class MemoryRecords {
   }
 
   ageJobs(ms: number): void {
-    for (const { family, ...job } of this.storedJobs()) {
-      if (family?.parentStartMs !== undefined && this.unfinished(family.parent ?? '') !== undefined)
-        this.put({ ...job, family: { ...family, parentStartMs: family.parentStartMs - ms } })
-    }
     for (const job of this.allJobs()) {
       this.put({ ...job, steps: new Map([...job.steps].map(([name, step]) => [name, withOlderCall(step, ms)])) })
     }
@@ -152,6 +148,10 @@ export class MemoryRecords {
       const dueAtMs = job.leaseUntilMs ?? (job.dueAtMs && job.dueAtMs - ms)
       const waits = job.waits && { ...job.waits, untilMs: job.waits.untilMs - ms }
       this.put({ ...job, createdAtMs: job.createdAtMs - ms, dueAtMs, waits })
+    }
+    for (const { family, ...job } of this.storedJobs()) {
+      if (family?.parentStartMs !== undefined && this.unfinished(family.parent ?? '') !== undefined)
+        this.put({ ...job, family: { ...family, parentStartMs: family.parentStartMs - ms } })
     }
   }
 

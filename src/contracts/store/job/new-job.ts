@@ -23,6 +23,8 @@ export interface NewJob extends OperationIdentity {
   readonly startedBy?: string | undefined
   /** @internal Set if work starts it. */
   readonly family?: Family | undefined
+  /** @internal Its starter has a lost window (./lost-window.ts). A store may look for that only if this is set, or in a transaction. */
+  readonly mayBeInDoubt?: true | undefined
   /** @internal For `EvidenceStore.runs`. */
   readonly retentionMs?: number | undefined
   /** @internal Its kind has `limit.perScope`, so it stands in the line of its scope while it is due. */

@@ -31,13 +31,15 @@ export function lineageOf(
   around: Cause | undefined,
   tie: Tie | undefined,
   isLinked: boolean,
-): Pick<NewJob, 'startedBy' | 'family'> {
+): Pick<NewJob, 'startedBy' | 'family' | 'mayBeInDoubt'> {
   const { payer, parent = isLinked ? undefined : around?.stepOf, parentStartMs } = tie ?? {}
   // A timeline trusts a starter only if that leads back to the job.
   const startedBy = isLinked || parent !== undefined ? (around?.startedBy ?? payer?.startedBy) : undefined
   const causes = payer === undefined || startedBy === parent ? [around ?? payer] : [payer, around]
   const text = causes.flatMap((one) => one?.causes ?? []).join(' ')
-  return text === '' ? {} : { startedBy, family: { causes: text, parent, parentStartMs } }
+  if (text === '') return {}
+  const family = { causes: text, parent, parentStartMs }
+  return { startedBy, family, ...((around ?? payer)?.isInDoubt === true && { mayBeInDoubt: true }) }
 }
 
 export function reportPlainJob(reporter: Reporter, kind: string): void {

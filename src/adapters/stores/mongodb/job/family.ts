@@ -5,14 +5,12 @@
  */
 
 import type { ChildState, Families, Family, Member, Relative } from '../../../../contracts/store/job/family.ts'
-import type { NewJob } from '../../../../contracts/store/job/new-job.ts'
 import { isCancelled } from '../../../../contracts/store/rules/cancel.ts'
-import { isLivingParent, withCausesOf } from '../../../../contracts/store/rules/causes.ts'
+import { isLivingParent } from '../../../../contracts/store/rules/causes.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { literal, NOW } from '../connection/expressions.ts'
-import type { MongoSession } from '../driver-types.ts'
 import { type FinishedDocument, OPERATION_FORMAT } from '../operation/documents.ts'
 import type { JobRecords } from './document-access.ts'
 import { HAS_DUE_TIME, JOBS, type JobDocument, type JobFields } from './documents.ts'
@@ -85,11 +83,6 @@ export function families(records: JobRecords): Required<Families> {
       }
     },
   }
-}
-
-/** Throws the driver's errors. */
-export async function withParentsCauses(records: JobRecords, job: NewJob, session?: MongoSession): Promise<NewJob> {
-  return withCausesOf((await records.read(job.family?.parent ?? '', session))?.job, job)
 }
 
 /** The ids of those children whose parent is unfinished. */

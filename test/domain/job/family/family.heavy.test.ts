@@ -1,0 +1,114 @@
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
+import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
+import type { Store } from '../../../../src/contracts/store/store.ts'
+import type { LiveOp } from '../../../../src/index.ts'
+import { pglitePool } from '../../../support/harnesses/pglite.ts'
+import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
+import { codeOf } from '../../../support/released-code.ts'
+import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
+import { ACT, CANCELLED, Shop } from '../cancel/cancel.cases.ts'
+import { listed } from '../ending/left.cases.ts'
+import { workAll } from '../refund-shop.ts'
+import { DAY_MS } from '../wait/wait.cases.ts'
+import { familyCases, later, partOf, workOn } from './family.cases.ts'
+
+type Stores = { readonly postgres: typeof postgres; readonly mongodb: typeof mongodb }
+
+let setup: JobSetup
+let pool: pg.Pool
+
+beforeAll(async () => {
+  setup = await openJobs()
+  pool = new pg.Pool({ connectionString: setup.url, max: 10 })
+})
+afterAll(async () => {
+  await pool.end()
+  await setup.close()
+})
+
+const shopOn = (store: unknown, isEncrypted = false) => new Shop(store as Store<unknown>, isEncrypted)
+
+function besideOldRelease(open: () => Shop, storeOf: (release: Stores) => unknown): void {
+  /** The same kinds in a process of 0.5.0, and in one of today. */
+  async function both() {
+    const release = await codeOf<Pick<Stores, 'mongodb'>>('ef7a131', ['mongodb'])
+    const shop = open()
+    shop.name.scope = shop.job.scope = `shop-${shop.name.key}`
+    const once = release.createOnce({ store: storeOf(release) as Store<unknown>, quiet: true })
+    const define = (on: Shop['once']) => {
+      const part = partOf({ ...shop, once: on } as Shop, 'part', async (op, payload) => {
+        if (payload === 'sleeps') await op.sleep('nap', DAY_MS)
+        return shop.apply(payload)
+      })
+      const handler = async (op: LiveOp<unknown>) => {
+        await op.startChildren('parts', part, ['a', 'sleeps'], {
+          undo: (_, paid) => shop.apply(`undo of ${String(paid)}`),
+        })
+        await op.sleep('nap', 2 * DAY_MS)
+      }
+      return { once: on, part, parent: on.define(`order-${shop.name.key}`, { handler }) }
+    }
+    return { shop, old: define(once), today: define(shop.once) }
+  }
+
+  test.for([
+    ['old', 'today'],
+    ['today', 'old'],
+  ] as const)('children of the %s code are undone once by the %s code', async ([starts, ends]) => {
+    const { shop, ...code } = await both()
+    const [starter, ender] = [code[starts], code[ends]]
+    await starter.parent.start(shop.job)
+    await workOn(starter, starter.parent, starter.part)
+    await ender.parent.cancel(shop.name)
+    await workOn(ender, ender.parent, ender.part)
+    await later(shop)
+    expect([shop.done, await listed(shop)]).toEqual([['a', 'undo of a'], []])
+    expect(await code.today.part.outcomes(['sleeps'])).toEqual([CANCELLED])
+  })
+
+  test('erase lists the jobs that 0.5.0 has started, while their starter is stored', async () => {
+    const { shop, old } = await both()
+    await old.parent.start(shop.job)
+    await workOn(old, old.parent, old.part)
+    await workAll(shop)
+    await later(shop, 2 * DAY_MS)
+    const { left } = await shop.once.admin.erase({ scope: shop.name.scope }, ACT)
+    expect(left.map(({ reason }) => reason)).toEqual(['caused', 'caused'])
+  })
+}
+
+describe('postgres', () => {
+  const open = () => shopOn(postgres(pool))
+  familyCases(open)
+  besideOldRelease(open, (release) => release.postgres(pool))
+})
+describe('a guarded pool, encrypted', () => {
+  let own: JobSetup
+  let guarded: pg.Pool
+  beforeAll(async () => {
+    own = await openJobs()
+    guarded = new pg.Pool({ connectionString: own.url, max: 10 })
+  })
+  afterAll(() => guarded.end().then(() => own.close()))
+  familyCases(() => shopOn(postgres(guardedPool(guarded)), true))
+})
+describe('PGlite', () => {
+  const inProcess = pglitePool({ pipeline: false })
+  beforeAll(async () => void (await migrate(inProcess)), 120_000)
+  afterAll(() => inProcess.end())
+  familyCases(() => shopOn(postgres(inProcess)))
+})
+describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
+  let database: TestDatabase
+  const open = () => shopOn(mongodb(database.db, { answerTimeoutMs: 60_000 }))
+  beforeAll(async () => {
+    database = await openDatabase(sharedMongo)
+    await open().once.migrate()
+  })
+  afterAll(() => database.close())
+  familyCases(open)
+  besideOldRelease(open, (release) => release.mongodb(database.db))
+})
