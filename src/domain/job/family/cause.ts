@@ -26,6 +26,7 @@ export function absentPayer({ id, scope }: OperationIdentity): Tie {
 /**
  * @param around - Of the work or step around the start.
  * @param isLinked - The record of that work will link the job. Otherwise a timeline finds it only by its `parent`.
+ * @internal
  */
 export function lineageOf(
   around: Cause | undefined,

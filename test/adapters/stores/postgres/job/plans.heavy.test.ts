@@ -84,7 +84,7 @@ const job = newJob({ kind: 'k1', payload: '{}' })
 const insert = { ...familyValues(job), ...jobValues(job, '1', 1_000, 0), transactionId: null, mark: null, waits: true }
 const outcome = outcomeValues(lease, recordOf(job))
 const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
-const queueOfK1 = { kind: 'k1', version: 1 }
+const queueOfK1 = { kind: 'k1', version: 1, limit: 1_000 }
 const act = { actor: 'a', reason: 'r' }
 const verdict = { verdict: 'store', proof: 'done', operation: 'free', seen: '', listedKey: 'k', listedApplied: false }
 const kinds = columnsOf([1, 2, 3].map((n) => ({ version: 1, leaseMs: 1_000, claimsMax: n + 2, mayAhead: true })))
