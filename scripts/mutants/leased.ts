@@ -174,8 +174,8 @@ export const leasedMutants: readonly Mutant[] = [
   }),
   ...inFile('sql/postgres/0057_job_family.sql', {
     'uncommitted-job-is-told': [
-      "  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then\n    return 'busy';",
-      "  if false then\n    return 'busy';",
+      "  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then\n    return 'busy';\n  end if;\n  if ",
+      '  if ',
       SUITE,
       on('B27: an uncommitted job is not reported as existing, and exists exactly once after its commit'),
     ],

@@ -95,7 +95,7 @@ async function mayHaveCopied({ store, ring }: Reader, parent: StoredOperation): 
   const later = steps.filter(({ position }) => position < 0 || position > list.position)
   // The search leaves out a long outcome, and a look-up an expired one.
   const record = isFinished && content === undefined ? await peek(store, id) : undefined
-  const outcome = record !== undefined && 'outcome' in record ? record.outcome : content
+  const outcome = record !== undefined && 'outcome' in record ? (record.outcome as string | null) : content
   return [isFinished && opened(outcome, outcomePlace(id)), ...later.flatMap(({ texts }) => texts)].some(hasText)
 }
 
