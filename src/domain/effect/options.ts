@@ -66,6 +66,11 @@ export interface CallFacts {
   readonly currency?: string | undefined
   /** Your name for this one payment, as the provider's statement shows it. At most 255 characters. */
   readonly reference?: string | undefined
+  /**
+   * Which way the money moves. `in`: to you, as with a charge or the reversal of a transfer. `out`: to a third party, such as a
+   * seller. `refund`: back to its payer. Default none; state it for every call that moves money.
+   */
+  readonly direction?: 'in' | 'out' | 'refund' | undefined
 }
 
 export interface EffectOptions<Request, Result> {
