@@ -72,7 +72,8 @@ begin
   if not found then
     return 'exists';
   end if;
-  if p_started_by is not null then
+  -- The table has no page before the first restore, and its size costs less than a look-up.
+  if p_started_by is not null and pg_catalog.pg_relation_size(':schema.doubt'::regclass) > 0 then
     perform :schema.job_inherit_doubt(p_id, p_started_by);
   end if;
   return 'stored';
