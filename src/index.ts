@@ -69,6 +69,7 @@ export type { ResendOptions, ResendReport } from './admin/resend/options-and-con
 export type { JobsFilter, JobsPage, ListedJob } from './admin/search/list-jobs.ts'
 export type { CustomerQuery, FindQuery, Hit, HitCall, Hits } from './admin/search/query.ts'
 export type { TimelineEntry } from './admin/timeline/entry.ts'
+export type { TimelineParent } from './admin/timeline/parents.ts'
 export type { Timeline, TimelineReference } from './admin/timeline/timeline.ts'
 export type {
   Broker,

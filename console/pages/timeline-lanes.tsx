@@ -95,7 +95,7 @@ export function Lanes({ entries, shownId }: { readonly entries: readonly Timelin
                       {count !== undefined && count > 1 && ` ×${number(count)}`}
                     </Badge>
                   )}{' '}
-                  <Sentence entry={entry} shownId={shownId} />
+                  {withLinks(visible(entry.text), entries, shownId)}
                 </p>
               </li>
             </Fragment>
@@ -106,15 +106,14 @@ export function Lanes({ entries, shownId }: { readonly entries: readonly Timelin
   )
 }
 
-/** The id of another linked operation leads to its page, which has its own acts and data. */
-function Sentence({ entry: { id, part, text }, shownId }: { readonly entry: TimelineEntry; readonly shownId: string }) {
-  const link = linkToStory(part === 'event' || part === 'delivery' ? { messageId: id } : { id })
-  return visible(text)
-    .split(ID)
-    .map((piece, at) => {
-      if (at % 2 === 0) return withTimes(piece)
-      if (piece !== id) return <code>{piece}</code>
-      const short = <code title={id}>{id.slice(0, 8)}</code>
-      return id === shownId ? short : <a href={link}>{short}</a>
-    })
+/** The id of another operation or message of the timeline leads to its page, which has its own acts and data. */
+export function withLinks(text: string, entries: readonly TimelineEntry[], shownId: string) {
+  return text.split(ID).map((id, at) => {
+    if (at % 2 === 0) return withTimes(id)
+    const part = entries.find((entry) => entry.id === id)?.part
+    if (part === undefined) return <code>{id}</code>
+    const short = <code title={id}>{id.slice(0, 8)}</code>
+    const link = linkToStory(part === 'event' || part === 'delivery' ? { messageId: id } : { id })
+    return id === shownId ? short : <a href={link}>{short}</a>
+  })
 }

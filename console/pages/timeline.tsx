@@ -16,7 +16,8 @@ import { Answered, Badge, Card, Commands, Empty, Facts, Name, Page, Sentences } 
 import { State } from '../parts/states.tsx'
 import { Time } from '../parts/time.tsx'
 import { LastError } from './error-places.tsx'
-import { Lanes } from './timeline-lanes.tsx'
+import { ChildrenOf } from './timeline-children.tsx'
+import { Lanes, withLinks } from './timeline-lanes.tsx'
 import { Summary } from './timeline-summary.tsx'
 
 const REFUSALS = {
@@ -57,7 +58,14 @@ export function TimelinePage({ id, messageId = '' }: Parameters) {
 }
 
 function Told(story: Story) {
-  const { operation, message, entries, next, unrecorded } = story
+  const { operation, message, parents, entries, next, unrecorded } = story
+  const shownId = operation?.id ?? message?.id ?? ''
+  const children = parents.map((parent) => <ChildrenOf key={parent.id} parent={parent} shownId={shownId} />)
+  const isParent = parents[0]?.id === shownId
+  // A timeline has only some of the children, so figures about their calls would mislead.
+  const counted = entries.filter(
+    ({ id, part }) => parents.length === 0 || id === shownId || !['job', 'call'].includes(part),
+  )
   return (
     <>
       {entries.length === 0 ? (
@@ -68,12 +76,14 @@ function Told(story: Story) {
         </div>
       ) : (
         <>
+          {isParent && children}
           <About {...story} />
-          <Summary entries={entries} />
+          {!isParent && children}
+          <Summary entries={counted} />
           <LastError {...story} />
           {next.length > 0 && <Next {...story} />}
           <Card title="What happened">
-            <Lanes entries={entries} shownId={operation?.id ?? message?.id ?? ''} />
+            <Lanes entries={entries} shownId={shownId} />
           </Card>
         </>
       )}
@@ -111,7 +121,8 @@ function About({ operation, message }: Story) {
   return <Facts facts={facts} />
 }
 
-function Next({ operation, next }: Story) {
+function Next({ operation, message, entries, next }: Story) {
+  const words = (text: string) => withLinks(text, entries, operation?.id ?? message?.id ?? '')
   const knownOf = (id: string, name: string | undefined) =>
     (id === operation?.id && operation.steps.find((step) => step.name === name)?.evidence?.known) || []
   return (
@@ -125,7 +136,10 @@ function Next({ operation, next }: Story) {
                 <Icon name={needsPerson || part === 'act' ? 'person' : 'clock'} />
               </span>
               <div>
-                <Sentences lines={event === 'needsAccount' ? text.split(/ (?=The step |Undo or )/) : [text]} />
+                <Sentences
+                  lines={event === 'needsAccount' ? text.split(/ (?=The step |Undo or )/) : [text]}
+                  words={words}
+                />
                 <div class="muted">
                   {providerKey && (
                     <p>

@@ -90,13 +90,19 @@ export function Notice({ tone = 'plain', children }: Children & { readonly tone?
   )
 }
 
+interface SentencesProps {
+  readonly lines: readonly string[]
+  /** Draws the text that is not code. */
+  readonly words?: (text: string) => ComponentChildren
+}
+
 /** Sentences of the server, in which back quotes mark code. */
-export function Sentences({ lines }: { readonly lines: readonly string[] }) {
+export function Sentences({ lines, words = withTimes }: SentencesProps) {
   return lines.map((line) => (
     <p>
       {visible(line)
         .split(/`([^`]+)`/)
-        .map((part, at) => (at % 2 === 1 ? <code>{part}</code> : withTimes(part)))}
+        .map((part, at) => (at % 2 === 1 ? <code>{part}</code> : words(part)))}
     </p>
   ))
 }

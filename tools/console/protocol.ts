@@ -21,6 +21,7 @@ import type { UndoReference } from '../../src/admin/repair/undo.ts'
 import type { JobsFilter, JobsPage } from '../../src/admin/search/list-jobs.ts'
 import type { Hit, Hits } from '../../src/admin/search/query.ts'
 import type { TimelineEntry } from '../../src/admin/timeline/entry.ts'
+import type { TimelineParent } from '../../src/admin/timeline/parents.ts'
 import type { TimelineReference } from '../../src/admin/timeline/timeline.ts'
 import type { BacklogName, Standstill } from '../../src/contracts/store/admin/inspector.ts'
 import type { HeldJobs } from '../../src/contracts/store/job/limits.ts'
@@ -127,6 +128,7 @@ export interface Story {
   /** Without data. Null for a message, and if nothing is stored. */
   readonly operation: ShownOperation | null
   readonly message: Hit | null
+  readonly parents: readonly TimelineParent[]
   readonly entries: readonly TimelineEntry[]
   /** `commands` are whole commands here. */
   readonly next: readonly (TimelineEntry & { readonly acts: readonly Act[] })[]

@@ -17,7 +17,7 @@ export interface ShownChildren {
   readonly needPerson: readonly Pick<Relative, 'id' | 'kind' | 'state'>[]
 }
 
-const RELATIVES_MAX = 10
+export const RELATIVES_MAX = 10
 const NONE: Relatives = { counts: {}, first: [] }
 /** In the order of the summary. */
 const WORDS: Readonly<Record<ChildState, string>> = {

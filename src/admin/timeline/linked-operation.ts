@@ -37,6 +37,8 @@ export interface LinkedOperation extends Pick<TimelineEntry, 'id' | 'part' | 'na
   readonly lineage: Lineage
   readonly links: readonly StoredLink[]
   readonly relatives: Relatives
+  /** The run that a redrive has started for it. */
+  readonly rerun: string | undefined
   /** Jobs and events beyond `LINKS_MAX`. */
   readonly omitted: number
 }
@@ -67,6 +69,8 @@ export async function readLinkedOperation(
   ])
   const mayHaveLeft = (mayHaveSteps && record.state === 'rejected') || rows.some(isEndOfWait)
   const listed = mayHaveLeft ? await leftStepsOf(store.jobs).listed({ id }) : []
+  const wasRerun = acts.some(({ act }) => act === 'operation.rerun')
+  const [member] = (wasRerun ? await store.jobs.families?.members([id]) : undefined) ?? []
   const lineage = stored ?? guessedLineage(nowOf(store), job, rows, history)
   // The audit outlives an earlier use of the same key.
   const audit = acts.filter(({ atMs = Infinity }) => atMs >= (lineage.createdAtMs ?? 0))
@@ -86,6 +90,7 @@ export async function readLinkedOperation(
     audit,
     lineage,
     relatives: mayHaveSteps ? await relativesOf(store, id) : { counts: {}, first: [] },
+    rerun: member?.rerun,
     ...linksOf(lineage),
   }
 }
@@ -127,6 +132,16 @@ function linksOf(lineage: Lineage): Pick<LinkedOperation, 'links' | 'omitted'> {
     omitted += more
   }
   return { links: [...links.values()].sort((one, other) => (one.atMs ?? 0) - (other.atMs ?? 0)), omitted }
+}
+
+/** The noun, if it has to name this one operation. */
+export function nounWithId({ id, noun }: LinkedOperation): string {
+  return noun.includes(id) ? noun : `${noun} (${id})`
+}
+
+/** Only a job that ran in a batch has links in its record. Other jobs have them in their steps. */
+export function isOfBatch({ part, lineage }: LinkedOperation): boolean {
+  return part === 'job' && lineage.links !== undefined
 }
 
 /** An entry about the operation itself, unless `more` says otherwise. */

@@ -12,14 +12,14 @@ import { SHARED_ID_CHARS } from '../../domain/outbox/message.ts'
 import { needsPerson } from '../inspection/children.ts'
 import { UUID } from '../reference.ts'
 import type { Entries } from './entry.ts'
-import { type LinkedOperation, readLinkedOperation } from './linked-operation.ts'
+import { type LinkedOperation, nounWithId, readLinkedOperation } from './linked-operation.ts'
 import { type MessageEntries, messageEntries } from './message-entries.ts'
 
 export type RecordReference = { readonly id: string } | { readonly messageId: string }
 
 /** How many starters are followed back from the named operation. */
 export const STARTERS_MAX = 10
-/** Read from the first starter on. The named operation and its starters come on top. */
+/** Read from the first starter on. The named operation, its starters and its relatives come on top. */
 export const OPERATIONS_MAX = 25
 export const MESSAGES_MAX = 40
 
@@ -49,12 +49,24 @@ export class LinkedRecords {
     for (const one of path) {
       for (let level = await this.#add([one]); level.length > 0; ) level = await this.#add(this.#withinLimits(level))
     }
+    const own = 'id' in named ? this.operations.get(named.id) : undefined
+    if (own !== undefined) await this.#add(followedOf(own))
+    this.#tellApart()
     return first
   }
 
   /** Whether the operation was looked for, and does not exist. */
   lacks(id: string): boolean {
     return this.#read.has(id) && this.#read.get(id) === undefined
+  }
+
+  /** Jobs of one kind would otherwise have the same sentences. */
+  #tellApart(): void {
+    const all = [...this.operations.values()]
+    for (const one of all) {
+      if (all.some((other) => other !== one && other.noun === one.noun))
+        this.operations.set(one.id, { ...one, noun: nounWithId(one) })
+    }
   }
 
   async #operation(id: string): Promise<LinkedOperation | undefined> {
@@ -133,9 +145,10 @@ export function isStartedBy({ lineage }: LinkedOperation, starter: string): bool
 }
 
 /** These come before the links, which name only the first children. One that waits may have children that need a person. */
-function followedOf({ relatives: { first } }: LinkedOperation): Linked[] {
+function followedOf({ relatives: { first }, rerun }: LinkedOperation): Linked[] {
   const waiting = first.filter(({ isChild, state }) => isChild && state === 'processing').slice(0, 1)
-  return [...first.filter((one) => needsPerson(one) || !one.isChild), ...waiting].map(({ id }) => ({ id }))
+  const ids = [...first.filter((one) => needsPerson(one) || !one.isChild), ...waiting].map(({ id }) => id)
+  return ids.concat(rerun ?? []).map((id) => ({ id }))
 }
 
 /** A mark stores no links, but the job of a listener has the message's id as its key. */

@@ -30,7 +30,7 @@ import {
 import { heldSteps, isHeldEvent } from '../parked-webhook-advice.ts'
 import { openWait, waitText } from '../waiting-job-advice.ts'
 import type { TimelineEntry } from './entry.ts'
-import { entryOf, type LinkedOperation } from './linked-operation.ts'
+import { entryOf, type LinkedOperation, nounWithId } from './linked-operation.ts'
 
 type Next = readonly [event: string, advice: Advice, more?: Partial<TimelineEntry>]
 
@@ -61,23 +61,23 @@ export async function whyEachWaits(
   return whys
 }
 
-export function nextOf(operation: LinkedOperation, why: WhyWaiting | undefined): TimelineEntry[] {
-  const { job } = operation
+/** @param isAlone - The timeline has no other operation, so advice need not name this one. */
+export function nextOf(operation: LinkedOperation, why: WhyWaiting | undefined, isAlone: boolean): TimelineEntry[] {
+  const { job, noun } = operation
+  const named = (text: string) => (isAlone || text.includes(noun) ? text : `about ${nounWithId(operation)}: ${text}`)
   const cancelled: Next[] = isCancelled(job) ? [['compensates', CANCELLED_STEP]] : []
   return [
     ...cancelled,
     ...(job === undefined ? accountStep(operation) : steps(operation, job, why)),
     ...undoStep(operation),
   ].map(([event, [text, ...commands], more]) =>
-    entryOf(operation, event, text, { ...more, ...(commands.length > 0 && { commands }) }),
+    entryOf(operation, event, named(text), { ...more, ...(commands.length > 0 && { commands }) }),
   )
 }
 
-function steps(
-  { id, steps, noun, lineage: { nowMs } }: LinkedOperation,
-  job: JobRecord,
-  why: WhyWaiting | undefined,
-): Next[] {
+function steps(operation: LinkedOperation, job: JobRecord, why: WhyWaiting | undefined): Next[] {
+  const { id, steps, noun } = operation
+  const { nowMs } = operation.lineage
   const { leaseLeftMs, dueInMs } = job
   if (leaseLeftMs !== null) {
     const text = `a process is working on ${noun}. If that process has died, its lease ends in ${age(leaseLeftMs)}`
@@ -108,7 +108,13 @@ function steps(
         { part: 'call', name, providerKey: effect?.providerKey },
       ],
     )
-  if (job.state === 'parked') next.push(['needsRedrive', redriveStep(id)])
+  if (job.state === 'parked') {
+    const [, ...commands] = redriveStep(id)
+    next.push([
+      'needsRedrive',
+      [`${nounWithId(operation)} is parked. Fix the cause, then let it continue`, ...commands],
+    ])
+  }
   if (job.state === 'parked' && isParkedByRefusal(job)) next.push(['needsCare', REFUSED_CALL_STEP])
   if (hasOtherCode(job)) next.push(['hasOtherCode', changedStep(id)])
   if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])

@@ -15,12 +15,12 @@ import {
 import { RESTORED_STEP } from '../../contracts/store/job/lost-window.ts'
 import { ROUND_VERSION } from '../../contracts/store/job/signal.ts'
 import { isRefusedResult } from '../../contracts/store/rules/effect-resolution.ts'
-import { isRunOf } from '../../contracts/store/rules/job-runs-per-key.ts'
+import { isRunOf, mayBeLaterRun } from '../../contracts/store/rules/job-runs-per-key.ts'
 import { isEndOfWait, withWait } from '../../contracts/store/rules/wait-names.ts'
 import { isSignal } from '../../domain/job/step/signal-value-and-answers.ts'
 import type { TimelineEntry } from './entry.ts'
 import { historyEntries } from './history.ts'
-import { entryOf, type LinkedOperation, type StoredLink } from './linked-operation.ts'
+import { entryOf, isOfBatch, type LinkedOperation, type StoredLink } from './linked-operation.ts'
 import { isStartedBy, type LinkedRecords } from './linked-records.ts'
 import { doubtOf } from './restore.ts'
 
@@ -68,14 +68,47 @@ const ENDS: Partial<Record<LinkedOperation['state'], string>> = { succeeded: 'su
 function startOf(operation: LinkedOperation, { operations }: LinkedRecords): TimelineEntry {
   const { id, noun, state, part, lineage } = operation
   const { createdAtMs: atMs, startedBy = '' } = lineage
-  if (!lineage.isLeased) return entryOf(operation, state, `${noun} ${ENDS[state]}, with the id ${id}`, { atMs })
-  if (part !== 'job') return entryOf(operation, 'started', `${noun} began, with the id ${id}`, { atMs })
-  const starter = operations.get(startedBy)
+  const withId = noun.includes(id) ? '' : `, with the id ${id}`
+  if (!lineage.isLeased) return entryOf(operation, state, `${noun} ${ENDS[state]}${withId}`, { atMs })
+  if (part !== 'job') return entryOf(operation, 'started', `${noun} began${withId}`, { atMs })
+  const linkOf = (one: LinkedOperation | undefined) => one?.links.find((link) => isRunOf(id, link.id))
+  // `startedBy` names only the first job of a batch.
+  const starter =
+    operations.get(startedBy) ??
+    [...operations.values()].find(
+      (one) => isOfBatch(one) && linkOf(one) !== undefined && isStartedBy(operation, one.id),
+    )
   // A job exists from the commit of its starter, whose record is written after it.
-  const linkMs = starter?.links.find((link) => isRunOf(id, link.id))?.atMs
-  const who = starter?.noun ?? (startedBy.startsWith('"') ? `the handler of the message ${startedBy}` : undefined)
-  const text = `${who === undefined ? `${noun} was started` : `${who} started ${noun}`}, with the id ${id}`
+  const linkMs = linkOf(starter)?.atMs
+  const text = `${startText(operation, starter, operations)}${withId}`
   return entryOf(operation, 'started', text, { atMs: atMs && Math.max(atMs, linkMs ?? 0) })
+}
+
+function startText(
+  job: LinkedOperation,
+  starter: LinkedOperation | undefined,
+  operations: LinkedRecords['operations'],
+): string {
+  const { noun, lineage } = job
+  const { startedBy = '', family: { parent = startedBy } = {} } = lineage
+  if (isRerun(job)) return `a redrive started a new run of ${noun}`
+  const nounOf = (id: string) => operations.get(id)?.noun ?? `the operation ${id}`
+  const handler = startedBy.startsWith('"') ? `the handler of the message ${startedBy}` : undefined
+  const known = starter === undefined ? handler : starterNoun(starter)
+  if (parent === startedBy) return known === undefined ? `${noun} was started` : `${known} started ${noun}`
+  // Only the refund of `deliver` has a parent that has not started it.
+  const who = known ?? (startedBy === '' ? 'the application' : nounOf(startedBy))
+  return `${who} delivered a payment that ${nounOf(parent)} could not use. That started ${noun}`
+}
+
+function starterNoun(starter: LinkedOperation): string {
+  return isOfBatch(starter) ? `the batch that included ${starter.noun}` : starter.noun
+}
+
+/** It has the starter of the refused run. A delayed job that was redriven has the same history, but an act of its own. */
+function isRerun({ id, history: [first], audit }: LinkedOperation): boolean {
+  const hasOwnAct = audit.some(({ act, atMs = 0 }) => act === 'operation.redrive' && atMs < (first?.atMs ?? 0) + 1_000)
+  return mayBeLaterRun(id) && first?.event === 'redriven' && first.fence === 0n && !hasOwnAct
 }
 
 function linkEntries(
@@ -91,7 +124,14 @@ function linkEntries(
   const rest = records.lacks(id)
     ? 'It has expired, or was rolled back'
     : 'It was started again since, or lies beyond the limits of a timeline'
-  return [entryOf(operation, 'started', `${operation.noun} started the job ${name}, with the id ${id}. ${rest}`, about)]
+  return [
+    entryOf(
+      operation,
+      'started',
+      `${starterNoun(operation)} started the job ${name}, with the id ${id}. ${rest}`,
+      about,
+    ),
+  ]
 }
 
 function stepEntries(operation: LinkedOperation, step: StepRecord, times: StepLineage | undefined): TimelineEntry[] {

@@ -9,13 +9,16 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import { repeatEntries } from '../../domain/repeat/timeline-entries.ts'
 import { LINKS_MAX } from '../../domain/transaction/links.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
+import { RELATIVES_MAX } from '../inspection/children.ts'
 import { findId, isName } from '../reference.ts'
 import type { Hit } from '../search/query.ts'
 import type { Entries } from './entry.ts'
 import { HISTORY_MAX } from './history.ts'
+import { isOfBatch, type LinkedOperation } from './linked-operation.ts'
 import { LinkedRecords, MESSAGES_MAX, OPERATIONS_MAX, type RecordReference, STARTERS_MAX } from './linked-records.ts'
 import { nextOf, whyEachWaits } from './next-step.ts'
 import { operationEntries, type Placed } from './operation-entries.ts'
+import { parentsIn, type TimelineParent } from './parents.ts'
 
 /** The id of an operation or its `op_` reference, or the id of a message. */
 export type TimelineReference = { readonly id: string } | { readonly messageId: string }
@@ -24,6 +27,8 @@ export type TimelineReference = { readonly id: string } | { readonly messageId: 
 export interface Timeline extends Entries {
   /** The named message as `find` lists it, if the store has a trace of it. */
   readonly message?: Hit | undefined
+  /** The operations that have children, the named one first. Absent if there is none. */
+  readonly parents?: readonly TimelineParent[] | undefined
 }
 
 const WHO = 'once.admin.timeline'
@@ -55,11 +60,13 @@ export async function timeline(engine: Engine<unknown>, reference: TimelineRefer
   const entries = sorted(placed, others)
   const namedId = 'messageId' in named ? normalisedId(named.messageId) : undefined
   const message = records.messages.flatMap(({ hits = [] }) => hits).find(({ id }) => id === namedId)
+  const parents = parentsIn(operations, 'id' in named ? named.id : undefined)
   return {
     ...(message && { message }),
+    ...(parents.length > 0 && { parents }),
     entries,
     next: [
-      ...operations.flatMap((operation) => nextOf(operation, whys.get(operation.id))),
+      ...operations.flatMap((operation) => nextOf(operation, whys.get(operation.id), operations.length === 1)),
       ...others.flatMap(({ next }) => next),
     ],
     unrecorded: [
@@ -95,17 +102,21 @@ function gapsOf({ operations, messageIds, isCut }: LinkedRecords, first: RecordR
   const all = [...operations.values()]
   const root = 'id' in first ? operations.get(first.id) : undefined
   const omitted = all.reduce((sum, operation) => sum + operation.omitted, 0)
-  const { startedBy } = root?.lineage ?? {}
+  const startedBy = root?.lineage.family?.parent ?? root?.lineage.startedBy
   const gaps = {
     'No operation is linked to this message. It came from elsewhere, its id was given by the application, its operation has expired, or an earlier release added it.':
       root === undefined,
-    [`The operation ${startedBy}, which started the first job, has expired.`]: startedBy !== undefined && !isCut,
-    'The starter of the first job is not recorded. It was started outside a guarded transaction, or by an earlier release.':
+    [`The operation ${startedBy}, which led to the first job, has expired.`]: startedBy !== undefined && !isCut,
+    'The starter of the first job is not recorded. It was started outside any step or guarded transaction, by a batch of messages, or by an earlier release.':
       root?.part === 'job' && startedBy === undefined,
-    'Jobs and events are not linked if they were made outside a guarded transaction, or by an earlier release.':
+    'Jobs and events are not linked if they were made outside a guarded transaction, or by an earlier release. A job that a step has started is linked.':
       all.some(({ links }) => links.length === 0),
+    'The other jobs of a batch are not shown, and its events are not linked.': all.some(isOfBatch),
+    [`An operation leads to at most ${RELATIVES_MAX} jobs in each state, among its refunds and the jobs that it has started outside a transaction.`]:
+      all.some(mayHaveMoreRelatives),
     "A consumer's own jobs and events are not linked from its message. Name such a job to see it.": messageIds.size > 0,
-    [`${omitted} more jobs and events are not linked: a transaction links ${LINKS_MAX} of each.`]: omitted > 0,
+    [`${omitted} more jobs and events have no link: a transaction links ${LINKS_MAX} of each. Refunds, and children that need a person, are found without one.`]:
+      omitted > 0,
     [`The chain goes on: a timeline follows ${STARTERS_MAX} starters, ${OPERATIONS_MAX} operations and ${MESSAGES_MAX} messages. Name one at its edge to see more.`]:
       isCut,
     [`Only the newest ${HISTORY_MAX} entries of a history are told.`]: all.some(
@@ -113,4 +124,9 @@ function gapsOf({ operations, messageIds, isCut }: LinkedRecords, first: RecordR
     ),
   }
   return Object.keys(gaps).filter((text) => gaps[text])
+}
+
+function mayHaveMoreRelatives({ relatives }: LinkedOperation): boolean {
+  const others = relatives.first.filter(({ isChild }) => !isChild)
+  return others.some(({ state }) => others.filter((one) => one.state === state).length >= RELATIVES_MAX)
 }

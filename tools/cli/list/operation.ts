@@ -6,16 +6,21 @@
 
 import type { ShownOperation, ShownStep } from '../../../src/admin/inspection/show.ts'
 import { needsCaller, reasonText } from '../../../src/admin/operation-advice.ts'
+import { parentOf } from '../../../src/admin/timeline/parents.ts'
 import type { Timeline } from '../../../src/admin/timeline/timeline.ts'
 import { age, flattened, paragraphs, tableText } from '../table.ts'
+import { childrenText } from './children.ts'
 import { NO_KIND, withCancelNote } from './groups.ts'
 import { escaped } from './message-data.ts'
 import { timelineText } from './timeline.ts'
 
 export function operationText(operation: ShownOperation, timeline: Timeline): string {
-  const { steps } = operation
+  const { id, steps, children } = operation
+  // The database role may not read the timeline.
+  const { parents = children === undefined ? [] : [parentOf(id, children)] } = timeline
   return paragraphs([
     factsText(operation),
+    ...parents.map((parent) => childrenText(parent, id)),
     errorText(operation),
     tableText({
       title: 'Steps',

@@ -41,7 +41,7 @@ const REPLACEMENTS: readonly (readonly [RegExp, string])[] = [
 /** The buttons say "Abort" and "Account for it", and "Close" only closes a dialog. */
 export function withPageVerbs(advice: string): string {
   return advice
-    .replace(/^A cancelled/, 'An aborted')
+    .replace(/(?<=^|: )A cancelled/, 'An aborted')
     .replaceAll('Its operation was cancelled', 'Its operation was aborted')
     .replaceAll('no work of op.onRejected compensated', 'nothing compensated')
     .replaceAll(/(?<=[:,] |, or )cancel(?= it|\.)/g, 'abort')

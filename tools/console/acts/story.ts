@@ -17,7 +17,7 @@ import { withPageVerbs } from './notices.ts'
 import { delayOf, type Held, whyHeld } from './subject-version.ts'
 import { checkShape, text } from './validate-input.ts'
 
-type Told = Entries & { readonly [Name in 'operation' | 'message']?: Story[Name] | undefined }
+type Told = Entries & { readonly [Name in 'operation' | 'message' | 'parents']?: Story[Name] | undefined }
 
 const NO_ID = 'This address names no operation or message. Search for an id, a key or a reference.'
 const HELD_MAX = 1_000
@@ -27,7 +27,7 @@ export const story: Read<'story'> = async (admin, given) => {
   checkShape('Timeline', given, Object.hasOwn(Object(given) as object, 'id') ? { id: text } : { messageId: text })
   if (('id' in given ? given.id : given.messageId).trim() === '') throw new Refusal('invalid', NO_ID)
   const told = 'id' in given ? await ofOperation(admin, given.id) : await ofMessage(admin, given.messageId)
-  const { operation = null, message = null, entries, unrecorded } = told
+  const { operation = null, message = null, parents = [], entries, unrecorded } = told
   const next = told.next.map((step) => ({
     ...step,
     text: withPageVerbs(step.text).replace('. --not-applied allows', '. "Not applied" allows'),
@@ -36,7 +36,7 @@ export const story: Read<'story'> = async (admin, given) => {
   }))
   const offered = next.filter(({ id }) => id === operation?.id).flatMap(({ acts }) => acts.map(({ act }) => act))
   const acts = otherActs(operation).filter(({ act }) => !offered.includes(act))
-  return { operation, message, entries, next, unrecorded, acts }
+  return { operation, message, parents, entries, next, unrecorded, acts }
 }
 
 async function ofOperation(admin: OnceAdmin, id: string): Promise<Told> {
