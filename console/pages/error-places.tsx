@@ -9,6 +9,7 @@ import { RevealButton } from '../acts/reveal.tsx'
 import { linkToItems } from '../data/place.ts'
 import { number, visible } from '../parts/format.ts'
 import { Card } from '../parts/layout.tsx'
+import { StoryLink } from './timeline-children.tsx'
 
 /** Each link leads to the rows of one place, and to the acts on them. */
 export function Places({ filter, places = {} }: Pick<Cause, 'filter' | 'places'>) {
@@ -24,16 +25,20 @@ export function Places({ filter, places = {} }: Pick<Cause, 'filter' | 'places'>
     ))
 }
 
-/** It may be that of a job or message which the shown operation has started. */
-export function LastError({ entries, next }: Story) {
-  const last = [...entries, ...next].findLast(({ place }) => place !== undefined)
+/** It may be that of another job or message of the timeline. */
+export function LastError({ operation, entries, next }: Story) {
+  const failed = [...entries, ...next].filter(({ place }) => place !== undefined)
+  const last = failed.findLast(({ id }) => id === operation?.id) ?? failed.at(-1)
   if (last?.place === undefined) return null
   const of = last.part === 'delivery' ? 'message' : 'operation'
+  const name = last.name ?? 'The handler'
+  const isOther = of === 'operation' && last.id !== operation?.id
   return (
     <Card title="Last error" actions={<RevealButton of={of} id={last.id} label="Read error…" />}>
       <div class="card-body">
         <p>
-          {visible(last.name ?? 'The handler')} failed at <code>{visible(last.place)}</code>
+          {isOther ? <StoryLink id={last.id} name={name} /> : visible(name)} failed at{' '}
+          <code>{visible(last.place)}</code>
         </p>
         <p class="muted">
           An operator can read its message and stack if <code>createOnce</code> has <code>errorDetails: true</code>.

@@ -21,7 +21,7 @@ export function ChildrenOf({ parent, shownId }: { readonly parent: TimelineParen
         {id !== shownId && (
           <>
             {' '}
-            of <Job id={id} name={name} />
+            of <StoryLink id={id} name={name} />
           </>
         )}
         : {summary}
@@ -34,7 +34,7 @@ export function ChildrenOf({ parent, shownId }: { readonly parent: TimelineParen
           <ul class="children">
             {needPerson.map((child) => (
               <li key={child.id}>
-                <State state={child.state} /> <Job id={child.id} name={child.kind} />
+                <State state={child.state} /> <StoryLink id={child.id} name={child.kind} />
               </li>
             ))}
           </ul>
@@ -54,7 +54,7 @@ export function ChildrenOf({ parent, shownId }: { readonly parent: TimelineParen
   )
 }
 
-function Job({ id, name }: { readonly id: string; readonly name: string }) {
+export function StoryLink({ id, name }: { readonly id: string; readonly name: string }) {
   return (
     <a href={linkToStory({ id })}>
       {visible(name)} <code title={id}>{id.slice(0, 8)}</code>

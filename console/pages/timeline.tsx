@@ -60,8 +60,10 @@ export function TimelinePage({ id, messageId = '' }: Parameters) {
 function Told(story: Story) {
   const { operation, message, parents, entries, next, unrecorded } = story
   const shownId = operation?.id ?? message?.id ?? ''
-  const children = parents.map((parent) => <ChildrenOf key={parent.id} parent={parent} shownId={shownId} />)
-  const isParent = parents[0]?.id === shownId
+  const children = (isOwn: boolean) =>
+    parents
+      .filter(({ id }) => (id === shownId) === isOwn)
+      .map((parent) => <ChildrenOf key={parent.id} parent={parent} shownId={shownId} />)
   // A timeline has only some of the children, so figures about their calls would mislead.
   const counted = entries.filter(
     ({ id, part }) => parents.length === 0 || id === shownId || !['job', 'call'].includes(part),
@@ -76,9 +78,9 @@ function Told(story: Story) {
         </div>
       ) : (
         <>
-          {isParent && children}
+          {children(true)}
           <About {...story} />
-          {!isParent && children}
+          {children(false)}
           <Summary entries={counted} />
           <LastError {...story} />
           {next.length > 0 && <Next {...story} />}

@@ -142,8 +142,16 @@ function stepEntries(operation: LinkedOperation, step: StepRecord, times: StepLi
   if (
     wait !== undefined &&
     (wait.for === 'signal' ? !isSignal(step) : step.resultVersion % ENCRYPTED === ROUND_VERSION % ENCRYPTED)
-  )
-    return [entryOf(operation, 'timedOut', `the wait of ${operation.noun} for "${wait.name}" timed out`, { atMs })]
+  ) {
+    // `whenUnused` stores the same row when a job ends without its payment, also if it has never waited.
+    const rejectedAtMs = operation.lineage.steps.find((one) => one.name === REJECTION_STEP)?.createdAtMs ?? Infinity
+    const hasWaited = operation.steps.some((one) => one.name === wait.name) && (atMs ?? 0) <= rejectedAtMs
+    const text =
+      wait.for === 'signal' && !hasWaited
+        ? `${operation.noun} stopped accepting the signal "${wait.name}"`
+        : `the wait of ${operation.noun} for "${wait.name}" timed out`
+    return [entryOf(operation, 'timedOut', text, { atMs })]
+  }
   if (name === RESTORED_STEP)
     return [entryOf(operation, 'inDoubt', `${operation.noun} may have run in the window that a restore lost`, { atMs })]
   if (name === REJECTION_STEP)

@@ -57,7 +57,7 @@ test('a timeline counts the children whose own children it has not read', async 
 test.for(['unused', 'late'])(
   'the timeline of an order tells how its %s payment came to be refunded',
   async (how, context) => {
-    const { shop, starts } = await scene(context)
+    const { shop, starts, admin } = await scene(context)
     const refund = refundOf(shop)
     const order = orderOf(shop, () => rejected('SOLD_OUT'), { whenUnused: { paid: refund } })
     await order.add(null)
@@ -71,6 +71,7 @@ test.for(['unused', 'late'])(
         : /^The job \S+ started the job refund\.$/,
     )
     expect(await starts(idOfJob(refund.job({ id: 'pay_1' })))).toEqual(told)
+    expect(JSON.stringify(await admin.timeline({ id: idOf(shop) }))).not.toContain('timed out')
   },
 )
 
