@@ -17,8 +17,13 @@ test.skipIf(!canStartPgBouncer)(
     const address = await movingAddress(server)
     const pool = new pg.Pool({ connectionString: address.through(url) }).on('error', () => {})
     const once = createOnce({ store: postgres(pool, { preparedStatements: false }), quiet: true })
+    // The pooler hides whose statement this is, so the store may not cut the silent connection.
+    const other = new pg.Client(database.url).on('error', () => {})
+    await other.connect()
+    other.query('select pg_sleep(600)').catch(() => {})
     onTestFinished(async () => {
       address.close()
+      await other.end()
       await once.close({ timeoutMs: 1_000 })
       await pool.end()
       await pooler.stop()

@@ -1,7 +1,7 @@
 /** A parent and the jobs below it: cancel, order, retention, redrive and erasure. The cases hold on every store. */
 import { expect, test } from 'vitest'
 import { identify } from '../../../../src/domain/operation/identity.ts'
-import { type LiveOp, rejected } from '../../../../src/index.ts'
+import { type KeyedKind, type LiveOp, rejected, type WaitUntilOptions } from '../../../../src/index.ts'
 import { ageKeys, passTime } from '../../../../tools/testing/pass-time.ts'
 import { ACT, CANCELLED, DOWN, type Shop } from '../cancel/cancel.cases.ts'
 import { call, idOf, listed } from '../ending/left.cases.ts'
@@ -12,11 +12,16 @@ type Op = LiveOp<unknown>
 type Kinds = Parameters<Shop['once']['worker']>[0]['kinds']
 
 const HOUR_MS = 3_600_000
-export const UNTIL = { timeoutMs: 300 * DAY_MS, everyMs: HOUR_MS }
+export const UNTIL: WaitUntilOptions = { timeoutMs: 300 * DAY_MS, everyMs: HOUR_MS }
 export const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at))
 
 /** A kind whose jobs appear in `shop.done`, unless they have another handler. */
-export function partOf(shop: Shop, name = 'part', handler?: (op: Op, payload: string) => unknown, more = {}) {
+export function partOf(
+  shop: Shop,
+  name = 'part',
+  handler?: (op: Op, payload: string) => unknown,
+  more: object = {},
+): KeyedKind<unknown, string, unknown> {
   return shop.once.define(`${name}-${shop.name.key}`, {
     key: (payload: string) => payload,
     handler: handler ?? ((_op: Op, payload: string) => shop.apply(payload)),
