@@ -36,7 +36,7 @@ export async function workOn({ once }: Pick<Shop, 'once'>, ...kinds: Kinds[numbe
   await worker.stop()
 }
 
-export async function later(shop: Shop, ms = HOUR_MS): Promise<void> {
+export async function later(shop: Shop, ms: number = HOUR_MS): Promise<void> {
   await passTime(shop.once, ms)
   await workAll(shop)
 }
