@@ -531,8 +531,8 @@ export interface JobStore<Tx>
    * @internal
    */
   claimAlong?(first: DueJob, limit: number): Promise<readonly BatchJob[]>
-  /** @internal Like `openGuarded`, for several jobs. Comes with `claimAlong`. */
-  openBatch?(first: Lease, retentionMs: number, options: StepOpenOptions): Promise<BatchTransaction<Tx>>
+  /** @internal Like `openGuarded`, for several jobs, and `fenced` if their kind is paused. Comes with `claimAlong`. */
+  openBatch?(first: Lease, kind: string, retentionMs: number, options: StepOpenOptions): Promise<BatchTransaction<Tx>>
   /**
    * Renews leases, on a connection of its own that no other work can take. One statement per thousand leases; never
    * waits for a lock.

@@ -4,6 +4,8 @@
  * It counts no failure. A batch that does not commit is halved, and a job that is left alone takes an ordinary attempt. After a crash
  * no job of the batch is new any more, so each runs alone, and only the one that crashes again is parked. (I15)
  *
+ * Its claim may be long past, so a batch reads the pause of its kind when its transaction opens, and before each of its parts.
+ *
  * @module
  */
 
@@ -28,6 +30,7 @@ import { outputOfNew } from '../checked-payload.ts'
 import { decryptedPayload, encryptedOutcome } from '../encrypted.ts'
 import { hasCancelledAncestor } from '../family/ancestors.ts'
 import type { DefinedKind } from '../kind.ts'
+import { KindPaused } from '../owner/pause-and-limit.ts'
 import { refuseRejected } from '../step/transaction.ts'
 import { jobOf } from '../stored-job.ts'
 import { reportSlow, reportSplit } from '../warnings.ts'
@@ -58,6 +61,7 @@ export class BatchRun<Tx> {
   readonly #batch: Batching
   /** The first end of a batch that its handler has caused. */
   #failure: BatchEnd | undefined
+  /** A job has no outcome yet, so it may be the cause of `#failure`. */
   #hasBadJob = false
 
   constructor(parts: BatchParts<Tx>, kind: DefinedKind<Tx>) {
@@ -82,7 +86,34 @@ export class BatchRun<Tx> {
     if (end.kind === 'committed') return
     if (end.kind === 'failed' || end.kind === 'conflict' || end.kind === 'timedOut') this.#failure ??= end
     const size = SLOW_ENDS.includes(end.kind) ? 1 : Math.ceil(together.length / 2)
-    for (let at = 0; at < together.length; at += size) await this.#runOrSplit(together.slice(at, at + size))
+    for (let at = 0; at < together.length; at += size) {
+      if (await this.#isPaused()) return await this.#giveBack(together.slice(at))
+      await this.#runOrSplit(together.slice(at, at + size))
+    }
+  }
+
+  /** The attempt that follows reports a store that is away. */
+  async #isPaused(): Promise<boolean> {
+    return (await this.#parts.engine.store.jobs.controls?.isPaused(this.#kind.name).catch(() => false)) === true
+  }
+
+  /** These jobs are not new any more, so each runs alone after the resume. One at a time, because they may be a thousand. */
+  async #giveBack(members: readonly Member[]): Promise<void> {
+    const { engine, keeper, reporter, emit } = this.#parts
+    const error = new KindPaused()
+    this.#hasBadJob = true
+    for (const { held } of members) {
+      const { id, fence } = held.lease
+      const facts = { id, kind: this.#kind.name, fence }
+      keeper.drop(held)
+      try {
+        if ((await engine.store.jobs.release(held.lease, error.release)) === 'fenced')
+          emit({ event: 'leaseLost', ...facts })
+        else emit({ event: 'released', ...facts, state: 'processing', reason: error.release.reason, error })
+      } catch (failure) {
+        reportNotStored(reporter, id, 'give its lease back', failure)
+      }
+    }
   }
 
   /** The ordinary attempt deals with the others: it cancels a child of a cancelled job, and reports a store that is away. */
@@ -181,7 +212,8 @@ export class BatchRun<Tx> {
 
   #transact(members: readonly Member[], jobs: readonly BatchedJob<unknown>[]): Promise<BatchEnd> {
     const { store, flow, outcomeBytesMax } = this.#parts.engine
-    const { retentionMs, encryption } = this.#kind.settings
+    const { name, settings } = this.#kind
+    const { retentionMs, encryption } = settings
     const { timeoutMs } = this.#batch
     const first = (members[0] as Member).held
     const limit = { idleTimeoutMs: serverLimitMs(timeoutMs) }
@@ -193,7 +225,8 @@ export class BatchRun<Tx> {
         causes: causesAfter(members.map(({ job }) => job)),
         isEncrypted: encryption !== undefined,
       }),
-      open: () => store.jobs.openBatch?.(first.lease, retentionMs, limit) ?? Promise.reject(new Error('no openBatch')),
+      open: () =>
+        store.jobs.openBatch?.(first.lease, name, retentionMs, limit) ?? Promise.reject(new Error('no openBatch')),
       work: (context) => {
         work = workInTransaction()
         return resultsOf(this.#batch, context, jobs)
@@ -209,7 +242,8 @@ export class BatchRun<Tx> {
         }),
       report: (end) => end,
     }
-    return runGuarded(flow, hooks, { eager: false, timeoutMs, workKind: 'callback' })
+    // Eager, so that the handler is not called in a pause.
+    return runGuarded(flow, hooks, { eager: true, timeoutMs, workKind: 'callback' })
   }
 
   /** If the commit is still under way, it fences the attempts that follow. */

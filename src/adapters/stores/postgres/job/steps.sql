@@ -78,18 +78,20 @@ from owned;
 -- Follows BEGIN in a step's transaction: limits its time and checks the lease. It locks no row, so renewals go on.
 -- Its shared advisory lock only names the step for job.end_frozen.
 -- Entering PL/pgSQL costs more than these checks, so the function runs only if one fails. It raises EO008 for a lost lease,
--- and handles the unusual cases that operation.open lists.
+-- and handles the unusual cases that operation.open lists. If the kind `unlessPaused` is paused, the lease counts as lost.
 select
   case
     when pg_catalog.current_setting('transaction_timeout', true) = '0'
       and pg_catalog.current_setting('transaction_read_only') = 'off'
       and pg_catalog.current_setting('transaction_deferrable') = 'on'
+      and :schema.job_is_paused(:unlessPaused::text) is not true
       and exists (
         select from :schema.operation job
         where job.id = :id::uuid and job.token = :token::uuid and job.fence = :fence::bigint
           and job.state = 'processing' and job.lease_until > pg_catalog.clock_timestamp())
     then pg_catalog.set_config('transaction_timeout', :timeoutMs::text, true)
-    else :schema.step_gate(:id::uuid, :token::uuid, :fence::bigint, :timeoutMs::text)
+    else :schema.step_gate(
+      :id::uuid, :token::uuid, case when :schema.job_is_paused(:unlessPaused::text) then -1 else :fence::bigint end, :timeoutMs::text)
   end as time_limit,
   pg_catalog.pg_current_xact_id() as xid
 where pg_catalog.pg_try_advisory_xact_lock_shared(:tag::integer, :fence::bigint::integer) is not null;

@@ -223,7 +223,7 @@ const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['claimAlong', () => sql.claimAlong({ ...insert, limit: 49, bytesMax: 100, floorAtMs: null })],
   ['sealBatch', () => sql.sealBatch({ ...hundred(outcome), retentionMs: 1, transactionId: null })],
   ['discardPlans', () => sql.discardPlans()],
-  ['gate', () => sql.gate({ ...step, timeoutMs: '1000', tag: 7 })],
+  ['gate', () => sql.gate({ ...step, timeoutMs: '1000', tag: 7, unlessPaused: null })],
   ['seal', () => sql.seal({ ...step, transactionId: null })],
   ['sealStep', () => sql.sealStep({ ...step, transactionId: null, links: null })],
   ['enqueueIn', () => sql.enqueueIn(insert)],
