@@ -13,7 +13,7 @@ await once.run({ scope: 'payments', key: 'order-7', payload: null }, (op) =>
     request: { cents: 1250 },
     call: () => ({ id: 'ch_1' }), // in place of your provider
     delivery: 'at-most-once',
-    facts: { amount: 1250, currency: 'EUR', reference: 'order-7' },
+    facts: { amount: 1250, currency: 'EUR', reference: 'order-7', direction: 'in' },
   }),
 )
 

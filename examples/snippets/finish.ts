@@ -20,6 +20,7 @@ const app = express().use(express.json())
 async function checkOut(op: LiveOp<Tx>, cart: Cart) {
   const charge = await op.effect('charge', {
     request: cart,
+    facts: { amount: cart.cents, currency: 'EUR', direction: 'in' },
     call: (request, { idempotencyKey }) => chargeCard(request, idempotencyKey),
     delivery: 'keyed',
   })

@@ -30,7 +30,8 @@ type Tx = Awaited<ReturnType<typeof pool.connect>>
 const refund = once.defineRefund('charge.refund', {
   handler(op, { id }) {
     const request = { reference: `refund-${id}`, amount: 4200 }
-    return op.effect('refund', { request, facts: { ...request, currency: 'EUR' }, ...viaProvider })
+    const facts = { ...request, currency: 'EUR', direction: 'refund' } as const
+    return op.effect('refund', { request, facts, ...viaProvider })
   },
 })
 // #endregion
@@ -38,7 +39,7 @@ const refund = once.defineRefund('charge.refund', {
 // #region booking
 async function book(op: LiveOp<Tx>, { order, seat }: { order: string; seat: string }) {
   const request = { reference: order, amount: 4200 }
-  const facts = { ...request, currency: 'EUR' }
+  const facts = { ...request, currency: 'EUR', direction: 'in' } as const
   const { id } = await op.effect('charge', { request, facts, ...viaProvider, undo: refund })
 
   const movements = transfer('cards', 'revenue', 4200n, 'EUR')

@@ -9,7 +9,7 @@ export function openShop(pool: pg.Pool, providerUrl: string) {
   const money = (path: string, reference: string, amount: number) =>
     ({
       request: { reference, amount },
-      facts: { reference, amount, currency: 'EUR' },
+      facts: { reference, amount, currency: 'EUR', direction: path === '/refunds' ? 'refund' : 'in' },
       delivery: 'keyed',
       provider: 'stripeV1',
       async call(request: object, { idempotencyKey }: { idempotencyKey: string }) {

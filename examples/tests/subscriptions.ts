@@ -29,7 +29,7 @@ export function openService(pool: pg.Pool, providerUrl: string, sendMail: (invoi
   const money = (path: string, reference: string) =>
     ({
       request: { reference, amount: 900 },
-      facts: { reference, amount: 900, currency: 'EUR' },
+      facts: { reference, amount: 900, currency: 'EUR', direction: path === '/refunds' ? 'refund' : 'in' },
       delivery: 'keyed',
       provider: 'stripeV1',
       async call(request: object, { idempotencyKey }: { idempotencyKey: string }) {

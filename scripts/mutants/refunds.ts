@@ -15,12 +15,19 @@ export const refundMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/job/owner/settle-refund.ts', {
     'look-counts-as-refund': ['if (hasRefunded)', 'if (true)', TEST, 'looks once'],
-    'caught-refusal-settles': ['tried.length > 0 && made.length === 0', 'false', TEST, 'catches a refusal'],
-    'small-refund-settles': ['!isTooLittle(made, paid)', 'true', TEST, 'refunds too little'],
+    'caught-refusal-settles': ["last === undefined || last.end === 'done'", 'true', TEST, 'catches a refusal'],
+    'small-refund-settles': ['!isTooLittle(own, paid)', 'true', TEST, 'refunds too little'],
+  }),
+  ...inFile('src/domain/job/refund-claim.ts', {
+    'second-kind-credits-again': ['first.kind !== kind &&', 'false &&', TEST, 'two kinds make one credit refund'],
+    'second-undo-refunds-again': ['paying.kind !== kind', 'false', TEST, 'are two refunds'],
+  }),
+  ...inFile('src/domain/effect/payment-direction.ts', {
+    'refund-undoes-a-transfer': ["isDeclared && undone === 'out'", 'false', TEST, 'a refund undoes no transfer'],
   }),
   ...inFile('src/domain/job/step/other-refunds.ts', {
     'other-refund-allowed': [
-      'if (!call.isRefund && !hasOtherUndo) return',
+      "if (movement.direction !== 'refund' && !hasOtherUndo) return",
       'return',
       TEST,
       'before the payment is read',

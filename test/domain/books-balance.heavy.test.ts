@@ -7,6 +7,7 @@
  * fault in judge.ts. New advice goes into operator.ts. A failure prints the story of each order that went wrong.
  */
 import { describe, expect, test } from 'vitest'
+import { Market } from '../support/books/market.ts'
 import type { Feature, Order } from '../support/books/order.ts'
 import { type EmptyPlace, inMemory, onMongo, onPglite, onPostgres } from '../support/books/places.ts'
 import { Season } from '../support/books/season.ts'
@@ -14,6 +15,7 @@ import type { Plan } from '../support/books/world.ts'
 import { codeOf } from '../support/released-code.ts'
 import { SEED } from '../support/seeded-random.ts'
 import { sized } from '../support/sized.ts'
+import { meaningless, misleading } from '../support/step-names.ts'
 
 /** The seasons in memory go on until each of these has happened. */
 const EVENTS = [
@@ -69,6 +71,17 @@ const SHORT_EVENTS = [
   'reminded',
   'undo of a child',
   'continued by the former handler',
+]
+const MARKET_EVENTS = [
+  'crash',
+  'cancel',
+  'caught',
+  'only looked',
+  'in refused',
+  'out refused',
+  'refund refused',
+  'charge listed',
+  'transfer listed',
 ]
 const EXTRA_SEASONS_MAX = 20
 
@@ -196,4 +209,33 @@ describe(`they also balance with add, undo, declined, whenUnused, loops and chil
       await balances(await onMongo(mongo?.sharedMongo), 9_001, 2, short)
     })
   }
+})
+
+describe(`a marketplace's money is kept, paid out, refunded or listed (SEED=${SEED})`, { timeout: 1_200_000 }, () => {
+  async function trade(empty: EmptyPlace, number: number, count: number, nameOf = meaningless) {
+    const plan = { seed: SEED * 10_000 + number, orders: count, isEncrypted: number % 2 === 1, nameOf }
+    const orders = await new Market(await empty(), plan).play()
+    expect(orders.filter(({ faults }) => faults.size > 0).map(told), `season ${number}`).toEqual([])
+    return orders
+  }
+
+  test('in memory', async () => {
+    let missed = MARKET_EVENTS
+    for (let number = 0; number < sized(2, 6, 40) + (missed.length > 0 ? EXTRA_SEASONS_MAX : 0); number++) {
+      const orders = await trade(inMemory, number, 60)
+      missed = missed.filter((event) => !orders.some((order) => order.saw(event)))
+    }
+    expect(missed, 'events that no order has met').toEqual([])
+  })
+
+  test('on PostgreSQL', async () => {
+    await trade(await onPostgres(), 101, sized(16, 40, 120))
+  })
+
+  test('renaming every step changes no result', async () => {
+    const endsWith = async (nameOf: typeof meaningless) =>
+      (await trade(inMemory, 200, 40, nameOf)).map(({ outcome }) => outcome)
+    const ends = await endsWith(String)
+    expect([await endsWith(meaningless), await endsWith(misleading)]).toEqual([ends, ends])
+  })
 })

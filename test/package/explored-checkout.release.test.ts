@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { builtExplore, problemOf } from '../support/built-explore.ts'
 import { withCompiled } from '../support/compiled-example.ts'
 import { checkMoneyAndMerchant as check, checkoutOptions } from '../support/scenes/explored-checkout.ts'
+import { meaningless, misleading } from '../support/step-names.ts'
 
 test('under pairs of faults each payment ends with a seat or a refund', async () => {
   const { openShop } = await import(resolve('examples/starters/checkout/shop.ts'))
@@ -24,14 +25,30 @@ test.for([
     'payment.refund',
   ],
 ] as const)('a single fault shows the mistake: %s', async ([, file, line, changed, problem]) => {
+  const shop = await changedShop(file, (text) => {
+    expect(text).toContain(line)
+    return text.replace(line, changed)
+  })
+  expect(await problemOf({ ...checkoutOptions(shop.openShop, shop), check, faultsMax: 1 })).toContain(problem)
+})
+
+test('renaming every call, transaction and sleep changes no result', async () => {
+  const endWith = async (nameOf: (role: string) => string) => {
+    const step = /(?<=op\.(?:effect|transaction|sleep)\(['`])[a-z]+/g
+    const shop = await changedShop('shop.ts', (text) => text.replace(step, nameOf))
+    const { schedules, leftOut } = await builtExplore({ ...checkoutOptions(shop.openShop, shop), check, faultsMax: 1 })
+    return [schedules, leftOut.length]
+  }
+  const end = await endWith(String)
+  expect([await endWith(meaningless), await endWith(misleading)]).toEqual([end, end])
+})
+
+async function changedShop(file: string, change: (text: string) => string) {
   await mkdir('.tmp', { recursive: true })
   const folder = await mkdtemp('.tmp/checkout-')
   onTestFinished(() => rm(folder, { recursive: true }))
   await cp('examples/starters/checkout', folder, { recursive: true })
-  const text = await readFile(join(folder, file), 'utf8')
-  expect(text).toContain(line)
-  await writeFile(join(folder, file), text.replace(line, changed))
+  await writeFile(join(folder, file), change(await readFile(join(folder, file), 'utf8')))
   await writeFile(join(folder, 'all.ts'), "export * from './shop.ts'\nexport * from './payments.ts'")
-  const shop = await withCompiled(join(folder, 'all.ts'), (program) => import(program))
-  expect(await problemOf({ ...checkoutOptions(shop.openShop, shop), check, faultsMax: 1 })).toContain(problem)
-})
+  return await withCompiled(join(folder, 'all.ts'), (program) => import(program))
+}

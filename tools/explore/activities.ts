@@ -5,7 +5,7 @@
  */
 
 import type { OnceEvent, Part } from '../../src/shared/events/event.ts'
-import type { Tracer } from '../../src/shared/events/tracer.ts'
+import type { Span, Tracer } from '../../src/shared/events/tracer.ts'
 import { withTimers } from './clock.ts'
 import type { Process } from './process.ts'
 import { NoVerdict } from './result.ts'
@@ -15,6 +15,7 @@ export interface Effect {
   readonly operationId: string
   readonly name: string
   calls: number
+  movement?: Parameters<NonNullable<Span['moves']>>[0]
 }
 
 /** The words of the story for the results of events. */
@@ -24,6 +25,8 @@ export class Activities {
   /** Attempts of jobs that have ended. */
   attempts = 0
   hasRunHandler = false
+  /** The names of the effects that have an amount and no direction. */
+  readonly undeclared: Set<string> = new Set()
   readonly #story: Story
   readonly #fail: (problem: NoVerdict) => void
   /** By the id of the operation. */
@@ -46,7 +49,7 @@ export class Activities {
     return {
       carrier: () => undefined,
       start: (part, name, facts) => {
-        const effect = { operationId: facts?.id ?? '', name, calls: 0 }
+        const effect: Effect = { operationId: facts?.id ?? '', name, calls: 0 }
         if (part === 'job') this.#kinds.set(facts?.id, name)
         if (part === 'effect') this.#openEffects.add(effect)
         const activity = { part, id: facts?.id }
@@ -59,7 +62,11 @@ export class Activities {
           this.#openEffects.delete(effect)
           if (process.isAlive) this.#ended(part, event)
         }
-        return { run: (work) => withTimers(true, work), end }
+        const moves: Span['moves'] = (movement) => {
+          effect.movement = movement
+          if (movement.isMoney && !movement.isDeclared) this.undeclared.add(name)
+        }
+        return { run: (work) => withTimers(true, work), end, moves }
       },
     }
   }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { paysOut } from '../../src/domain/effect/payment-decline.ts'
+import { namesUndoing } from '../../src/domain/effect/guess-from-names.ts'
 import type { Effect } from './activities.ts'
 import type { World } from './driver.ts'
 import type { Answer, Call } from './network.ts'
@@ -12,7 +12,6 @@ import type { Settings } from './options.ts'
 import type { Story } from './story.ts'
 
 const READS = ['GET', 'HEAD']
-const UNDOING_PATH = /refund|cancel|void|revers/i
 
 const THROTTLED = json(429, errorBody(429, 'rate_limit_error', 'rate_limit'), { 'retry-after': '2' })
 const DECLINED = { status: 402, body: errorBody(402, 'card_error', 'card_declined') }
@@ -83,9 +82,11 @@ export class Calls {
 
   async #decline(call: Call, effect: Effect | undefined, name: string): Promise<Answer> {
     const { story, world, decline = DECLINED } = this.#host
+    const { isOwed = false, isDeclared = false } = effect?.movement ?? {}
     const undoes =
-      UNDOING_PATH.test(call.path) ||
-      (effect !== undefined && (paysOut(effect.name) || (await world.database.isCompensating(effect.operationId))))
+      isOwed ||
+      (!isDeclared && namesUndoing(call.path)) ||
+      (effect !== undefined && (await world.database.isCompensating(effect.operationId)))
     if (undoes) this.notUndone = name
     const answer = undoes ? NOT_UNDONE : json(decline.status, decline.body)
     story.fault(`${name} is ${undoes ? 'refused' : 'declined'} with a ${answer.status}`)

@@ -27,7 +27,7 @@ export function paymentsAt(stripe: Stripe) {
     ({
       // A card answers within the hold. A direct debit takes days, and would always be refunded.
       request: { amount, currency: 'eur', allowed_payment_method_types: ['card'], metadata: { seat_order: order } },
-      facts: { amount, currency: 'EUR', reference: order },
+      facts: { amount, currency: 'EUR', reference: order, direction: 'in' },
       // A second PaymentIntent does no harm, because the customer gets the secret of only one.
       delivery: 'at-least-once',
       provider: 'stripeV1',
@@ -52,7 +52,7 @@ export function paymentsAt(stripe: Stripe) {
 
   const refund = (payment: string, amount: number): Call<Stripe.RefundCreateParams> => ({
     request: { payment_intent: payment, amount, metadata: { cause: 'no-seat' } },
-    facts: { amount, currency: 'EUR', reference: payment },
+    facts: { amount, currency: 'EUR', reference: payment, direction: 'refund' },
     delivery: 'keyed',
     provider: 'stripeV1',
     call: (request, { idempotencyKey }) => stripe.refunds.create(request, { idempotencyKey }),

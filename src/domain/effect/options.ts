@@ -58,7 +58,7 @@ export function isReconciled(value: unknown): value is Reconciled<unknown> {
   return typeof value === 'object' && value !== null && BRAND in value
 }
 
-/** What a call is about, for `once.admin.compare` and `find`. */
+/** What a call does with money. Declines, refunds, `once.admin.compare` and `find` read it. */
 export interface CallFacts {
   /** Whole minor units by ISO 4217: 1250 is 12.50 EUR, 1250 JPY or 1.250 KWD. It needs `currency`. */
   readonly amount?: number | bigint | string | undefined
@@ -116,7 +116,7 @@ export interface EffectOptions<Request, Result> {
   readonly warnAfterMs?: number | undefined
   /** Classifies an error that `call` threw or returned. Return undefined to use the rules of the profile. */
   readonly classify?: ((error: unknown) => AnswerKind | undefined) | undefined
-  /** Amount, currency and reference for `once.admin.compare`. Stored with the request, and kept after it is erased. */
+  /** Amount, currency, reference and direction of the money that the call moves. Stored with the request, and kept after it is erased. */
   readonly facts?: CallFacts | undefined
   /** The call needs no compensation, like an e-mail, so it is not listed if its operation is cancelled. Default false. */
   readonly mayStay?: boolean | undefined

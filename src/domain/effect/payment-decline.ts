@@ -7,30 +7,23 @@
  * @module
  */
 
+import { type Movement, movementOf } from './payment-direction.ts'
 import type { Classified, ProviderProfile } from './provider/index.ts'
 import type { EffectRefused, Refusal } from './refused-error.ts'
 
 export const PAYMENT_REQUIRED = 402
-const profiles = /* @__PURE__ */ new WeakMap<EffectRefused, ProviderProfile>()
+const declines = /* @__PURE__ */ new WeakMap<EffectRefused, boolean>()
 
-/** Notes the provider of a refusal before the handler gets it. */
-export function refusedBy(error: EffectRefused, profile: ProviderProfile): void {
-  profiles.set(error, profile)
+/** Judges a refusal before the handler gets it. A provider may refuse a refund with the status and code of a decline. */
+export function refusedBy(error: EffectRefused, profile: ProviderProfile | undefined, { isOwed }: Movement): void {
+  declines.set(error, !isOwed && declinedBy(profile, error.refusal))
 }
 
-/** The name is all that shows the direction of a call. */
-export function paysOut(effect: string): boolean {
-  return /refund|pay-?out/i.test(effect)
-}
-
-/** As a word: `refund-2` and `createRefund`, but not `check-refundable`. */
-export function namesRefund(step: string): boolean {
-  return /(?:[Rr]efunds?|REFUND)(?![a-z])/.test(step)
-}
-
-/** A provider may refuse a refund with the status and code of a decline, but the shop still owes that money. */
 export function isDecline(error: EffectRefused): boolean {
-  return !paysOut(error.effect) && declinedBy(profiles.get(error), error.refusal)
+  // The application may also throw an `EffectRefused` of its own.
+  if (!declines.has(error))
+    refusedBy(error, undefined, movementOf({ name: error.effect, declared: undefined, hasAmount: false }))
+  return declines.get(error) === true
 }
 
 export function declinedBy(profile: ProviderProfile | undefined, { status, codes }: Refusal | Classified): boolean {

@@ -8,6 +8,7 @@
  */
 
 import { inOwnWords } from '../../shared/error-name.ts'
+import type { Direction } from '../effect/payment-direction.ts'
 import type { Money } from '../effect/payment-facts.ts'
 import type { RefundKind } from '../effect/undo-options.ts'
 import { type ScopeInput, scopeParts } from '../operation/identity.ts'
@@ -15,6 +16,7 @@ import type { Cause } from '../transaction/links.ts'
 import { definedKind, type LiveKind, PARENT } from './kind.ts'
 import type { LeaseSettings, Payer, Refunds } from './options.ts'
 import { isClosedByOperator } from './start.ts'
+import type { SignalAnswer } from './step/signal-value-and-answers.ts'
 import { checkName } from './step/step-name.ts'
 
 /** The signal of `undo`, for a payment that may have been made. */
@@ -22,7 +24,13 @@ export const UNDONE_CALL = 'undone-call'
 /** The signal for a payment that has arrived. */
 export const UNUSED_PAYMENT = 'unused-payment'
 
-type Paid = { readonly id: string; readonly paid?: Money }
+/** The value of both signals. */
+export interface Paid {
+  readonly id: string
+  readonly paid?: Money | undefined
+  /** The undone call declares this direction, and has not only opened a payment. So a look is not enough. */
+  readonly moved?: Direction | undefined
+}
 
 /** Checks the option `whenUnused`. @throws {TypeError} */
 export function refundsBySignal(
@@ -56,8 +64,7 @@ export function refundsThrough(
     kind.job(settings.naming?.hasTenants ? { id, tenant: tenantOf(scopeParts(scope), payer) } : { id })
   const send = async (signal: string, value: Paid, { scope }: Payer, tx?: unknown) => {
     const job = jobOf(value.id, scope)
-    const answer = await (tx === undefined ? kind.signal(job, signal, value) : kind.signalIn(tx, job, signal, value))
-    return answer !== 'ended' && answer !== 'succeeded' && answer !== 'notFound'
+    return await (tx === undefined ? kind.signal(job, signal, value) : kind.signalIn(tx, job, signal, value))
   }
   const startAndSend: typeof send = async (signal, value, from, tx) => {
     const job = { ...jobOf(value.id, from.scope), [PARENT]: from.tie }
@@ -68,10 +75,19 @@ export function refundsThrough(
   }
   return {
     kind: name,
-    undo: (id, from, paid) => startAndSend(UNDONE_CALL, { id, ...(paid && { paid }) }, from),
-    handOver: (id, from, tx) => startAndSend(UNUSED_PAYMENT, { id }, from, tx),
-    handOverIfStarted: (id, from, tx) => send(UNUSED_PAYMENT, { id }, from, tx),
+    async undo(id, from, paid, moved) {
+      const answer = await startAndSend(UNDONE_CALL, { id, ...(paid && { paid }), ...(moved && { moved }) }, from)
+      // A job that has ended after a look has answered this signal in advance, but not the other one.
+      const isAnswered = answer === 'other' || answer === 'erased'
+      return isTaken(moved === 'in' && isAnswered ? await send(UNUSED_PAYMENT, { id }, from) : answer)
+    },
+    handOver: (id, from, tx) => startAndSend(UNUSED_PAYMENT, { id }, from, tx).then(isTaken),
+    handOverIfStarted: (id, from, tx) => send(UNUSED_PAYMENT, { id }, from, tx).then(isTaken),
   }
+}
+
+function isTaken(answer: SignalAnswer): boolean {
+  return answer !== 'ended' && answer !== 'succeeded' && answer !== 'notFound'
 }
 
 /** A payer that starts the refund itself. */

@@ -22,4 +22,6 @@ export interface Tracer {
 export interface Span {
   run<T>(work: () => T): T
   end(event: OnceEvent): void
+  /** What the call of an effect does with money. Events do not say that. */
+  moves?(movement: { readonly isDeclared: boolean; readonly isMoney: boolean; readonly isOwed: boolean }): void
 }

@@ -3,6 +3,7 @@ import { rejected } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { keyOf } from '../../support/scenes/card.ts'
 import { Shop } from './cancel/cancel.cases.ts'
+import { directionCases } from './direction.cases.ts'
 import { call } from './ending/left.cases.ts'
 import { refundJobCases } from './refund-job.cases.ts'
 import { orderOf, refundOf, workAll } from './refund-shop.ts'
@@ -15,6 +16,7 @@ const WITH_TENANT = { exactScope: undefined, scope: () => 'acme' }
 
 describe('deliver', () => deliverCases(open))
 describe('the refund job', () => refundJobCases(open))
+describe('the direction of money', () => directionCases(open))
 describe('undo', () => undoCases(open))
 
 test('the advice for a refused refund says that a redrive would send it again', async () => {

@@ -27,11 +27,12 @@ beforeAll(async () => {
     ['charge', 'tr_3', 'invoice-2', 'failed'],
     ['refund', 're_1', 'invoice-3', 'pending'],
     ['credit', 're_2', 'invoice-4', 'pending'],
+    ['transfer', 'po_1', 'invoice-5', 'pending'],
   ] as const) {
     await once.run({ scope: 'shop', key: id, payload: null }, (op) =>
       op.effect(effect, {
         request: null,
-        facts: { amount: 900, currency: 'EUR', reference },
+        facts: { amount: 900, currency: 'EUR', reference, direction: effect === 'transfer' ? 'out' : undefined },
         delivery: 'keyed',
         call: () => ({ id, status }),
         declined: (payment) => payment.status === 'failed',
@@ -86,6 +87,7 @@ test.for<[string, string[], string[]?, string?]>([
   ['a failed refund of the payment', [PAID, 'tr_1,invoice-1,-9.00,failed']],
   ['a payment that also has a paid row', [PAID, FAILED, 'tr_1,invoice-1,9.00,paid']],
   ['a refund by its name', ['re_1,invoice-3,9.00,failed'], [], 'refund'],
+  ['a transfer by its direction', ['po_1,invoice-5,9.00,failed'], [], 'transfer'],
   ['a refund by its sign', ['re_2,invoice-4,-9.00,failed'], ['--sign', 'negative'], 'credit'],
 ])('the flag is not advised for %s, and changes nothing', async ([, rows, flags = [], effect]) => {
   const report = await compare(rows, flags, effect)

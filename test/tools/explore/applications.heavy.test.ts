@@ -23,6 +23,24 @@ vi.setConfig({ testTimeout: 1_200_000 })
 const CHARGING = ofHandler((op, url) => money(op, 'charge', `${url}/charges`))
 const chargedOnce: Options['check'] = ({ provider, faults }) => provider.count() === (faults[0] === 'decline' ? 0 : 1)
 
+test.for([
+  ['out', '/pay', /^the books after the provider has refused "step"/],
+  ['in', '/refunds', /^pairs of faults/],
+  [undefined, '/pay', /^which way "step" moves money/],
+] as const)('the result says what follows from the direction %s', async ([direction, path, first]) => {
+  const facts = { amount: 4200, currency: 'EUR', direction }
+  const options = ofHandler((op, url) =>
+    op.effect('step', {
+      request: null,
+      facts,
+      delivery: 'keyed',
+      provider: 'stripeV1',
+      call: (_request, { idempotencyKey }) => post(url + path, idempotencyKey),
+    }),
+  )
+  expect((await explore(options as unknown as Options)).leftOut[0]).toMatch(first)
+})
+
 test.for([true, false])('a call through node:http gets every fault; with its key: %s', async (sendsKey) => {
   const call = (url: string, key: string) =>
     new Promise((fulfil, reject) => {

@@ -59,7 +59,7 @@ export async function post(url: string, key?: string): Promise<unknown> {
 export function money(op: Op, name: string, url: string, sendsKey = true): Promise<unknown> {
   return op.effect(name, {
     request: null,
-    facts: { amount: 4200, currency: 'EUR' },
+    facts: { amount: 4200, currency: 'EUR', direction: name.includes('refund') ? 'refund' : 'in' },
     delivery: 'keyed',
     provider: 'stripeV1',
     call: (_request, { idempotencyKey }) => post(url, sendsKey ? idempotencyKey : undefined),

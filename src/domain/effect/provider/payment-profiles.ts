@@ -342,8 +342,8 @@ export const gocardless: ProviderProfile = {
   ],
 }
 
-/** One of this file, a copy of one, or a profile of the application with `pay` in its name. */
+/** One of this file, or a copy of one. */
 export function isPaymentProfile({ name, rules }: ProviderProfile): boolean {
   const known = [stripeV1, stripeV2, paypal, adyen, mollie, square, braintree, gocardless]
-  return /pay/i.test(name) || known.some((one) => one.name === name || one.rules === rules)
+  return known.some((one) => one.name === name || one.rules === rules)
 }

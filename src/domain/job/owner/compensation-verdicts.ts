@@ -8,7 +8,8 @@ import type { Verdicts } from '../../../contracts/store/effect/uncompensated-ste
 import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { isInDoubt } from '../../../contracts/store/rules/effect-resolution.ts'
 import { mustNotStay } from '../../../contracts/store/rules/uncompensated-steps.ts'
-import { moneyOf } from '../../effect/payment-facts.ts'
+import { movementOf } from '../../effect/payment-direction.ts'
+import { directionIn, hasAmount, moneyOf } from '../../effect/payment-facts.ts'
 import { type EffectPort, writeVerdicts } from '../../effect/step-writes.ts'
 import { reportLeft } from '../../effect/warnings.ts'
 import type { EndedStep } from '../step/finished-steps.ts'
@@ -37,7 +38,7 @@ export class StepVerdicts {
 
   /** Whether the handler or a work has itself called a provider for a refund. */
   get hasRefunded(): boolean {
-    return [this.#steps, ...this.#works.values()].flat().some(({ isRefund }) => isRefund)
+    return [this.#steps, ...this.#works.values()].flat().some(({ movement }) => movement.direction === 'refund')
   }
 
   /** A work has finished with these steps. */
@@ -64,12 +65,15 @@ export class StepVerdicts {
 
 function unreachedStep(row: StepRecord): EndedStep {
   const isCall = row.type === 'effect'
+  const facts = row.effect?.facts
   return {
     name: row.name,
     isCall,
     end: row.state === 'done' ? 'done' : 'unsure',
     mayStay: isCall && !mustNotStay(row),
-    money: moneyOf(row.effect?.facts),
+    money: moneyOf(facts),
+    // The name of a step that the code no longer reaches has never counted.
+    movement: movementOf({ name: '', declared: directionIn(facts), hasAmount: hasAmount(facts) }),
     isChanged: false,
     isLate: false,
     works: [],

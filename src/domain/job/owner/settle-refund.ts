@@ -7,40 +7,51 @@
 
 import { SIGNAL_VERSION } from '../../../contracts/store/job/signal.ts'
 import { signalName } from '../../../contracts/store/rules/wait-names.ts'
-import { namesRefund } from '../../effect/payment-decline.ts'
+import { namesRefund } from '../../effect/guess-from-names.ts'
+import { type Direction, returnsMoney } from '../../effect/payment-direction.ts'
 import type { Money } from '../../effect/payment-facts.ts'
 import { type EffectPort, readAgain, writeStep, writeVerdicts } from '../../effect/step-writes.ts'
-import { UNDONE_CALL, UNUSED_PAYMENT } from '../refund-job.ts'
+import { type Paid, UNDONE_CALL, UNUSED_PAYMENT } from '../refund-job.ts'
 import type { EndedStep } from '../step/finished-steps.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { decodeSignal, encodeSignal } from '../step/signal-value-and-answers.ts'
 import { timeOutRow } from '../step/waits.ts'
 
-/** A job that has only looked answers an `undo`, because nothing may have been paid. A delivered payment needs a refund. */
-export async function settleRefund<Tx>({ port, op, finished }: OpRun<Tx>): Promise<void> {
-  const tried = finished.ended.filter(isRefund)
-  const made = tried.filter(({ end }) => end === 'done')
-  // The handler has caught a refusal, which would hide the debt.
-  if (tried.length > 0 && made.length === 0) return
-  await settle(port, UNDONE_CALL, op.key, (paid) => !isTooLittle(made, paid))
+/** A job that has only looked answers the `undo` of a call that may have moved no money. Any other payment needs a refund. */
+export async function settleRefund<Tx>({ port, op, finished: { ended } }: OpRun<Tx>): Promise<void> {
+  const made = refundsAmong(ended, undefined)
+  if (made === undefined) return
   // A job without calls cannot have learnt that nothing was paid, so it is trusted.
-  const hasRefunded = made.length > 0 || !finished.ended.some(({ isCall }) => isCall)
+  const isTrusted = !ended.some(({ isCall }) => isCall)
+  await settle(port, UNDONE_CALL, op.key, ({ paid, moved }) => {
+    const own = refundsAmong(ended, moved)
+    return own !== undefined && (own.length > 0 || isTrusted || moved === undefined) && !isTooLittle(own, paid)
+  })
+  const hasRefunded = made.length > 0 || isTrusted
   if (hasRefunded) await settle(port, UNUSED_PAYMENT, op.key, () => true)
 }
 
+/** The steps that have returned the money. Undefined if the handler has caught a refusal, which would hide the debt. */
+function refundsAmong(ended: readonly EndedStep[], moved: Direction | undefined): EndedStep[] | undefined {
+  // A transaction has no facts, and may credit a wallet. Its name counts only for an undeclared payment.
+  const tried = ended.filter(({ name, isCall, movement }) =>
+    isCall ? returnsMoney(movement, moved) : moved === undefined && namesRefund(name),
+  )
+  const made = tried.filter(({ end }) => end === 'done')
+  // Only a later call makes up for a refused one.
+  const calls = tried.filter(({ isCall }) => isCall)
+  const last =
+    calls.findLast(({ end, movement }) => end === 'done' || movement.isMoney) ?? calls[0] ?? made[0] ?? tried[0]
+  return last === undefined || last.end === 'done' ? made : undefined
+}
+
 /** If the signal has not come yet, this stores it, so that a later sender gets `repeated`. */
-async function settle(port: EffectPort, signal: string, id: string, isCovered: (paid?: Money) => boolean) {
+async function settle(port: EffectPort, signal: string, id: string, isCovered: (value: Paid) => boolean) {
   const name = signalName(signal)
   const row = { ...timeOutRow(name), result: encodeSignal({ id }), resultVersion: SIGNAL_VERSION }
   if ((await writeStep(port, row)) === 'stored') return
   const { value } = decodeSignal((await readAgain(port, name)).result ?? '{}')
-  if (isCovered((value as { readonly paid?: Money } | undefined)?.paid))
-    await writeVerdicts(port, new Map([[name, 'settled']]))
-}
-
-/** A look or an e-mail may stay, and may have the amount or the word. So such a call needs both. */
-function isRefund({ name, money, mayStay }: EndedStep): boolean {
-  return mayStay ? money !== undefined && namesRefund(name) : money !== undefined || namesRefund(name)
+  if (isCovered(Object(value) as Paid)) await writeVerdicts(port, new Map([[name, 'settled']]))
 }
 
 /** Amounts are compared only if every refund states one in the payment's currency. */

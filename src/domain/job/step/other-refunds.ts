@@ -8,7 +8,6 @@
  */
 
 import { inOwnWords } from '../../../shared/error-name.ts'
-import { namesRefund, paysOut } from '../../effect/payment-decline.ts'
 import type { LeaseSettings } from '../options.ts'
 import type { FinishedSteps, OpenStep } from './finished-steps.ts'
 import type { StepHistory } from './history.ts'
@@ -23,15 +22,12 @@ export interface PayingRun {
   readonly unreadPayments: Set<string> | undefined
 }
 
-/** Sets `isRefund` of a call, before it is sent. @throws {TypeError} */
-export function checkOtherRefund({ settings, history, unreadPayments }: PayingRun, call: OpenStep): void {
-  const { name, money, mayStay, refunds } = call
-  const looksLikeRefund = history.isOfCompensation ? money !== undefined || paysOut(name) : namesRefund(name)
-  call.isRefund = looksLikeRefund && (money !== undefined || !mayStay)
+/** Call it before the call is sent. @throws {TypeError} */
+export function checkOtherRefund({ settings, unreadPayments }: PayingRun, { name, movement, refunds }: OpenStep): void {
   if (unreadPayments?.size === 0) return
   const declared = [...(settings.refunds?.values() ?? [])]
   const hasOtherUndo = refunds !== undefined && !declared.some(({ kind }) => kind === refunds.kind)
-  if (!call.isRefund && !hasOtherUndo) return
+  if (movement.direction !== 'refund' && !hasOtherUndo) return
   const cure = hasOtherUndo
     ? `Give it a kind of whenUnused as its undo. Only if its id is never delivered, add ${refunds.kind} to whenUnused`
     : 'Refund only through the kinds of whenUnused: with undo, or with their add'

@@ -41,7 +41,7 @@ const DOUBTS: Partial<Record<Answer, string>> = {
 }
 
 const NOT_REFUNDED =
-  'has ended without a step that has facts.amount or is named refund, and does not run again. ' +
+  'has ended without a call whose facts.direction is refund, and does not run again. ' +
   'A person may have refunded the payment since. If the provider shows no refund, make it by hand. Then cancel its parked event'
 
 export function deliveriesOf<Tx>(receiving: Receiving<Tx>): Deliveries<Tx> {

@@ -19,6 +19,7 @@ import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/m
 import { codeOf } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { ACT, Gate, Shop } from '../cancel/cancel.cases.ts'
+import { directionCases } from '../direction.cases.ts'
 import { idOf, inOrder, listed } from '../ending/left.cases.ts'
 import { refundJobCases } from '../refund-job.cases.ts'
 import { deployCases } from '../step/deploy.cases.ts'
@@ -46,6 +47,7 @@ const open = () => shopOn(postgres(pool))
 function storeCases(openShop: () => Shop): void {
   for (const cases of [waitCases, deliverCases, undoCases, loopCases, deployCases, childrenCases]) cases(openShop)
   describe('the refund job', () => refundJobCases(openShop))
+  describe('the direction of money', () => directionCases(openShop))
 }
 
 function serverCases(openShop: () => Shop, options?: TransactionOptions): void {

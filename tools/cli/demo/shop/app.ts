@@ -74,7 +74,7 @@ export function definePay(once: ShopOnce, provider: Payments, leaseMs?: number):
         delivery: 'reconciled',
         reconcile: () => provider.search(payload.order),
         settleAfterMs: SETTLE_MS,
-        facts: { amount: payload.cents, currency: 'EUR', reference: payload.order },
+        facts: { amount: payload.cents, currency: 'EUR', reference: payload.order, direction: 'in' },
       })
       await op.transaction('book', ({ outbox }) =>
         outbox.add({ topic: PAID, payload: { ...payload, currency: 'EUR' } }),

@@ -1,0 +1,46 @@
+/**
+ * Refund claim: which refund kind may refund a payment of one paying job.
+ *
+ * A kind has one job for each payment, but a renamed or a second kind has another. The sender of a late payment cannot store anything
+ * with a payer that has ended. So before each step the refund jobs themselves race for an operation, whose outcome names the first kind.
+ *
+ * @module
+ */
+
+import { hash } from '../../shared/crypto.ts'
+import type { Engine } from '../operation/engine.ts'
+import { runTransaction } from '../operation/retry-loop.ts'
+import type { RefundStep } from './options.ts'
+import { GivenBack } from './owner/release-without-failure.ts'
+
+const SCOPE = 'effectively-once:refund'
+
+/** The returned function parks the job of a second kind. Only a person can tell whether the first one has refunded. */
+export function refundClaims<Tx>(
+  engine: Engine<Tx>,
+  kind: string,
+  retentionMs: number,
+): (step: RefundStep) => Promise<void> {
+  return async ({ payer, id, isUndo, movesMoney }) => {
+    const claim = async (what: 'step' | 'money') => {
+      const operation = { scope: SCOPE, key: `${what}:${hash('sha256', `${payer} ${id}`, 'hex')}`, payload: null }
+      const options = { retentionMs, whenInProgress: 'wait' } as const
+      return (await runTransaction(engine, operation, () => ({ kind, isUndo }), options)).value as Claim
+    }
+    const first = await claim('step')
+    // A hotel room and a flight may have the same id, and one payment may be both voided and refunded.
+    if (first.kind !== kind && !(first.isUndo && isUndo)) throw secondKind(first)
+    const paying = movesMoney ? await claim('money') : undefined
+    if (paying !== undefined && paying.kind !== kind) throw secondKind(paying)
+  }
+}
+
+interface Claim {
+  readonly kind: string
+  readonly isUndo: boolean
+}
+
+function secondKind({ kind }: Claim): GivenBack {
+  const reason = `a job of ${kind} has this payment too, and may have refunded it`
+  return new GivenBack('parked', reason, `${reason}. Check the payment at the provider, then cancel this job`)
+}
