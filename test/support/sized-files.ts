@@ -9,6 +9,7 @@ export const THREE_SIZES: readonly string[] = [
   'admin/nothing-is-left.heavy',
   'domain/any-order.heavy',
   'domain/books-balance.heavy',
+  'domain/job/family/matrix.heavy',
   'adapters/stores/mongodb/job/once.heavy',
   'adapters/stores/postgres/guarded/random',
   'crash/transaction-shared-connections.heavy',

@@ -1,0 +1,175 @@
+/**
+ * The matrix: each way to start a job (./ways-to-start.ts) and to run one (./ways-to-run.ts), against each guard.
+ *
+ * Every cell is a test. A way is exempt from a guard only if its row says why, and a new guard needs a check for both tables.
+ */
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { sized } from '../../../support/sized.ts'
+import { ACT } from '../cancel/cancel.cases.ts'
+import { afterRetention } from './family.cases.ts'
+import { type Guard, type Row, type Scene, SECRET } from './matrix-scene.ts'
+import { Run, WAYS_TO_RUN } from './ways-to-run.ts'
+import { Start, WAYS_TO_START } from './ways-to-start.ts'
+
+const ABOUT_ENCRYPTION: unknown = expect.stringContaining('encryption')
+
+/** The first function checks a way to start a job, and the second a way to run one. */
+const GUARDS: Record<Guard, { start(start: Start): Promise<void>; run(run: Run): Promise<void> }> = {
+  erasure: {
+    async start(start) {
+      const { id, erase } = await start.begin()
+      await start.work()
+      await start.expectErasedOrListed(erase, id)
+    },
+    async run(run) {
+      const erase = () => run.operator.admin.erase({ scope: run.tenant }, ACT)
+      await run.interrupted(async () => expect((await erase()).complete).toBe(false))
+      await run.expectEachOnce()
+      await erase()
+      expect(await run.storedText()).not.toContain(SECRET)
+    },
+  },
+  encryption: {
+    async start(start) {
+      start.isEncrypted = true
+      const thrown = await start.way.start(start).then(() => '', String)
+      const { jobs } = await start.once.admin.jobs({ kind: start.kindName })
+      const said = (code: string) => start.warnings.flatMap((one) => (one.code === code ? one.message : [])).join()
+      // A plain refund is refused. Any other plain job starts, with a warning.
+      if (start.way.kind === 'refund') expect([jobs, thrown + said('job-failed')]).toEqual([[], ABOUT_ENCRYPTION])
+      else expect([jobs.length, said('result-not-encrypted')]).toEqual([1, expect.stringContaining(start.kindName)])
+    },
+    async run(run) {
+      await run.interrupted(async () => expect(await run.storedText()).not.toContain(SECRET), { isEncrypted: true })
+      await run.expectEachOnce()
+      expect(await run.storedText()).not.toContain(SECRET)
+    },
+  },
+  purge: {
+    async start(start) {
+      const { id, erase } = await start.begin()
+      await afterRetention(start)
+      await start.work()
+      expect(start.done).toEqual([id])
+      if (start.way.exempt?.erasure === undefined) await start.expectErasedOrListed(erase, id)
+    },
+    async run(run) {
+      await run.interrupted(() => afterRetention(run))
+      await run.expectEachOnce()
+    },
+  },
+  pause: {
+    async start(start) {
+      const paused = { kind: start.kindName }
+      const { id } = await start.begin()
+      await start.operator.admin.pause(paused, ACT)
+      await start.work()
+      expect(start.done).toEqual([])
+      await start.operator.admin.resume(paused, ACT)
+      await start.work()
+      expect(start.done).toEqual([id])
+    },
+    async run(run) {
+      const paused = { kind: run.kindName }
+      const { begun } = await run.interrupted(() => run.operator.admin.pause(paused, ACT))
+      expect({ begun: run.begun, calls: run.done }).toEqual({ begun, calls: [] })
+      for (const id of run.ids) expect((await run.store.jobs.find(id))?.failures ?? 0).toBe(run.failuresBefore(id))
+      await run.operator.admin.resume(paused, ACT)
+      await run.expectEachOnce()
+    },
+  },
+  cancel: {
+    async start(start) {
+      const { id } = await start.begin()
+      expect(await start.operator.admin.cancel({ id }, ACT)).toMatch(/^cancel/)
+      await start.work()
+      expect(start.done).toEqual([])
+    },
+    async run(run) {
+      const cancelled: string[] = []
+      await run.interrupted(async () => {
+        const waiting = run.ids.filter((id) => !run.begun.includes(id))
+        cancelled.push(...run.begun.slice(0, 1), ...waiting.slice(-1))
+        for (const id of cancelled) expect(await run.operator.admin.cancel({ id }, ACT)).toMatch(/^cancel/)
+      })
+      await run.expectEachOnce(cancelled)
+    },
+  },
+  'cancel of the starter': {
+    async start(start) {
+      const { id, starter } = await start.begin({ sleeps: true })
+      await start.operator.admin.cancel(starter, ACT)
+      await start.work(start.caused)
+      await start.work()
+      expect(start.done).toEqual(start.way.isChild === true ? [] : [id])
+    },
+    async run(run) {
+      const cancel = async () => {
+        await run.operator.admin.cancel({ id: run.parentId }, ACT)
+        await run.way.settled?.(run)
+      }
+      const { begun } = await run.interrupted(cancel)
+      expect(run.begun).toEqual(begun)
+      await run.work()
+      expect((await run.store.operations.lookup(run.parentId))?.state).toBe('rejected')
+      await run.expectEachOnce(run.ids.filter((id) => !begun.includes(id)))
+    },
+  },
+  timeline: {
+    async start(start) {
+      const { id, starter } = await start.begin()
+      await start.work()
+      expect(await start.timelineOf(starter)).toContain(id)
+    },
+    async run(run) {
+      await run.interrupted(() => {})
+      await run.expectEachOnce()
+      for (const id of run.ids) {
+        const { entries } = await run.once.admin.timeline({ id })
+        expect(entries).toContainEqual(expect.objectContaining({ id, event: 'succeeded' }))
+      }
+    },
+  },
+}
+
+const ALL = Object.keys(GUARDS) as Guard[]
+/** The heavy run takes the guards in which the stores differ most. That of the purge erases too. */
+const TRIED: Record<'start' | 'run', readonly Guard[]> = {
+  start: sized(ALL, ['purge', 'timeline'], ALL),
+  run: sized(ALL, ['pause', 'cancel', 'cancel of the starter'], ALL),
+}
+
+/** @param open - The store of the application, and the same data as the store of an operator. */
+export function matrixCases(open: () => ConstructorParameters<typeof Scene>): void {
+  cells('start', WAYS_TO_START, async (guard, way, skip) => {
+    const start = closing(new Start(open(), way))
+    if (guard === 'timeline' && (await start.store.inspector?.())?.linking === undefined)
+      skip('the store keeps no links')
+    await GUARDS[guard].start(start)
+  })
+  cells('run', WAYS_TO_RUN, async (guard, way, skip) => {
+    const run = closing(new Run(open(), way))
+    if (way.needs !== undefined && run.store.jobs[way.needs] === undefined) skip(`the store has no ${way.needs}`)
+    await GUARDS[guard].run(run)
+    if (run.hasMissedWay) skip('a stall of the machine has led the worker another way')
+  })
+}
+
+function cells<Way extends Row>(
+  table: keyof typeof TRIED,
+  ways: Readonly<Record<string, Way>>,
+  check: (guard: Guard, way: Way, skip: (why: string) => void) => Promise<void>,
+): void {
+  describe.each(Object.entries(ways))(`${table}: %s`, (_name, way) => {
+    for (const guard of TRIED[table]) {
+      const why = way.exempt?.[guard]
+      if (why === undefined) test(`obeys ${guard}`, ({ skip }) => check(guard, way, skip))
+      else test.skip(`is exempt from ${guard}: ${why}`, () => {})
+    }
+  })
+}
+
+function closing<One extends Scene>(scene: One): One {
+  onTestFinished(() => scene.close())
+  return scene
+}
