@@ -83,7 +83,7 @@ function cancelCases(open: () => Shop): void {
     const shop = open()
     const part = shop.once.define(`part-${shop.name.key}`, {
       key: (payload: string) => payload,
-      handleBatch: ({ jobs }) => void jobs.map(({ payload }) => shop.apply(payload as string)),
+      handleBatch: ({ jobs }) => void jobs.map(({ payload }) => shop.apply(payload)),
     })
     const parent = shop.define(async (op) => {
       await op.startChildren('parts', part, numbers(5))

@@ -39,7 +39,7 @@ function besideOldRelease(open: () => Shop, storeOf: (release: Stores) => unknow
     shop.name.scope = shop.job.scope = `shop-${shop.name.key}`
     const once = release.createOnce({ store: storeOf(release) as Store<unknown>, quiet: true })
     const define = (on: Shop['once']) => {
-      const part = partOf({ ...shop, once: on } as Shop, 'part', async (op, payload) => {
+      const part = partOf(Object.create(shop, { once: { value: on } }) as Shop, 'part', async (op, payload) => {
         if (payload === 'sleeps') await op.sleep('nap', DAY_MS)
         return shop.apply(payload)
       })
