@@ -29,7 +29,7 @@ describe.for([10, 2])('on a pool of %i', async (max) => {
         await one.call(tx)
       }
       const { statements, usedBeside } = transactionBehind(tx) ?? {}
-      expect(Number(statements) + Number(workInTransaction()?.added) > 0).toBe(one.is === 'joins')
+      expect(Number(statements) + Number(workInTransaction()?.buffer?.added) > 0).toBe(one.is === 'joins')
       expect(usedBeside).toBeUndefined()
       throw undo
     })

@@ -6,13 +6,11 @@
 
 import { OnceError } from '../../shared/errors.ts'
 import type { Outbox } from '../outbox/buffer.ts'
-import type { Message } from '../outbox/message.ts'
 import { workInTransaction } from '../transaction/current-work.ts'
 
 /**
  * Returns the outbox of the transaction in which the caller runs: that of a guarded route, `once.transaction`, a listener,
- * a consumer or `op.transaction`. If a transaction of your own on a guarded pool is rolled back after a message was added
- * inside it, the whole work fails, so that the message is not published.
+ * a consumer or `op.transaction`.
  *
  * @throws {OnceError} NOT_A_TRANSACTION anywhere else.
  */
@@ -24,10 +22,5 @@ export function currentOutbox(): Outbox {
       hint: 'In a transaction of your own, use once.in(client).outbox.',
     })
   }
-  const add = (message: Message) => {
-    const added = outbox.add(message)
-    work.added = (work.added ?? 0) + 1
-    return added
-  }
-  return { add: add as Outbox['add'] }
+  return outbox
 }

@@ -9,6 +9,7 @@
  */
 
 import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
+import { OnceError } from '../../shared/errors.ts'
 import { usedLate } from '../../shared/used-after-end.ts'
 import { type Message, toRow } from './message.ts'
 import type { OutboxLimits } from './options.ts'
@@ -18,7 +19,8 @@ import { withTraceHeaders } from './trace-headers.ts'
 export interface Outbox {
   /**
    * Adds one or more messages to the transaction. They are published after it commits, by default at least once, and
-   * never if it rolls back. Rolling back to a savepoint does not remove them.
+   * never if it rolls back. If you roll back a transaction or savepoint of your own around the call, they are dropped too. If they
+   * could belong to other code that ran meanwhile, the work fails instead.
    *
    * @returns The id of the message, or the ids in order.
    * @throws {TypeError} A message is invalid, or `messagesMax` or `bytesMax` is exceeded.
@@ -30,17 +32,27 @@ export interface Outbox {
   add(messages: readonly Message[]): Promise<string[]>
 }
 
+/** The application's own transactions that a caller runs in (../transaction/inner-transaction.ts). */
+type Owners = readonly object[] | undefined
+
 /** Collects the messages of one work. */
 export class OutboxBuffer {
   /** The user's side. */
   readonly outbox: Outbox
+  /** Counts the rows, also those that were dropped. */
+  added = 0
   readonly #limits: OutboxLimits
   readonly #operationId: string | undefined
+  readonly #ownersOfCaller: (() => Owners) | undefined
   readonly #rows: OutboxRow[] = []
+  /** For each row: the count of `added` before it, its size without trace headers, and its owners. */
+  readonly #origins: { readonly addedBefore: number; readonly bytes: number; readonly owners: Owners }[] = []
+  #hasRowInDoubt = false
   #bytes = 0
   #ended = false
 
-  constructor(limits: OutboxLimits, operationId?: string) {
+  constructor(limits: OutboxLimits, operationId?: string, ownersOfCaller?: () => Owners) {
+    this.#ownersOfCaller = ownersOfCaller
     this.#limits = limits
     this.#operationId = operationId
     this.outbox = { add: this.#add.bind(this) as Outbox['add'] }
@@ -55,6 +67,29 @@ export class OutboxBuffer {
   end(): readonly OutboxRow[] {
     this.#ended = true
     return this.#rows
+  }
+
+  /** Drops the rows since `added` had this value, and returns whether there was one. A row of another owner forbids the commit. */
+  rollBack(owner: object, added: number): boolean {
+    if (this.#ended) return false
+    const from = this.#origins.findLastIndex(({ addedBefore }) => addedBefore < added) + 1
+    if (from === this.#rows.length) return false
+    this.#rows.length = from
+    for (const { bytes, owners } of this.#origins.splice(from)) {
+      this.#bytes -= bytes
+      this.#hasRowInDoubt ||= owners?.includes(owner) !== true
+    }
+    return true
+  }
+
+  /** Call before the commit. */
+  refuseDoubt(): void {
+    if (!this.#hasRowInDoubt) return
+    throw new OnceError(
+      'NOT_A_TRANSACTION',
+      'A transaction or savepoint was rolled back, and a message of outbox or currentOutbox() from that time may or may not belong to it',
+      { hint: 'Add the message with once.in(yourTransaction).outbox, or after that transaction has ended.' },
+    )
   }
 
   /** Not async: a wrong message must fail the work even when its promise is not awaited. */
@@ -77,18 +112,26 @@ export class OutboxBuffer {
     let bytes = this.#bytes
     for (const message of messages) {
       const row = toRow(message, this.#limits, this.#operationId)
-      bytes += Buffer.byteLength(row.payload) + row.headers.length
+      bytes += bytesOf(row)
       if (bytes > bytesMax) {
         throw new TypeError(`outbox.add: more than ${bytesMax} bytes of messages in one transaction (outbox.bytesMax)`)
       }
       rows.push(row)
     }
     const trace = this.#limits.events?.tracer?.carrier()
-    for (const row of rows) this.#rows.push(trace === undefined ? row : withTraceHeaders(row, trace))
+    const owners = this.#ownersOfCaller?.()
+    for (const row of rows) {
+      this.#rows.push(trace === undefined ? row : withTraceHeaders(row, trace))
+      this.#origins.push({ addedBefore: this.added++, bytes: bytesOf(row), owners })
+    }
     this.#bytes = bytes
     if (rows.length > 0) this.#limits.capture?.added()
     return rows.map((row) => row.id)
   }
+}
+
+function bytesOf(row: OutboxRow): number {
+  return Buffer.byteLength(row.payload) + row.headers.length
 }
 
 function isList(given: Message | readonly Message[]): given is readonly Message[] {

@@ -9,7 +9,7 @@ import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import { detached, untraced } from '../../shared/detach-async-context.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { processWide } from '../../shared/process-wide.ts'
-import type { Outbox } from '../outbox/buffer.ts'
+import type { Outbox, OutboxBuffer } from '../outbox/buffer.ts'
 import type { Message } from '../outbox/message.ts'
 import { Joined, type Origin } from './joined-calls.ts'
 import type { Cause, CauseSource, Link } from './links.ts'
@@ -26,6 +26,8 @@ interface Running {
   /** The transaction in which it works; undefined when it has none. */
   readonly tx?: unknown
   readonly outbox?: Outbox
+  /** Has the messages of `outbox`. */
+  readonly buffer?: OutboxBuffer | undefined
   readonly origin?: Origin | undefined
   /** Made by the first call that joins the transaction. */
   joined?: Joined | undefined
@@ -35,8 +37,6 @@ interface Running {
   isUndone?: boolean
   /** The error that has left the work. */
   thrown?: unknown
-  /** Calls of `currentOutbox().add`. */
-  added?: number
   /** Set by `startIn`. A webhook route then answers 202. */
   hasStartedJob?: boolean
   /** The jobs that it has started, and the messages of `once.in(tx)`, for its links. */
@@ -74,11 +74,11 @@ class Work implements Running {
   readonly around: Running | undefined
   readonly tx: unknown
   readonly outbox: Outbox
+  readonly buffer: OutboxBuffer | undefined
   readonly origin: Origin | undefined
   joined: Joined | undefined
   isUndone = false
   thrown: unknown
-  added = 0
   jobs: Link[] | undefined
   readonly source: Source
   cause: Cause | undefined
@@ -88,12 +88,19 @@ class Work implements Running {
   afterEnd: (() => void)[] | null | undefined
   reportLateWrite: ((write: string | undefined) => void) | undefined
 
-  constructor(source: Source, around: Running | undefined, { tx, outbox }: Transaction, origin?: Origin) {
+  constructor(
+    source: Source,
+    around: Running | undefined,
+    { tx, outbox }: Transaction,
+    origin?: Origin,
+    buffer?: OutboxBuffer,
+  ) {
     this.id = source.id
     this.source = source
     this.around = around
     this.tx = tx
     this.outbox = outbox
+    this.buffer = buffer
     this.origin = origin
   }
 }
@@ -278,8 +285,9 @@ export function startWork<T>(
   transaction: Transaction,
   source: Source = {},
   origin?: Origin,
+  buffer?: OutboxBuffer,
 ): WorkInTransaction {
-  const own = new Work(source, openAround(), transaction, origin)
+  const own = new Work(source, openAround(), transaction, origin, buffer)
   const fail = (error: unknown) => {
     own.open = false
     own.isUndone = true

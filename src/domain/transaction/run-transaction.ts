@@ -26,6 +26,7 @@ import { conflictFactsOf } from './contention.ts'
 import { type LiveWorkContext, TransactionContext } from './context.ts'
 import { noteTransactionEnd, startWork, type WorkInTransaction } from './current-work.ts'
 import { type End, endedByWork, type FailureJudge, leftOpen, Reasons, refusalBy, type WorkKind } from './ends.ts'
+import { innerTransactions } from './inner-transaction.ts'
 import type { Origin } from './joined-calls.ts'
 import { type CauseSource, storedLinks } from './links.ts'
 
@@ -119,7 +120,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     this.#options = options
     this.#transaction = transaction
     this.#report = report
-    this.#outbox = new OutboxBuffer(host.outbox, hooks.id)
+    this.#outbox = new OutboxBuffer(host.outbox, hooks.id, innerTransactions)
     this.#context = new TransactionContext(transaction, this.#outbox.outbox, hooks.id)
   }
 
@@ -155,6 +156,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
       this.#context,
       this.#hooks,
       this.#host.origin,
+      this.#outbox,
     )
   }
 
@@ -188,6 +190,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     clearTimeout(this.#timer)
     if (this.#phase !== 'open') return
     const rows = this.#outbox.end()
+    this.#outbox.refuseDoubt()
     const links = storedLinks(this.#running, rows)
     const committing = this.#transaction.commit(links === undefined ? record : { ...record, links }, rows)
     this.#phase = 'committing'

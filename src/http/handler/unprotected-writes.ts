@@ -58,7 +58,7 @@ export function reportUnprotectedWrites<Tx>(
   const routes = writers.get(policy) ?? new Set()
   // An ORM sends nothing if a request sets the values that are stored already.
   if (routes.has(route)) return
-  if (context.usesOutbox || mayHaveWritten(engine.store, context.tx) || (workInTransaction()?.added ?? 0) > 0) {
+  if (context.usesOutbox || mayHaveWritten(engine.store, context.tx) || (workInTransaction()?.buffer?.added ?? 0) > 0) {
     if (routes.size < ROUTES_MAX) writers.set(policy, routes.add(route))
     return
   }

@@ -9,6 +9,7 @@
  */
 
 import { workInTransaction } from '../../../domain/transaction/current-work.ts'
+import { InnerTransaction } from '../../../domain/transaction/inner-transaction.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { isThrownSuccess } from '../../../shared/thrown-success.ts'
 import { sqlState } from '../postgres/connection/classify.ts'
@@ -22,6 +23,7 @@ export interface Viewer {
   view(send: Send, members: object): Sql
 }
 
+type Lent = { readonly innerTransaction?: InnerTransaction }
 type Callback = (sql: Sql) => unknown
 
 /** A view has its scope under this name. */
@@ -39,6 +41,7 @@ export class Scope {
   readonly #outer: Scope | undefined
   /** Undefined for a transaction. */
   readonly #name: string | undefined
+  #inner: InnerTransaction | undefined
   #hasEnded = false
   #uncaught: Error | undefined
   #rolledBack: Promise<unknown> | undefined
@@ -68,9 +71,12 @@ export class Scope {
     await this.client.query({ text: begin })
     const work = workInTransaction()
     const hadUndoneWrites = work?.hasUndoneWrites === true
+    // A lent client rolls a failed transaction back by itself.
+    const ofClient = this.#name === undefined ? (this.client as Lent).innerTransaction : undefined
+    this.#inner = ofClient ?? new InnerTransaction(work)
     let result: unknown
     try {
-      const returned = callback(this.#viewer.view(this.#send, new Members(this)))
+      const returned = this.#inner.run(() => callback(this.#viewer.view(this.#send, new Members(this))))
       result = await (Array.isArray(returned) ? Promise.all(returned) : returned)
       if (this.#uncaught !== undefined && !this.#isStopped) throw this.#uncaught
     } catch (error) {
@@ -117,6 +123,7 @@ export class Scope {
   }
 
   #undo(): Promise<unknown> {
+    this.#inner?.rollBack()
     return this.client.query({ text: this.#name === undefined ? 'rollback' : `rollback to ${this.#name}` })
   }
 

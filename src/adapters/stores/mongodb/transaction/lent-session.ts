@@ -6,6 +6,7 @@
  * @module
  */
 
+import { InnerTransaction } from '../../../../domain/transaction/inner-transaction.ts'
 import type { Internals } from '../connection/driver-internals-check.ts'
 import type { MongoSession } from '../driver-types.ts'
 import type { Writes } from './write-detection.ts'
@@ -24,13 +25,17 @@ export interface Lender {
 
 /** @param mayWrite - False for the session of a cursor that only reads. A session does not see the commands that are sent in it. */
 export function lentSession(session: MongoSession & Internals, lender: Lender, mayWrite = true): MongoSession {
-  /** For each transaction that the work has open on this view: the count of writes at its start. */
-  const started: number[] = []
+  /** For each transaction that the work has open on this view: the count of writes at its start, and its messages. */
+  const started: { readonly writes: number; readonly inner: InnerTransaction }[] = []
   const start = () => {
     lender.assertOpen()
-    started.push(lender.writes.count)
+    started.push({ writes: lender.writes.count, inner: new InnerTransaction() })
   }
-  const rollBack = async () => rollBackSince(started.pop() ?? 0, lender)
+  const rollBack = async () => {
+    const open = started.pop()
+    open?.inner.rollBack()
+    rollBackSince(open?.writes ?? 0, lender)
+  }
   const end = async () => (started.length > 0 ? await rollBack() : undefined)
   const own: Record<PropertyKey, unknown> = {
     __proto__: null,
@@ -43,7 +48,7 @@ export function lentSession(session: MongoSession & Internals, lender: Lender, m
       start()
       const depth = started.length
       try {
-        return await work(lent)
+        return await started.at(-1)?.inner.run(() => work(lent))
       } catch (error) {
         lender.failed(error)
         if (started.length >= depth) await rollBack()

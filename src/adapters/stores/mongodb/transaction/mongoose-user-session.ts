@@ -7,6 +7,7 @@
  * @module
  */
 
+import { InnerTransaction } from '../../../../domain/transaction/inner-transaction.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import { bounded } from '../../../../shared/waiting.ts'
 import type { MongoSession } from '../driver-types.ts'
@@ -21,6 +22,7 @@ export interface OwnSession extends MongoSession {
 interface OwnTransaction {
   /** The count of the work's writes at its start. */
   readonly writes: number
+  readonly inner: InnerTransaction
   end(): void
 }
 
@@ -60,6 +62,7 @@ export function joinSession(session: OwnSession, joined: Joined): OwnSession {
   }
   // The driver's `endSession` calls this too.
   session.abortTransaction = () => {
+    open?.inner.rollBack()
     if (open !== undefined) rollBackSince(open.writes, handle)
     end()
     return plain.abortTransaction.call(session)
@@ -69,7 +72,7 @@ export function joinSession(session: OwnSession, joined: Joined): OwnSession {
     if (handle.isClosed) return await plain.withTransaction.call(session, callback, options)
     session.startTransaction(options)
     try {
-      const result = await callback(session)
+      const result = await (open?.inner ?? new InnerTransaction()).run(() => callback(session))
       if (session.inTransaction()) await session.commitTransaction()
       return result
     } finally {
@@ -92,7 +95,7 @@ function holdCommit({ work, handle }: Joined): OwnTransaction {
       `A transaction of Mongoose was still open ${LEFT_OPEN_MS} ms after the response or the end of the callback. Its writes commit now, and a later rollback cannot undo them. Commit or abort it before you respond`,
     )
   }
-  const transaction = { writes: handle.writes.count, end() {} }
+  const transaction = { writes: handle.writes.count, inner: new InnerTransaction(work), end() {} }
   const ended = new Promise<void>((resolve) => {
     transaction.end = resolve
   })

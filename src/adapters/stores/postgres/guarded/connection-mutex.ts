@@ -12,6 +12,7 @@
  * @module
  */
 
+import type { InnerTransaction } from '../../../../domain/transaction/inner-transaction.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { after, nextTurn } from '../../../../shared/fake-timer-safe-waits.ts'
 import type { WriteDetector } from '../transaction/write-detection.ts'
@@ -32,6 +33,7 @@ export interface NestedTransaction {
   readonly begunAt: number
   /** Has its statements that have succeeded. */
   readonly written: WriteDetector
+  readonly inner: InnerTransaction
   /** Its owner was found to wait for others. */
   letsIn: boolean
   /** `SharedTransaction.keptWrites` when it was begun. */
@@ -117,6 +119,10 @@ export class ConnectionMutex {
   /** The work has returned, and `end` waits for a transaction or a cursor that sends nothing. */
   get isLeftOpen(): boolean {
     return this.#onEnd !== undefined && (this.#isTaken ? this.#hasCursor : this.open.length > 0)
+  }
+
+  get isInUse(): boolean {
+    return this.#isTaken || this.open.length > 0
   }
 
   get #isBusy(): boolean {

@@ -6,6 +6,7 @@
  */
 
 import type { WorkInTransaction } from '../../../../domain/transaction/current-work.ts'
+import { InnerTransaction } from '../../../../domain/transaction/inner-transaction.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { textOf, valuesOf } from '../connection/callback-or-promise.ts'
 import { sqlState } from '../connection/classify.ts'
@@ -119,11 +120,10 @@ export class SharedTransaction {
 
   /**
    * Counts the writes that no rollback of the application may undo: statements and transactions of other clients,
-   * statements that the work sent directly on `tx`, and messages of `currentOutbox`. Their senders know nothing of our
-   * savepoints.
+   * and statements that the work sent directly on `tx`. Their senders know nothing of our savepoints.
    */
   get keptWrites(): number {
-    return this.#kept + this.#transaction.statements - this.#sent + (this.#work.added ?? 0)
+    return this.#kept + this.#transaction.statements - this.#sent
   }
 
   /**
@@ -136,7 +136,7 @@ export class SharedTransaction {
   checkKeptWrites(before: number): void {
     if (this.keptWrites === before) return
     this.doom(
-      'A transaction was rolled back, and with it writes that another client or tx had made in the meantime, a job of start() or a message of currentOutbox()',
+      'A transaction was rolled back, and with it writes that another client or tx had made in the meantime, or a job of start()',
       'Pass the transaction on to the functions that it calls, or run them with outside().',
     )
   }
@@ -250,6 +250,7 @@ export class SharedTransaction {
       letsIn: false,
       keptWrites,
       written: new WriteDetector(),
+      inner: new InnerTransaction(this.#work),
     }
     this.turns.open.push(begun)
     return begun
@@ -272,8 +273,10 @@ export class SharedTransaction {
     this.#kept += 1
   }
 
-  async rollback(open: NestedTransaction): Promise<void> {
+  /** @param isSettled - Its messages are dropped already, and later ones are not its own. */
+  async rollback(open: NestedTransaction, isSettled = false): Promise<void> {
     this.checkRollback(open.keptWrites)
+    if (!isSettled) open.inner.rollBack()
     this.#work.hasUndoneWrites ||= open.written.isPossible
     this.#close(open)
     if (this.turns.open.length === 0) this.#deferred.forget()

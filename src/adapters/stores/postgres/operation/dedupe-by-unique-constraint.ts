@@ -8,6 +8,7 @@
  * @module
  */
 
+import { InnerTransaction } from '../../../../domain/transaction/inner-transaction.ts'
 import { refuseUnknownOptions } from '../../../../shared/options.ts'
 import { namedIn, sqlState } from '../connection/classify.ts'
 import type { PgResult, PgStatement } from '../connection/driver-types.ts'
@@ -56,13 +57,15 @@ export async function madeOrExisting<M, E>(
   refuseUnknownOptions('madeOrExisting', options, ['constraint', 'make', 'existing'])
   const constraints = typeof options.constraint === 'string' ? [options.constraint] : options.constraint
   await tx.query({ text: 'savepoint effectively_once_make' })
+  const inner = new InnerTransaction()
   try {
-    const value = await options.make()
+    const value = await inner.run(() => Promise.resolve(options.make()))
     await tx.query({ text: 'release savepoint effectively_once_make' })
     return { kind: 'made', value }
   } catch (error) {
     const violated = uniqueViolation(error)
     if (violated === undefined || !constraints.includes(violated.constraint)) throw error
+    inner.rollBack()
     await tx.query({ text: 'rollback to savepoint effectively_once_make' })
     const value = await options.existing()
     if (value === undefined) throw error

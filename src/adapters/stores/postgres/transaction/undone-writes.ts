@@ -1,11 +1,12 @@
 /**
  * Undone writes: tells the work when the application rolls back to a savepoint after a write. A redirect that is thrown afterwards may
- * have caused that rollback, and would then report a false success.
+ * have caused that rollback, and would then report a false success. The messages since that savepoint go with it.
  *
  * @module
  */
 
 import type { WorkInTransaction } from '../../../../domain/transaction/current-work.ts'
+import { InnerTransaction } from '../../../../domain/transaction/inner-transaction.ts'
 import { inCode } from './strip-literals.ts'
 import { type SavepointAct, savepointAct } from './transaction-control.ts'
 import { mayWrite } from './write-detection.ts'
@@ -21,7 +22,7 @@ export function mayUseSavepoint(text: string): boolean {
 
 export class UndoneWrites {
   /** The innermost last. */
-  readonly #savepoints: { readonly name: string; readonly writes: number }[] = []
+  readonly #savepoints: { readonly name: string; readonly writes: number; readonly inner: InnerTransaction }[] = []
   #writes = 0
 
   /** Call it for each text of the application that has succeeded. */
@@ -33,17 +34,20 @@ export class UndoneWrites {
 
   #follow(text: string, work: WorkInTransaction | undefined): void {
     const act = savepointAct(text)
-    if (act?.kind === 'savepoint') this.#savepoints.push({ name: act.name, writes: this.#writes })
-    else if (act !== undefined && this.#end(act) && work !== undefined) work.hasUndoneWrites = true
+    if (act?.kind === 'savepoint') {
+      this.#savepoints.push({ name: act.name, writes: this.#writes, inner: new InnerTransaction(work) })
+    } else if (act !== undefined && this.#end(act) && work !== undefined) work.hasUndoneWrites = true
     if (this.#savepoints.length > 0 && mayWrite(text)) this.#writes += 1
   }
 
   /** Whether it has undone a write. */
   #end({ kind, name }: SavepointAct): boolean {
     const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name)
-    const hasWritten = this.#writes > (this.#savepoints[at]?.writes ?? 0)
+    const found = this.#savepoints[at]
     if (at >= 0) this.#savepoints.length = kind === 'rollback' ? at + 1 : at
-    return kind === 'rollback' && hasWritten && !name.startsWith(OWN)
+    if (kind !== 'rollback' || name.startsWith(OWN)) return false
+    found?.inner.rollBack()
+    return this.#writes > (found?.writes ?? 0)
   }
 }
 

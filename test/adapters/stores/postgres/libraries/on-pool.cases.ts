@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { inspect } from 'node:util'
 import { expect, test } from 'vitest'
 import { outside, uniqueViolation } from '../../../../../src/adapters/stores/postgres/index.ts'
-import { rejected } from '../../../../../src/index.ts'
+import { currentOutbox, rejected } from '../../../../../src/index.ts'
 import { consume } from '../../../../support/scenes/consume.ts'
 import type { Library } from './library.ts'
 import { failed, newOperation, observer, once, pool, run, written } from './stage.ts'
@@ -21,6 +21,19 @@ export function onPoolCases(library: Library): void {
     })
     await expect(work).rejects.toBe(failed)
     expect(await written()).toEqual(['outside'])
+  })
+
+  test('I6: an event of a rolled-back transaction fails the work, and events around that transaction stay', async () => {
+    const event = (topic: string) => currentOutbox().add({ topic, payload: null })
+    const place = (name: string) => library.transaction((tx) => library.insert(name, tx).then(() => event(name)))
+    const ghost = () => library.transaction(() => event('ghost').then(() => Promise.reject(failed))).catch(() => {})
+    await expect(run(ghost)).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
+    await run(async () => {
+      await Promise.all([place('first'), undone('undone'), place('second')])
+      await event('after')
+    })
+    const { rows } = await observer.query('select topic from effectively_once.outbox order by topic')
+    expect(rows.map(({ topic }) => topic)).toEqual(['after', 'first', 'second'])
   })
 
   test('a deferred constraint fails its own statement or transaction only', async () => {

@@ -1,0 +1,180 @@
+/** Events that are added while a transaction or savepoint of the application is open. */
+import { randomUUID } from 'node:crypto'
+import pg from 'pg'
+import { afterAll, beforeEach, describe, expect, test } from 'vitest'
+import { guardedPool, madeOrExisting, postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce, currentOutbox, type LiveWorkContext, outside, rejected } from '../../../src/index.ts'
+import { sceneOn } from '../../adapters/stores/postgres-js/scene.ts'
+import { migratedDatabase } from '../../support/database.ts'
+import { DRIVERS } from '../../support/postgres-js.ts'
+
+const database = await migratedDatabase()
+const pool = guardedPool(new pg.Pool({ connectionString: database.url }))
+const once = createOnce({ store: postgres(pool), quiet: true })
+const IN_DOUBT = { code: 'NOT_A_TRANSACTION', message: expect.stringContaining('may or may not belong') }
+const failure = new Error('a bad customer')
+
+await pool.query('create table customers (name text primary key)')
+beforeEach(() => pool.query('delete from customers; delete from effectively_once.outbox'))
+afterAll(async () => {
+  await pool.end()
+  await database.drop()
+})
+
+const operation = () => ({ scope: 'import', key: randomUUID(), payload: null })
+const event = (topic: string) => currentOutbox().add({ topic, payload: null })
+const run = (work: (context: LiveWorkContext<pg.PoolClient>) => Promise<unknown>) =>
+  once.transaction(operation(), async (context) => void (await work(context)))
+
+async function stored(): Promise<{ rows: string[]; events: string[] }> {
+  const names = async (text: string) => (await pool.query(text)).rows.map(({ name }) => name)
+  return {
+    rows: await names('select name from customers order by 1'),
+    events: await names('select topic as name from effectively_once.outbox order by 1'),
+  }
+}
+
+async function store(name: string, inside: (client: pg.PoolClient) => Promise<unknown>): Promise<void> {
+  const client = await pool.connect()
+  try {
+    await client.query('begin')
+    await client.query('insert into customers values ($1)', [name])
+    await inside(client)
+    await client.query(name.startsWith('bad') ? 'rollback' : 'commit')
+  } catch {
+    await client.query('rollback')
+  } finally {
+    client.release()
+  }
+}
+
+function gate(): { readonly opened: Promise<void>; open(): void } {
+  let open = () => {}
+  const opened = new Promise<void>((resolve) => {
+    open = resolve
+  })
+  return { opened, open }
+}
+
+/** Another branch adds its event while the transaction is open. */
+function withBranch(transaction: (inside: () => Promise<void>) => Promise<unknown>): Promise<unknown> {
+  const [begun, added] = [gate(), gate()]
+  const inside = () => {
+    begun.open()
+    return added.opened
+  }
+  return Promise.all([transaction(inside), begun.opened.then(() => event('other')).then(added.open)])
+}
+
+describe('I6: on a client of a guarded pool', () => {
+  const NAMES = ['ada', 'bad', 'eve']
+  const GOOD = { rows: ['ada', 'eve'], events: ['ada', 'eve'] }
+
+  test('an event of the handed outbox goes with its row', async () => {
+    await run(async ({ outbox }) => {
+      for (const topic of NAMES) await store(topic, () => outbox.add({ topic, payload: null }))
+    })
+    expect(await stored()).toEqual(GOOD)
+  })
+
+  test('concurrent transactions each keep or lose their own event', async () => {
+    await run(() => Promise.all(NAMES.map((name) => store(name, () => event(name)))))
+    expect(await stored()).toEqual(GOOD)
+  })
+
+  test('an event after a commit stays, although the next transaction rolls back', async () => {
+    const quiet = (name: string) => store(name, async () => {})
+    await run(() => Promise.all([quiet('ada').then(() => event('ada')), quiet('bad')]).then(() => event('end')))
+    expect(await stored()).toEqual({ rows: ['ada'], events: ['ada', 'end'] })
+  })
+
+  test('the events before and after a failed statement are dropped', async () => {
+    const inside = async (client: pg.PoolClient) => {
+      await event('before')
+      await client.query('select 1 / 0').catch(() => event('after'))
+    }
+    await run(() => store('bad', inside).then(() => event('end')))
+    expect(await stored()).toEqual({ rows: [], events: ['end'] })
+  })
+
+  test('a client that is released with an error loses its event', async () => {
+    await run(async () => {
+      const client = await pool.connect()
+      await client.query('begin')
+      await client.query('select')
+      await event('bad')
+      client.release(failure)
+    })
+    expect((await stored()).events).toEqual([])
+  })
+
+  test.for<[string, () => Promise<unknown>]>([
+    ['another branch', () => withBranch((inside) => store('bad', inside))],
+    ['outside()', () => run(({ outbox }) => store('bad', () => outside(() => outbox.add({ topic: 'a', payload: 1 }))))],
+  ])('an event of %s is not dropped: the work fails', async ([name, work]) => {
+    await expect(name === 'outside()' ? work() : run(work)).rejects.toMatchObject(IN_DOUBT)
+    expect(await stored()).toEqual({ rows: [], events: [] })
+  })
+
+  test('a rejection stands, because it commits nothing', async () => {
+    const work = () => withBranch((inside) => store('bad', inside)).then(() => rejected('no'))
+    expect(await once.transaction(operation(), work)).toMatchObject({ state: 'rejected' })
+  })
+})
+
+describe('I6: a savepoint', () => {
+  async function undo(client: pg.PoolClient, inside: () => Promise<unknown>): Promise<void> {
+    await client.query('savepoint part')
+    await inside()
+    await client.query('rollback to part')
+  }
+
+  test('around an event fails the work, on tx and on a client', async () => {
+    await expect(run(({ tx }) => undo(tx, () => event('bad')))).rejects.toMatchObject(IN_DOUBT)
+    await expect(run(() => store('ada', (client) => undo(client, () => event('bad'))))).rejects.toMatchObject(IN_DOUBT)
+  })
+
+  test('leaves the events before and after it', async () => {
+    await run(async ({ tx }) => {
+      await event('before')
+      await undo(tx, () => tx.query('select'))
+      await event('after')
+    })
+    expect((await stored()).events).toEqual(['after', 'before'])
+  })
+
+  test('of madeOrExisting drops the event of a resource that existed', async () => {
+    await run(async ({ tx }) => {
+      for (const topic of ['first', 'second']) {
+        const make = () => event(topic).then(() => tx.query("insert into customers values ('ada')"))
+        await madeOrExisting(tx, { constraint: 'customers_pkey', make, existing: async () => 'ada' })
+      }
+    })
+    expect(await stored()).toEqual({ rows: ['ada'], events: ['first'] })
+  })
+})
+
+describe.for(Object.entries(DRIVERS))('I6: on postgres.js %s', ([, driver]) => {
+  const { sql, inWork } = sceneOn(driver(database.url, {}))
+  afterAll(() => sql.end())
+  const fail = (topic: string) => event(topic).then(() => Promise.reject(failure))
+
+  test('transactions and savepoints drop the events of their callbacks', async () => {
+    await inWork(async () => {
+      await Promise.allSettled([
+        sql.begin(() => fail('thrown')),
+        sql.begin((inner) => event('refused').then(() => inner`select 1 / 0`)),
+        sql.begin((inner) => inner.savepoint(() => event('nested')).then(() => fail('outer'))),
+        sql.begin((inner) => inner.savepoint(() => fail('part')).catch(() => event('kept'))),
+      ])
+    })
+    await inWork(async (tx) => void (await tx.savepoint(() => fail('on-tx')).catch(() => event('last'))))
+    expect((await stored()).events).toEqual(['kept', 'last'])
+  })
+
+  test('an event of another branch fails the work', async () => {
+    const undone = (inside: () => Promise<void>) =>
+      sql.begin(() => inside().then(() => Promise.reject(failure))).catch(() => {})
+    await expect(inWork(async () => void (await withBranch(undone)))).rejects.toMatchObject(IN_DOUBT)
+  })
+})
