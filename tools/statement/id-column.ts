@@ -1,5 +1,6 @@
 /**
- * Chooses the column of ids by trying the stored ones. A payment often has several ids, and the shop has stored one of them.
+ * Chooses the columns of ids and references by trying the stored ones. A payment often has several ids, and the shop has stored one of
+ * them. A reference often stands in a column that the shop has named, such as one of Stripe's metadata.
  *
  * @module
  */
@@ -11,7 +12,7 @@ import { objectionTo } from './filters.ts'
 import { quoted, StatementError, type StatementOptions } from './options.ts'
 import type { Values } from './values.ts'
 
-/** The trial ends when a column has this many stored ids, or at one of the bounds. */
+/** The trial ends when a column has this many stored ids (or references, if no id is sought), or at one of the bounds. */
 const HITS_ENOUGH = 20
 const TRIED_ROWS_MAX = 20_000
 const TRIED_CHARS_MAX = 10_000_000
@@ -25,13 +26,20 @@ export async function* withIdColumn(
   options: StatementOptions,
 ): AsyncGenerator<readonly Cells[], void> {
   const { stored } = values
-  const isNamed = options.column?.id !== undefined
-  let trial = stored?.example === undefined || isNamed ? undefined : new Trial(values.columns, stored)
+  const { column } = options
+  const seeks = {
+    id: stored?.example !== undefined && column?.id === undefined,
+    reference: column?.reference === undefined,
+  }
+  let trial =
+    stored !== undefined && (seeks.id || seeks.reference) ? new Trial(values.columns, stored, seeks) : undefined
+  let hasReferences = false
   const decide = (): Cells[] => {
     const rows = trial?.rows ?? []
     values.columns = trial?.result() ?? values.columns
+    if (trial !== undefined) hasReferences = trial.referenceAt !== undefined
     trial = undefined
-    requireIds(table.header, values.columns, options)
+    if (!hasReferences) requireIds(table.header, values.columns, options)
     return rows
   }
   if (trial === undefined) decide()
@@ -42,23 +50,29 @@ export async function* withIdColumn(
   yield decide()
 }
 
+type Sought = Readonly<Record<'id' | 'reference', boolean>>
+
 class Trial {
   readonly rows: Cells[] = []
   readonly #columns: Columns
   readonly #stored: StoredIds
   /** The stored ids in each column. The usual columns come first, and win a tie. */
   readonly #hits: Map<number, Set<string>>
+  readonly #references = new Map<number, Set<string>>()
+  readonly #seeks: Sought
+  /** The rows that were tried. */
+  readonly #payments: Cells[] = []
   /** The prefix of the stored ids, while no cell has it and the export is known to leave it out. */
   #lackedPrefix: string | undefined
-  #hasPayments = false
   #isEnough = false
   #chars = 0
 
-  constructor(columns: Columns, stored: StoredIds) {
+  constructor(columns: Columns, stored: StoredIds, seeks: Sought) {
+    this.#seeks = seeks
     this.#columns = columns
     this.#stored = stored
     this.#hits = new Map(columns.ids.map((at) => [at, new Set()]))
-    this.#lackedPrefix = columns.layout.optionalIds?.exec(stored.example ?? '')?.[0]
+    this.#lackedPrefix = seeks.id ? columns.layout.optionalIds?.exec(stored.example ?? '')?.[0] : undefined
   }
 
   add(batch: readonly Cells[]): 'enough' | 'more' {
@@ -71,27 +85,47 @@ class Trial {
     return this.#isEnough ? 'enough' : 'more'
   }
 
+  /** The usual column stays if it has any stored reference: another may name an earlier order, as for a renewal. */
+  get referenceAt(): number | undefined {
+    const usual = this.#columns.at.reference ?? -1
+    return this.#references.has(usual) ? usual : withMostHits(this.#references)
+  }
+
   result(): Columns {
-    const { layout, at, ids } = this.#columns
-    const found = [...this.#hits].filter(([, hits]) => hits.size > 0).sort(([, a], [, b]) => b.size - a.size)
-    const id = found[0]?.[0]
+    const { layout, ids } = this.#columns
+    const [id, reference] = [withMostHits(this.#hits), this.referenceAt]
+    const at = { ...this.#columns.at, ...(reference !== undefined && { reference }) }
     if (id !== undefined) return { ...this.#columns, at: { ...at, id }, ids: [...new Set([id, ...ids])] }
-    if (this.#lackedPrefix === undefined || !this.#hasPayments) return this.#columns
+    // A row with a key or a reference can find its call without an id.
+    const needsId = (row: Cells) => textAt(row, at.key) === '' && textAt(row, at.reference) === ''
+    if (this.#lackedPrefix === undefined || !this.#payments.some(needsId)) return { ...this.#columns, at }
     throw new StatementError(exportAgain(layout, `the stored ids, which begin with ${quoted(this.#lackedPrefix)}`))
   }
 
   #try(row: Cells): void {
     const { at, ids } = this.#columns
-    // A row with a key or a reference can find its call without an id.
-    this.#hasPayments ||= textAt(row, at.key) === '' && textAt(row, at.reference) === ''
+    this.#payments.push(row)
     for (const column of row.cells.keys()) {
       const id = idIn(textAt(row, column))
       if (this.#lackedPrefix !== undefined && id.startsWith(this.#lackedPrefix)) this.#lackedPrefix = undefined
-      if (!ids.includes(column) && (SHORT_NUMBER.test(id) || column === at.amount)) continue
-      if (this.#stored.callOf(id) === undefined) continue
-      const hits = (this.#hits.get(column) ?? new Set<string>()).add(id)
-      this.#hits.set(column, hits)
-      this.#isEnough ||= hits.size >= HITS_ENOUGH
+      const isTelling = !SHORT_NUMBER.test(id) && column !== at.amount
+      if (this.#seeks.id && (isTelling || ids.includes(column)) && this.#stored.callOf(id) !== undefined) {
+        if (addHit(this.#hits, column, id)) this.#isEnough = true
+      }
+      if (this.#seeks.reference && (isTelling || column === at.reference) && this.#stored.hasReference(id)) {
+        if (addHit(this.#references, column, id) && !this.#seeks.id) this.#isEnough = true
+      }
     }
   }
+}
+
+/** Returns whether the column has enough. */
+function addHit(all: Map<number, Set<string>>, column: number, text: string): boolean {
+  const hits = (all.get(column) ?? new Set<string>()).add(text)
+  all.set(column, hits)
+  return hits.size >= HITS_ENOUGH
+}
+
+function withMostHits(all: ReadonlyMap<number, ReadonlySet<string>>): number | undefined {
+  return [...all].filter(([, hits]) => hits.size > 0).sort(([, a], [, b]) => b.size - a.size)[0]?.[0]
 }

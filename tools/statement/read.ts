@@ -14,6 +14,7 @@ import { withIdColumn } from './id-column.ts'
 import { linesOf } from './lines.ts'
 import { ROLES, type Role, type StatementOptions } from './options.ts'
 import { Payments } from './payments.ts'
+import { typeCheck } from './row-types.ts'
 import { type LeftOut, paymentTest } from './skipping.ts'
 import { tableOf } from './table.ts'
 import { type Question, Values } from './values.ts'
@@ -65,6 +66,11 @@ export function statementOf(table: Table, options: StatementOptions, isCut: bool
   const leftOut: LeftOut = { skipped: new Map(), unknown: new Map(), failed: new Map(), unpaid: new Set() }
   const isPayment = paymentTest(table, values, options, leftOut)
   const payments = new Payments(values.columns)
+  const checkType = typeCheck(table, values, options)
+  const add = (row: StatementRow, cells: Cells) => {
+    checkType(row, cells)
+    return payments.add(row, cells)
+  }
   let [held, released, heldChars, count] = [[] as Cells[], 0, 0, 0]
 
   async function* rows(): AsyncGenerator<StatementRow, void> {
@@ -74,7 +80,7 @@ export function statementOf(table: Table, options: StatementOptions, isCut: bool
         count++
         const row = values.rowOf(cells)
         const isReady = held.length === 0 && typeof row !== 'function'
-        for (const ready of isReady ? payments.add(row, cells) : hold(cells)) yield ready
+        for (const ready of isReady ? add(row, cells) : hold(cells)) yield ready
       }
     }
     const open = yield* release()
@@ -95,7 +101,7 @@ export function statementOf(table: Table, options: StatementOptions, isCut: bool
     for (let oldest = held[released]; oldest !== undefined; oldest = held[++released]) {
       const row = values.rowOf(oldest)
       if (typeof row === 'function') return row
-      yield* payments.add(row, oldest)
+      yield* add(row, oldest)
     }
     held = []
     released = heldChars = 0

@@ -104,7 +104,8 @@ export function paymentTest({ header }: Table, values: Values, options: Statemen
     }
     const { at, ids } = values.columns
     const isTried = at.id !== undefined && at.id !== before.at.id
-    values.columns = isTried ? { ...now, at: { ...now.at, id: at.id }, ids } : now
+    const tried = ROLES.filter((role) => at[role] !== before.at[role]).map((role) => [role, at[role]])
+    values.columns = { ...now, at: { ...now.at, ...Object.fromEntries(tried) }, ids: isTried ? ids : now.ids }
     named = now
     fields = header.length
   }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { CallTable } from './call-table.ts'
+import { type CallTable, NAMES } from './call-table.ts'
 import type { StatementRow } from './statement-row.ts'
 
 export interface StoredIds {
@@ -12,6 +12,9 @@ export interface StoredIds {
   readonly example: string | undefined
   /** The call whose result has this id. Its currency is empty without facts. */
   callOf(id: string): { readonly atMs: number; readonly currency: string } | undefined
+  hasReference(reference: string): boolean
+  /** The same number for all rows that the comparison would count as one payment. 0 if no other row can be one with it. */
+  paymentOf(row: StatementRow): number
 }
 
 export interface Omissions {
@@ -44,6 +47,12 @@ export function storedIdsOf(calls: CallTable): StoredIds {
     callOf(id) {
       const [call] = calls.find('id', calls.hashesOf({ id }).id)
       return call === undefined ? undefined : { atMs: calls.fromMs(call), currency: calls.currency(call) }
+    },
+    hasReference: (reference) => calls.find('reference', calls.hashesOf({ reference }).reference).length > 0,
+    paymentOf(row) {
+      const hashes = calls.hashesOf(row)
+      const [call] = NAMES.flatMap((name) => calls.find(name, hashes[name]))
+      return call === undefined ? hashes.reference || hashes.providerKey : calls.hash(call, 'reference') || -1 - call
     },
   }
 }

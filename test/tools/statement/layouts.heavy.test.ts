@@ -74,6 +74,45 @@ test('the stored ids choose their column, also for a row above them that has no 
   expect(await compared(['2'], lines('id,quantity', '7,2'))).toMatchObject({ matched: 0 })
 })
 
+test("the stored references choose their column, so Stripe's default export needs no ids", async () => {
+  const row = (id: string, order: string) => `${id},20.00,0,eur,Paid,,${order}`
+  const paid = [`${PAYMENTS},seat_order (metadata)`, row('ch_1', 'order-pi_1'), row('ch_2', 'order-pi_2')]
+  const reading = { columns: { reference: 'seat_order (metadata)' } }
+  const ids = ['pi_1', 'pi_2']
+  expect(await compared(ids, lines(...paid))).toMatchObject({ matched: 2, total: 0, isInconclusive: false, reading })
+  const double = await compared(ids, lines(...paid, row('ch_3', 'order-pi_2')))
+  expect(double.differences).toMatchObject([{ kind: 'twice', row: { id: 'ch_3' } }])
+  // Its call would be reported as missing.
+  await expect(compared(ids, lines(...paid.slice(0, 2), row('ch_2', '')))).rejects.toThrow('Export it again')
+})
+
+test('references are found without a column of ids, and a usual or named column stays', async () => {
+  expect(await compared(['a'], lines('no,amount,memo', '1,20.00,order-a'))).toMatchObject({ matched: 1 })
+  const file = lines('id,amount,renews,reference', 'a,20.00,,order-a', 'b,20.00,order-a,x', 'c,20.00,order-b,y')
+  expect((await compared(['a', 'b'], file)).reading.columns.reference).toBe('reference')
+  const unnamed = await compared(['a', 'b'], file, { options: { column: { reference: '' } } })
+  expect(unnamed.reading.columns.reference).toBeUndefined()
+})
+
+test.for([
+  ['a refund without a minus', ['pay_1,payment,20.00,order-pay_1', 'rfnd_1,refund,20.00,order-pay_1']],
+  ['a fee above its payment', ['tok_1,Token Provisioning,0.08,order-pay_1', 'pay_1,payment,20.00,order-pay_1']],
+  ["a fee with the payment's id", ['pay_1,payment,20.00,order-pay_1', 'pay_1,Scheme Fee,0.08,']],
+  ['a refund whose payment is in another file', ['rfnd_1,Refund,20.00,order-pay_1']],
+  ['a row without money', ['tok_1,Token Provisioning,0,order-pay_1']],
+] as const)('in an unknown layout, %s is no double charge: the error names the column', async ([, rows]) => {
+  const file = lines('id,Type,amount,reference', ...rows)
+  await expect(compared(['pay_1'], file)).rejects.toThrow(/column "Type".*Only rows in which/)
+  const { differences } = await compared(['pay_1'], file, { options: { where: [['type', 'payment']] } })
+  expect(differences.filter(({ kind }) => kind === 'twice')).toEqual([])
+})
+
+test('types hide no double charge, and refuse neither negative refunds nor different payments', async () => {
+  const rows = ['a,card,20.00,order-a', 'b,sepa,20.00,order-b', 'r,refund,-20.00,order-a', 'c,card,20.00,order-a']
+  const { differences } = await compared(['a', 'b'], lines('id,type,amount,reference', ...rows))
+  expect(differences).toMatchObject([{ kind: 'twice', row: { id: 'c' } }])
+})
+
 test('a shop that has stored two kinds of id matches both', async () => {
   const file = lines(`${PAYMENTS},PaymentIntent ID`, 'ch_1,20.00,0,eur,Paid,,pi_1', 'ch_2,20.00,0,eur,Paid,,pi_2')
   expect(await compared(['ch_1', 'pi_2'], file)).toMatchObject({ matched: 2, total: 0 })

@@ -28,6 +28,13 @@ export const UNPAID: RegExp = oneOf(
   '(authorization)?expired mislukt verlopen geannuleerd',
 )
 
+/** The names of columns that say what a row is, and their values for rows that only repeat a payment's reference. */
+export const TYPE_COLUMN: RegExp = oneOf(
+  '(transaction|record|action|entry|entity|event|operation|breakdown|journal|reporting)?(type|kind|category)',
+  '(transaktions|buchungs)?(typ|art) tipo',
+)
+export const NO_PAYMENT: RegExp = oneOf('(partial(ly)?)?refund(s|ed)? chargebacks? disputes? reversals? fees?')
+
 export const REFERENCES: Names = ['reference', 'merchant reference', 'order id', 'invoice number']
 
 export const ANY_FILE: Layout = {
