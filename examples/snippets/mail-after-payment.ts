@@ -1,13 +1,15 @@
 /** The mail service refuses the receipt, and the order stays paid. */
-import { type CallContext, createOnce } from 'effectively-once'
+import { type CallContext, createOnce, EffectRefused, type LiveOp } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 import { fakeProvider } from 'effectively-once/testing'
+import type pg from 'pg'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool) })
 await once.migrate()
 await pool.query('create table if not exists orders (id text primary key, charge text)')
+await pool.query('create table if not exists declines (order_id text, attempt int)')
 const [payments, mailService] = [await fakeProvider(), await fakeProvider()] // in place of yours
 
 function via(url: string) {
@@ -27,7 +29,21 @@ const refund = once.defineRefund('charge.refund', {
     op.effect('refund', { request: { charge: id }, ...via(`${payments.url}/refunds`) }),
 })
 
-type Order = { id: string; email: string; cents: number }
+type Order = { id: string; email: string; cents: number; attempt?: number }
+
+/** Only a stored decline allows the next attempt. */
+async function storeDecline(
+  op: LiveOp<pg.PoolClient>,
+  order: Order,
+  error: unknown,
+): Promise<never> {
+  if (error instanceof EffectRefused && error.refusal.status === 402) {
+    await op.transaction('decline', async ({ tx }) => {
+      await tx.query('insert into declines values ($1, $2)', [order.id, order.attempt ?? 1])
+    })
+  }
+  throw error
+}
 
 // #region receipt
 const receipt = once.define('order.receipt', {
@@ -36,11 +52,13 @@ const receipt = once.define('order.receipt', {
 })
 
 const payment = once.define('order.pay', {
-  key: (order: Order) => order.id,
+  key: ({ id, attempt = 1 }: Order) => (attempt === 1 ? id : `${id}:${attempt}`),
   async handler(op, order) {
     const request = { reference: order.id, amount: order.cents }
-    const facts = { ...request, currency: 'EUR' }
-    const charge = await op.effect('charge', { request, facts, ...viaProvider, undo: refund })
+    const facts = { ...request, currency: 'EUR', direction: 'in' } as const
+    const charge = await op
+      .effect('charge', { request, facts, ...viaProvider, undo: refund })
+      .catch((error: unknown) => storeDecline(op, order, error))
     await op.transaction(
       'book',
       async ({ tx }) => {

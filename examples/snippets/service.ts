@@ -1,5 +1,5 @@
 /** A shop takes an order and charges the card, once, despite repeated requests and crashes. */
-import { createOnce } from 'effectively-once'
+import { createOnce, EffectRefused } from 'effectively-once'
 import { createOperation } from 'effectively-once/client'
 import { idempotency, onceOf } from 'effectively-once/express'
 import { pglite } from 'effectively-once/pglite'
@@ -11,7 +11,8 @@ const pool = pglite() // a server: new pg.Pool({ connectionString, connectionTim
 const once = createOnce({ store: postgres(pool), errorDetails: true })
 await once.migrate()
 await pool.query(`create table if not exists orders (
-  id uuid primary key default gen_random_uuid(), cents int, charge text)`)
+  id uuid primary key default gen_random_uuid(), cents int, charge text,
+  attempt int not null default 1, declined boolean not null default false)`)
 
 const provider = await fakeProvider({ keys: 'stripe-v1' }) // in place of your card provider
 
@@ -29,19 +30,30 @@ async function createCharge(request: object, { idempotencyKey, signal }: Attempt
 // #endregion
 
 // #region payment
+type Payment = { orderId: string; cents: number; card?: string; attempt?: number }
 const payment = once.define('order.pay', {
-  key: (order: { orderId: string; cents: number }) => order.orderId, // one job for each order
-  handler: async (op, { orderId, cents }) => {
-    const charge = await op.effect('charge', {
-      request: { reference: `order-${orderId}`, amount: cents },
-      facts: { amount: cents, currency: 'EUR' },
-      call: createCharge, // paid at once; a PaymentIntent needs op.waitFor
-      delivery: 'keyed', // the provider recognises the key, so the call may be sent again
-      provider: 'stripeV1',
-    })
-    await op.transaction('book', async ({ tx }) => {
-      await tx.query('update orders set charge = $1 where id = $2', [charge.id, orderId])
-    })
+  // One job for each order, and one more for each attempt after a decline.
+  key: ({ orderId, attempt = 1 }: Payment) => (attempt === 1 ? orderId : `${orderId}:${attempt}`),
+  handler: async (op, { orderId, cents, card }) => {
+    try {
+      const charge = await op.effect('charge', {
+        request: { reference: `order-${orderId}`, amount: cents, card },
+        facts: { amount: cents, currency: 'EUR', direction: 'in' },
+        call: createCharge, // paid at once; a PaymentIntent needs op.waitFor
+        delivery: 'keyed', // the provider recognises the key, so the call may be sent again
+        provider: 'stripeV1',
+      })
+      await op.transaction('book', async ({ tx }) => {
+        await tx.query('update orders set charge = $1 where id = $2', [charge.id, orderId])
+      })
+    } catch (error) {
+      if (error instanceof EffectRefused && error.refusal.status === 402) {
+        await op.transaction('decline', async ({ tx }) => {
+          await tx.query('update orders set declined = true where id = $1', [orderId])
+        })
+      }
+      throw error
+    }
   },
 })
 // #endregion
@@ -58,9 +70,22 @@ app.post('/orders', idempotency(once, { scope: () => 'shop' }), async (req, res)
   await payment.add({ orderId, cents }) // the job exists if, and only if, the order does
   res.status(201).json({ orderId })
 })
+// #endregion
+
+// #region another-card
+app.post('/orders/:id/pay', idempotency(once, { scope: () => 'shop' }), async (req, res) => {
+  const { tx } = onceOf(once, req)
+  const { card } = req.body as { card: string }
+  const next = `update orders set declined = false, attempt = attempt + 1
+    where id = $1 and declined returning id as "orderId", cents, attempt`
+  const [order] = (await tx.query<Payment>(next, [req.params.id])).rows
+  if (order) await payment.add({ ...order, card })
+  res.sendStatus(order ? 202 : 409) // 409: it is paid, or an attempt has not ended
+})
+// #endregion
+
 const port = Number(process.env.PORT ?? 3000)
 const server = app.listen(port, '127.0.0.1')
-// #endregion
 
 // #region client
 provider.fault({ kind: 'answerLost' }) // it will charge the card, and its response will be lost

@@ -25,6 +25,7 @@ route also refuses a key without quotes. The response of a route has a \`reason\
 - The client uses one key for two different requests, for instance one key for each customer.
 - The request contains a value that changes with every attempt, such as a time stamp or a counter.
 - Two kinds of operations share a scope, or a job with this key exists under another kind.
+- A payment was declined, and its job was added again with another card. [Begin a new attempt](guides/effects.md#pay-again-with-another-card-after-a-decline) instead.
 
 **What to do.** Create a new key for each new request. If a field changes between retries, name it in \`ignoreMembers\`. Or select the
 fields that matter, with the route's option \`fingerprint\` or by passing only those as \`payload\`. [Fingerprints](reference/fingerprint.md) explains which payloads are equal.`,

@@ -60,7 +60,7 @@ import { outside } from 'effectively-once/postgres'
 declare const reason: string`,
   'docs/guides/schemas.md': `
 import { z } from 'zod'
-declare const charge: (op: unknown, cents: number, at: Date) => Promise<void>
+declare const sendInvoice: (op: unknown, cents: number, at: Date) => Promise<void>
 declare const add: (tx: pg.PoolClient, cents: number) => Promise<void>`,
   'docs/guides/waits.md': `
 import { type KeyedKind, type LiveOp, type RefundKind, rejected, type SignalName } from 'effectively-once'

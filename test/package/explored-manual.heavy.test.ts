@@ -45,7 +45,8 @@ const paidFor = (rows: string) => async (end: End) => {
   expect([kept(end), (await end.query(`select from ${rows}`)).length]).toEqual([expected, expected])
 }
 
-const ORDERS = 'create table orders (id serial primary key, cents int, charge text)'
+const ORDERS =
+  'create table orders (id serial primary key, cents int, charge text, attempt int default 1, declined bool)'
 
 test('effects.md: an invoice is charged and booked once', async () => {
   const open = block('docs/reference/effects.md', 'function pay(', 'pay')
