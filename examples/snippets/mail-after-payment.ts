@@ -1,9 +1,8 @@
 /** The mail service refuses the receipt, and the order stays paid. */
 import { type CallContext, createOnce, EffectRefused, type LiveOp } from 'effectively-once'
-import { pglite } from 'effectively-once/pglite'
+import { type PooledClient, pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 import { fakeProvider } from 'effectively-once/testing'
-import type pg from 'pg'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool) })
@@ -33,7 +32,7 @@ type Order = { id: string; email: string; cents: number; attempt?: number }
 
 /** Only a stored decline allows the next attempt. */
 async function storeDecline(
-  op: LiveOp<pg.PoolClient>,
+  op: LiveOp<PooledClient>,
   order: Order,
   error: unknown,
 ): Promise<never> {
