@@ -13,7 +13,7 @@ import { isCancelled } from '../../contracts/store/rules/cancel.ts'
 import { isInDoubt, isRefusedResult } from '../../contracts/store/rules/effect-resolution.ts'
 import { Ending } from '../operation/work-result.ts'
 import { isAccepted } from './cancel/cancel.ts'
-import { cancelledEnding, storedOutcome } from './cancel/outcome.ts'
+import { outcomeOfCancelledJob, storedOutcome } from './cancelled-outcome.ts'
 import type { LeaseSettings } from './options.ts'
 import { isCompensating, Rejection } from './step/rejection-row.ts'
 
@@ -78,7 +78,7 @@ export async function cancelSuperseded<Tx>(
   tx?: Tx,
 ): Promise<EndAnswer> {
   if (jobs.cancel === undefined) return 'kept'
-  const outcome = storedOutcome(cancelledEnding(undefined, undefined), retentionMs)
+  const outcome = outcomeOfCancelledJob(retentionMs)
   const answer = await jobs.cancel({ id, withRuns: false, outcome }, tx)
   if (isAccepted(answer)) return 'ended'
   return answer === 'busy' ? 'kept' : 'decided'

@@ -16,8 +16,8 @@ import type { Engine } from '../../operation/engine.ts'
 import { identify } from '../../operation/identity.ts'
 import { writeJoined } from '../../operation/optional-store-methods.ts'
 import { joinedOf, refuseOwnClaim, type WorkInTransaction } from '../../transaction/current-work.ts'
+import { outcomeOfCancelledJob } from '../cancelled-outcome.ts'
 import type { JobName } from '../naming.ts'
-import { cancelledEnding, storedOutcome } from './outcome.ts'
 import { noteCancel } from './start-after-cancel.ts'
 
 export function isAccepted(answer: CancelAnswer): boolean {
@@ -29,7 +29,7 @@ export function cancelOfJob(kind: string, retentionMs: number, job: JobName): Ca
   refuseUnknownOptions(`${kind}.cancel`, job, ['scope', 'key', 'payload', 'madeAt'])
   const { id } = identify(job.scope, job.key)
   refuseOwnClaim(id)
-  return { id, withRuns: true, kind, outcome: storedOutcome(cancelledEnding(undefined, undefined), retentionMs) }
+  return { id, withRuns: true, kind, outcome: outcomeOfCancelledJob(retentionMs) }
 }
 
 /** After the commit of a joined cancel. */

@@ -9,18 +9,18 @@ import { OnceError } from '../../../shared/errors.ts'
 import { type EffectPort, untilAnswered, writeVerdicts } from '../../effect/step-writes.ts'
 import { reportLeft } from '../../effect/warnings.ts'
 import { identify } from '../../operation/identity.ts'
-import { cancelledEnding, storedOutcome } from '../cancel/outcome.ts'
+import { outcomeOfCancelledJob } from '../cancelled-outcome.ts'
 import type { OwnerEngine } from '../encrypted.ts'
+import { isChildOf, newestRuns, type Parent } from '../family/newest-runs.ts'
 import { type Job, type LiveKind, PARENT } from '../kind.ts'
 import type { LeaseSettings } from '../options.ts'
 import { isClosedByOperator } from '../start.ts'
-import type { ChildOptions, JobOutcome } from '../step/child-options.ts'
-import type { LiveOp } from '../step/op.ts'
-import { WAIT_MS_MAX } from '../step/wait-length.ts'
-import { readOutcomes } from '../wait/outcomes.ts'
-import { isChildOf, newestRuns, type Parent } from './newest-runs.ts'
+import type { ChildOptions, JobOutcome } from './child-options.ts'
+import type { LiveOp } from './op.ts'
+import { readOutcomes } from './read-outcomes.ts'
+import { WAIT_MS_MAX } from './wait-length.ts'
 
-/** The parts of ../step/op-run.ts that started children need. */
+/** The parts of ./op-run.ts that started children need. */
 export interface ParentRun<Tx> {
   readonly op: LiveOp<Tx>
   readonly engine: OwnerEngine<Tx>
@@ -109,7 +109,7 @@ export class StartedChildren<Tx, Payload, Result> implements Parent {
     let open = jobs
     if (families !== undefined) {
       const ids = jobs.map(idOf)
-      const outcome = storedOutcome(cancelledEnding(undefined, undefined), settings.retentionMs)
+      const outcome = outcomeOfCancelledJob(settings.retentionMs)
       await families.cancelWaiting?.(this.id, ids, outcome)
       const runs = await newestRuns(families, ids, this)
       // A cancel takes a refused child off the list, so that no redrive charges for it later.
