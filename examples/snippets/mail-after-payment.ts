@@ -25,7 +25,11 @@ const mailer = via(`${mailService.url}/mails`)
 
 const refund = once.defineRefund('charge.refund', {
   handler: (op, { id }) =>
-    op.effect('refund', { request: { charge: id }, ...via(`${payments.url}/refunds`) }),
+    op.effect('refund', {
+      request: { charge: id },
+      facts: { direction: 'refund' },
+      ...via(`${payments.url}/refunds`),
+    }),
 })
 
 type Order = { id: string; email: string; cents: number; attempt?: number }
