@@ -87,6 +87,27 @@ describe.each([
     await expect(inDoubt(once, 'k')).rejects.toMatchObject({ code: 'NOT_APPLIED' })
   })
 
+  test('T7: the job that a handler has added is listed after its message is gone', async () => {
+    const once = open()
+    const broker = memoryBroker()
+    broker.queue('payments', { topics: ['paid'] })
+    const mail = once.define('mail', { key: (to: string) => to, handler: () => null })
+    await once.transaction(named('k'), async ({ outbox }) => {
+      for (const id of [42, 43])
+        await outbox.add({ topic: 'paid', orderingKey: `customer-${id}`, headers: { customer: `${id}` }, payload: { id } })
+    })
+    await drained(once.relay({ broker }))
+    const source = broker.source('payments')
+    await drained(once.consumer({ name: 'mails', source, handle: ({ message }) => mail.add(`${message.orderingKey}`) }))
+    const left = async (messages: MessageMatch) =>
+      (await once.admin.erase({ messages }, ACT)).left.map(({ id, reason }) => [id, reason])
+    const { id } = (await once.admin.show(mail.job('customer-42'))) ?? {}
+    expect(await left({ orderingKey: 'customer-42' })).toEqual([[id, 'caused']])
+    expect(await left({ header: 'Customer', value: 42 })).toEqual([[id, 'caused']])
+    expect(await left({ header: 'customer', value: 4 })).toEqual([])
+    expect((await left({ field: 'id', value: 42 })).map(([one]) => one)).toContain(id)
+  })
+
   test.each<[MessageMatch, number]>([
     [{ orderingKey: 'customer-42' }, 1],
     [{ header: 'Customer', value: 42 }, 1],

@@ -81,8 +81,8 @@ export function refuseBomOrLineBreak(name: string, value: unknown): void {
 export class Matcher<Tx> {
   /** The ids that were given, and those of the messages that have matched. */
   readonly messageIds: Set<string>
+  readonly names: readonly Name[]
   readonly #matches: readonly MessageMatch[]
-  readonly #names: readonly Name[]
   readonly #engine: Engine<Tx>
   /** A plain row from before `refusePlain` has to be found too. */
   readonly #ring: KeyRing | undefined
@@ -95,7 +95,7 @@ export class Matcher<Tx> {
     this.#matches = matches
     const given = matches.flatMap((match) => ('messageId' in match ? match.messageId : []))
     this.messageIds = new Set([...given, ...given.flatMap((id) => normalisedId(id) ?? [])])
-    this.#names = matches.filter((match): match is Name => !('messageId' in match))
+    this.names = matches.filter((match): match is Name => !('messageId' in match))
     this.#engine = engine
     this.#ring = engine.ring && { ...engine.ring, refusePlain: false }
   }
@@ -112,7 +112,7 @@ export class Matcher<Tx> {
   ofJob(job: StoredOperation): boolean | 'unmatched' {
     if (job.isErased || job.kind === null) return false
     const { named, matched } = this.#jobIdsIn(job.scope)
-    if (named.has(job.id) || this.#names.length === 0) return named.has(job.id)
+    if (named.has(job.id) || this.names.length === 0) return named.has(job.id)
     const names = unlessDamaged(() => readNames(job.id, job.digests, this.#engine))
     const open = this.#openAfter(names, job.id)
     if (typeof open === 'boolean') return open
@@ -123,8 +123,8 @@ export class Matcher<Tx> {
 
   #ofContent(message: StoredMessage): boolean | 'unreadable' | 'unmatched' {
     if (message.of === 'result')
-      return this.#names.length > 0 && this.#ofResult(message.row, message.id, message.content)
-    const names = this.#names.filter((name) => 'value' in name)
+      return this.names.length > 0 && this.#ofResult(message.row, message.id, message.content)
+    const names = this.names.filter((name) => 'value' in name)
     if (names.length === 0) return false
     const content = contentOf(message, this.#ring)
     if (content === undefined) return 'unreadable'
@@ -142,7 +142,7 @@ export class Matcher<Tx> {
     if (isEncrypted(text)) throw keyMissing(text, 'The result of a consumer')
     if (text === UNREADABLE_RESULT) return 'unreadable'
     const json = jsonOf(() => Buffer.from(jsonOfResult(text)))
-    if (byOwnFields(json, this.#names, true)) return true
+    if (byOwnFields(json, this.names, true)) return true
     const open = this.#openAfter(namesOfResult(text), markId)
     if (typeof open === 'boolean') return open
     return this.#matchedIds.has(messageId) || (byOwnFields(json, open, true) ?? 'unmatched')
@@ -150,9 +150,9 @@ export class Matcher<Tx> {
 
   /** The verdict of the stored digests, or the names that they cannot decide. */
   #openAfter(digests: string | undefined, rowId: string): boolean | readonly Name[] {
-    if (digests === undefined) return this.#names
-    const verdicts = this.#names.map((name) => hasName(digests, rowId, name, this.#engine.secrets))
-    const open = this.#names.filter((_, index) => verdicts[index] === undefined)
+    if (digests === undefined) return this.names
+    const verdicts = this.names.map((name) => hasName(digests, rowId, name, this.#engine.secrets))
+    const open = this.names.filter((_, index) => verdicts[index] === undefined)
     return verdicts.includes(true) || (open.length > 0 && open)
   }
 

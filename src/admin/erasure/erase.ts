@@ -72,6 +72,7 @@ export async function erase<Tx>(
     parts: key === undefined ? parts : undefined,
     id: named === AUDIT_ID ? undefined : named,
     messageIds: matcher?.messageIds ?? [],
+    names: matcher?.names ?? [],
   })
   await batches.forgetActs()
   for await (const error of batches.auditedErrors()) {

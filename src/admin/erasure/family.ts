@@ -8,6 +8,8 @@
 
 import type { StoredOperation } from '../../contracts/store/admin/eraser.ts'
 import { marksOf, messageMark, operationMark, scopeMark } from '../../contracts/store/rules/causes.ts'
+import { marksOfNames, noFieldsMark } from '../../domain/inbox/message/cause-marks.ts'
+import type { Name } from '../../domain/inbox/message/erasure-digests.ts'
 import { outcomePlace, stepPlace } from '../../domain/job/encrypted.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { decryptText, isEncrypted, opens } from '../../encryption/text.ts'
@@ -23,9 +25,11 @@ export interface Selection {
   /** An operation, which may be purged already. */
   readonly id?: string | undefined
   readonly messageIds: Iterable<string>
+  /** Of messages, which may be gone already. */
+  readonly names: readonly Name[]
 }
 
-type Reader = Pick<Engine<unknown>, 'store' | 'ring'>
+type Reader = Pick<Engine<unknown>, 'store' | 'ring' | 'secrets'>
 
 /** No scope begins with this. */
 const NO_SCOPE = '-'
@@ -34,17 +38,20 @@ const LIST_OF_CHILDREN = '{"digest":'
 
 export async function listFamily(batches: EraseBatches, reader: Reader, selection: Selection): Promise<void> {
   const { store } = reader
-  const { parts, id, messageIds } = selection
+  const { parts, id, messageIds, names } = selection
   const ids = [...batches.taken.keys(), ...(id === undefined ? [] : [id])]
   const marks = new Set([...ids.map(operationMark), ...Array.from(messageIds, messageMark)])
   if (parts !== undefined) marks.add(scopeMark(parts))
-  if (marks.size === 0 || store.jobs.families === undefined) return
+  for (const mark of marksOfNames(names, reader.secrets)) marks.add(mark)
+  const undecided = names.some((name) => 'field' in name) ? [noFieldsMark()] : []
+  const searched = [...marks, ...undecided]
+  if (searched.length === 0 || store.jobs.families === undefined) return
   const scopeStart = parts === undefined ? NO_SCOPE : JSON.stringify(parts).slice(0, -1)
   const isSelected = (one: Pick<StoredOperation, 'id' | 'scope'>) =>
     one.scope.startsWith(scopeStart) || batches.taken.has(one.id)
   const parents = new Set([...batches.taken.values()].flatMap(parentOf))
   const listed = new Set<string>()
-  for await (const page of batches.foundPages({ scopeStart, marks: [...marks] })) {
+  for await (const page of batches.foundPages({ scopeStart, marks: searched })) {
     for (const parent of page.filter(isSelected).flatMap(parentOf)) parents.add(parent)
     const others = page.filter((job) => job.hasData && !job.isErased && !isSelected(job))
     // Earlier releases stored only the starter.
@@ -54,9 +61,11 @@ export async function listFamily(batches: EraseBatches, reader: Reader, selectio
     const starters = starterIds.length === 0 ? [] : await store.jobs.families.members([...new Set(starterIds)])
     const selectedStarters = new Set(starters.filter(isSelected).map((starter) => starter.id))
     for (const job of others) {
-      if (!causesOf(job).some((mark) => marks.has(mark)) && !selectedStarters.has(job.startedBy ?? '')) continue
+      const causes = causesOf(job)
+      const isCaused = causes.some((mark) => marks.has(mark)) || selectedStarters.has(job.startedBy ?? '')
+      if (!isCaused && !undecided.some((mark) => causes.includes(mark))) continue
       listed.add(job.id)
-      batches.leave(leftOperation(job.id, 'caused'))
+      batches.leave(leftOperation(job.id, isCaused ? 'caused' : 'unmatched'))
     }
   }
   for (const parentId of parents) {

@@ -122,7 +122,7 @@ function linkEntries(
   const isTold = [...records.operations.values()].some((job) => isRunOf(job.id, id) && isStartedBy(job, operation.id))
   if (isTold) return []
   const rest = records.lacks(id)
-    ? 'It has expired, or was rolled back'
+    ? 'It is past its retention, or was rolled back'
     : 'It was started again since, or lies beyond the limits of a timeline'
   return [
     entryOf(

@@ -155,6 +155,11 @@ export function reportLeft({ reporter, operationId }: Caller, steps: readonly st
   reporter.failed('call-unaccounted', `${cause}. ${next}`, 'left', { operationId })
 }
 
+export function reportSkippedChildren({ reporter, operationId }: Caller, ids: readonly string[]): void {
+  const cause = `Operation ${operationId} cannot undo these child jobs, because their results are erased or gone: ${ids.join(', ')}`
+  reporter.failed('call-unaccounted', `${cause}. Undo them by hand`, `children ${ids[0]}`, { operationId })
+}
+
 export function reportUnaccounted({ reporter, operationId }: Caller): void {
   const cause = `A call of operation ${operationId} may have taken effect in addition to its recorded result, such as a second charge`
   const next = `${LIST} shows its key. Undo or accept it at the provider, then run ${commandOf('account KEY')}`

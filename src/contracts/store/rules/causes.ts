@@ -1,7 +1,7 @@
 /**
  * Causes: the marks by which a job names the work that has led to it, also after that work is purged. Pure.
  *
- * A mark stands for an operation, a message, or the first parts of a scope. Scopes and message ids are hashed, because they may be
+ * A mark stands for an operation, a message, one of its values, or the first parts of a scope. They are hashed, because they may be
  * personal data, and the job outlives their erasure.
  *
  * @module
@@ -35,6 +35,11 @@ export function messageMark(messageId: string): string {
 /** A job has one for each beginning of its starter's scope. */
 export function scopeMark(parts: readonly string[]): string {
   return OF_SCOPE + digestOf(JSON.stringify(parts))
+}
+
+/** For the digest of a message's header, ordering key or field. It is inherited like a scope. */
+export function nameMark(digest: string): string {
+  return OF_SCOPE + digestOf(digest)
 }
 
 /** The causes of a job that these operations start together. */

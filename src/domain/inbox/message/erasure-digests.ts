@@ -63,6 +63,17 @@ export function hasName(
   return salt === undefined ? undefined : digests.includes(digestOf(salt, name))
 }
 
+export function hasFields(names: string): boolean {
+  return names.includes(FIELDS)
+}
+
+/** A field has one for each secret. */
+export function digestsOfName(rowId: string, name: Name, secrets: FingerprintSecrets | undefined): string[] {
+  if (!('field' in name)) return [digestOf(rowId, name)]
+  const ids = secrets === undefined ? [] : [...ringOf(secrets).keys.keys()]
+  return ids.map((id) => digestOf(fieldSalt(rowId, id, secrets) ?? '', name))
+}
+
 /** The JSON of a body. For an envelope it is a list with the data too, so that a path may start at either. */
 export function jsonWithData(bytes: () => Uint8Array): unknown {
   const json = jsonOf(bytes)

@@ -7,7 +7,7 @@
 import type { Member } from '../../../contracts/store/job/family.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { type EffectPort, untilAnswered, writeVerdicts } from '../../effect/step-writes.ts'
-import { reportLeft } from '../../effect/warnings.ts'
+import { reportLeft, reportSkippedChildren } from '../../effect/warnings.ts'
 import { identify } from '../../operation/identity.ts'
 import { outcomeOfCancelledJob } from '../cancelled-outcome.ts'
 import type { OwnerEngine } from '../encrypted.ts'
@@ -126,6 +126,8 @@ export class StartedChildren<Tx, Payload, Result> implements Parent {
   async #undo(jobs: readonly Job<Payload>[], portion: number): Promise<boolean> {
     const { name, options } = this.#call
     const outcomes = await this.#outcomes(jobs)
+    const skipped = jobs.filter((_, at) => outcomes !== undefined && isLost(outcomes[at]))
+    if (options.undo !== undefined && skipped.length > 0) reportSkippedChildren(this.#run.port, skipped.map(idOf))
     return await this.#run.op.transaction(`${name}:undo:${portion + 1}`, async (context) => {
       let isUndone = outcomes !== undefined
       for (const [at, outcome] of outcomes?.entries() ?? []) {
@@ -140,6 +142,10 @@ export class StartedChildren<Tx, Payload, Result> implements Parent {
   #outcomes(jobs: readonly Job<Payload>[]): Promise<(JobOutcome<Result> | undefined)[] | undefined> {
     return readOutcomes(this.#run.engine.store, this.#call.settings, jobs, { idOf, parent: this })
   }
+}
+
+function isLost(outcome: JobOutcome<unknown> | undefined): boolean {
+  return outcome === undefined || (outcome.state === 'succeeded' && outcome.isUnavailable === true)
 }
 
 function idOf({ scope, key }: Pick<Job<unknown>, 'scope' | 'key'>): string {

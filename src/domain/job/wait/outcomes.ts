@@ -49,6 +49,6 @@ function parentAround(): Parent | undefined {
 
 function notStored(kind: string, id: string): OnceError {
   return new OnceError('RESULT_UNAVAILABLE', `The job ${id} of "${kind}" was never started, or is past its retention`, {
-    hint: 'Check its scope and key. Unless it is a child whose key is not used again, its kind needs a retentionMs above the time for which another job waits for it.',
+    hint: 'Check its scope and key. Unless it is a child whose key is not used again, its kind needs a retentionMs above the time for which another job waits for it. If a child is gone, cancel its parent.',
   })
 }

@@ -285,6 +285,23 @@ function erasureCases(open: () => Shop): void {
     expect(await last.outcomes([bob])).toEqual([{ state: 'succeeded', value: bob }])
   })
 
+  test('a parent that is cancelled after a child was erased names that child', async () => {
+    const shop = open()
+    const part = partOf(shop)
+    const parent = shop.define(async (op) => {
+      await op.startChildren('parts', part, ['a', 'b'], { undo: (_, name) => shop.apply(`undo of ${String(name)}`) })
+      await op.sleep('nap', DAY_MS)
+    })
+    await parent.start(shop.job)
+    await workAll(shop)
+    const id = idOfJob(part.job('b'))
+    await shop.once.admin.erase({ id }, ACT)
+    await parent.cancel(shop.name)
+    await workAll(shop)
+    expect([shop.done.at(-1), await listed(shop)]).toEqual(['undo of a', ['parts children']])
+    expect(JSON.stringify(shop.warnings)).toContain(`erased or gone: ${id}. `)
+  })
+
   test.for(['copied', 'counted'])('erase of a child judges a parent that has %s its result', async (how) => {
     const shop = open()
     const customer = `ann-${shop.name.key}`

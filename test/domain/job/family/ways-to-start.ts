@@ -228,12 +228,12 @@ export class Start extends Scene {
     const id = randomUUID()
     await this.once.transaction(
       this.request,
-      async ({ outbox }) => void (await outbox.add({ id, topic, payload: null })),
+      async ({ outbox }) => void (await outbox.add({ id, topic, headers: { customer: id }, payload: null })),
     )
     await listeners.drain()
     await listeners.stop()
     const starter = { id: identify(this.tenant, this.request.key).id }
-    return { starter, erase: { messages: { messageId: id } } }
+    return { starter, erase: { messages: { header: 'Customer', value: id } } }
   }
 
   async unusedPayment(when: 'early' | 'late'): Promise<Starter> {

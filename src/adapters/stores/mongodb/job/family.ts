@@ -26,15 +26,8 @@ interface Group {
 
 const READING = 'reading the family of a job'
 const IS_EXPIRED = { $lte: ['$expiresAt', NOW] }
-const STATE = {
-  $switch: {
-    branches: [
-      { case: '$job.refused', then: 'refused' },
-      { case: { $and: [{ $eq: ['$state', 'rejected'] }, { $lt: ['$job.version', 0] }] }, then: 'cancelled' },
-    ],
-    default: '$state',
-  },
-}
+const IS_CANCELLED = { $and: [{ $eq: ['$state', 'rejected'] }, { $lt: ['$job.version', 0] }] }
+const STATE = { $cond: ['$job.refused', 'refused', { $cond: [IS_CANCELLED, 'cancelled', '$state'] }] }
 /** The fields that `finishedWith` leaves as they are. */
 const UNCHANGED = { id: '', scope: '', fingerprint: { value: new Uint8Array(), mode: 'raw', keyId: null } } as const
 
@@ -76,10 +69,12 @@ export function families(records: JobRecords): Required<Families> {
       const counts = groups.flatMap(({ _id, count }): [ChildState, number][] =>
         _id.isChild ? [[_id.state, count]] : [],
       )
-      const first = groups.flatMap(({ _id, first: jobs }) => jobs.map((job) => ({ ...job, ..._id })))
+      const first = groups.flatMap(({ _id, first: jobs }) =>
+        jobs.map(({ at, ...job }) => ({ at, relative: { ...job, ..._id } })),
+      )
       return {
         counts: Object.fromEntries(counts),
-        first: first.sort((one, other) => Number(one.at) - Number(other.at)).map(({ at: _, ...job }) => job),
+        first: first.sort((one, other) => Number(one.at) - Number(other.at)).map(({ relative }) => relative),
       }
     },
   }
