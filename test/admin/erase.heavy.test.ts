@@ -7,6 +7,7 @@ import {
   createOnce,
   fingerprint,
   found,
+  type LiveOnce,
   type MessageMatch,
   notApplied,
   type Once,
@@ -91,10 +92,15 @@ describe.each([
     const once = open()
     const broker = memoryBroker()
     broker.queue('payments', { topics: ['paid'] })
-    const mail = once.define('mail', { key: (to: string) => to, handler: () => null })
+    const mail = (once as LiveOnce<unknown>).define('mail', { key: (to: string) => to, handler: () => null })
     await once.transaction(named('k'), async ({ outbox }) => {
       for (const id of [42, 43])
-        await outbox.add({ topic: 'paid', orderingKey: `customer-${id}`, headers: { customer: `${id}` }, payload: { id } })
+        await outbox.add({
+          topic: 'paid',
+          orderingKey: `customer-${id}`,
+          headers: { customer: `${id}` },
+          payload: { id },
+        })
     })
     await drained(once.relay({ broker }))
     const source = broker.source('payments')
