@@ -49,6 +49,7 @@ import { CaptureWatch } from '../domain/standstill/capture-watch.ts'
 import { DelayedCheck } from '../domain/standstill/delayed-unclaimed-work-check.ts'
 import { NeverStarted } from '../domain/standstill/never-started.ts'
 import { reportOlderVersions } from '../domain/standstill/older-package-warning.ts'
+import { exploration } from '../domain/standstill/background-checks-allowed.ts'
 import { inBackground, transactionEnd, withoutWork } from '../domain/transaction/current-work.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from '../encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from '../fingerprint/stored.ts'
@@ -244,6 +245,7 @@ export function createOnce<Tx, Has extends PropertyKey = PropertyKey>(options: O
       return neverStarted.follow(relay, followUp.outbox)
     },
     listen: (listeners, given) =>
+      (exploration.listen?.(listeners, given) as Promise<never> | undefined) ??
       inBackground(
         async () =>
           await neverStarted.after((await listening.get()).listen(engine, wakeups, listeners as never, given)),

@@ -4,18 +4,34 @@
  * @module
  */
 
+import { inspect } from 'node:util'
 import type { OnceEvent, Part } from '../../src/shared/events/event.ts'
 import type { Span, Tracer } from '../../src/shared/events/tracer.ts'
 import { withTimers } from './clock.ts'
+import type { Attempt, Findings } from './findings.ts'
+import { here, NOWHERE, type Place } from './place.ts'
 import type { Process } from './process.ts'
 import { NoVerdict } from './result.ts'
 import type { Story } from './story.ts'
+import { quoted, type Statement } from './transactions.ts'
 
 export interface Effect {
   readonly operationId: string
   readonly name: string
+  readonly attempt: Attempt
+  readonly place: Place
+  /** It is `at-least-once`. */
+  readonly mayRepeat: boolean
   calls: number
   movement?: Parameters<NonNullable<Span['moves']>>[0]
+}
+
+interface Activity {
+  readonly part: Part
+  readonly name: string
+  readonly id: string | undefined
+  readonly process: Process
+  readonly number: number
 }
 
 /** The words of the story for the results of events. */
@@ -24,20 +40,30 @@ const WORDS: Readonly<Record<string, string>> = { inDoubt: 'in doubt', unresolve
 export class Activities {
   /** Attempts of jobs that have ended. */
   attempts = 0
+  rejections = 0
+  /** A transaction that is tried again runs its work again. */
+  brokenTransactions = 0
   hasRunHandler = false
+  /** Of the step that a handler has come to last. */
+  place: Place = NOWHERE
   /** The names of the effects that have an amount and no direction. */
   readonly undeclared: Set<string> = new Set()
   readonly #story: Story
+  readonly #findings: Findings
   readonly #fail: (problem: NoVerdict) => void
   /** By the id of the operation. */
   readonly #kinds = new Map<string | undefined, string>()
   readonly #openEffects = new Set<Effect>()
-  readonly #open = new Set<{ readonly part: Part; readonly id: string | undefined }>()
+  readonly #open = new Set<Activity>()
+  /** By the id of the operation and the name of the step. */
+  readonly #reached = new Map<string, Pick<Effect, 'place' | 'mayRepeat'> & { readonly step: string }>()
+  #count = 0
   /** The effects for which a call was seen, in any attempt. */
   readonly #seen = new Set<string>()
 
-  constructor(story: Story, fail: (problem: NoVerdict) => void) {
+  constructor(story: Story, findings: Findings, fail: (problem: NoVerdict) => void) {
     this.#story = story
+    this.#findings = findings
     this.#fail = fail
   }
 
@@ -48,11 +74,23 @@ export class Activities {
   tracerFor(process: Process): Tracer {
     return {
       carrier: () => undefined,
+      reaches: (id, name, call) => {
+        const [place, before] = [here(), this.place]
+        // The package starts some steps itself, such as those of `undo`.
+        this.place = () => place() ?? before()
+        if (call === undefined) return
+        const step = `${id} ${call.storedName}`
+        this.#reached.set(`${id} ${name}`, { step, place, mayRepeat: call.options?.delivery === 'at-least-once' })
+        this.#findings.requested(step, name, call.options?.request, place)
+      },
       start: (part, name, facts) => {
-        const effect: Effect = { operationId: facts?.id ?? '', name, calls: 0 }
+        const [operationId, number] = [facts?.id ?? '', ++this.#count]
+        const { step = '', place = NOWHERE, mayRepeat = false } = this.#reached.get(`${operationId} ${name}`) ?? {}
+        const attempt = { owner: step, number: String(number) }
+        const effect: Effect = { operationId, name, attempt, place, mayRepeat, calls: 0 }
         if (part === 'job') this.#kinds.set(facts?.id, name)
         if (part === 'effect') this.#openEffects.add(effect)
-        const activity = { part, id: facts?.id }
+        const activity = { part, name, id: facts?.id, process, number }
         this.#open.add(activity)
         process.activities += 1
         this.hasRunHandler = true
@@ -80,11 +118,29 @@ export class Activities {
     return effect
   }
 
+  /** The one for which the process works at this time. */
+  attemptOf(process: Process): Attempt | undefined {
+    const own = [...this.#open].findLast((one) => one.process === process && ['job', 'consumer'].includes(one.part))
+    const { sender, number } = process.serves ?? {}
+    const owner = own === undefined ? sender?.name : `${own.name} ${own.id}`
+    return owner === undefined ? undefined : { owner, number: `${own?.number} ${number} ${this.brokenTransactions}` }
+  }
+
   /** A statement of the application has changed rows. */
-  wrote(): void {
+  wrote({ text, values }: Statement, isAlone: boolean): void {
+    this.#findings.did(`${text} ${inspect(values)}`)
     const { part, id } = [...this.#open].at(-1) ?? {}
-    if (part === 'job' || part === 'run')
+    if (isAlone && (part === 'job' || part === 'run'))
       this.#story.step(this.#kinds.get(id) ?? 'handler', 'a write outside of a step')
+  }
+
+  committedAlone(process: Process, statement: Statement): void {
+    const attempt = this.attemptOf(process)
+    if (attempt === undefined || !this.#findings.isRepeat(attempt, statement.text)) return
+    // An event that is no request may write rows for the test.
+    if (process.activities === 0 && process.serves?.sender.isRequest !== true) return
+    const cure = 'Send it through the `tx` of a step, a guarded route or a listener, or through a guarded pool.'
+    this.#findings.add(`The statement ${quoted(statement)} has changed rows twice. ${cure}`, statement.place)
   }
 
   crashed(): void {
@@ -98,17 +154,21 @@ export class Activities {
     const job = this.#kinds.get(id) ?? 'handler'
     if (part === 'job') {
       this.attempts += 1
+      if (result === 'rejected') this.rejections += 1
+      if (result === 'rejected' || result === 'succeeded') this.#findings.did(`${job} ${result}`)
       this.#story.end(
         job,
         waitsFor === undefined ? [word, reason].filter(Boolean).join(' with ') : `waits: ${waitsFor}`,
       )
-    } else if (part === 'step' || part === 'effect') {
+    } else if (part === 'consumer') this.#story.tell(`${name}: ${[word, reason].filter(Boolean).join(' with ')}`)
+    else if (part === 'step' || part === 'effect') {
       const note = reason?.startsWith('reconcile') === true ? reason.replace('-', ': ') : word
       this.#story.step(job, name, note === 'succeeded' ? undefined : note)
     }
     if (part === 'effect' && result === 'succeeded' && !this.#seen.has(`${id} ${name}`)) {
       const cure = 'Let it call the `url` of `provider` over HTTP.'
-      this.#fail(new NoVerdict(`The effect "${name}" has made no call that explore could see and break. ${cure}`))
+      const problem = `The effect "${name}" has made no call that explore could see and break. ${cure}`
+      this.#fail(new NoVerdict(problem, { place: this.#reached.get(`${id} ${name}`)?.place() }))
     }
   }
 }

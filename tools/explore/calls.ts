@@ -7,22 +7,88 @@
 import { namesUndoing } from '../../src/domain/effect/guess-from-names.ts'
 import type { Effect } from './activities.ts'
 import type { World } from './driver.ts'
+import type { Attempt, Findings } from './findings.ts'
 import type { Answer, Call } from './network.ts'
-import type { Settings } from './options.ts'
+import type { Settings, Settlement } from './options.ts'
+import { withoutIds } from './schedule.ts'
 import type { Story } from './story.ts'
 
+export const PAYMENT_FAILS = 'payment fails'
+const PAYMENT_SUCCEEDS = 'payment succeeds later'
 const READS = ['GET', 'HEAD']
 
-const THROTTLED = json(429, errorBody(429, 'rate_limit_error', 'rate_limit'), { 'retry-after': '2' })
 const DECLINED = { status: 402, body: errorBody(402, 'card_error', 'card_declined') }
 /** No card is involved when a provider refuses to undo something. */
 const NOT_UNDONE = json(400, errorBody(400, 'invalid_request_error', 'charge_disputed'))
+/** As from a gateway. A provider may store its own 500 for the key. */
+const UNAVAILABLE = json(503, errorBody(503, 'api_error', 'unavailable'))
+
+interface Break {
+  /** Undefined resets the connection. */
+  readonly answer: Answer | 'none' | undefined
+  readonly isCarriedOut: boolean
+  readonly text: (name: string) => string
+}
+
+/** A name with a space cannot be that of an event. */
+const BREAKS: Readonly<Record<string, Break>> = {
+  reset: {
+    answer: undefined,
+    isCarriedOut: false,
+    text: (name) => `the connection of ${name} is reset before the provider gets it`,
+  },
+  throttle: {
+    answer: json(429, errorBody(429, 'rate_limit_error', 'rate_limit'), { 'retry-after': '2' }),
+    isCarriedOut: false,
+    text: (name) => `${name} is throttled with a 429`,
+  },
+  lose: {
+    answer: undefined,
+    isCarriedOut: true,
+    text: (name) => `the provider carries out ${name}, and its response is lost`,
+  },
+  'status 401': {
+    answer: json(401, errorBody(401, 'authentication_error', 'api_key_expired')),
+    isCarriedOut: false,
+    text: (name) => `${name} gets a 401`,
+  },
+  'status 503': { answer: UNAVAILABLE, isCarriedOut: false, text: (name) => `${name} gets a 503` },
+  'status 503 after': {
+    answer: UNAVAILABLE,
+    isCarriedOut: true,
+    text: (name) => `the provider carries out ${name}, and answers with a 503`,
+  },
+  'status 409': {
+    answer: json(409, errorBody(409, 'idempotency_error', 'idempotency_key_in_use')),
+    isCarriedOut: true,
+    text: (name) => `the provider carries out ${name}, and answers that its key is in use`,
+  },
+  'time out': {
+    answer: 'none',
+    isCarriedOut: true,
+    text: (name) => `the provider carries out ${name}, and never answers`,
+  },
+}
 
 export interface CallHost {
   readonly world: World
   readonly story: Story
-  readonly decline: Settings['decline']
+  readonly findings: Findings
+  readonly settings: Settings
   readonly choose: (faults: readonly string[]) => string | undefined
+  /** A payment has been answered with `processing`. */
+  readonly settlesLater: (path: string, settlement: Settlement) => void
+}
+
+/** Undefined for the test's own calls, which get no fault. */
+export type Caller = { readonly effect: Effect | undefined; readonly attempt: Attempt | undefined } | undefined
+
+/** A write that the provider has answered with a success. */
+interface Carried {
+  readonly key: string | undefined
+  readonly id: unknown
+  /** The application has not got that answer. */
+  readonly isLost: boolean
 }
 
 export class Calls {
@@ -34,31 +100,32 @@ export class Calls {
   readonly #requests = new Map<string, Answer | 'sent'>()
   /** The calls that have reached the provider, whatever their keys were. */
   readonly #intents = new Set<string>()
+  readonly #carried = new Map<string, Carried>()
 
   constructor(host: CallHost) {
     this.#host = host
   }
 
-  /**
-   * @param isOfApp - False for the test's own calls, which get no fault.
-   * @returns the response for the application, undefined for a reset; and whether the provider's state may have changed.
-   */
-  async send(call: Call, effect: Effect | undefined, isOfApp: boolean): Promise<[Answer | undefined, boolean]> {
+  /** @returns the response for the application, as in `Break`; and whether the provider's state may have changed. */
+  async send(call: Call, caller: Caller): Promise<[Break['answer'], boolean]> {
     const { story, world, choose } = this.#host
     const isWrite = !READS.includes(call.method)
     const forward = () => world.clock.real(call.forward)
     this.count += 1
-    if (!isOfApp) return [await forward(), false]
+    if (caller === undefined) return [await forward(), false]
 
+    const { effect } = caller
     const route = `${call.method} ${call.path}`
     const name = effect === undefined ? route : `"${effect.name}"`
     const intent = `${route} ${effect === undefined ? call.body : effect.operationId + effect.name}`
     const request = call.key === undefined ? intent : `${route} ${call.key}`
     const known = this.#requests.get(request)
-    const fault = choose(isWrite ? ['reset', 'throttle', 'lose', ...(known ? [] : ['decline'])] : ['reset', 'throttle'])
-    if (fault === 'reset') story.fault(`the connection of ${name} is reset before the provider gets it`)
-    if (fault === 'throttle') story.fault(`${name} is throttled with a 429`)
-    if (fault === 'reset' || fault === 'throttle') return [fault === 'reset' ? undefined : THROTTLED, false]
+    const fault = choose(this.#faultsOf(call, isWrite, known === undefined, effect !== undefined))
+    const broken = BREAKS[fault ?? '']
+    if (broken?.isCarriedOut === false) {
+      story.fault(broken.text(name))
+      return [broken.answer, false]
+    }
     if (typeof known === 'object')
       return [{ ...known, headers: { ...known.headers, 'idempotent-replayed': 'true' } }, false]
     if (fault === 'decline') {
@@ -68,20 +135,74 @@ export class Calls {
       return [refusal, false]
     }
 
-    const answer = await forward()
+    let answer = await forward()
     if (isWrite) {
       if (effect === undefined) story.tell(`${route}, outside of op.effect`)
       const how = call.key === undefined ? 'without a key' : known === undefined ? 'with another key' : undefined
       if (how !== undefined && this.#intents.has(intent)) story.tell(`${name} is sent again, ${how}`)
       this.#requests.set(request, 'sent')
       this.#intents.add(intent)
+      if (answer !== undefined && answer.status < 300)
+        this.#noteCarried(call, caller, { key: call.key, id: objectIn(answer.body).id, isLost: broken !== undefined })
     }
-    if (fault === 'lose') story.fault(`the provider carries out ${name}, and its response is lost`)
-    return [fault === 'lose' ? undefined : answer, isWrite]
+    if (answer !== undefined && (fault === PAYMENT_FAILS || fault === PAYMENT_SUCCEEDS)) {
+      answer = this.#processing(call, answer, name, fault === PAYMENT_FAILS ? 'failed' : 'succeeded')
+      if (call.key !== undefined) this.#requests.set(request, answer)
+    }
+    if (broken !== undefined) story.fault(broken.text(name))
+    return [broken === undefined ? answer : broken.answer, isWrite]
+  }
+
+  #faultsOf({ key, path }: Call, isWrite: boolean, isNew: boolean, isEffect: boolean): string[] {
+    const { strict = false, processing = {} } = this.#host.settings
+    const isPayment = isWrite && isNew && Object.hasOwn(processing, path)
+    const applies = {
+      reset: true,
+      throttle: true,
+      lose: isWrite,
+      decline: isWrite && isNew,
+      'status 401': strict,
+      'status 503': strict,
+      'status 503 after': strict && isWrite,
+      'status 409': strict && isWrite && key !== undefined,
+      // Only an effect is sure to have a time-out.
+      'time out': strict && isEffect,
+      [PAYMENT_SUCCEEDS]: isPayment,
+      [PAYMENT_FAILS]: isPayment,
+    }
+    return Object.entries(applies).flatMap(([fault, isTried]) => (isTried ? fault : []))
+  }
+
+  #noteCarried(call: Call, { effect, attempt }: NonNullable<Caller>, now: Carried): void {
+    const { findings } = this.#host
+    const route = `${call.method} ${call.path}`
+    const what = `${route} ${call.body}`
+    findings.did(what)
+    const by = effect?.attempt ?? attempt
+    if (by === undefined || effect?.mayRepeat === true || call.isWebhook) return
+    const name = `${by.owner} ${withoutIds(what)}`
+    const before = this.#carried.get(name)
+    this.#carried.set(name, now)
+    const isRepeat = findings.isRepeat(by, what) || before?.isLost === true
+    // The provider's ids say it best, because a key may travel in any header or in the body.
+    const isNew = now.id === undefined ? now.key === undefined || now.key !== before?.key : now.id !== before?.id
+    if (!isRepeat || !isNew) return
+    if (effect === undefined)
+      return findings.add(`The provider has carried out ${route} twice. Make that call in op.effect.`, call.place)
+    const cure = "Send the idempotencyKey that `call` gets, or give the effect the provider's real `delivery`."
+    findings.add(`The provider has carried out "${effect.name}" twice. ${cure}`, effect.place)
+  }
+
+  #processing(call: Call, answer: Answer, name: string, status: Settlement['status']): Answer {
+    const payment = objectIn(answer.body)
+    this.#host.story.fault(`${name} is processing, and ${status === 'failed' ? 'fails' : 'succeeds'} later`)
+    this.#host.settlesLater(call.path, { status, payment, request: objectIn(Buffer.from(call.body, 'latin1')) })
+    return json(answer.status, { ...payment, status: 'processing' })
   }
 
   async #decline(call: Call, effect: Effect | undefined, name: string): Promise<Answer> {
-    const { story, world, decline = DECLINED } = this.#host
+    const { story, world, settings } = this.#host
+    const { decline = DECLINED } = settings
     const { isOwed = false, isDeclared = false } = effect?.movement ?? {}
     const undoes =
       isOwed ||
@@ -91,6 +212,15 @@ export class Calls {
     const answer = undoes ? NOT_UNDONE : json(decline.status, decline.body)
     story.fault(`${name} is ${undoes ? 'refused' : 'declined'} with a ${answer.status}`)
     return answer
+  }
+}
+
+/** The members of a JSON body, or the fields of a form. */
+function objectIn(body: Buffer): Record<string, unknown> {
+  try {
+    return Object(JSON.parse(body.toString())) as Record<string, unknown>
+  } catch {
+    return Object.fromEntries(new URLSearchParams(body.toString()))
   }
 }
 

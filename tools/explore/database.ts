@@ -17,6 +17,7 @@ export interface DueJob {
   readonly isLeased: boolean
   /** For a signal, or in a sleep. */
   readonly waits: boolean
+  readonly waitsForSignal: boolean
   readonly failures: number
 }
 
@@ -127,7 +128,8 @@ export class Database {
     // The looks of `op.waitUntil` come late, as after a pause. A day of them would otherwise take hundreds of jumps.
     const late = `case when waits_until = due_at and waits_for like '%#looks' then (due_at - created_at) * 3 else '0' end`
     return this.#run(`select ceil(extract(epoch from due_at + ${late}) * 1000)::float8 as "dueAtMs",
-      lease_until is not null as "isLeased", waits_until is not distinct from due_at as waits, failures
+      lease_until is not null as "isLeased", waits_until is not distinct from due_at as waits, failures,
+      coalesce(waits_until = due_at and waits_for like '%#signal', false) as "waitsForSignal"
       from ${this.#schema}.operation where due_at is not null`)
   }
 
@@ -137,6 +139,15 @@ export class Database {
       `select operation_id as id from ${this.#schema}.step where position = ${REJECTION_POSITION}`,
     )
     return rows.some(({ id }) => id === operationId)
+  }
+
+  /** When a listener can next take a message. The lanes of a crashed relay, and its claims, must end first. */
+  async messagesDueAtMs(): Promise<number> {
+    const [{ atMs = null } = {}] = await this.#run<{ atMs: number | null }>(`select ceil(extract(epoch from least(
+        (select min(due_at) from ${this.#schema}.inbox_waiting where due_at > 'epoch'),
+        (select greatest(now(), (select max(lease_until) from ${this.#schema}.outbox_lane where owner is not null))
+          from ${this.#schema}.outbox limit 1))) * 1000)::float8 as "atMs"`)
+    return atMs ?? Number.POSITIVE_INFINITY
   }
 
   async hasMessages(): Promise<boolean> {

@@ -13,6 +13,7 @@ import type { Database } from './database.ts'
 import type { Network } from './network.ts'
 import type { Held, Process } from './process.ts'
 import { NoVerdict, Problem } from './result.ts'
+import { quoted } from './transactions.ts'
 
 export interface World {
   readonly clock: Clock
@@ -37,6 +38,8 @@ export class Driver {
   readonly #mayPass: (process: Process) => Promise<boolean>
   /** The process that was let through last. */
   current: Process | undefined
+  /** Whether a call waits for an answer that never comes. */
+  isUnanswered: () => boolean = () => false
   #problem: Problem | undefined
   #passes = 0
   #skipsUntilMs = 0
@@ -76,6 +79,7 @@ export class Driver {
         await this.#pass(process, held)
       } else if (ended !== undefined && !database.isTaken) return ended
       else if (clock.nowMs < this.#skipsUntilMs) clock.stepTowards(this.#skipsUntilMs)
+      else if (this.isUnanswered()) clock.stepTowards(clock.nowMs + SILENCE_MAX_MS)
       else await this.#wait(process, ++silentMs)
     }
     return undefined
@@ -101,6 +105,7 @@ export class Driver {
     if (network.hasSilentClient)
       throw new Problem(
         'The application has connected to the provider, and sends no HTTP request. SMTP and other protocols cannot be explored.',
+        { place: network.place() },
       )
   }
 
@@ -108,7 +113,7 @@ export class Driver {
     const { clock, database } = this.#world
     // Before its first claim a worker may still load its code, which takes long on a busy machine.
     const hasClaimed = typeof process.worker?.health().lastAnswerAgeMs === 'number'
-    const isLimited = process.runs === 'worker' && hasClaimed && !process.isWorking
+    const isLimited = process.runs === 'worker' && hasClaimed && !process.isWorking && !process.listeners.isRunning
     const atMs = Math.min(clock.awaitedAtMs, isLimited ? clock.nowMs + LIMIT_WAIT_MS : Number.POSITIVE_INFINITY)
     const isLong = atMs - clock.nowMs > SHORT_MS
     if (silentMs > SILENCE_MAX_MS) throw new NoVerdict('The application waits for something that explore cannot see.')
@@ -116,7 +121,9 @@ export class Driver {
     if (silentMs < patienceMs || atMs === Number.POSITIVE_INFINITY) return await clock.realMillisecond()
     if (isLong && database.isTaken && process.held.length > 0) {
       const cure = 'Inside a transaction, use `tx` or a guarded pool.'
-      throw new NoVerdict(`A statement waits for the open transaction, because PGlite runs one at a time. ${cure}`)
+      const { statement } = process.statements
+      const problem = `A statement waits for the open transaction, because PGlite runs one at a time: ${quoted(statement)}`
+      throw new NoVerdict(`${problem}. ${cure}`, { place: statement.place() })
     }
     this.#hasSkippedLong ||= isLong
     this.#skipsUntilMs = atMs

@@ -5,11 +5,14 @@
  */
 
 import { processWide } from '../../src/shared/process-wide.ts'
+import { PAYMENT_FAILS } from './calls.ts'
 import { Clock } from './clock.ts'
 import { Database } from './database.ts'
 import { Network } from './network.ts'
-import { type ExploredApp, type ExploreOptions, type ExploreProviders, type Settings, settingsOf } from './options.ts'
-import { ExploreFailed, type ExploreFailure, type ExploreResult, NoVerdict, Problem } from './result.ts'
+import { type ExploredApp, type ExploreProviders, type LiveExploreOptions, type Settings, settingsOf } from './options.ts'
+import { placeOfError } from './place.ts'
+import { Progress } from './progress.ts'
+import { ExploreFailed, type ExploreFailure, type ExploreResult, type Finding, NoVerdict, Problem } from './result.ts'
 import { NotPossible, Run } from './run.ts'
 import { notRepeatable, type Schedule, scheduleOf, textOf, withoutIds } from './schedule.ts'
 import { startPglite } from './start-pglite.ts'
@@ -17,13 +20,16 @@ import { startPglite } from './start-pglite.ts'
 /** Schedules that follow the first failure, and may have a shorter story or another problem. */
 const AFTER_FAILURE_MAX = 20
 
+/** After a write that no handler sees, these end as they do before it. A cancel or a deploy may not. */
+const AS_A_MOMENT_BEFORE = /^(crash$|early |twice (?!start\b))/
+
 /** Explorations change the same globals, so they run one after the other. */
 const turns = /* @__PURE__ */ processWide('explorations', () => ({ last: Promise.resolve() as Promise<unknown> }))
 
 /**
  * Runs your unchanged handlers on the real worker, on PGlite in this process, once for each schedule of faults, and checks your
  * books after each. The faults are a crash or a deploy at every moment, each outside event at every moment, and a reset, a 429, a
- * decline and a lost response for each call. A decline, a possible event and a missing one are combined with each second fault.
+ * decline and a lost response for each call; `strict` adds more. A decline, a possible event and a missing one are combined with each second fault.
  *
  * While it runs, it replaces the clock and the timers, and refuses connections to other servers than the provider. So no other
  * test may run in the same process meanwhile.
@@ -37,10 +43,11 @@ const turns = /* @__PURE__ */ processWide('explorations', () => ({ last: Promise
  *   start: ({ booking }) => booking.start({ ...job, payload }),
  *   possible: { cancel: ({ booking }) => booking.cancel(job) },
  *   check: books,
+ *   strict: true,
  * })
  */
 export async function explore<App extends ExploredApp, Provider extends ExploreProviders | undefined = undefined>(
-  options: ExploreOptions<App, Provider>,
+  options: LiveExploreOptions<App, Provider>,
 ): Promise<ExploreResult> {
   const settings = settingsOf(options as unknown as Settings)
   const first = settings.only === undefined ? { faults: [] } : scheduleOf(settings.only)
@@ -57,9 +64,11 @@ export async function explore<App extends ExploredApp, Provider extends ExploreP
 async function exploreAlone(settings: Settings, first: Schedule): Promise<ExploreResult> {
   const db = await startPglite(settings.extensions)
   const network = await Network.start()
+  const progress = new Progress()
   try {
-    return await new Exploration(settings, new Database(db), network).from(first)
+    return await new Exploration(settings, new Database(db), network).from(first, progress)
   } finally {
+    progress.end()
     await network.stop()
     await db.close()
   }
@@ -78,6 +87,8 @@ class Exploration {
   readonly #failures: ExploreFailure[] = []
   readonly #leftOut = new Set<string>()
   readonly #accepted = new Set<string>()
+  readonly #findings = new Map<string, Finding>()
+  #usualDeeds: string | undefined
   #schedules = 0
   #calls = 0
 
@@ -88,11 +99,13 @@ class Exploration {
   }
 
   /** Breadth first, so that a failure is found with the fewest faults. */
-  async from(first: Schedule): Promise<ExploreResult> {
+  async from(first: Schedule, progress: Progress): Promise<ExploreResult> {
     const { only, schedulesMax } = this.#settings
     const queue = [first]
     let done = 0
     let afterFailure = 0
+    // That schedule is judged against the one without faults.
+    if (first.faults[0]?.name === PAYMENT_FAILS) await this.#play({ faults: [] })
     for (const schedule of queue) {
       if (this.#failures.length > 0 && ++afterFailure > AFTER_FAILURE_MAX) break
       if (this.#schedules === schedulesMax) {
@@ -100,7 +113,7 @@ class Exploration {
         break
       }
       const { run, problem } = await this.#try(schedule)
-      done += 1
+      progress.show(++done, queue.length)
       if (problem instanceof NoVerdict) break
       if (problem === undefined && only === undefined) queue.push(...this.#further(schedule, run))
     }
@@ -110,6 +123,7 @@ class Exploration {
       schedules: this.#schedules,
       leftOut: [...this.#leftOut, ...this.#neverTried()],
       failures: this.#different(),
+      findings: [...this.#findings.values()],
     }
   }
 
@@ -137,9 +151,12 @@ class Exploration {
     if (problem === undefined && !run.activities.hasRunHandler && schedule.faults.length === 0) {
       problem = new NoVerdict('`start` has run no job and no handler.')
     }
+    const findings = [...run.unaccepted]
+    for (const finding of findings) this.#findings.set(withoutIds(finding.problem), finding)
     if (problem !== undefined) {
       this.#failures.push({
-        problem: problem.message,
+        problem: [...findings.map((finding) => finding.problem), problem.message].join('\n'),
+        place: findings[0]?.place ?? problem.place ?? run.place() ?? placeOfError(problem.cause),
         story: run.story.lines(),
         only: this.#settings.only === undefined ? textOf(schedule) : undefined,
         cause: problem.cause,
@@ -151,13 +168,14 @@ class Exploration {
   async #play(schedule: Schedule): Promise<Played> {
     const { signal } = this.#settings
     const world = () => ({ clock: new Clock(this.#startMs), database: this.#database, network: this.#network, signal })
-    const run = new Run(this.#settings, world(), schedule)
+    const run = new Run(this.#settings, world(), schedule, this.#usualDeeds)
     try {
       if (!(await this.#database.restore())) {
         await new Run(this.#settings, world(), schedule).prepare().catch(asTypeError)
         await this.#database.restore()
       }
       await run.play()
+      if (schedule.faults.length === 0) this.#usualDeeds = run.findings.deeds
       return { run }
     } catch (error) {
       if (error instanceof Problem || error instanceof NotPossible) return { run, problem: error }
@@ -174,13 +192,13 @@ class Exploration {
     return made.flatMap((offer, choice) =>
       choice <= (last?.choice ?? -1)
         ? []
-        : offer.faults.filter(follows).map((name) => ({ faults: [...faults, { choice, name }], earlier: made })),
+        : offer.faults.filter((name) => follows(name) && !(offer.isSilent && AS_A_MOMENT_BEFORE.test(name))).map((name) => ({ faults: [...faults, { choice, name }], earlier: made })),
     )
   }
 
   /** Whether the fault sends the job down a path that the run without faults has not taken. */
   #turns(fault: string): boolean {
-    return /^(decline$|late |never )/.test(fault) || Object.hasOwn(this.#settings.possible ?? {}, fault)
+    return /^(decline$|late |never |payment )/.test(fault) || Object.hasOwn(this.#settings.possible ?? {}, fault.replace(/ \d$/, ''))
   }
 
   #failIfUntried(): void {
@@ -188,6 +206,10 @@ class Exploration {
     for (const name of ['start', ...Object.keys({ ...expected, ...possible })]) {
       if (!this.#accepted.has(name))
         this.#fail(`"${name}" was never tried: it has always returned false, or a status of 400 or more.`)
+    }
+    for (const path of Object.keys(this.#settings.processing ?? {})) {
+      if (!this.#accepted.has(`settling ${path}`))
+        this.#fail(`No payment at ${path} was settled: no call has that path, or its event has never been accepted.`)
     }
     if (provider !== undefined && this.#calls === 0)
       this.#fail('No call has reached the `url` of `provider`, so none was broken.')
@@ -198,21 +220,27 @@ class Exploration {
   }
 
   #neverTried(): string[] {
-    const { only, faultsMax, next } = this.#settings
+    const { only, faultsMax, next, strict, processing, customers = 1, provider } = this.#settings
     if (only !== undefined) return ['all other schedules, because of `only`']
     return [
       faultsMax === 1
         ? 'pairs of faults, because `faultsMax` is 1'
-        : 'a second fault after a crash, a reset, a 429, a lost response, or an early or repeated event; and any third fault',
+        : 'a second fault after a crash, a broken call or commit, or an early or repeated event; and any third fault',
       ...(next === undefined ? ['a deploy, because `next` is not given'] : []),
+      ...(strict === true ? [] : ['a 401, a 409, a 503, a time-out, a conflict and a lost commit, because `strict` is not set']),
+      ...(processing === undefined && provider !== undefined ? ['a payment that is processing first, because `processing` is not given'] : []),
+      ...(customers === 1 ? ['a race between customers, because `customers` is 1'] : []),
       'transactions that overlap, because PGlite runs one at a time',
+      'a frozen process, a fail-over, and an outage that outlasts the keys of the provider',
     ]
   }
 
   #different(): ExploreFailure[] {
     const byProblem = new Map<string, ExploreFailure>()
     for (const failure of this.#failures.toSorted((one, other) => one.story.length - other.story.length)) {
-      const problem = withoutIds(failure.problem)
+      // One mistake shows in many schedules, with other books each time.
+      const [first = ''] = withoutIds(failure.problem).split('\n')
+      const problem = this.#findings.has(first) ? first : withoutIds(failure.problem)
       if (!byProblem.has(problem)) byProblem.set(problem, failure)
     }
     return [...byProblem.values()]

@@ -1,8 +1,8 @@
 /**
  * Network: leads the application's connections to the provider through a proxy, and lets no others out.
  *
- * Every client of Node.js connects through `Socket.prototype.connect`, so `fetch`, `node:http` and their SDKs need no patch of
- * their own, and it does not matter when they were imported. Each request has its own connection.
+ * Every client of Node.js connects through `Socket.prototype.connect`, so it sees `fetch`, `node:http` and their SDKs,
+ * whenever they were imported. Each request has its own connection.
  *
  * @module
  */
@@ -11,6 +11,7 @@ import { once } from 'node:events'
 import { createServer, type IncomingMessage, type OutgoingHttpHeaders, request, type ServerResponse } from 'node:http'
 import { type AddressInfo, Server, Socket } from 'node:net'
 import { isInApplication } from './clock.ts'
+import { here, NOWHERE, type Place } from './place.ts'
 import { type Restore, replace } from './replace.ts'
 
 export interface Answer {
@@ -28,6 +29,7 @@ export interface Call {
   /** The application sends a webhook, as `signedPost` does. */
   readonly isWebhook: boolean
   readonly body: string
+  readonly place: Place
   /** Sends it to the provider. Undefined: the provider has not answered. */
   readonly forward: () => Promise<Answer | undefined>
   /** Undefined resets the connection. */
@@ -59,6 +61,8 @@ export class Network {
   readonly #inTransit = new Set<Socket>()
   /** Servers that the application has started, to which an outside event may send a request. */
   readonly #servers = new Set<Server>()
+  /** Of the last request. */
+  place: Place = NOWHERE
 
   static async start(): Promise<Network> {
     const network = new Network()
@@ -85,12 +89,19 @@ export class Network {
 
   install(host: NetworkHost): Restore[] {
     this.#host = host
+    this.place = NOWHERE
     const [connect, write] = [Reflect.get(Socket.prototype, 'connect'), Reflect.get(Socket.prototype, 'write')]
     const listen = Reflect.get(Server.prototype, 'listen')
     const routed = (socket: Socket, target: Target) => this.#routed(socket, target, host)
     const sockets = this.#sockets
     const adopt = (server: Server) => this.#adopt(server)
+    const realFetch = fetch
     return [
+      // It connects later, without the caller's stack.
+      replace(globalThis, 'fetch', (...given: Parameters<typeof fetch>) => {
+        if (!host.isOutside()) this.place = here()
+        return realFetch(...given)
+      }),
       replace(Socket.prototype, 'connect', function (this: Socket, ...given: unknown[]) {
         if (host.isOutside()) return Reflect.apply(connect, this, given)
         // `net.connect` passes its arguments as one array.
@@ -142,6 +153,8 @@ export class Network {
   /** @returns where the socket may connect. */
   #routed(socket: Socket, target: Target, host: NetworkHost): Target | undefined {
     const address = addressOf(target)
+    const [place, ofFetch] = [here(), this.place]
+    this.place = () => place() ?? ofFetch()
     const isProvider = host.providers().some(({ url }) => {
       const { hostname, port } = new URL(url)
       return address === addressOf({ host: hostname, port: port || 80 })
@@ -171,6 +184,7 @@ export class Network {
       key: headers['idempotency-key']?.toString(),
       isWebhook: headers['webhook-id'] !== undefined,
       body: body.toString('latin1'),
+      place: this.place,
       forward: () => send(target, incoming, body).catch(() => undefined),
       end: (answer) => {
         if (!socket.destroyed) this.#inTransit.add(socket)

@@ -6,12 +6,14 @@
 
 import type { WorkableKind } from '../../src/domain/job/worker/options.ts'
 import {
+  booleanOption,
   describe,
   functionOption,
   integerOption,
   refuseUnknownOptions,
   signalOption,
 } from '../../src/shared/options.ts'
+import type { Finding } from './result.ts'
 import { FAULTS } from './schedule.ts'
 
 // oxlint-disable-next-line typescript/no-explicit-any -- the types of `pg` are the application's, and so are its rows
@@ -70,7 +72,7 @@ export interface ExploreOptions<App extends ExploredApp, Provider extends Explor
   readonly tables?: string | ((pool: OfDriver) => unknown) | undefined
   /** Starts a new provider for each schedule. The application can reach no other server. */
   readonly provider?: (() => Provider | Promise<Provider>) | undefined
-  /** Called for each process, so again after a crash. It may call `once.work()`, and starts nothing else. */
+  /** Called for each process, so again after a crash. It may call `once.work()` and `once.listen()`, and starts nothing else. */
   readonly app: OpenApp<App, Provider>
   /** The next release of `app`. With it, a deploy is one of the faults. */
   readonly next?: OpenApp<App, Provider> | undefined
@@ -98,11 +100,59 @@ export interface ExploreOptions<App extends ExploredApp, Provider extends Explor
   readonly signal?: AbortSignal | undefined
 }
 
-type Options = ExploreOptions<ExploredApp, ExploreProviders | undefined>
+/** The third argument of `start` and of each outside event. */
+export interface Visit {
+  /** From 1 to `customers`. */
+  readonly customer: number
+  /**
+   * Sends JSON, or the result of a webhook sender's `sign`, to your routes. Each repeat of JSON has the same `Idempotency-Key`.
+   *
+   * @param routes - An application of Express, Fastify, Hono, Koa or NestJS, a server or listener of `node:http`, or `{ fetch }`.
+   */
+  readonly post: (routes: object, path: string, body?: unknown, headers?: Record<string, string>) => Promise<Response>
+}
+
+/** How a payment ends that was `processing`. */
+export interface Settlement {
+  readonly status: 'succeeded' | 'failed'
+  /** The provider's response. */
+  readonly payment: Record<string, OfDriver>
+  /** The JSON or the form of the application's request. */
+  readonly request: Record<string, OfDriver>
+}
+
+/** An `OutsideEvent` with its third argument. */
+export type LiveOutsideEvent<App, Provider, More = unknown> = (app: App, provider: Provider, visit: Visit & More) => unknown
+
+export interface LiveExploredEnd<App, Provider> extends ExploredEnd<App, Provider> {
+  /** `accept` declares that one is harmless, such as a repeated search. */
+  readonly findings: readonly (Finding & { accept(): void })[]
+}
+
+/** The options of `explore`, with all arguments that their functions get. */
+export interface LiveExploreOptions<App extends ExploredApp, Provider extends ExploreProviders | undefined>
+  extends Omit<ExploreOptions<App, Provider>, 'start' | 'expected' | 'possible' | 'check'> {
+  /** Starts the job, or sends the request. It is repeated like an outside event, and a request also comes twice. */
+  readonly start: LiveOutsideEvent<App, Provider>
+  /** Events that come, in this order, when a job waits. Each is also tried early, late, twice and never. */
+  readonly expected?: Readonly<Record<string, LiveOutsideEvent<App, Provider>>> | undefined
+  /** Events that usually do not come, such as a cancel. Each is tried at every moment, and twice. */
+  readonly possible?: Readonly<Record<string, LiveOutsideEvent<App, Provider>>> | undefined
+  /** By the path of a payment, the event that settles it. The payment is then also `processing` first, and succeeds or fails later. */
+  readonly processing?: Readonly<Record<string, LiveOutsideEvent<App, Provider, Settlement>>> | undefined
+  /** Checks the books after each schedule. It throws, or returns false, if they are wrong. */
+  readonly check: (end: LiveExploredEnd<App, Provider>) => unknown
+  /** `start` and each event come once for each customer. Default 1; 1 to 5. */
+  readonly customers?: number | undefined
+  /** Also tries a 401, a 409, a 503, a time-out, a conflict and a lost commit, and fails for each finding. Default false. */
+  readonly strict?: boolean | undefined
+}
+
+type Options = LiveExploreOptions<ExploredApp, ExploreProviders | undefined>
 export type Settings = Options & { readonly faultsMax: number; readonly schedulesMax: number }
 
 const NAMES = `tables provider app next start expected possible check decline forMs faultsMax schedulesMax only
-  extensions signal`.split(/\s+/)
+  extensions signal processing customers strict`.split(/\s+/)
 /** A schedule is written with spaces and commas. */
 const EVENT_NAME = /^[A-Za-z][\w.-]*$/
 
@@ -116,6 +166,13 @@ export function settingsOf(options: Options): Settings {
   refuseType('extensions', options.extensions, 'object')
   signalOption('explore signal', options.signal)
   checkEvents(options)
+  booleanOption('explore strict', options.strict, false)
+  integerOption('explore customers', options.customers, { min: 1, max: 5, default: 1 })
+  refuseType('processing', options.processing, 'object')
+  for (const [path, event] of Object.entries(options.processing ?? {})) {
+    if (!path.startsWith('/')) throw new TypeError(`explore processing: "${path}" must be a path, such as "/charges"`)
+    functionOption(`explore processing["${path}"]`, event ?? (null as never))
+  }
   integerOption('explore forMs', options.forMs, { min: 1, max: Number.MAX_SAFE_INTEGER, default: 1 })
   if (options.decline !== undefined) {
     refuseUnknownOptions('explore decline', options.decline, ['status', 'body'])

@@ -12,9 +12,11 @@ import type { LiveOnce } from '../../src/once/live-interface.ts'
 import { describe } from '../../src/shared/options.ts'
 import type { Clock } from './clock.ts'
 import type { Database } from './database.ts'
+import { ExploredListeners } from './listeners.ts'
 import type { ExploredApp } from './options.ts'
-import { isOfPackage } from './shared-statements.ts'
+import type { Sender } from './senders.ts'
 import { WAIT_MS_MAX } from './start-pglite.ts'
+import { type TransactionHost, Transactions } from './transactions.ts'
 
 export interface Held {
   /** A transaction has to wait for the one that is open. */
@@ -22,13 +24,16 @@ export interface Held {
   pass(): unknown
 }
 
-const CHANGED_ROWS = /(INSERT 0|UPDATE|DELETE|MERGE) [1-9]/
 const never = () => new Promise<never>(() => {})
 const known = new WeakSet<object>()
 
 export class Process {
   readonly pool: PglitePool
   readonly held: Held[] = []
+  readonly statements: Transactions
+  readonly listeners: ExploredListeners = new ExploredListeners()
+  /** The start or the event that it serves, and the number of that try in the run. */
+  serves: { readonly sender: Sender; readonly number: number } | undefined
   isAlive = true
   /** `test`: code that no fault may hit, such as `app` or `check`. `start` may hold such code too, outside of a handler. */
   runs: 'test' | 'start' | 'event' | 'worker' = 'test'
@@ -38,13 +43,9 @@ export class Process {
   worker: Worker | undefined
   #app: ExploredApp | undefined
 
-  /** @param onWrite - A statement of the application has changed rows. */
-  constructor(database: Database, clock: Clock, onWrite: () => void) {
-    const send = database.statements.around(async (messages) => {
-      const answer = await database.send(messages)
-      if (!isOfPackage(messages) && CHANGED_ROWS.test(answer.toString('latin1'))) onWrite()
-      return answer
-    })
+  constructor(database: Database, clock: Clock, host: TransactionHost) {
+    this.statements = new Transactions(database, host)
+    const send = database.statements.around((messages) => this.statements.send(messages))
     const view: PgliteInstance = {
       closed: false,
       waitReady: Promise.resolve(),
@@ -66,6 +67,7 @@ export class Process {
       },
     }
     this.pool = pglite(view, { quiet: true, waitMs: WAIT_MS_MAX })
+    this.statements.watch(this.pool)
   }
 
   /** Whether a call comes from the application. An event also calls the provider itself, as a customer who pays. */
@@ -101,7 +103,7 @@ export class Process {
     known.add(engine)
     const [part] = engine.registry.parts
     if (part !== undefined)
-      throw refusal(`must not start its ${part.kind}. It may call once.work(), and explore runs the jobs`)
+      throw refusal(`must not start its ${part.kind}. It may call once.work() and once.listen(), and explore runs those`)
     this.#app = app
     return engine
   }

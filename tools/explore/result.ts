@@ -4,8 +4,18 @@
  * @module
  */
 
-export interface ExploreFailure {
+/** A mistake that `explore` has seen by itself, such as a call that has taken effect twice. */
+export interface Finding {
   readonly problem: string
+  /** `file:line`, if the stack shows your code. */
+  readonly place: string | undefined
+}
+
+export interface ExploreFailure {
+  /** It begins with the findings of its schedule. */
+  readonly problem: string
+  /** `file:line` of the first finding, or else of the step at the last fault, or else of the error. */
+  readonly place?: string | undefined
   /** What happened, in the names of jobs and steps. The line of a fault begins with `!`. */
   readonly story: readonly string[]
   /** For the option `only`. Undefined if that is set already, or if the failure is not that of one schedule. */
@@ -21,7 +31,12 @@ export interface ExploreResult {
   readonly leftOut: readonly string[]
   /** One for each different problem, the shortest story first. */
   readonly failures: readonly ExploreFailure[]
+  /** Those that `check` has not accepted. With `strict`, each is a failure. */
+  readonly findings?: readonly Finding[] | undefined
 }
+
+/** `result.failures` has the others. */
+const REPORTS_MAX = 3
 
 /** The error of an exploration that has not passed. */
 export class ExploreFailed extends Error {
@@ -37,7 +52,14 @@ export class ExploreFailed extends Error {
 }
 
 /** Ends one schedule as a failure. */
-export class Problem extends Error {}
+export class Problem extends Error {
+  readonly place: string | undefined
+
+  constructor(message: string, options: ErrorOptions & { readonly place?: string | undefined } = {}) {
+    super(message, options)
+    this.place = options.place
+  }
+}
 
 /** Ends the exploration, because its schedules would prove nothing. */
 export class NoVerdict extends Problem {}
@@ -45,9 +67,10 @@ export class NoVerdict extends Problem {}
 export const messageOf = (error: unknown): string => String((error as Error | undefined)?.message ?? error)
 
 function reportOf({ schedules, failures, leftOut }: ExploreResult): string {
-  const reports = failures.map(({ problem, story, only }) => {
+  const reports = failures.slice(0, REPORTS_MAX).map(({ problem, place, story, only }) => {
     const again = only === undefined ? [] : [`To run only this schedule, add the option only: '${only}'`]
-    return [problem, ...story.map((line) => (line.startsWith('!') ? `  ${line}` : `    ${line}`)), ...again].join('\n')
+    const lines = story.map((line) => (line.startsWith('!') ? `  ${line}` : `    ${line}`))
+    return [place === undefined ? problem : `${place}: ${problem}`, ...lines, ...again].join('\n')
   })
   const count = schedules === 1 ? '1 schedule' : `${schedules} schedules`
   return [...reports, [`Not passed, after ${count}. Left out:`, ...leftOut].join('\n- ')].join('\n\n')

@@ -14,16 +14,19 @@ import { engineOf } from '../../src/domain/operation/engine.ts'
 import { schedulesOf } from '../../src/domain/schedule/defined-schedule.ts'
 import { exploration } from '../../src/domain/standstill/background-checks-allowed.ts'
 import { Activities } from './activities.ts'
-import { Calls } from './calls.ts'
+import { Calls, PAYMENT_FAILS } from './calls.ts'
 import { Driver, type World } from './driver.ts'
+import { Findings } from './findings.ts'
 import type { Call } from './network.ts'
-import { checkServers, type ExploreProvider, type ExploreProviders, type Settings, serversOf } from './options.ts'
+import { checkServers, type ExploreProvider, type ExploreProviders, type Settings, type Settlement, serversOf } from './options.ts'
+import { NOWHERE, type Place } from './place.ts'
 import { Process } from './process.ts'
 import { replace } from './replace.ts'
-import { messageOf, NoVerdict, Problem } from './result.ts'
+import { type Finding, messageOf, NoVerdict, Problem } from './result.ts'
 import { Choices, type Schedule } from './schedule.ts'
-import { eventsOf, Sender } from './senders.ts'
+import { eventsOf, Sender, startsOf } from './senders.ts'
 import { Story } from './story.ts'
+import { CONFLICT, LOST_COMMIT } from './transactions.ts'
 import { judge } from './verdict.ts'
 
 /** The application's `once.work()`. Its own worker would run jobs at moments that no schedule names. */
@@ -44,6 +47,9 @@ const DRAIN_MS = 86_400_000
 
 export class Run {
   readonly story: Story = new Story()
+  readonly findings: Findings = new Findings()
+  /** Of the step at the last fault. */
+  place: Place = NOWHERE
   readonly choices: Choices
   readonly activities: Activities
   readonly calls: Calls
@@ -53,8 +59,17 @@ export class Run {
   readonly #settings: Settings
   readonly #world: World
   readonly #driver: Driver
-  readonly #start: Sender
-  readonly #events: readonly Sender[]
+  readonly #starts: readonly Sender[]
+  readonly #events: Sender[]
+  /** The deeds of the run without faults. */
+  readonly #usualDeeds: string | undefined
+  #unaccepted: Set<Finding> | undefined
+  /** The requests that may come a second time at the next moment. */
+  #tapped: Sender[] = []
+  #tries = 0
+  #isSilent = false
+  /** The last expected event, if it has left a job waiting for its time-out. */
+  #unheard: { readonly name: string; readonly rejections: number; readonly place: Place } | undefined
   #provider: ExploreProviders | undefined
   #servers: readonly ExploreProvider[] = []
   #main: Process | undefined
@@ -72,20 +87,28 @@ export class Run {
   /** The expected events that could have been put off. */
   readonly #offered = new Set<Sender>()
 
-  constructor(settings: Settings, world: World, schedule: Schedule) {
+  constructor(settings: Settings, world: World, schedule: Schedule, usualDeeds?: string) {
+    this.#usualDeeds = usualDeeds
     this.#settings = settings
     this.#world = world
     this.choices = new Choices(schedule)
     this.#driver = new Driver(world, async (process) => !(await this.#moment(process)))
-    this.activities = new Activities(this.story, (problem) => this.#driver.fail(problem))
+    this.activities = new Activities(this.story, this.findings, (problem) => this.#driver.fail(problem))
     this.calls = new Calls({
       world,
       story: this.story,
-      decline: settings.decline,
+      findings: this.findings,
+      settings,
       choose: (faults) => this.#choose(faults),
+      settlesLater: (path, settlement) => this.#settlesLater(path, settlement),
     })
-    this.#start = new Sender('start', settings.start, 'trying')
+    this.#starts = startsOf(settings)
     this.#events = eventsOf(settings)
+  }
+
+  /** The findings that `check` has not accepted. */
+  get unaccepted(): Set<Finding> {
+    return (this.#unaccepted ??= new Set(this.findings.all))
   }
 
   /** Creates the tables, and saves their first rows. */
@@ -128,7 +151,7 @@ export class Run {
         isOutside: () => clock.isReal,
         providers: () => this.#servers,
         called: (call) => this.#hold(call),
-        refused: (address) => this.#driver.fail(new NoVerdict(refusalOf(address))),
+        refused: (address) => this.#driver.fail(new NoVerdict(refusalOf(address), { place: network.place() })),
       }),
       ...(only === undefined ? [withoutWarnings()] : []),
     ]
@@ -150,17 +173,19 @@ export class Run {
     const { clock, database } = this.#world
     const main = (this.#main ??= await this.#boot())
     // Asked anew each time, because an event can also fail while the worker runs.
-    const trying = () => [this.#start, ...this.#events].filter(({ state }) => state === 'trying')
+    const trying = () => [...this.#starts, ...this.#events].filter(({ state }) => state === 'trying')
     const sender = trying().find(({ dueAtMs }) => dueAtMs <= clock.nowMs)
     if (sender !== undefined) return await this.#send(sender)
     const sinceMs = clock.nowMs
     if (!(await this.#drain(main)) || main.isWorking) return true
+    const messagesAtMs = main.listeners.exist ? await database.messagesDueAtMs() : Number.POSITIVE_INFINITY
+    if (messagesAtMs <= clock.nowMs) return await this.#deliver(main)
 
     // The worker has left the jobs that were due before, so it has no handler for them.
     const jobs = (await database.dueJobs()).filter(
       ({ dueAtMs, isLeased, failures }) => dueAtMs > sinceMs && (dueAtMs <= this.#endAtMs || isLeased || failures > 0),
     )
-    const nextMs = Math.min(...[...jobs, ...trying()].map(({ dueAtMs }) => dueAtMs))
+    const nextMs = Math.min(messagesAtMs, ...[...jobs, ...trying()].map(({ dueAtMs }) => dueAtMs))
     const isOver = nextMs === Number.POSITIVE_INFINITY
     // A lease can only be that of a crashed process.
     if (nextMs <= clock.nowMs || jobs.some(({ isLeased }) => isLeased)) return await this.#jump(nextMs)
@@ -168,13 +193,15 @@ export class Run {
       return await this.#deployAgain()
     if (await this.#moment(main)) return true
     if ((isOver || jobs.some(({ waits }) => waits)) && (await this.#sendExpected(isOver))) return true
+    if (jobs.some(({ waitsForSignal, dueAtMs }) => waitsForSignal && dueAtMs === nextMs)) this.#noteUnheard()
     if (!isOver) return await this.#jump(nextMs)
     return this.#rolledBackAt !== undefined && (await this.#deployAgain())
   }
 
   /** Lets the worker run the due jobs. @returns false after a crash. */
   async #drain(main: Process): Promise<boolean> {
-    const { once, kinds } = main.app
+    const { once } = main.app
+    const kinds = main.app.kinds && [...new Set([...main.app.kinds, ...main.listeners.kinds])]
     const { clock, database } = this.#world
     const isDue = main.isWorking || (await database.dueJobs()).some(({ dueAtMs }) => dueAtMs <= clock.nowMs)
     const ended = await this.#driver.run(main, 'worker', async () => {
@@ -192,6 +219,13 @@ export class Run {
     })
     if (ended?.status === 'rejected') throw ended.reason
     return ended !== undefined
+  }
+
+  async #deliver(main: Process): Promise<true> {
+    const ended = await this.#driver.run(main, 'worker', () => main.listeners.drain(main.app.once))
+    if (ended?.status === 'rejected')
+      throw new Problem(`The listeners fail: ${messageOf(ended.reason)}`, { cause: ended.reason, place: main.listeners.place() })
+    return true
   }
 
   async #jump(toMs: number): Promise<true> {
@@ -218,23 +252,43 @@ export class Run {
       this.#hasChanged ||= version !== (this.#version ?? version)
       this.#version = version
     }
+    const isSilent = this.#isSilent
+    this.#isSilent = (isSilent || this.#hasChanged) && process.runs === 'worker' && process.activities === 0
     if (!this.#hasChanged) return false
     this.#hasChanged = false
     if (database.isTaken && this.#events.length > 0)
       this.leftOut.add('outside events during a call inside a transaction')
-    const events = process === this.#main && !database.isTaken ? this.#events.flatMap(({ fault }) => fault ?? []) : []
+    const isFree = process === this.#main && !database.isTaken
+    const senders = isFree ? [...this.#events, ...(process.runs === 'worker' ? this.#tapped.splice(0) : [])] : []
+    const events = senders.flatMap(({ fault }) => fault ?? [])
     const mayDeploy = this.#settings.next !== undefined && !this.#hasRolledBack
     const deploys = mayDeploy ? [this.#release === 'app' ? 'deploy' : 'rollback'] : []
-    return await this.#apply(this.#choose(['crash', ...deploys, ...events]))
+    return await this.#apply(this.#choose(['crash', ...deploys, ...events], isSilent))
   }
 
-  #choose(faults: readonly string[]): string | undefined {
-    return this.choices.choose(faults, this.story.lastStep)
+  #choose(faults: readonly string[], isSilent = false): string | undefined {
+    const fault = this.choices.choose(faults, this.story.lastStep, isSilent)
+    if (fault !== undefined) this.place = this.activities.place
+    return fault
+  }
+
+  #breakTransaction(process: Process): string | undefined {
+    if (this.#settings.strict !== true || !process.callsAsApp) return undefined
+    try {
+      const fault = this.#choose([CONFLICT, LOST_COMMIT])
+      if (fault === undefined) return undefined
+      this.story.fault(fault === CONFLICT ? 'a commit fails with a conflict' : 'the answer to a commit is lost')
+      this.activities.brokenTransactions += 1
+      return fault
+    } catch (problem) {
+      this.#driver.fail(problem as Problem)
+      return undefined
+    }
   }
 
   async #apply(fault: string | undefined): Promise<boolean> {
     if (fault === undefined) return false
-    const sender = this.#events.find((one) => one.fault === fault)
+    const sender = [...this.#starts, ...this.#events].find((one) => one.fault === fault)
     if (sender !== undefined) {
       if (!(await this.#send(sender, `! ${fault}`))) throw new NotPossible()
       return true
@@ -244,6 +298,7 @@ export class Run {
     if (fault === 'crash') this.story.fault(`the process crashes${when}`)
     if (fault === 'deploy') this.story.fault(`the next release is deployed${when}`)
     if (fault === 'rollback') this.story.fault(`the deploy is rolled back${when}`)
+    if (fault !== 'crash') this.findings.deployed()
     if (fault !== 'crash') this.#release = fault === 'deploy' ? 'next' : 'app'
     if (fault === 'rollback') [this.#hasRolledBack, this.#rolledBackAt] = [true, this.activities.attempts]
     await this.#kill()
@@ -252,6 +307,7 @@ export class Run {
 
   async #deployAgain(): Promise<true> {
     this.story.fault('the next release is deployed again')
+    this.findings.deployed()
     this.#release = 'next'
     this.#rolledBackAt = undefined
     await this.#kill()
@@ -262,14 +318,31 @@ export class Run {
     const process = this.#driver.current
     const effect = this.activities.effectOfCall()
     const pass = async () => {
-      const [answer, hasChanged] = await this.calls.send(call, effect, process?.callsAsApp === true)
+      const caller = process?.callsAsApp === true ? { effect, attempt: this.activities.attemptOf(process) } : undefined
+      const [answer, hasChanged] = await this.calls.send(call, caller)
       this.#hasChanged ||= hasChanged
-      process?.held.unshift({ isTransaction: false, pass: () => call.end(answer) })
+      if (answer === 'none') this.#driver.isUnanswered = () => this.activities.openEffect === effect
+      else process?.held.unshift({ isTransaction: false, pass: () => call.end(answer) })
     }
     process?.held.push({ isTransaction: false, pass })
   }
 
   // ---- the start and the outside events
+
+  #settlesLater(path: string, settlement: Settlement): void {
+    const settle = this.#settings.processing?.[path]
+    const send: ConstructorParameters<typeof Sender>[1] = (app, provider, visit) =>
+      settle?.(app, provider, { ...visit, ...settlement })
+    this.#events.unshift(new Sender(`settling ${path}`, send, 'expected'))
+  }
+
+  /** The clock is about to jump to the time-out of a signal. Earlier events may only prepare the last one, as a payment does. */
+  #noteUnheard(): void {
+    const { attempts, rejections, place } = this.activities
+    const name = Object.keys(this.#settings.expected ?? {}).at(-1)
+    const senders = this.#events.filter(({ event }) => event === name)
+    if (name !== undefined && senders.every((one) => one.attempts === attempts)) this.#unheard ??= { name, rejections, place }
+  }
 
   /** @returns whether one has come. */
   async #sendExpected(isOver: boolean): Promise<boolean> {
@@ -291,17 +364,22 @@ export class Run {
 
   /** @returns false if the event is not possible yet. */
   async #send(sender: Sender, text: string = sender.name): Promise<boolean> {
-    const what = sender === this.#start ? 'start' : 'event'
+    const what = sender.state === 'trying' && this.#starts.includes(sender) ? 'start' : 'event'
     const process = what === 'start' ? (this.#main as Process) : (this.#web ??= await this.#boot())
     const line = this.story.tell(text)
+    process.serves = { sender, number: ++this.#tries }
     const ended = await this.#driver.run(process, what, () => sender.send(process.app, this.#provider))
+    process.serves = undefined
     const answer = sender.tried(ended, this.#world.clock.nowMs)
     if (answer === false) {
       this.story.untell()
       return false
     }
-    if (answer !== '') line.text += `: ${answer}`
-    if (sender.wasAccepted) this.accepted.add(sender.name)
+    if (answer !== '') this.story.answer(line, sender.name, answer)
+    if (sender.wasAccepted) this.accepted.add(sender.event)
+    if (what === 'start' && sender.isRequest && sender.state === 'done') this.#tapped.push(sender)
+    sender.attempts = this.activities.attempts
+    this.#isSilent = false
     this.#hasChanged = ended !== undefined
     return true
   }
@@ -309,17 +387,25 @@ export class Run {
   // ---- processes
 
   #newProcess(): Process {
-    return new Process(this.#world.database, this.#world.clock, () => this.activities.wrote())
+    const process: Process = new Process(this.#world.database, this.#world.clock, {
+      wrote: (statement, isAlone) => this.activities.wrote(statement, isAlone),
+      committedAlone: (statement) => this.activities.committedAlone(process, statement),
+      fault: () => this.#breakTransaction(process),
+    })
+    return process
   }
 
   async #boot(): Promise<Process> {
     const process = this.#newProcess()
     const open = this.#settings[this.#release] as Settings['app']
     const app = await this.#own(process, async () => {
+      const restore = replace(exploration, 'listen', process.listeners.listen)
       try {
         return await open({ pool: process.pool, provider: this.#provider })
       } catch (cause) {
         throw new Problem(`\`${this.#release}\` fails: ${messageOf(cause)}`, { cause })
+      } finally {
+        restore()
       }
     })
     process.adopt(this.#release, app).reporter.events.tracer = this.activities.tracerFor(process)
@@ -351,13 +437,16 @@ export class Run {
     const isCutShort = this.#jumps >= JUMPS_MAX
     if (isCutShort)
       this.leftOut.add(`the time after ${JUMPS_MAX} jumps of the clock, in a schedule with a job that stays due`)
+    this.#judgeWhatWasIgnored()
     const isChecked = await this.#own(main, () =>
-      judge(this.#settings.check, {
+      judge(this.#settings, {
         app: main.app,
         provider: this.#provider,
         query: async (text, values) => (await main.pool.query(text, values)).rows,
         faults: this.choices.faults,
-        senders: [this.#start, ...this.#events],
+        senders: [...this.#starts, ...this.#events],
+        findings: this.unaccepted,
+        listenedAt: main.listeners.exist ? main.listeners.place : undefined,
         error: this.#error,
         isCutShort,
         leftMs: this.#endAtMs - this.#world.clock.nowMs,
@@ -369,7 +458,19 @@ export class Run {
     if (schedulesOf(engineOf('explore', main.app.once)).schedules.size > 0)
       this.leftOut.add('the ticks of `once.schedule`')
     if (await this.#world.database.hasMessages())
-      this.leftOut.add('messages in the outbox, because no relay or listener runs')
+      this.leftOut.add('messages in the outbox, because `app` does not call once.listen')
+  }
+
+  #judgeWhatWasIgnored(): void {
+    const { faults } = this.choices
+    if (faults.join() === PAYMENT_FAILS && this.findings.deeds === this.#usualDeeds) {
+      const cure = 'Wait for the event that settles a payment which is processing.'
+      this.findings.add(`A payment has failed, and the application does the same as after a good one. ${cure}`, this.place)
+    }
+    const { name, rejections = Number.POSITIVE_INFINITY, place = NOWHERE } = this.#unheard ?? {}
+    if (faults.length > 0 || this.activities.rejections <= rejections) return
+    const problem = `Without any fault, "${name}" wakes no job, which then times out and is rejected.`
+    throw new NoVerdict(`${problem} Check the type of the event, and the key and name of its signal.`, { place: place() })
   }
 }
 

@@ -20,6 +20,8 @@ export interface Choice {
   readonly faults: readonly string[]
   /** The step that had ended last. */
   readonly after: string
+  /** Since the moment before, the package has only written for itself, as it does for a claim. */
+  readonly isSilent: boolean
 }
 
 export interface Schedule {
@@ -59,8 +61,8 @@ export class Choices {
   }
 
   /** @returns the fault that the schedule has here. */
-  choose(faults: readonly string[], after: string): string | undefined {
-    const number = this.made.push({ faults, after }) - 1
+  choose(faults: readonly string[], after: string, isSilent: boolean): string | undefined {
+    const number = this.made.push({ faults, after, isSilent }) - 1
     const earlier = this.#schedule.earlier?.[number]
     if (earlier !== undefined && number <= this.#lastEqual()) {
       if (withoutIds(earlier.after) !== withoutIds(after) || earlier.faults.join() !== faults.join())

@@ -4,14 +4,20 @@
  * @module
  */
 
-import type { ExploredApp, ExploreProviders, OutsideEvent, Settings } from './options.ts'
+import type { ExploredApp, ExploreProviders, LiveOutsideEvent, OutsideEvent, Settings } from './options.ts'
+import { postFor } from './post.ts'
 import { messageOf } from './result.ts'
 
 export const TRIES_MAX = 8
 /** Longer than the default lease. It doubles with each try. */
 const FIRST_RETRY_MS = 60_000
 
+type Send = LiveOutsideEvent<ExploredApp, ExploreProviders | undefined>
+
 export class Sender {
+  /** As in the options. */
+  readonly event: string
+  /** With the number of any customer but the first. */
   readonly name: string
   readonly send: OutsideEvent<ExploredApp, ExploreProviders | undefined>
   /** `expected` comes when a job waits, `late` after all jobs, and `possible` only as a fault. */
@@ -20,11 +26,16 @@ export class Sender {
   dueAtMs = 0
   error: unknown
   wasAccepted = false
+  /** It has got a response, so it is a request to a route. */
+  isRequest = false
+  /** The count of jobs' attempts when it was last answered. */
+  attempts: number | undefined
   #tries = 0
 
-  constructor(name: string, send: Sender['send'], state: Sender['state']) {
-    this.name = name
-    this.send = send
+  constructor(event: string, send: Send, state: Sender['state'], customer = 1) {
+    this.event = event
+    this.name = customer === 1 ? event : `${event} ${customer}`
+    this.send = (app, provider) => send(app, provider, { customer, post: postFor(this.name) })
     this.state = state
   }
 
@@ -43,6 +54,7 @@ export class Sender {
     // A 409 of an operation in progress has this header. Without it, it is the answer to a cancel that comes too late, for example.
     const isBusy = code === 409 && Boolean(headers?.get?.('retry-after') ?? headers?.['retry-after'])
     const isRefused = isBusy || code === 429 || code >= 500
+    this.isRequest ||= code > 0
     if (value === false && this.state !== 'trying') return false
     if (ended?.status === 'fulfilled' && !isRefused) {
       this.state = 'done'
@@ -58,9 +70,17 @@ export class Sender {
   }
 }
 
-export function eventsOf({ expected = {}, possible = {} }: Settings): Sender[] {
+export function startsOf({ start, customers }: Settings): Sender[] {
+  return forEach(customers, 'start', start, 'trying')
+}
+
+export function eventsOf({ expected = {}, possible = {}, customers }: Settings): Sender[] {
   return [
-    ...Object.entries(expected).map(([name, send]) => new Sender(name, send, 'expected')),
-    ...Object.entries(possible).map(([name, send]) => new Sender(name, send, 'possible')),
+    ...Object.entries(expected).flatMap(([name, send]) => forEach(customers, name, send, 'expected')),
+    ...Object.entries(possible).flatMap(([name, send]) => forEach(customers, name, send, 'possible')),
   ]
+}
+
+function forEach(customers: number | undefined, event: string, send: Send, state: Sender['state']): Sender[] {
+  return Array.from({ length: customers ?? 1 }, (_, at) => new Sender(event, send, state, at + 1))
 }

@@ -11,7 +11,7 @@ import { frame, framesIn, textAt } from '../../src/adapters/stores/pglite/frame.
 /** Replaces a Parse that is not needed, because the client still waits for its ParseComplete. */
 const PARSE_NOTHING = /* @__PURE__ */ frame('P', '', '', /* @__PURE__ */ Buffer.alloc(2))
 
-const OUR_LABEL = '/* effectively-once:'
+export const OUR_LABEL = '/* effectively-once:'
 const SHARED_NAME = 'explore_shared_'
 const CHECK_OF_TABLES = /effectively-once:(migrate\.(session|look|applied)|indexes\.look|move\.look) /
 const [STATEMENT, IDLE] = Buffer.from('SI')

@@ -34,6 +34,12 @@ export class Story {
     return line
   }
 
+  /** An answer that has come after other things gets a line of its own. */
+  answer(line: Line, name: string, answer: string): void {
+    if (this.#lines.at(-1) === line) line.text += `: ${answer}`
+    else this.tell(`${name} ends: ${answer}`)
+  }
+
   /** Takes back the last line. */
   untell(): void {
     this.#passedMs += this.#lines.pop()?.afterMs ?? 0

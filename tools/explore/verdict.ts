@@ -7,7 +7,8 @@
 import { listedText } from '../../src/admin/inspection/unaccounted-calls.ts'
 import type { LiveOnce } from '../../src/once/live-interface.ts'
 import type { ExploredApp, ExploredEnd, ExploreProviders, ListedJob, Settings } from './options.ts'
-import { messageOf, Problem } from './result.ts'
+import type { Place } from './place.ts'
+import { type Finding, messageOf, Problem } from './result.ts'
 import { type Sender, TRIES_MAX } from './senders.ts'
 
 type Listed = Omit<ListedJob, 'accept'>
@@ -23,9 +24,14 @@ export interface Ended extends Omit<ExploredEnd<ExploredApp, ExploreProviders | 
   readonly leftMs: number
   /** The provider has refused to undo something, so the books cannot be right. */
   readonly isNotUndone: boolean
+  /** `check` takes those out that it accepts. */
+  readonly findings: Set<Finding>
+  /** Of `once.listen`, if the application has called it. */
+  readonly listenedAt: Place | undefined
 }
 
 const MESSAGE_LINES_MAX = 20
+const ACCEPT_FINDING = 'If that is harmless, call accept() on this entry of `findings` in `check`.'
 const ACCEPT = 'If that is the right end, call accept() on this entry of `listed` in `check`.'
 
 /**
@@ -33,13 +39,16 @@ const ACCEPT = 'If that is the right end, call accept() on this entry of `listed
  * @throws {Problem}
  */
 export async function judge(
-  check: Settings['check'],
-  { senders, error, isCutShort, leftMs, isNotUndone, ...end }: Ended,
+  { check, strict }: Settings,
+  { senders, error, isCutShort, leftMs, isNotUndone, findings, listenedAt, ...end }: Ended,
 ): Promise<boolean> {
   const { admin } = end.app.once
   const lastError = error === undefined ? '' : ` The last error of a handler was: ${messageOf(error)}`
   const unfinished = await admin.unfinished({ states: ['processing', 'unknown', 'parked'] })
+  const messages = listenedAt === undefined ? [] : await quarantined(admin)
+  const place = messages.length > 0 ? listenedAt?.() : undefined
   const listed: Listed[] = [
+    ...messages,
     ...unfinished.flatMap(({ kind, state, reason }) =>
       state === 'processing' ? [] : { kind, state, reason: reason ?? '' },
     ),
@@ -68,24 +77,37 @@ export async function judge(
         : lastError || ' If it is meant to go on, give explore the option forMs.'
     throw new Problem(`${nameOf(kind)} never ends.${why}`, { cause: error })
   }
-  if (isNotUndone && listed.length > 0) return false
+  if (isNotUndone && listed.length > 0) {
+    findings.clear()
+    return false
+  }
 
   const open = new Set(listed)
   try {
     const result = await check({
       ...end,
       listed: listed.map((one) => ({ ...one, accept: () => void open.delete(one) })),
+      findings: [...findings].map((one) => ({ ...one, accept: () => void findings.delete(one) })),
     })
     if (result === false) throw new Error('it has returned false')
   } catch (cause) {
     const message = messageOf(cause).trim().split('\n').slice(0, MESSAGE_LINES_MAX).join('\n')
     const told =
       listed.length === 0 ? 'Nothing is listed for a person.' : `Listed for a person: ${textOf(listed)}.${lastError}`
-    throw new Problem(`The check fails: ${message}\n${told}`, { cause })
+    throw new Problem(`The check fails: ${message}\n${told}`, { cause, place })
   }
   if (open.size > 0)
-    throw new Problem(`A person is needed: ${textOf([...open])}.${lastError}\n${ACCEPT}`, { cause: error })
+    throw new Problem(`A person is needed: ${textOf([...open])}.${lastError}\n${ACCEPT}`, { cause: error, place })
+  if (strict === true && findings.size > 0) throw new Problem(ACCEPT_FINDING)
   return true
+}
+
+async function quarantined(admin: LiveOnce<unknown>['admin']): Promise<Listed[]> {
+  const { outbox, inbox } = await admin.quarantined()
+  return [
+    ...outbox.map(({ topic, reason, lastError }) => ({ kind: `the event ${topic}`, reason: lastError ?? reason })),
+    ...inbox.map(({ consumer, reason, lastError }) => ({ kind: consumer, reason: lastError ?? reason })),
+  ].map((one) => ({ ...one, state: 'parked' }))
 }
 
 const nameOf = (kind: string | null) => (kind === null ? 'The operation' : `The job ${kind}`)

@@ -88,10 +88,15 @@ export type {
   ExploreProvider,
   ExploreProviders,
   ListedJob,
+  LiveExploredEnd,
+  LiveExploreOptions,
+  LiveOutsideEvent,
   OpenApp,
   OutsideEvent,
+  Settlement,
+  Visit,
 } from '../explore/options.ts'
-export { ExploreFailed, type ExploreFailure, type ExploreResult } from '../explore/result.ts'
+export { ExploreFailed, type ExploreFailure, type ExploreResult, type Finding } from '../explore/result.ts'
 export { type MemoryBroker, type MemoryBrokerOptions, memoryBroker } from '../memory/broker/index.ts'
 export { type MemoryStore, type MemoryTx, memory } from '../memory/store/index.ts'
 export {

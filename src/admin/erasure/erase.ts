@@ -17,7 +17,7 @@ import { checkId } from '../reference.ts'
 import { EraseBatches, type EraseReport } from './batches.ts'
 import { eraseAcceptedBy, eraseKey, isSender } from './by-key.ts'
 import { checkMatches, Matcher, type MessageMatch, refuseBomOrLineBreak } from './customer-match.ts'
-import { listFamily } from './family.ts'
+import { LISTENER_JOBS, listFamily } from './family.ts'
 import { AUDIT_ID, leftAudit, leftMessage, leftOperation, leftResent, leftStream } from './not-erased.ts'
 import { ERASE_OPTIONS, type EraseOptions } from './options.ts'
 
@@ -35,7 +35,6 @@ export interface EraseReference {
 
 /** In the order in which messages move, so that one which moves during the search is met again. */
 const PLACES: readonly MessagePlace[] = ['outbox', 'waiting', 'inboxQuarantine', 'history', 'discarded', 'results']
-const LISTENER_JOBS = '["listener:'
 const STREAMS = '["chunk",'
 /** It holds the subscriptions of listeners. */
 const OWN_STREAM = `${STREAMS}"effectively-once"]`

@@ -31,6 +31,7 @@ export interface Selection {
 
 type Reader = Pick<Engine<unknown>, 'store' | 'ring' | 'secrets'>
 
+export const LISTENER_JOBS = '["listener:'
 /** No scope begins with this. */
 const NO_SCOPE = '-'
 /** The memo of src/domain/job/step/children.ts. */
@@ -63,7 +64,9 @@ export async function listFamily(batches: EraseBatches, reader: Reader, selectio
     for (const job of others) {
       const causes = causesOf(job)
       const isCaused = causes.some((mark) => marks.has(mark)) || selectedStarters.has(job.startedBy ?? '')
-      if (!isCaused && !undecided.some((mark) => causes.includes(mark))) continue
+      // The job of a listener has its message, and was compared with it.
+      const isUndecided = !job.scope.startsWith(LISTENER_JOBS) && undecided.some((mark) => causes.includes(mark))
+      if (!isCaused && !isUndecided) continue
       listed.add(job.id)
       batches.leave(leftOperation(job.id, isCaused ? 'caused' : 'unmatched'))
     }

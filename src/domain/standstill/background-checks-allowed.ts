@@ -10,9 +10,13 @@ import { processWide } from '../../shared/process-wide.ts'
 const program = /* @__PURE__ */ processWide('program', () => ({ isCommand: false }))
 
 /** Set by `explore` during a run. A write in the background would come at another moment each time. */
-export const exploration: { isRunning: boolean } = /* @__PURE__ */ processWide('exploration', () => ({
-  isRunning: false,
-}))
+export const exploration: Exploration = /* @__PURE__ */ processWide('exploration', () => ({ isRunning: false }))
+
+interface Exploration {
+  isRunning: boolean
+  /** Takes the place of `once.listen` while the application starts. */
+  listen?: ((listeners: object, options: object | undefined) => Promise<unknown>) | undefined
+}
 
 /** A command imports the application for its `once`, and starts none of its parts. `relay` clears the flag. */
 export function declareAsCommand(isCommand = true): void {

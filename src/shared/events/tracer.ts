@@ -17,6 +17,14 @@ export interface Tracer {
   start(part: Part, name: string, facts: EventFacts | undefined, from: readonly Carrier[] | undefined): Span | undefined
   /** The active context, to be stored beside a payload. */
   carrier(): TraceHeaders | undefined
+  /** A handler has come to a step, also to a stored one. The handler's line is still on the stack. */
+  reaches?(operationId: string, name: string, call?: ReachedCall): void
+}
+
+export interface ReachedCall {
+  /** With the number of its round. */
+  readonly storedName: string
+  readonly options: { readonly request: unknown; readonly delivery: string } | undefined
 }
 
 export interface Span {
