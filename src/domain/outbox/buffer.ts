@@ -47,6 +47,8 @@ export class OutboxBuffer {
   readonly #rows: OutboxRow[] = []
   /** For each row: the count of `added` before it, its size without trace headers, and its owners. */
   readonly #origins: { readonly addedBefore: number; readonly bytes: number; readonly owners: Owners }[] = []
+  /** The transactions that are over and undone, and whether a later message in their context is provably theirs. */
+  #undone: Map<object, boolean> | undefined
   #hasRowInDoubt = false
   #bytes = 0
   #ended = false
@@ -82,13 +84,21 @@ export class OutboxBuffer {
     return true
   }
 
+  /** A later message of this owner is dropped if it is provably its own, and otherwise forbids the commit. */
+  refuseLater(owner: object, isProvable: boolean): void {
+    this.#undone ??= new Map()
+    this.#undone.set(owner, isProvable)
+  }
+
   /** Call before the commit. */
   refuseDoubt(): void {
     if (!this.#hasRowInDoubt) return
     throw new OnceError(
       'NOT_A_TRANSACTION',
       'A transaction or savepoint was rolled back, and a message of outbox or currentOutbox() from that time may or may not belong to it',
-      { hint: 'Add the message with once.in(yourTransaction).outbox, or after that transaction has ended.' },
+      {
+        hint: 'Add the message with once.in(yourTransaction).outbox, or after that transaction has ended. Before a rollback, wait for all its branches with Promise.allSettled().',
+      },
     )
   }
 
@@ -120,6 +130,8 @@ export class OutboxBuffer {
     }
     const trace = this.#limits.events?.tracer?.carrier()
     const owners = this.#ownersOfCaller?.()
+    if (owners?.some((owner) => this.#undone?.get(owner))) return rows.map((row) => row.id)
+    if (rows.length > 0 && owners?.some((owner) => this.#undone?.has(owner))) this.#hasRowInDoubt = true
     for (const row of rows) {
       this.#rows.push(trace === undefined ? row : withTraceHeaders(row, trace))
       this.#origins.push({ addedBefore: this.added++, bytes: bytesOf(row), owners })

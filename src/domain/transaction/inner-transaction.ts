@@ -5,6 +5,9 @@
  * because another branch of `Promise.all` may have added it. Only the async context does. So a rollback drops the messages that have
  * its context, and any other message from that time fails the work. (I6)
  *
+ * A branch that outlives the rollback keeps the context, and the caller of the rollback leaves it. If the context covers exactly a
+ * callback, a later message is dropped. Otherwise it fails the work, because the code that awaited that caller has the context too.
+ *
  * @module
  */
 
@@ -26,14 +29,21 @@ export function innerTransactions(): readonly object[] | undefined {
 export class InnerTransaction {
   readonly #work: WorkInTransaction | undefined
   readonly #addedBefore: number
+  #hasCallback = false
+  #isRolledBack = false
 
   constructor(work: WorkInTransaction | undefined = workInTransaction()) {
     this.#work = work
     this.#addedBefore = work?.buffer?.added ?? 0
   }
 
+  get hasCaller(): boolean {
+    return context.getStore()?.includes(this) === true
+  }
+
   /** For the callback of the transaction. */
   run<T>(callback: () => T): T {
+    this.#hasCallback = true
     return this.#work === undefined ? callback() : context.run([this, ...(context.getStore() ?? [])], callback)
   }
 
@@ -42,15 +52,30 @@ export class InnerTransaction {
    * The context does not reach the caller of a library that awaits something before it sends.
    */
   enter(): void {
-    try {
-      if (context.getStore()?.includes(this) !== true) context.enterWith([this])
-    } catch {
-      // workerd has no `enterWith`. A rollback around a message then fails the work.
-    }
+    if (!this.#isRolledBack && !this.hasCaller) continueIn([this])
   }
 
+  /** Call it in the turn of the code that asks for the rollback. A repeat only lets its caller leave the context. */
   rollBack(): void {
+    const isInside = this.hasCaller
+    if (isInside) continueIn(context.getStore()?.filter((one) => one !== this) ?? [])
+    if (this.#isRolledBack) return
+    this.#isRolledBack = true
+    this.dropMessages()
+    this.#work?.buffer?.refuseLater(this, this.#hasCallback && !isInside)
+  }
+
+  /** For writes that are undone while the application may still go on in the transaction. */
+  dropMessages(): void {
     const work = this.#work
     if (work?.buffer?.rollBack(this, this.#addedBefore) === true) work.hasUndoneWrites = true
+  }
+}
+
+function continueIn(chain: Chain): void {
+  try {
+    context.enterWith(chain)
+  } catch {
+    // workerd has no `enterWith`. A rollback around a message then fails the work.
   }
 }

@@ -122,6 +122,54 @@ describe('I6: on a client of a guarded pool', () => {
   })
 })
 
+describe('I6: an event after the rollback', () => {
+  /** One branch throws, and the other continues when ROLLBACK has been called. */
+  async function outlive(branch: (client: pg.PoolClient) => unknown, inCatch?: () => unknown): Promise<void> {
+    const client = await pool.connect()
+    const called = gate()
+    await client.query('begin')
+    const inserted = client.query("insert into customers values ('bad')")
+    const late = called.opened.then(() => branch(client))
+    try {
+      await Promise.all([late, inserted.then(() => Promise.reject(failure))])
+    } catch {
+      const rolledBack = client.query('rollback')
+      called.open()
+      await Promise.all([rolledBack, late])
+      await inCatch?.()
+    } finally {
+      client.release()
+    }
+  }
+
+  test('by a branch of the transaction fails the work', async () => {
+    await expect(run(() => outlive(() => event('bad')))).rejects.toMatchObject(IN_DOUBT)
+    expect(await stored()).toEqual({ rows: [], events: [] })
+  })
+
+  test('through once.in is refused', async () => {
+    const add = async (client: pg.PoolClient) => await once.in(client).outbox.add({ topic: 'bad', payload: null })
+    await expect(run(() => outlive(add))).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
+    expect(await stored()).toEqual({ rows: [], events: [] })
+  })
+
+  test('by the catch block stays', async () => {
+    await run(() => outlive(String, () => event('caught')))
+    expect(await stored()).toEqual({ rows: [], events: ['caught'] })
+  })
+
+  test.for([undefined, failure])('by the caller of release(%s) stays', async (error) => {
+    await run(async () => {
+      const client = await pool.connect()
+      await client.query('begin')
+      await client.query('select 1 / 0').catch(async () => error ?? (await client.query('rollback')))
+      client.release(error)
+      await event('released')
+    })
+    expect((await stored()).events).toEqual(['released'])
+  })
+})
+
 describe('I6: a savepoint', () => {
   async function undo(client: pg.PoolClient, inside: () => Promise<unknown>): Promise<void> {
     await client.query('savepoint part')
@@ -170,6 +218,20 @@ describe.for(Object.entries(DRIVERS))('I6: on postgres.js %s', ([, driver]) => {
     })
     await inWork(async (tx) => void (await tx.savepoint(() => fail('on-tx')).catch(() => event('last'))))
     expect((await stored()).events).toEqual(['kept', 'last'])
+  })
+
+  test('a branch that outlives its callback loses its event, and the catch block keeps its own', async () => {
+    await inWork(async () => {
+      const caught = gate()
+      let late: Promise<unknown> | undefined
+      const callback = () => {
+        late = caught.opened.then(() => event('late'))
+        return Promise.all([late, Promise.reject(failure)])
+      }
+      await sql.begin(callback).catch(() => event('caught').then(caught.open))
+      await late
+    })
+    expect((await stored()).events).toEqual(['caught'])
   })
 
   test('an event of another branch fails the work', async () => {

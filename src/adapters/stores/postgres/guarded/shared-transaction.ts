@@ -276,7 +276,7 @@ export class SharedTransaction {
   /** @param isSettled - Its messages are dropped already, and later ones are not its own. */
   async rollback(open: NestedTransaction, isSettled = false): Promise<void> {
     this.checkRollback(open.keptWrites)
-    if (!isSettled) open.inner.rollBack()
+    if (!isSettled) open.inner.dropMessages()
     this.#work.hasUndoneWrites ||= open.written.isPossible
     this.#close(open)
     if (this.turns.open.length === 0) this.#deferred.forget()

@@ -12,6 +12,9 @@ import type { PgClient } from '../connection/driver-types.ts'
 import { toOnceError } from '../connection/errors.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
 
+/** The tag lets the check run under our own role if the work has set another (./user-handle.ts). */
+export const CHECK_TAG = '/* effectively-once:transaction.check */'
+
 /**
  * Throws NOT_A_TRANSACTION for a pool, for a client without BEGIN and for a failed transaction. The driver's own
  * knowledge is used where it has some; otherwise the server is asked with a statement that only a transaction block
@@ -27,10 +30,7 @@ export async function requireTransaction(
   if (status === 'T') return
   if (status === 'E') throw failed()
   try {
-    // The tag in the comment lets it run under our own role if the work has set another (./user-handle.ts).
-    await tx.query({
-      text: `/* effectively-once:transaction.check */ lock table ${address.schema}.operation in row exclusive mode`,
-    })
+    await tx.query({ text: `${CHECK_TAG} lock table ${address.schema}.operation in row exclusive mode` })
   } catch (error) {
     if (sqlState(error) === '25P01') {
       throw new OnceError('NOT_A_TRANSACTION', 'No transaction is open on the given client', { cause: error })

@@ -46,7 +46,7 @@ export class UndoneWrites {
     const found = this.#savepoints[at]
     if (at >= 0) this.#savepoints.length = kind === 'rollback' ? at + 1 : at
     if (kind !== 'rollback' || name.startsWith(OWN)) return false
-    found?.inner.rollBack()
+    found?.inner.dropMessages()
     return this.#writes > (found?.writes ?? 0)
   }
 }
