@@ -22,8 +22,8 @@ export type Finding =
         | 'older'
         | 'lostWork'
     }
-  /** `isRecorded`: the stored result names this row. */
-  | { readonly is: 'twice'; readonly firstLine: number; readonly isRecorded: boolean }
+  /** `isRecorded`: the stored result names this row. `isUneven`: this row or an earlier one lacks the call's amount. */
+  | { readonly is: 'twice'; readonly firstLine: number; readonly isRecorded: boolean; readonly isUneven: boolean }
   | { readonly is: 'twin'; readonly firstLine: number; readonly other: string }
   | { readonly is: 'unlistedTwin'; readonly other: ComparedCall }
 
@@ -31,6 +31,11 @@ export type Doubt = 'omitted' | 'edge' | 'uncovered' | 'unnamed' | 'similarRow' 
 
 const PROOF_FLAGS = { found: '--found JSON', notApplied: '--not-applied' }
 const AS_JSON = "JSON is the result that the handler expects, with the provider's id."
+
+/** A file may show a fee or a refund like a payment, and a refund may be newer than the file. */
+function afterCheck(which: string): string {
+  return `First check at the provider that these are two payments, not a payment and its fee or refund, and that neither is refunded. Only then refund or accept ${which}.`
+}
 
 const UNKNOWN =
   'No call has the key, id or reference of this row. If it belongs to a listed call in doubt, resolve that call. ' +
@@ -43,7 +48,7 @@ export function unknownRow(row: StatementRow): Difference {
 export function repeatedRow(row: StatementRow, firstLine: number): Difference {
   const sentence =
     `The row in line ${firstLine} has the same reference or key, and the records of both may have expired. ` +
-    'If your books show one order, refund or accept one of them, unless both are the same payment.'
+    afterCheck('one of them, if your books show one order')
   return { ...unknownRow(row), kind: 'twice', sentence }
 }
 
@@ -67,32 +72,28 @@ function wordsOf(
         'The call is recorded as done, but no row names it. Look it up at the provider before you repeat it by hand or undo its consequences.',
       ]
     case 'twice': {
-      const extra = finding.isRecorded
-        ? 'The stored result names this row, so refund or accept the other'
-        : 'Refund or accept this one'
-      return [
-        'twice',
-        `The call already has a row in line ${finding.firstLine}. ${extra}, unless both are the same payment.`,
-      ]
+      const amounts = finding.isUneven ? ' The amounts differ, so one row may be a fee or a partial refund.' : ''
+      const which = finding.isRecorded ? 'the other, because the stored result names this row' : 'this one'
+      return ['twice', `The call already has a row in line ${finding.firstLine}.${amounts} ${afterCheck(which)}`]
     }
     case 'twin':
       return [
         'twice',
-        `Operation ${finding.other} has the same reference or key, and a row in line ${finding.firstLine}. Refund or accept one of them. If both were intended, as with partial refunds, give each its own reference in future.`,
+        `Operation ${finding.other} has the same reference or key, and a row in line ${finding.firstLine}. ${afterCheck('one of them')} If both were intended, as with partial refunds, give each its own reference in future.`,
       ]
     case 'unlistedTwin': {
       const at = new Date(finding.other.atMs).toJSON().replace('.000', '')
       return [
         'twice',
         `Operation ${finding.other.id} has the same reference, and its call at ${at} is recorded as done. ` +
-          'If the provider has both payments and neither is refunded, refund or accept one of them.',
+          afterCheck('one of them'),
       ]
     }
     case 'otherPeriod':
       return [
         'twice',
-        'The call lies outside of the period, and its stored result does not name this row. If another statement has a row for ' +
-          'the call, refund or accept one of them. If the provider has only dated it late, raise the edge.',
+        'The call lies outside of the period, and its stored result does not name this row. If the provider has only dated it late, ' +
+          `raise the edge. Otherwise another statement may have a row for the call. ${afterCheck('one of them')}`,
       ]
     case 'older':
       return [
@@ -111,7 +112,10 @@ function wordsOf(
       return ['amount', `The call was for ${ours}, and the row says otherwise. Correct or accept the difference.`]
     }
     case 'failed':
-      return ['failed-but-charged', 'The call is recorded as failed, but it took effect. Refund or accept it.']
+      return [
+        'failed-but-charged',
+        'The call is recorded as failed, but it took effect. If the provider shows a payment that is not refunded, refund or accept it.',
+      ]
     case 'appliedAfterAll':
       return [
         'failed-but-charged',

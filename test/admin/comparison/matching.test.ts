@@ -124,6 +124,17 @@ test.for<[string, Partial<Call>, string[]]>([
   expect(compare([paid(-5, { reference: 'order-6', ...more })]).differences.map(({ kind }) => kind)).toEqual(kinds)
 })
 
+test.for([
+  ['1.00', '1.00', false],
+  ['1.00', '0.02', true],
+  ['0.02', '1.00', true],
+] as const)('rows of %s and %s for one call need a check before a refund', ([first, second, isUneven]) => {
+  const rows = [first, second].map((amount, index) => row(12, { id: `other_${index}`, amount }))
+  const twice = compare([paid(12)], [...around(), ...rows]).differences.find(({ kind }) => kind === 'twice')
+  expect(twice?.sentence).toMatch(/First check .* fee or refund, and that neither is refunded\. Only then refund/)
+  expect(twice?.sentence.includes('The amounts differ')).toBe(isUneven)
+})
+
 test('a row with only the reference of an earlier call is neither matched nor a proof', () => {
   const rows = [row(12, { reference: 'order--5' }), ...around()]
   expect(compare([paid(-5)], rows).differences).toMatchObject([{ kind: 'twice', row: { id: 'ch_12' } }])
