@@ -5,6 +5,7 @@
  */
 
 import type { JobSummary } from '../contracts/store/job/job-store.ts'
+import { isSecondRefundReason } from '../domain/job/second-refund-reason.ts'
 import { EXPIRED } from '../domain/operation/expired/permit.ts'
 import { ACT_FLAGS } from '../shared/cli-command.ts'
 import { refusedCallIn } from '../shared/refused-reason.ts'
@@ -66,6 +67,18 @@ export function isParkedByRefusal({ reason }: { readonly reason: string | null }
 export const REFUSED_CALL_STEP: Advice = [
   'After EffectRefused a redrive sends the refused call again, so do not redrive if its work was done by hand. Cancel a refund job that you have settled at the provider',
 ]
+
+export function isSecondRefund({ state, reason }: { readonly state: string; readonly reason: string | null }): boolean {
+  return state === 'parked' && isSecondRefundReason(reason)
+}
+
+export function secondRefundStep(id = 'ID'): Advice {
+  return [
+    'If a job of another kind has the payment too, a redrive only parks this refund job again. Check the payment at the provider, and refund only what the other job will not. Then cancel this job, and close its entry',
+    act(`cancel ${id}`),
+    act(`account ${id}`),
+  ]
+}
 
 export function hasOtherCode({ reason }: { readonly reason: string | null }): boolean {
   return reason === 'STEP_CHANGED'

@@ -13,10 +13,12 @@ import {
   changedStep,
   hasOtherCode,
   isParkedByRefusal,
+  isSecondRefund,
   REFUSED_CALL_STEP,
   redriveStep,
   refusedStep,
   resolveStep,
+  secondRefundStep,
 } from '../operation-advice.ts'
 import { heldSteps } from '../parked-webhook-advice.ts'
 
@@ -157,7 +159,7 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
 }
 
 export const ACCOUNT_STEP: NextStep = [
-  "Look at all calls of the operation first, because one may be the other's refund. Refund or accept the rest. Then close one call, one operation, or all calls of an effect that needs no refund",
+  "Look at all calls of the operation first, because one may be the other's refund. A listed refund or reversal needs no undo, but check at the provider that no more was returned than was paid. Refund or accept the rest. Then close one call, one operation, or all calls of an effect that needs no refund",
   actCommand('account PROVIDER_KEY'),
   actCommand('account ID'),
   actCommand('account --all --effect NAME'),
@@ -173,7 +175,8 @@ function parkedStep(standstills: readonly Standstill[]): NextStep {
   const reasons = standstills.filter(({ state }) => state === 'parked').map(({ first }) => first.lastError)
   const changed = reasons.some((reason) => hasOtherCode({ reason: reason ?? null })) ? [changedStep()] : []
   const refused = reasons.some((reason) => isParkedByRefusal({ reason: reason ?? null })) ? [REFUSED_CALL_STEP] : []
-  const steps = [redriveStep(), ...changed, ...refused, ...heldSteps(reasons)]
+  const second = reasons.some((reason) => isSecondRefund({ state: 'parked', reason: reason ?? null }))
+  const steps = [redriveStep(), ...changed, ...refused, ...(second ? [secondRefundStep()] : []), ...heldSteps(reasons)]
   return inFull([steps.map(([task]) => task).join('. '), ...new Set(steps.flatMap(([, ...commands]) => commands))])
 }
 

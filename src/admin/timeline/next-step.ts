@@ -21,11 +21,13 @@ import {
   hasOtherCode,
   isKept,
   isParkedByRefusal,
+  isSecondRefund,
   needsCaller,
   REFUSED_CALL_STEP,
   redriveStep,
   refusedStep,
   resolveStep,
+  secondRefundStep,
 } from '../operation-advice.ts'
 import { heldSteps, isHeldEvent } from '../parked-webhook-advice.ts'
 import { openWait, waitText } from '../waiting-job-advice.ts'
@@ -94,6 +96,7 @@ function steps(operation: LinkedOperation, job: JobRecord, why: WhyWaiting | und
     return [['awaitsSignal', [`${text}. If that signal was lost, send it`, command], more]]
   }
   if (isHeldEvent(job)) return heldSteps([job.reason], id).map((advice) => ['needsRedrive', advice])
+  if (isSecondRefund(job)) return [['needsCare', secondRefundStep(id)]]
   if (isKept(job)) return [['needsCheck', expiredStep(id)]]
   const next = steps
     .filter((step) => !awaitsCheck(step))

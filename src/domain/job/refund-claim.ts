@@ -12,6 +12,7 @@ import type { Engine } from '../operation/engine.ts'
 import { runTransaction } from '../operation/retry-loop.ts'
 import type { RefundStep } from './options.ts'
 import { GivenBack } from './owner/release-without-failure.ts'
+import { secondRefundReason } from './second-refund-reason.ts'
 
 const SCOPE = 'effectively-once:refund'
 
@@ -41,6 +42,6 @@ interface Claim {
 }
 
 function secondKind({ kind }: Claim): GivenBack {
-  const reason = `a job of ${kind} has this payment too, and may have refunded it`
+  const reason = secondRefundReason(kind)
   return new GivenBack('parked', reason, `${reason}. Check the payment at the provider, then cancel this job`)
 }

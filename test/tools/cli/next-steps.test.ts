@@ -1,6 +1,7 @@
 /** The next step that an error or `list` gives fits the mistake. */
 import { expect, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
+import { type LiveOnce, rejected } from '../../../src/index.ts'
 import { inMemory, onPostgres } from '../../support/scenes/list.ts'
 
 const ROUTE = { scope: () => 'shop', operation: 'POST /orders' }
@@ -34,4 +35,24 @@ test('list explains why a request stopped, and an act with another id says which
   expect((await cli('list', '--still-ms', '0')).out).toContain('the handler threw or answered 5xx')
   expect((await cli('redrive', 'o-1', ...ACT)).out).toMatch(/column ID of `list`, not its key/)
   expect((await cli('redrive', '--inbox', crypto.randomUUID(), ...ACT)).out).toMatch(/not its message id/)
+})
+
+test('list and show tell a person to cancel the second refund job of a payment, not to redrive it', async (context) => {
+  const { cli, ...scene } = await onPostgres(context)
+  const once = scene.once as LiveOnce<unknown>
+  const call = (direction: 'in' | 'refund') =>
+    ({ request: null, delivery: 'keyed', facts: { direction }, call: () => ({ id: 'ch_1' }) }) as const
+  const refundOf = (name: string) => once.defineRefund(name, { handler: (op) => op.effect('send', call('refund')) })
+  const kinds = [refundOf('old'), refundOf('new')]
+  await once.run({ scope: 'shop', key: 'o-1', payload: null }, async (op) => {
+    for (const [at, undo] of kinds.entries()) await op.effect(`charge-${at}`, { ...call('in'), undo })
+    return rejected('NO')
+  })
+  await (await once.work()).drain()
+  const [parked] = await once.admin.unfinished({ states: ['parked'] })
+  for (const { out } of [await cli('list'), await cli('show', parked?.id ?? '')]) {
+    expect(out.replace(/\s+/g, ' ')).toMatch(/Check the payment at the provider.* effectively-once cancel /)
+    expect(out).not.toContain('effectively-once redrive')
+  }
+  expect(JSON.stringify(await once.admin.standstills({ stillMs: 0 }))).toContain('Then cancel this job')
 })

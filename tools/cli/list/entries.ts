@@ -16,11 +16,13 @@ import {
   hasOtherCode,
   isKept,
   isParkedByRefusal,
+  isSecondRefund,
   needsCaller,
   REFUSED_CALL_STEP,
   reasonText,
   redriveStep,
   resolveStep,
+  secondRefundStep,
 } from '../../../src/admin/operation-advice.ts'
 import { heldSteps, isHeldEvent } from '../../../src/admin/parked-webhook-advice.ts'
 import type { Quarantined } from '../../../src/admin/repair/quarantine.ts'
@@ -44,12 +46,13 @@ export const ENTRY_TABLES: Record<keyof Entries, (entries: Entries) => Table> = 
 }
 
 function operationTable({ operations }: Entries): Table {
-  const others = operations.filter((job) => !isKept(job) && !isHeldEvent(job))
+  const others = operations.filter((job) => !isKept(job) && !isHeldEvent(job) && !isSecondRefund(job))
   const advice: Advice[] = [
     ['See the steps, calls and history of one', 'show ID'],
     ...(operations.some(({ unknownEffects }) => unknownEffects.length > 0) ? [resolveStep()] : []),
     ...(operations.some(({ cancelled }) => cancelled) ? [CANCELLED_STEP] : []),
     ...(operations.some(isKept) ? [expiredStep()] : []),
+    ...(operations.some(isSecondRefund) ? [secondRefundStep()] : []),
     ...heldSteps(operations.filter(isHeldEvent).map(({ reason }) => reason)),
     ...(others.some(({ state }) => state === 'parked') ? [redriveStep()] : []),
     ...(others.some(isParkedByRefusal) ? [REFUSED_CALL_STEP] : []),
