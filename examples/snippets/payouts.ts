@@ -1,37 +1,68 @@
-/** A marketplace charges a buyer and pays the seller. A cancel reverses the transfer and refunds the charge. */
-import { type CallFacts, createOnce } from 'effectively-once'
+/** A marketplace charges a buyer and pays the seller. The buyer returns a part, and a cancel then undoes the rest. */
+import { type CallFacts, createOnce, type LiveOp } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
-const once = createOnce({ store: postgres(pool), errorDetails: true })
+const once = createOnce({ store: postgres(pool), errorDetails: true, quiet: true })
 await once.migrate()
 
 type Order = { id: string; seller: string; cents: number }
+type Direction = CallFacts['direction']
 
-// In place of your provider.
-const payments = new Map<string, number>()
-const amountOf = (id: string) => payments.get(id) ?? 0
-function post(path: string, { amount }: { amount: number }, idempotencyKey: string) {
-  payments.set(idempotencyKey, amount)
-  return { id: idempotencyKey, path }
+// In place of your provider and your table of returns.
+const payments = new Map<string, { id: string; amount: number; of: string }>()
+let sellerHasFunds = false
+function post(path: string, request: { amount: number; of: string }, idempotencyKey: string) {
+  // The effect throws a failed Response.
+  if (path === '/reversals' && !sellerHasFunds) return Response.json({}, { status: 402 }) as never
+  const payment = { id: `${path}/${request.of}`, ...request }
+  payments.set(idempotencyKey, payment)
+  return payment
 }
+const restOf = (payment: string) =>
+  [...payments.values()].reduce(
+    (rest, { id, of, amount }) => rest + (id === payment ? amount : of === payment ? -amount : 0),
+    0,
+  )
+const returnOf = (_id: string) => ({
+  charge: '/charges/order-7',
+  transfer: '/transfers/ann',
+  cents: 1000,
+})
 
 // #region payout
-const move = (direction: CallFacts['direction'], path: string, amount: number, of: string) =>
+const move = (direction: Direction, path: string, amount: number, of: string) =>
   ({
     request: { amount, of },
     facts: { amount, currency: 'EUR', direction },
     delivery: 'keyed',
-    call: (request: { amount: number }, { idempotencyKey }: { idempotencyKey: string }) =>
-      post(path, request, idempotencyKey),
+    call: (
+      request: { amount: number; of: string },
+      { idempotencyKey }: { idempotencyKey: string },
+    ) => post(path, request, idempotencyKey),
   }) as const
 
+async function giveBack(
+  op: LiveOp<unknown>,
+  direction: 'in' | 'refund',
+  payment: string,
+  most = Infinity,
+) {
+  const name = direction === 'in' ? 'reversal' : 'refund'
+  const rest = await op.effect(`rest-for-${name}`, {
+    request: payment,
+    delivery: 'at-least-once',
+    call: restOf,
+  })
+  if (rest > 0) await op.effect(name, move(direction, `/${name}s`, Math.min(rest, most), payment))
+}
+
 const refund = once.defineRefund('charge.refund', {
-  handler: (op, { id }) => op.effect('send', move('refund', '/refunds', amountOf(id), id)),
+  handler: (op, { id }) => giveBack(op, 'refund', id),
 })
 const reversal = once.defineRefund('transfer.reverse', {
-  handler: (op, { id }) => op.effect('send', move('in', '/reversals', amountOf(id), id)),
+  handler: (op, { id }) => giveBack(op, 'in', id),
 })
 
 const sale = once.define('market.sale', {
@@ -46,18 +77,43 @@ const sale = once.define('market.sale', {
 })
 // #endregion
 
+// #region return
+const partReturn = once.defineRefund('market.return', {
+  async handler(op, { id }) {
+    const { charge, transfer, cents } = await op.memo('return', () => returnOf(id))
+    await giveBack(op, 'refund', charge, cents)
+    await giveBack(op, 'in', transfer, Math.round(cents * 0.9))
+  },
+})
+// #endregion
+
 const worker = await once.work()
+async function report(what: string) {
+  await worker.drain()
+  const parked = await once.admin.unfinished({ states: ['parked'] })
+  console.log(
+    `${what}: paid ${restOf('/charges/order-7')}, passed on ${restOf('/transfers/ann')}, parked ${parked.length}`,
+  )
+  return parked
+}
+
 await sale.add({ id: 'order-7', seller: 'ann', cents: 4200 })
-await worker.drain()
-console.log('sold:', ...payments.values())
+await report('sold')
+await partReturn.add({ id: 'return-1' })
+const parked = await report('returned')
+sellerHasFunds = true
+for (const { id } of parked)
+  await once.admin.redrive({ id }, { actor: 'ann', reason: 'the seller has funds' })
+await report('redriven')
 await sale.cancel('order-7')
-await worker.drain()
-console.log('cancelled:', ...[...payments.values()].sort((one, other) => other - one))
-console.log('listed:', (await once.admin.unaccounted()).length)
+await report('cancelled')
+console.log('listed for a check:', (await once.admin.unaccounted()).length)
 await once.close()
 await pool.end()
 
 // Output:
-// sold: 4200 3780
-// cancelled: 4200 4200 3780 3780
-// listed: 0
+// sold: paid 4200, passed on 3780, parked 0
+// returned: paid 3200, passed on 3780, parked 1
+// redriven: paid 3200, passed on 2880, parked 0
+// cancelled: paid 0, passed on 0, parked 0
+// listed for a check: 2

@@ -18,6 +18,8 @@ interface Call {
   readonly mayStay?: boolean
   /** Default `handler`. */
   readonly place?: 'handler' | 'refund-job' | 'compensation'
+  /** An earlier call of its operation has declared `out` or `refund`, and is done. */
+  readonly followsPayout?: boolean
 }
 
 export interface Movement {
@@ -33,12 +35,16 @@ export interface Movement {
 export const NO_MOVEMENT: Movement = { direction: undefined, isDeclared: false, isMoney: false, isOwed: false }
 
 export function movementOf(call: Call): Movement {
-  const { declared, hasAmount, place = 'handler' } = call
+  const { declared, hasAmount, place = 'handler', followsPayout = false } = call
   const direction = declared ?? guessedDirection(call)
   const isDeclared = declared !== undefined
-  // Money that a compensation takes back, as from a seller, is no customer's payment.
-  const isOwed = direction === 'in' ? isDeclared && place !== 'handler' : direction !== undefined
+  // Money that comes back after it went out, as from a seller, is no customer's payment.
+  const isOwed = direction === 'in' ? isDeclared && (place !== 'handler' || followsPayout) : direction !== undefined
   return { direction, isDeclared, isMoney: isDeclared || hasAmount, isOwed }
+}
+
+export function paysOut({ direction, isDeclared }: Movement): boolean {
+  return isDeclared && direction !== 'in'
 }
 
 /**

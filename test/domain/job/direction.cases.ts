@@ -50,6 +50,20 @@ export function directionCases(openShop: () => Shop): void {
     expect((await shop.once.admin.show(shop.name))?.state).toBe(state)
   })
 
+  test.for<[string, string, Step]>([
+    ['a transfer', 'parked', OUT],
+    ['a refund', 'parked', call('b', moves('refund'))],
+    ['a charge', 'rejected', IN],
+    ['a refused transfer', 'rejected', caught(call('b', { ...moves('out'), ...refusal(400) }))],
+    ['an undeclared payout', 'rejected', call('payout', MONEY)],
+  ])('a 402 for money that comes in after %s leaves the job %s', async ([, state, before]) => {
+    const shop = open()
+    const handler = inOrder(before, call('c', { ...moves('in'), ...refusal(402) }))
+    await orderOf(shop, handler, { whenRefused: 'park' }).add(null)
+    await workAll(shop)
+    expect((await shop.once.admin.show(shop.name))?.state).toBe(state)
+  })
+
   test.for<[string, Step[], string[]]>([
     ['a reversal undoes a transfer', [OUT, undo('u', call('c', moves('in')))], []],
     ['a refund undoes no transfer', [IN, OUT, undo('u', call('c', moves('refund')))], ['b cancelled']],
