@@ -16,8 +16,8 @@ export const exploreMutants: readonly Mutant[] = [
   ...inFile('tools/explore/verdict.ts', {
     'explore-passes-listed-job': ['if (open.size > 0)', 'if (false)', NO_PASS, 'an unknown call needs a person'],
     'explore-passes-lost-refund': [
-      'isNotUndone && listed.length > 0',
-      'isNotUndone',
+      'isBeyondRepair && listed.length > 0',
+      'isBeyondRepair',
       MISTAKES,
       'a refused refund passes only if it is listed',
     ],

@@ -22,6 +22,8 @@ export interface Effect {
   readonly place: Place
   /** It is `at-least-once`. */
   readonly mayRepeat: boolean
+  /** Its provider stores an error of its own for the key, as version 1 of Stripe's API does. */
+  readonly storesErrors: boolean
   calls: number
   movement?: Parameters<NonNullable<Span['moves']>>[0]
 }
@@ -33,6 +35,8 @@ interface Activity {
   readonly process: Process
   readonly number: number
 }
+
+const NOT_REACHED = { step: '', place: NOWHERE, mayRepeat: false, storesErrors: false }
 
 /** The words of the story for the results of events. */
 const WORDS: Readonly<Record<string, string>> = { inDoubt: 'in doubt', unresolved: 'unknown', leaseLost: 'stopped' }
@@ -56,7 +60,10 @@ export class Activities {
   readonly #openEffects = new Set<Effect>()
   readonly #open = new Set<Activity>()
   /** By the id of the operation and the name of the step. */
-  readonly #reached = new Map<string, Pick<Effect, 'place' | 'mayRepeat'> & { readonly step: string }>()
+  readonly #reached = new Map<
+    string,
+    Pick<Effect, 'place' | 'mayRepeat' | 'storesErrors'> & { readonly step: string }
+  >()
   #count = 0
   /** The effects for which a call was seen, in any attempt. */
   readonly #seen = new Set<string>()
@@ -80,14 +87,16 @@ export class Activities {
         this.place = () => place() ?? before()
         if (call === undefined) return
         const step = `${id} ${call.storedName}`
-        this.#reached.set(`${id} ${name}`, { step, place, mayRepeat: call.options?.delivery === 'at-least-once' })
-        this.#findings.requested(step, name, call.options?.request, place)
+        const { request, delivery, provider } = call.options ?? {}
+        const how = { mayRepeat: delivery === 'at-least-once', storesErrors: provider === 'stripeV1' }
+        this.#reached.set(`${id} ${name}`, { step, place, ...how })
+        this.#findings.requested(step, name, request, place)
       },
       start: (part, name, facts) => {
         const [operationId, number] = [facts?.id ?? '', ++this.#count]
-        const { step = '', place = NOWHERE, mayRepeat = false } = this.#reached.get(`${operationId} ${name}`) ?? {}
+        const { step, ...reached } = this.#reached.get(`${operationId} ${name}`) ?? NOT_REACHED
         const attempt = { owner: step, number: String(number) }
-        const effect: Effect = { operationId, name, attempt, place, mayRepeat, calls: 0 }
+        const effect: Effect = { ...reached, operationId, name, attempt, calls: 0 }
         if (part === 'job') this.#kinds.set(facts?.id, name)
         if (part === 'effect') this.#openEffects.add(effect)
         const activity = { part, name, id: facts?.id, process, number }

@@ -15,12 +15,13 @@ import type { Story } from './story.ts'
 
 export const PAYMENT_FAILS = 'payment fails'
 const PAYMENT_SUCCEEDS = 'payment succeeds later'
+const STORED_ERROR = 'status 500 stored'
 const READS = ['GET', 'HEAD']
 
 const DECLINED = { status: 402, body: errorBody(402, 'card_error', 'card_declined') }
 /** No card is involved when a provider refuses to undo something. */
 const NOT_UNDONE = json(400, errorBody(400, 'invalid_request_error', 'charge_disputed'))
-/** As from a gateway. A provider may store its own 500 for the key. */
+const INTERNAL_ERROR = json(500, errorBody(500, 'api_error', 'internal'))
 const UNAVAILABLE = json(503, errorBody(503, 'api_error', 'unavailable'))
 
 interface Break {
@@ -58,6 +59,11 @@ const BREAKS: Readonly<Record<string, Break>> = {
     isCarriedOut: true,
     text: (name) => `the provider carries out ${name}, and answers with a 503`,
   },
+  [STORED_ERROR]: {
+    answer: INTERNAL_ERROR,
+    isCarriedOut: true,
+    text: (name) => `the provider carries out ${name}, and stores a 500 for its key`,
+  },
   'status 409': {
     answer: json(409, errorBody(409, 'idempotency_error', 'idempotency_key_in_use')),
     isCarriedOut: true,
@@ -93,8 +99,8 @@ interface Carried {
 
 export class Calls {
   count = 0
-  /** The call that the provider has refused to undo, which no handler can make good. */
-  notUndone: string | undefined
+  /** What the provider has done that a handler may be unable to make good, such as to refuse a refund. */
+  beyondRepair: string | undefined
   readonly #host: CallHost
   /** A provider declines only a request that it has not carried out, and gives each repeat the same answer. */
   readonly #requests = new Map<string, Answer | 'sent'>()
@@ -120,7 +126,7 @@ export class Calls {
     const intent = `${route} ${effect === undefined ? call.body : effect.operationId + effect.name}`
     const request = call.key === undefined ? intent : `${route} ${call.key}`
     const known = this.#requests.get(request)
-    const fault = choose(this.#faultsOf(call, isWrite, known === undefined, effect !== undefined))
+    const fault = choose(this.#faultsOf(call, isWrite, known === undefined, effect))
     const broken = BREAKS[fault ?? '']
     if (broken?.isCarriedOut === false) {
       story.fault(broken.text(name))
@@ -143,17 +149,25 @@ export class Calls {
       this.#requests.set(request, 'sent')
       this.#intents.add(intent)
       if (answer !== undefined && answer.status < 300)
-        this.#noteCarried(call, caller, { key: call.key, id: objectIn(answer.body).id, isLost: broken !== undefined })
+        this.#noteCarried(call, caller, {
+          key: call.key,
+          id: objectIn(answer.body)['id'],
+          isLost: broken !== undefined,
+        })
     }
     if (answer !== undefined && (fault === PAYMENT_FAILS || fault === PAYMENT_SUCCEEDS)) {
       answer = this.#processing(call, answer, name, fault === PAYMENT_FAILS ? 'failed' : 'succeeded')
       if (call.key !== undefined) this.#requests.set(request, answer)
     }
+    if (fault === STORED_ERROR) {
+      this.#requests.set(request, INTERNAL_ERROR)
+      this.beyondRepair = `has stored a 500 for ${name}`
+    }
     if (broken !== undefined) story.fault(broken.text(name))
     return [broken === undefined ? answer : broken.answer, isWrite]
   }
 
-  #faultsOf({ key, path }: Call, isWrite: boolean, isNew: boolean, isEffect: boolean): string[] {
+  #faultsOf({ key, path }: Call, isWrite: boolean, isNew: boolean, effect: Effect | undefined): string[] {
     const { strict = false, processing = {} } = this.#host.settings
     const isPayment = isWrite && isNew && Object.hasOwn(processing, path)
     const applies = {
@@ -164,9 +178,10 @@ export class Calls {
       'status 401': strict,
       'status 503': strict,
       'status 503 after': strict && isWrite,
+      [STORED_ERROR]: strict && isWrite && isNew && key !== undefined && effect?.storesErrors === true,
       'status 409': strict && isWrite && key !== undefined,
       // Only an effect is sure to have a time-out.
-      'time out': strict && isEffect,
+      'time out': strict && effect !== undefined,
       [PAYMENT_SUCCEEDS]: isPayment,
       [PAYMENT_FAILS]: isPayment,
     }
@@ -208,7 +223,7 @@ export class Calls {
       isOwed ||
       (!isDeclared && namesUndoing(call.path)) ||
       (effect !== undefined && (await world.database.isCompensating(effect.operationId)))
-    if (undoes) this.notUndone = name
+    if (undoes) this.beyondRepair = `has refused ${name}`
     const answer = undoes ? NOT_UNDONE : json(decline.status, decline.body)
     story.fault(`${name} is ${undoes ? 'refused' : 'declined'} with a ${answer.status}`)
     return answer

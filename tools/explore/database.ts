@@ -150,6 +150,13 @@ export class Database {
     return atMs ?? Number.POSITIVE_INFINITY
   }
 
+  /** The messages that a relay has put aside, because no listener takes their topic. */
+  parkedMessages(): Promise<{ readonly topic: string; readonly reason: string }[]> {
+    return this.#run(
+      `select topic, coalesce(last_error, reason) as reason from ${this.#schema}.outbox_parked order by seq`,
+    )
+  }
+
   async hasMessages(): Promise<boolean> {
     return (await this.#run(`select from ${this.#schema}.outbox limit 1`)).length > 0
   }

@@ -113,7 +113,7 @@ export class Driver {
     const { clock, database } = this.#world
     // Before its first claim a worker may still load its code, which takes long on a busy machine.
     const hasClaimed = typeof process.worker?.health().lastAnswerAgeMs === 'number'
-    const isLimited = process.runs === 'worker' && hasClaimed && !process.isWorking && !process.listeners.isRunning
+    const isLimited = process.runs === 'worker' && hasClaimed && !process.isWorking
     const atMs = Math.min(clock.awaitedAtMs, isLimited ? clock.nowMs + LIMIT_WAIT_MS : Number.POSITIVE_INFINITY)
     const isLong = atMs - clock.nowMs > SHORT_MS
     if (silentMs > SILENCE_MAX_MS) throw new NoVerdict('The application waits for something that explore cannot see.')

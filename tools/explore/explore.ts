@@ -9,7 +9,13 @@ import { PAYMENT_FAILS } from './calls.ts'
 import { Clock } from './clock.ts'
 import { Database } from './database.ts'
 import { Network } from './network.ts'
-import { type ExploredApp, type ExploreProviders, type LiveExploreOptions, type Settings, settingsOf } from './options.ts'
+import {
+  type ExploredApp,
+  type ExploreProviders,
+  type LiveExploreOptions,
+  type Settings,
+  settingsOf,
+} from './options.ts'
 import { placeOfError } from './place.ts'
 import { Progress } from './progress.ts'
 import { ExploreFailed, type ExploreFailure, type ExploreResult, type Finding, NoVerdict, Problem } from './result.ts'
@@ -192,13 +198,18 @@ class Exploration {
     return made.flatMap((offer, choice) =>
       choice <= (last?.choice ?? -1)
         ? []
-        : offer.faults.filter((name) => follows(name) && !(offer.isSilent && AS_A_MOMENT_BEFORE.test(name))).map((name) => ({ faults: [...faults, { choice, name }], earlier: made })),
+        : offer.faults
+            .filter((name) => follows(name) && !(offer.isSilent && AS_A_MOMENT_BEFORE.test(name)))
+            .map((name) => ({ faults: [...faults, { choice, name }], earlier: made })),
     )
   }
 
   /** Whether the fault sends the job down a path that the run without faults has not taken. */
   #turns(fault: string): boolean {
-    return /^(decline$|late |never |payment )/.test(fault) || Object.hasOwn(this.#settings.possible ?? {}, fault.replace(/ \d$/, ''))
+    return (
+      /^(decline$|late |never |payment )/.test(fault) ||
+      Object.hasOwn(this.#settings.possible ?? {}, fault.replace(/ \d$/, ''))
+    )
   }
 
   #failIfUntried(): void {
@@ -227,8 +238,12 @@ class Exploration {
         ? 'pairs of faults, because `faultsMax` is 1'
         : 'a second fault after a crash, a broken call or commit, or an early or repeated event; and any third fault',
       ...(next === undefined ? ['a deploy, because `next` is not given'] : []),
-      ...(strict === true ? [] : ['a 401, a 409, a 503, a time-out, a conflict and a lost commit, because `strict` is not set']),
-      ...(processing === undefined && provider !== undefined ? ['a payment that is processing first, because `processing` is not given'] : []),
+      ...(strict === true
+        ? []
+        : ['a 401, a 409, a 5xx, a time-out, a conflict and a lost commit, because `strict` is not set']),
+      ...(processing === undefined && provider !== undefined
+        ? ['a payment that is processing first, because `processing` is not given']
+        : []),
       ...(customers === 1 ? ['a race between customers, because `customers` is 1'] : []),
       'transactions that overlap, because PGlite runs one at a time',
       'a frozen process, a fail-over, and an outage that outlasts the keys of the provider',

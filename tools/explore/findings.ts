@@ -53,7 +53,8 @@ export class Findings {
   requested(step: string, name: string, request: unknown, place: Place): void {
     const [before, now] = [this.#requests.get(step), jsonOf(request)]
     this.#requests.set(step, now)
-    const fields = before === undefined || now === undefined ? [] : changes(JSON.parse(before), JSON.parse(now), 'request')
+    const fields =
+      before === undefined || now === undefined ? [] : changes(JSON.parse(before), JSON.parse(now), 'request')
     if (fields.length === 0) return
     const names = fields.slice(0, FIELDS_MAX).join(', ')
     this.add(`"${name}" has another ${names} in a later attempt. Take such a value from op.memo or the payload.`, place)

@@ -11,9 +11,6 @@ import { here, NOWHERE, type Place } from './place.ts'
 
 type Named = Readonly<Record<string, LiveListener<unknown>>>
 
-/** The longest value: the driver notices a stall. */
-const DRAIN_MS = 86_400_000
-
 const NOT_LISTENING: Listeners = {
   drain: async () => {},
   stop: async () => {},
@@ -23,7 +20,6 @@ const NOT_LISTENING: Listeners = {
 export class ExploredListeners {
   /** Of the first call of `once.listen`. */
   place: Place = NOWHERE
-  isRunning = false
   readonly #calls: (readonly [Named, ListenOptions | undefined])[] = []
 
   get exist(): boolean {
@@ -41,12 +37,7 @@ export class ExploredListeners {
     return Promise.resolve(NOT_LISTENING)
   }
 
-  /** All start before any drains, or the first relay would find no listener for the topics of the others. */
-  async drain(once: LiveOnce<unknown>): Promise<void> {
-    this.isRunning = true
-    const started = await Promise.all(this.#calls.map(([listeners, options]) => once.listen(listeners, options)))
-    for (const listeners of started) await listeners.drain({ timeoutMs: DRAIN_MS })
-    for (const listeners of started) await listeners.stop()
-    this.isRunning = false
+  start(once: LiveOnce<unknown>): Promise<Listeners[]> {
+    return Promise.all(this.#calls.map(([listeners, options]) => once.listen(listeners, options)))
   }
 }

@@ -63,6 +63,8 @@ export class Network {
   readonly #servers = new Set<Server>()
   /** Of the last request. */
   place: Place = NOWHERE
+  /** After an abort, `fetch` opens a connection for which it has no request yet. */
+  hasAborted = false
 
   static async start(): Promise<Network> {
     const network = new Network()
@@ -90,10 +92,11 @@ export class Network {
   install(host: NetworkHost): Restore[] {
     this.#host = host
     this.place = NOWHERE
+    this.hasAborted = false
     const [connect, write] = [Reflect.get(Socket.prototype, 'connect'), Reflect.get(Socket.prototype, 'write')]
     const listen = Reflect.get(Server.prototype, 'listen')
     const routed = (socket: Socket, target: Target) => this.#routed(socket, target, host)
-    const sockets = this.#sockets
+    const [sockets, inTransit] = [this.#sockets, this.#inTransit]
     const adopt = (server: Server) => this.#adopt(server)
     const realFetch = fetch
     return [
@@ -112,6 +115,7 @@ export class Network {
       }),
       // A connection that is older than the run, such as one that `fetch` has kept alive. Pipes have no port.
       replace(Socket.prototype, 'write', function (this: Socket, ...given: unknown[]) {
+        if (sockets.get(this) !== undefined && this.bytesWritten === 0) inTransit.add(this)
         const isForeign = isInApplication() && !sockets.has(this) && this.remotePort !== undefined
         if (!isForeign) return Reflect.apply(write, this, given)
         sockets.set(this, undefined)
@@ -162,6 +166,10 @@ export class Network {
     this.#sockets.set(socket, isProvider ? target : undefined)
     if (isProvider) {
       this.#inTransit.add(socket.once('close', () => this.#inTransit.delete(socket)))
+      socket.prependOnceListener(
+        'connect',
+        () => this.hasAborted && socket.bytesWritten === 0 && this.#inTransit.delete(socket),
+      )
       return { host: '127.0.0.1', port: this.#port }
     }
     const ports = [...this.#servers].map((server) => (server.address() as AddressInfo | null)?.port)

@@ -122,7 +122,11 @@ export interface Settlement {
 }
 
 /** An `OutsideEvent` with its third argument. */
-export type LiveOutsideEvent<App, Provider, More = unknown> = (app: App, provider: Provider, visit: Visit & More) => unknown
+export type LiveOutsideEvent<App, Provider, More = unknown> = (
+  app: App,
+  provider: Provider,
+  visit: Visit & More,
+) => unknown
 
 export interface LiveExploredEnd<App, Provider> extends ExploredEnd<App, Provider> {
   /** `accept` declares that one is harmless, such as a repeated search. */
@@ -144,7 +148,7 @@ export interface LiveExploreOptions<App extends ExploredApp, Provider extends Ex
   readonly check: (end: LiveExploredEnd<App, Provider>) => unknown
   /** `start` and each event come once for each customer. Default 1; 1 to 5. */
   readonly customers?: number | undefined
-  /** Also tries a 401, a 409, a 503, a time-out, a conflict and a lost commit, and fails for each finding. Default false. */
+  /** Also tries a 401, a 409, a 5xx, a time-out, a conflict and a lost commit, and fails for each finding. Default false. */
   readonly strict?: boolean | undefined
 }
 

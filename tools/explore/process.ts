@@ -103,7 +103,9 @@ export class Process {
     known.add(engine)
     const [part] = engine.registry.parts
     if (part !== undefined)
-      throw refusal(`must not start its ${part.kind}. It may call once.work() and once.listen(), and explore runs those`)
+      throw refusal(
+        `must not start its ${part.kind}. It may call once.work() and once.listen(), and explore runs those`,
+      )
     this.#app = app
     return engine
   }

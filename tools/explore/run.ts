@@ -18,7 +18,14 @@ import { Calls, PAYMENT_FAILS } from './calls.ts'
 import { Driver, type World } from './driver.ts'
 import { Findings } from './findings.ts'
 import type { Call } from './network.ts'
-import { checkServers, type ExploreProvider, type ExploreProviders, type Settings, type Settlement, serversOf } from './options.ts'
+import {
+  checkServers,
+  type ExploreProvider,
+  type ExploreProviders,
+  type Settings,
+  type Settlement,
+  serversOf,
+} from './options.ts'
 import { NOWHERE, type Place } from './place.ts'
 import { Process } from './process.ts'
 import { replace } from './replace.ts'
@@ -37,7 +44,9 @@ const NOT_WORKING: Working = {
 }
 
 /** The schedule has an event at a moment at which it is not possible. */
-export class NotPossible extends Error {}
+export class NotPossible extends Error {
+  declare readonly place?: undefined
+}
 
 /** How often the clock may jump before an unfinished job counts as endless. */
 const JUMPS_MAX = 100
@@ -221,10 +230,15 @@ export class Run {
     return ended !== undefined
   }
 
+  /** The driver lets the listeners go on until they hold nothing. Their own `drain` would poll. */
   async #deliver(main: Process): Promise<true> {
-    const ended = await this.#driver.run(main, 'worker', () => main.listeners.drain(main.app.once))
-    if (ended?.status === 'rejected')
-      throw new Problem(`The listeners fail: ${messageOf(ended.reason)}`, { cause: ended.reason, place: main.listeners.place() })
+    const started = await this.#driver.run(main, 'worker', () => main.listeners.start(main.app.once))
+    if (started?.status === 'rejected') {
+      const cause: unknown = started.reason
+      throw new Problem(`once.listen fails: ${messageOf(cause)}`, { cause, place: main.listeners.place() })
+    }
+    if (started !== undefined)
+      await this.#driver.run(main, 'worker', () => Promise.all(started.value.map((listeners) => listeners.stop())))
     return true
   }
 
@@ -321,8 +335,9 @@ export class Run {
       const caller = process?.callsAsApp === true ? { effect, attempt: this.activities.attemptOf(process) } : undefined
       const [answer, hasChanged] = await this.calls.send(call, caller)
       this.#hasChanged ||= hasChanged
-      if (answer === 'none') this.#driver.isUnanswered = () => this.activities.openEffect === effect
-      else process?.held.unshift({ isTransaction: false, pass: () => call.end(answer) })
+      if (answer !== 'none') return void process?.held.unshift({ isTransaction: false, pass: () => call.end(answer) })
+      this.#driver.isUnanswered = () => this.activities.openEffect === effect
+      this.#world.network.hasAborted = true
     }
     process?.held.push({ isTransaction: false, pass })
   }
@@ -341,7 +356,8 @@ export class Run {
     const { attempts, rejections, place } = this.activities
     const name = Object.keys(this.#settings.expected ?? {}).at(-1)
     const senders = this.#events.filter(({ event }) => event === name)
-    if (name !== undefined && senders.every((one) => one.attempts === attempts)) this.#unheard ??= { name, rejections, place }
+    if (name !== undefined && senders.every((one) => one.attempts === attempts))
+      this.#unheard ??= { name, rejections, place }
   }
 
   /** @returns whether one has come. */
@@ -433,11 +449,12 @@ export class Run {
 
   async #judge(): Promise<void> {
     const main = (this.#main ??= await this.#boot())
-    const { notUndone } = this.calls
+    const { beyondRepair } = this.calls
     const isCutShort = this.#jumps >= JUMPS_MAX
     if (isCutShort)
       this.leftOut.add(`the time after ${JUMPS_MAX} jumps of the clock, in a schedule with a job that stays due`)
     this.#judgeWhatWasIgnored()
+    const parked = main.listeners.exist ? await this.#world.database.parkedMessages() : []
     const isChecked = await this.#own(main, () =>
       judge(this.#settings, {
         app: main.app,
@@ -446,15 +463,15 @@ export class Run {
         faults: this.choices.faults,
         senders: [...this.#starts, ...this.#events],
         findings: this.unaccepted,
+        parked,
         listenedAt: main.listeners.exist ? main.listeners.place : undefined,
         error: this.#error,
         isCutShort,
         leftMs: this.#endAtMs - this.#world.clock.nowMs,
-        isNotUndone: notUndone !== undefined,
+        isBeyondRepair: beyondRepair !== undefined,
       }),
     )
-    if (!isChecked)
-      this.leftOut.add(`the books after the provider has refused ${notUndone}, which is listed for a person`)
+    if (!isChecked) this.leftOut.add(`the books after the provider ${beyondRepair}, which is listed for a person`)
     if (schedulesOf(engineOf('explore', main.app.once)).schedules.size > 0)
       this.leftOut.add('the ticks of `once.schedule`')
     if (await this.#world.database.hasMessages())
@@ -465,12 +482,17 @@ export class Run {
     const { faults } = this.choices
     if (faults.join() === PAYMENT_FAILS && this.findings.deeds === this.#usualDeeds) {
       const cure = 'Wait for the event that settles a payment which is processing.'
-      this.findings.add(`A payment has failed, and the application does the same as after a good one. ${cure}`, this.place)
+      this.findings.add(
+        `A payment has failed, and the application does the same as after a good one. ${cure}`,
+        this.place,
+      )
     }
     const { name, rejections = Number.POSITIVE_INFINITY, place = NOWHERE } = this.#unheard ?? {}
     if (faults.length > 0 || this.activities.rejections <= rejections) return
     const problem = `Without any fault, "${name}" wakes no job, which then times out and is rejected.`
-    throw new NoVerdict(`${problem} Check the type of the event, and the key and name of its signal.`, { place: place() })
+    throw new NoVerdict(`${problem} Check the type of the event, and the key and name of its signal.`, {
+      place: place(),
+    })
   }
 }
 

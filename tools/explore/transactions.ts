@@ -90,7 +90,9 @@ export class Transactions {
   }
 
   #given([first, second]: readonly unknown[]): void {
-    const { text, values = second } = (typeof first === 'string' ? { text: first } : Object(first)) as Partial<Statement>
+    const { text, values = second } = (
+      typeof first === 'string' ? { text: first } : Object(first)
+    ) as Partial<Statement>
     if (typeof text !== 'string' || text.includes(OUR_LABEL)) return
     // The pool gives its statement to a client later, without the caller's stack.
     const [place, before] = [here(), this.statement.text === text ? this.statement.place : NOWHERE]

@@ -22,10 +22,11 @@ export interface Ended extends Omit<ExploredEnd<ExploredApp, ExploreProviders | 
   readonly isCutShort: boolean
   /** Of the option `forMs`. A job may wait for longer. */
   readonly leftMs: number
-  /** The provider has refused to undo something, so the books cannot be right. */
-  readonly isNotUndone: boolean
+  /** The provider has refused to undo something, or hides a result, so the books may have to be wrong. */
+  readonly isBeyondRepair: boolean
   /** `check` takes those out that it accepts. */
   readonly findings: Set<Finding>
+  readonly parked: readonly { readonly topic: string; readonly reason: string }[]
   /** Of `once.listen`, if the application has called it. */
   readonly listenedAt: Place | undefined
 }
@@ -40,12 +41,12 @@ const ACCEPT = 'If that is the right end, call accept() on this entry of `listed
  */
 export async function judge(
   { check, strict }: Settings,
-  { senders, error, isCutShort, leftMs, isNotUndone, findings, listenedAt, ...end }: Ended,
+  { senders, error, isCutShort, leftMs, isBeyondRepair, findings, parked, listenedAt, ...end }: Ended,
 ): Promise<boolean> {
   const { admin } = end.app.once
   const lastError = error === undefined ? '' : ` The last error of a handler was: ${messageOf(error)}`
   const unfinished = await admin.unfinished({ states: ['processing', 'unknown', 'parked'] })
-  const messages = listenedAt === undefined ? [] : await quarantined(admin)
+  const messages = listenedAt === undefined ? [] : await stuckMessages(admin, parked)
   const place = messages.length > 0 ? listenedAt?.() : undefined
   const listed: Listed[] = [
     ...messages,
@@ -77,7 +78,7 @@ export async function judge(
         : lastError || ' If it is meant to go on, give explore the option forMs.'
     throw new Problem(`${nameOf(kind)} never ends.${why}`, { cause: error })
   }
-  if (isNotUndone && listed.length > 0) {
+  if (isBeyondRepair && listed.length > 0) {
     findings.clear()
     return false
   }
@@ -102,9 +103,10 @@ export async function judge(
   return true
 }
 
-async function quarantined(admin: LiveOnce<unknown>['admin']): Promise<Listed[]> {
+async function stuckMessages(admin: LiveOnce<unknown>['admin'], parked: Ended['parked']): Promise<Listed[]> {
   const { outbox, inbox } = await admin.quarantined()
   return [
+    ...parked.map(({ topic, reason }) => ({ kind: `the event ${topic}`, reason })),
     ...outbox.map(({ topic, reason, lastError }) => ({ kind: `the event ${topic}`, reason: lastError ?? reason })),
     ...inbox.map(({ consumer, reason, lastError }) => ({ kind: consumer, reason: lastError ?? reason })),
   ].map((one) => ({ ...one, state: 'parked' }))

@@ -24,7 +24,7 @@ export interface Tracer {
 export interface ReachedCall {
   /** With the number of its round. */
   readonly storedName: string
-  readonly options: { readonly request: unknown; readonly delivery: string } | undefined
+  readonly options: { readonly request: unknown; readonly delivery: string; readonly provider?: unknown } | undefined
 }
 
 export interface Span {

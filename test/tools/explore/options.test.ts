@@ -22,6 +22,8 @@ test.for<[string, object]>([
   ],
   ['explore expected: "is paid" must be one word', { expected: { 'is paid': nothing } }],
   ['explore decline.status must be a whole number', { decline: { body: {} } }],
+  ['explore customers must be a whole number from 1 to 5', { customers: 6 }],
+  ['explore processing: "charges" must be a path', { processing: { charges: nothing } }],
   ['explore faultsMax must be a whole number from 1 to 2', { faultsMax: 3 }],
   ['explore schedulesMax must be a whole number', { schedulesMax: 0 }],
   ['explore only takes the text of a failure', { only: 'crash' }],

@@ -204,6 +204,6 @@ export function ofHandler(
 export async function failureOf(options: object): Promise<ExploreResult & ExploreFailure & { message: string }> {
   const ended: ExploreResult | Error = await explore(options as Options).catch((error) => error)
   if (!(ended instanceof ExploreFailed)) throw ended instanceof Error ? ended : new Error('the exploration has passed')
-  const { problem = '', story = [], only } = ended.result.failures[0] ?? {}
-  return { ...ended.result, problem, story, only, message: ended.message }
+  const { problem = '', story = [], only, place } = ended.result.failures[0] ?? {}
+  return { ...ended.result, problem, story, only, place, message: ended.message }
 }

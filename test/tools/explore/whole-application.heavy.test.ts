@@ -1,0 +1,133 @@
+/** `explore` with routes, listeners and two customers. */
+import { createServer, type RequestListener } from 'node:http'
+import express from 'express'
+import Fastify from 'fastify'
+import { Hono } from 'hono'
+import Koa from 'koa'
+import type pg from 'pg'
+import { expect, test, vi } from 'vitest'
+import { idempotency, onceOf } from '../../../src/adapters/frameworks/express/index.ts'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
+import { explore } from '../../../tools/explore/explore.ts'
+import type { LiveExploreOptions } from '../../../tools/explore/options.ts'
+import { failureOf, type Op, write } from './shop.ts'
+
+// An exploration is many runs.
+vi.setConfig({ testTimeout: 1_200_000 })
+
+type Once = LiveOnce<pg.PoolClient>
+
+function optionsOf<Own extends object>(
+  open: (once: Once, pool: pg.Pool) => Own | Promise<Own>,
+  more: Omit<LiveExploreOptions<Own & { once: Once }, undefined>, 'app'>,
+): LiveExploreOptions<Own & { once: Once }, undefined> {
+  return {
+    tables: 'create table sales (item text); create table stock as select 1 as count',
+    async app({ pool }) {
+      const once = createOnce<pg.PoolClient>({ store: postgres(pool) })
+      return { once, ...(await open(once, pool)) }
+    },
+    faultsMax: 1,
+    ...more,
+  }
+}
+
+const SELL = `insert into sales values ('lamp')`
+const soldOnce: LiveExploreOptions<{ once: Once }, undefined>['check'] = async ({ query }) =>
+  (await query('select from sales')).length === 1
+
+const routed = (isGuarded: boolean) =>
+  optionsOf(
+    (once, pool) => {
+      const note = once.define('note', { key: (id: string) => id, handler: () => null })
+      const guard = isGuarded ? [idempotency(once, { scope: () => 'shop' })] : []
+      const web = express().post('/orders', express.json(), ...guard, async (req, res) => {
+        await (isGuarded ? onceOf(once, req).tx : pool).query(SELL)
+        res.status(201).json(await note.add('lamp'))
+      })
+      return { web }
+    },
+    { start: ({ web }, _, { post }) => post(web, '/orders', { item: 'lamp' }), check: soldOnce },
+  )
+
+test('a request comes twice, also without `strict`', async () => {
+  expect((await explore({ ...routed(true), strict: true })).findings).toEqual([])
+  const { problem, story } = await failureOf(routed(false))
+  expect([problem, story[1]]).toEqual([expect.stringContaining('has changed rows twice'), '! twice start: 201'])
+})
+
+test('an answer that comes after another event has a line of its own', async () => {
+  const possible = { ping: () => 'pong' }
+  const check: typeof soldOnce = ({ faults }) => !faults.includes('ping')
+  const options = optionsOf((once) => ({ job: once.define('job', { handler: (op: Op) => write(op, 'sell', SELL) }) }), {
+    start: ({ job }) => job.run({ scope: 'shop', key: 'order-7', payload: null }).then(() => 'sold'),
+    possible,
+    check,
+  })
+  const { story } = await failureOf(options)
+  expect(story.join('\n')).toMatch(/^start\n.*! ping: pong\n.*start ends: sold$/s)
+})
+
+const listening = (through: 'tx' | 'pool', topic = 'sold') =>
+  optionsOf(
+    async (once, pool) => {
+      await once.listen({ sales: { topics: [topic], handle: ({ tx }) => (through === 'tx' ? tx : pool).query(SELL) } })
+      const handler = (op: Op) => op.transaction('sell', ({ outbox }) => outbox.add({ topic: 'sold', payload: null }))
+      return { order: once.define('order', { key: (id: string) => id, handler }) }
+    },
+    { start: ({ order }) => order.add('lamp'), check: soldOnce, strict: true },
+  )
+
+test('a listener gets its event once under each fault, and one that writes through the pool does not', async () => {
+  expect((await explore(listening('tx'))).leftOut.join()).not.toContain('outbox')
+  const { problem, place } = await failureOf(listening('pool'))
+  expect([problem, place]).toEqual([expect.stringContaining(SELL), expect.stringContaining('whole-application')])
+})
+
+test('an event that no listener takes needs a person', async () => {
+  const { problem } = await failureOf({ ...listening('tx', 'solds'), check() {} })
+  expect(problem).toContain('A person is needed: the event sold is parked')
+})
+
+test('two customers show a look and a sale in two steps', async () => {
+  async function handler(op: Op) {
+    const look = 'select from stock where count > 0'
+    if (await op.transaction('look', async ({ tx }) => (await tx.query(look)).rowCount))
+      await write(op, 'sell', 'update stock set count = count - 1')
+  }
+  const options = optionsOf((once) => ({ order: once.define('order', { key: (id: number) => id, handler }) }), {
+    start: ({ order }, _, { customer }) => order.add(customer),
+    check: async ({ query }) => (await query('select count from stock'))[0].count === 0,
+  })
+  expect((await explore(options)).leftOut.join()).toContain('`customers` is 1')
+  expect((await failureOf({ ...options, customers: 2 })).story).toContain('start 2: started')
+})
+
+test('`post` reaches each framework, with one key for each body', async () => {
+  const echo: RequestListener = (req, res) => void res.end(req.headers['idempotency-key'])
+  const frameworks = () => [
+    express().post('/', echo),
+    Fastify().post('/', async (request) => request.headers['idempotency-key']),
+    new Hono().post('/', (c) => c.text(c.req.header('idempotency-key') ?? '')),
+    new Koa().use((context) => void (context.body = context.get('idempotency-key'))),
+    createServer(echo),
+    { fetch: (request: Request) => new Response(request.headers.get('idempotency-key')) },
+  ]
+  const keys: string[] = []
+  const options = optionsOf(
+    (once) => ({ note: once.define('note', { key: (id: string) => id, handler: () => null }) }),
+    {
+      async start({ note }, _, { post }) {
+        for (const routes of frameworks()) keys.push(await (await post(routes, '/', { item: 'lamp' })).text())
+        keys.push(await (await post(echo, '/', { item: 'rug' })).text())
+        await expect(post({}, '/')).rejects.toThrow('post takes an application of')
+        await note.add('lamp')
+      },
+      check() {},
+      only: 'no fault',
+    },
+  )
+  await explore(options)
+  expect(keys.map((key) => [key.length, key === keys[0]])).toEqual([...frameworks().map(() => [64, true]), [64, false]])
+})
