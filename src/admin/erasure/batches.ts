@@ -35,6 +35,8 @@ const LEFT_MAX = 1_000
 export class EraseBatches {
   /** The operations that were selected one by one, also those that keep their data or were erased before. */
   readonly taken: Map<string, StoredOperation> = new Map()
+  /** The ids of those that are in the report. */
+  readonly leftOperations: Set<string> = new Set()
   readonly #eraser: Eraser
   /** Undefined in a dry run. */
   readonly #act: Act | undefined
@@ -59,6 +61,7 @@ export class EraseBatches {
 
   leave(one: NotErased): void {
     this.#leftCount += 1
+    if (one.of === 'operation') this.leftOperations.add(one.id)
     if (this.#left.length < LEFT_MAX) this.#left.push(one)
   }
 

@@ -51,10 +51,10 @@ export async function listFamily(batches: EraseBatches, reader: Reader, selectio
   const isSelected = (one: Pick<StoredOperation, 'id' | 'scope'>) =>
     one.scope.startsWith(scopeStart) || batches.taken.has(one.id)
   const parents = new Set([...batches.taken.values()].flatMap(parentOf))
-  const listed = new Set<string>()
+  const listed = batches.leftOperations
   for await (const page of batches.foundPages({ scopeStart, marks: searched })) {
     for (const parent of page.filter(isSelected).flatMap(parentOf)) parents.add(parent)
-    const others = page.filter((job) => job.hasData && !job.isErased && !isSelected(job))
+    const others = page.filter((job) => job.hasData && !job.isErased && !isSelected(job) && !listed.has(job.id))
     // Earlier releases stored only the starter.
     const starterIds = others.flatMap(({ family, startedBy = '' }) =>
       !family && UUID.test(startedBy) ? startedBy : [],
@@ -67,7 +67,6 @@ export async function listFamily(batches: EraseBatches, reader: Reader, selectio
       // The job of a listener has its message, and was compared with it.
       const isUndecided = !job.scope.startsWith(LISTENER_JOBS) && undecided.some((mark) => causes.includes(mark))
       if (!isCaused && !isUndecided) continue
-      listed.add(job.id)
       batches.leave(leftOperation(job.id, isCaused ? 'caused' : 'unmatched'))
     }
   }
