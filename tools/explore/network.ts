@@ -97,7 +97,7 @@ export class Network {
     const listen = Reflect.get(Server.prototype, 'listen')
     const routed = (socket: Socket, target: Target) => this.#routed(socket, target, host)
     const [sockets, inTransit] = [this.#sockets, this.#inTransit]
-    const adopt = (server: Server) => this.#adopt(server)
+    const adopt = (server: Server, target: Target) => this.#adopt(server, target)
     const realFetch = fetch
     return [
       // It connects later, without the caller's stack.
@@ -124,7 +124,7 @@ export class Network {
         return Object.assign(this, { write: () => true }).write()
       }),
       replace(Server.prototype, 'listen', function (this: Server, ...given: unknown[]) {
-        if (!host.isOutside()) adopt(this)
+        if (!host.isOutside()) adopt(this, targetOf(given))
         return Reflect.apply(listen, this, given)
       }),
     ]
@@ -147,7 +147,10 @@ export class Network {
     await once(this.#proxy, 'close')
   }
 
-  #adopt(server: Server): void {
+  #adopt(server: Server, target: Target | null): void {
+    // A request that comes twice may start its server on the same port again.
+    for (const earlier of this.#servers)
+      if ((earlier.address() as AddressInfo | null)?.port === Number(target?.port)) earlier.close()
     this.#servers.add(server)
     server.on('connection', (socket) => this.#sockets.set(socket, undefined))
     // `fetch` would keep a cut connection, and use it for a later server on the same port.

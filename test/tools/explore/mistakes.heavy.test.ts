@@ -55,7 +55,11 @@ test('a story shows a write outside a step, and a key that changes', async () =>
 
 test('a second fault after a cancel shows a refund without its key, and `only` runs that schedule again', async () => {
   const failure = await failureOf(booked('a refund without its key'))
-  expect(failure.problem).toBe('The check fails: -1 kept, seat none, 0 tickets\nNothing is listed for a person.')
+  expect(failure.problem.split('\n')).toEqual([
+    expect.stringContaining('The provider has carried out "refund" twice'),
+    'The check fails: -1 kept, seat none, 0 tickets',
+    'Nothing is listed for a person.',
+  ])
   expect(failure.story).toEqual([
     'start: started',
     'book: hold',
