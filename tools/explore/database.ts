@@ -143,11 +143,11 @@ export class Database {
 
   /** When a listener can next take a message. The lanes of a crashed relay, and its claims, must end first. */
   async messagesDueAtMs(): Promise<number> {
-    const [{ atMs = null } = {}] = await this.#run<{ atMs: number | null }>(`select ceil(extract(epoch from least(
+    const [first] = await this.#run<{ atMs: number | null }>(`select ceil(extract(epoch from least(
         (select min(due_at) from ${this.#schema}.inbox_waiting where due_at > 'epoch'),
         (select greatest(now(), (select max(lease_until) from ${this.#schema}.outbox_lane where owner is not null))
           from ${this.#schema}.outbox limit 1))) * 1000)::float8 as "atMs"`)
-    return atMs ?? Number.POSITIVE_INFINITY
+    return first?.atMs ?? Number.POSITIVE_INFINITY
   }
 
   /** The messages that a relay has put aside, because no listener takes their topic. */

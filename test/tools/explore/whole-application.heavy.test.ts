@@ -1,9 +1,9 @@
 /** `explore` with routes, listeners and two customers. */
 import { createServer, type RequestListener } from 'node:http'
+import { createRequire } from 'node:module'
 import express from 'express'
 import Fastify from 'fastify'
 import { Hono } from 'hono'
-import Koa from 'koa'
 import type pg from 'pg'
 import { expect, test, vi } from 'vitest'
 import { idempotency, onceOf } from '../../../src/adapters/frameworks/express/index.ts'
@@ -16,6 +16,9 @@ import { failureOf, type Op, write } from './shop.ts'
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
 
+// The types of Koa do not pass this project's checks.
+const Koa = createRequire(import.meta.url)('koa')
+
 type Once = LiveOnce<pg.PoolClient>
 
 function optionsOf<Own extends object>(
@@ -25,7 +28,7 @@ function optionsOf<Own extends object>(
   return {
     tables: 'create table sales (item text); create table stock as select 1 as count',
     async app({ pool }) {
-      const once = createOnce<pg.PoolClient>({ store: postgres(pool) })
+      const once = createOnce<pg.PoolClient>({ store: postgres(pool as pg.Pool) })
       return { once, ...(await open(once, pool)) }
     },
     faultsMax: 1,
@@ -110,7 +113,9 @@ test('`post` reaches each framework, with one key for each body', async () => {
     express().post('/', echo),
     Fastify().post('/', async (request) => request.headers['idempotency-key']),
     new Hono().post('/', (c) => c.text(c.req.header('idempotency-key') ?? '')),
-    new Koa().use((context) => void (context.body = context.get('idempotency-key'))),
+    new Koa().use(
+      (context: { body: string; get(name: string): string }) => void (context.body = context.get('idempotency-key')),
+    ),
     createServer(echo),
     { fetch: (request: Request) => new Response(request.headers.get('idempotency-key')) },
   ]
