@@ -31,7 +31,9 @@ export function placeOfError(error: unknown): string | undefined {
   const root = framesOf(new Error())[0]?.file.replace(OWN_FOLDERS, '')
   const isOurs = (file: string) => ['dist', 'src', 'tools'].some((folder) => file.startsWith(`${root}/${folder}/`))
   const frame = framesOf(error).find(({ file }) => !OF_OTHERS.test(file) && !isOurs(file))
-  return frame && `${relative(process.cwd(), frame.file)}:${frame.line}`
+  if (frame === undefined) return undefined
+  const short = relative(process.cwd(), frame.file)
+  return `${short.startsWith('..') ? frame.file : short}:${frame.line}`
 }
 
 function framesOf(error: unknown): { readonly file: string; readonly line: string }[] {
