@@ -27,7 +27,7 @@ export type TimelineReference = { readonly id: string } | { readonly messageId: 
 export interface Timeline extends Entries {
   /** The named message as `find` lists it, if the store has a trace of it. */
   readonly message?: Hit | undefined
-  /** The operations that have children, the named one first. Absent if there is none. */
+  /** Lists the operations that have children, and begins with the named one. The timeline leaves it out if none has any. */
   readonly parents?: readonly TimelineParent[] | undefined
 }
 

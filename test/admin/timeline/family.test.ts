@@ -75,7 +75,7 @@ test.for(['unused', 'late'])(
   },
 )
 
-test('a job is told as started by its batch from each job of that batch, or by the job of its memo', async (context) => {
+test('the timeline of each job of a batch names that batch as a starter, and a memo names its job', async (context) => {
   const { shop, starts } = await scene(context)
   const last = partOf(shop, 'last')
   const mail = partOf(shop, 'mail', (op) => op.memo('outside', () => last.add('z')))
