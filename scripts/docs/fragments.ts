@@ -75,6 +75,9 @@ declare const op: LiveOp<unknown>, order: string, chargeOf: Call, refundOf: Call
 import { type ExploreOptions, explore, type FakeProvider } from 'effectively-once/testing'
 type Shop = { once: object; onPaidWebhook(event: { id: string; payment: string }): Promise<void> }
 declare const options: ExploreOptions<Shop, FakeProvider>, openNextShop: (pool: pg.Pool, url: string) => Shop`,
+  'docs/reference/explore.md': `
+import type { Finding } from 'effectively-once/testing'
+declare const findings: readonly (Finding & { accept(): void })[]`,
   'docs/guides/children.md': `
 import { type LiveOp, rejected } from 'effectively-once'
 type Trip = { id: string; shares: { card: string }[] }
