@@ -1,14 +1,14 @@
 /**
  * The matrix: each way to start a job (./ways-to-start.ts) and to run one (./ways-to-run.ts), against each guard.
  *
- * Every cell is a test. A way is exempt from a guard only if its row says why, and a new guard needs a check for both tables.
+ * Every cell is a test, unless its row says why the way is exempt from that guard. A new guard needs a check for both tables.
  */
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { sized } from '../../../support/sized.ts'
 import { ACT } from '../cancel/cancel.cases.ts'
 import { afterRetention } from './family.cases.ts'
 import { type Guard, type Row, type Scene, SECRET } from './matrix-scene.ts'
-import { Run, WAYS_TO_RUN } from './ways-to-run.ts'
+import { Run, WAYS_TO_RUN, type WayToRun } from './ways-to-run.ts'
 import { Start, WAYS_TO_START } from './ways-to-start.ts'
 
 const ABOUT_ENCRYPTION: unknown = expect.stringContaining('encryption')
@@ -139,33 +139,51 @@ const TRIED: Record<'start' | 'run', readonly Guard[]> = {
   run: sized(ALL, ['pause', 'cancel', 'cancel of the starter'], ALL),
 }
 
-/** @param open - The store of the application, and the same data as the store of an operator. */
-export function matrixCases(open: () => ConstructorParameters<typeof Scene>): void {
-  cells('start', WAYS_TO_START, async (guard, way, skip) => {
-    const start = closing(new Start(open(), way))
-    if (guard === 'timeline' && (await start.store.inspector?.())?.linking === undefined)
-      skip('the store keeps no links')
-    await GUARDS[guard].start(start)
+/** The optional parts of a store that some cells need. */
+type Capability = NonNullable<WayToRun['needs']> | 'linking'
+
+/** A stall of the machine can lead a worker another way. Such a run must obey the guard too, but does not prove its cell. */
+const RUNS_MAX = 20
+
+/**
+ * @param open - The store of the application, and the same data as the store of an operator.
+ * @param lacks - The store has no cells that need one of these.
+ */
+export function matrixCases(open: () => ConstructorParameters<typeof Scene>, lacks: readonly Capability[] = []): void {
+  test(`of the optional parts, the store lacks ${lacks.join(', ') || 'none'}`, async () => {
+    const [store] = open()
+    const has: Record<Capability, boolean> = {
+      claimAlong: store.jobs.claimAlong !== undefined,
+      settleAhead: store.jobs.settleAhead !== undefined,
+      linking: (await store.inspector?.())?.linking !== undefined,
+    }
+    expect(Object.entries(has).flatMap(([name, isThere]) => (isThere ? [] : name))).toEqual(lacks)
   })
-  cells('run', WAYS_TO_RUN, async (guard, way, skip) => {
-    const run = closing(new Run(open(), way))
-    if (way.needs !== undefined && run.store.jobs[way.needs] === undefined) skip(`the store has no ${way.needs}`)
-    await GUARDS[guard].run(run)
-    if (run.hasMissedWay) skip('a stall of the machine has led the worker another way')
+
+  const guardsOfStarts = TRIED.start.filter((guard) => guard !== 'timeline' || !lacks.includes('linking'))
+  cells('start', Object.entries(WAYS_TO_START), guardsOfStarts, (guard, way) =>
+    GUARDS[guard].start(closing(new Start(open(), way))),
+  )
+
+  const waysToRun = Object.entries(WAYS_TO_RUN).filter(([, { needs }]) => needs === undefined || !lacks.includes(needs))
+  cells('run', waysToRun, TRIED.run, async (guard, way) => {
+    for (let runs = 0; runs < RUNS_MAX; runs++) {
+      const run = closing(new Run(open(), way))
+      await GUARDS[guard].run(run)
+      if (!run.hasMissedWay) return
+    }
+    expect.unreachable(`the worker has taken another way ${RUNS_MAX} times`)
   })
 }
 
 function cells<Way extends Row>(
   table: keyof typeof TRIED,
-  ways: Readonly<Record<string, Way>>,
-  check: (guard: Guard, way: Way, skip: (why: string) => void) => Promise<void>,
+  ways: readonly [string, Way][],
+  guards: readonly Guard[],
+  check: (guard: Guard, way: Way) => Promise<void>,
 ): void {
-  describe.each(Object.entries(ways))(`${table}: %s`, (_name, way) => {
-    for (const guard of TRIED[table]) {
-      const why = way.exempt?.[guard]
-      if (why === undefined) test(`obeys ${guard}`, ({ skip }) => check(guard, way, skip))
-      else test.skip(`is exempt from ${guard}: ${why}`, () => {})
-    }
+  describe.each(ways)(`${table}: %s`, (_name, way) => {
+    test.each(guards.filter((guard) => way.exempt?.[guard] === undefined))('obeys %s', (guard) => check(guard, way))
   })
 }
 

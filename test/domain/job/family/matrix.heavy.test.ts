@@ -27,5 +27,5 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
     await createOnce({ store: open() }).migrate()
   })
   afterAll(() => database.close())
-  matrixCases(() => [open(), open()])
+  matrixCases(() => [open(), open()], ['claimAlong', 'settleAhead'])
 })
