@@ -1,19 +1,11 @@
 import { resolve } from 'node:path'
 import type { Plugin } from 'rolldown'
-import { parseAst } from 'rolldown/parseAst'
+import { type SyntaxNode, syntaxNodes, withInsertions } from './syntax-nodes.ts'
 
 const FOLDERS = ['src', 'tools/memory'].map((folder) => resolve(folder))
 const MARKER = resolve('src/shared/error-name.ts')
 /** The text before a `new` that is left as it is. */
 const LEFT = /(inOwnWords\(|\/\* quotes data \*\/)\s*$/
-
-interface Node {
-  readonly type?: string
-  readonly start: number
-  readonly end: number
-  readonly callee?: { readonly name?: string }
-  readonly arguments?: readonly Node[]
-}
 
 /** For the build and for Vitest, which must run it before it removes comments. */
 export const ownErrors: Plugin & { readonly enforce: 'pre' } = {
@@ -36,25 +28,16 @@ export const ownErrors: Plugin & { readonly enforce: 'pre' } = {
 export function markOwnErrors(code: string, id: string): string | undefined {
   const isOurs = FOLDERS.some((folder) => resolve(id).startsWith(folder)) && !/[/\\]src[/\\]client[/\\]/.test(id)
   if (!isOurs || !/new (Type|Range)?Error\(/.test(code)) return undefined
-  const edits = nodesOf(parseAst(code, { lang: 'ts' }))
+  const edits = syntaxNodes(code)
     .filter((node) => isOwn(node) && !LEFT.test(code.slice(0, node.start)))
     .flatMap(({ start, end }) => [[start, 'ownError('] as const, [end, ')'] as const])
-    .sort(([one], [other]) => other - one)
   if (edits.length === 0) return undefined
-  const marked = edits.reduce((text, [at, added]) => text.slice(0, at) + added + text.slice(at), code)
-  return `import { ownError } from ${JSON.stringify(MARKER)};${marked}`
+  return `import { ownError } from ${JSON.stringify(MARKER)};${withInsertions(code, edits)}`
 }
 
 /** A plain `Error` whose message is not written out passes on the words of a driver or of the application. */
-function isOwn({ type, callee, arguments: [message] = [] }: Node): boolean {
+function isOwn({ type, callee, arguments: [message] = [] }: SyntaxNode): boolean {
   if (type !== 'NewExpression') return false
   if (callee?.name === 'Error') return message?.type === 'Literal' || message?.type === 'TemplateLiteral'
   return callee?.name === 'TypeError' || callee?.name === 'RangeError'
-}
-
-function nodesOf(value: unknown, found: Node[] = []): readonly Node[] {
-  if (typeof value !== 'object' || value === null) return found
-  found.push(value as Node)
-  for (const child of Object.values(value)) nodesOf(child, found)
-  return found
 }
