@@ -22,23 +22,25 @@ export function refundClaims<Tx>(
   kind: string,
   retentionMs: number,
 ): (step: RefundStep) => Promise<void> {
-  return async ({ payer, id, isUndo, movesMoney }) => {
+  return async ({ payer, id, askedBy, movesMoney }) => {
     const claim = async (what: 'step' | 'money') => {
       const operation = { scope: SCOPE, key: `${what}:${hash('sha256', `${payer} ${id}`, 'hex')}`, payload: null }
       const options = { retentionMs, whenInProgress: 'wait' } as const
-      return (await runTransaction(engine, operation, () => ({ kind, isUndo }), options)).value as Claim
+      return (await runTransaction(engine, operation, () => ({ kind, askedBy }), options)).value as Claim
     }
     const first = await claim('step')
     // A hotel room and a flight may have the same id, and one payment may be both voided and refunded.
-    if (first.kind !== kind && !(first.isUndo && isUndo)) throw secondKind(first)
-    const paying = movesMoney ? await claim('money') : undefined
-    if (paying !== undefined && paying.kind !== kind) throw secondKind(paying)
+    if (first.kind !== kind && (first.askedBy === 'delivery' || askedBy === 'delivery')) throw secondKind(first)
+    if (!movesMoney) return
+    const paying = await claim('money')
+    // The application may name both refunds of an order after that order.
+    if (paying.kind !== kind && !(paying.askedBy === 'add' && askedBy === 'add')) throw secondKind(paying)
   }
 }
 
 interface Claim {
   readonly kind: string
-  readonly isUndo: boolean
+  readonly askedBy: RefundStep['askedBy']
 }
 
 function secondKind({ kind }: Claim): GivenBack {

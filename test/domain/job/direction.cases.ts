@@ -210,6 +210,31 @@ export function directionCases(openShop: () => Shop): void {
     expect(shop.done).toHaveLength(count)
   })
 
+  test.for(['undo', 'whenUnused'])("a payer's own add and another kind of its %s make one refund", async (way) => {
+    const shop = open()
+    const [own, other] = [refundOf(shop, sends(shop)), refundOf(shop, sends(shop), 'new')]
+    const add = (op: Op) => op.transaction('add', () => own.add({ id: 'A' }))
+    const kind =
+      way === 'undo'
+        ? orderOf(shop, inOrder(charge(other), add, reject))
+        : orderOf(shop, inOrder(add, reject), { whenUnused: { paid: other } })
+    await kind.add(null)
+    await workAll(shop)
+    if (way === 'whenUnused') await kind.deliver(shop.name.key, 'paid', 'A')
+    await workAll(shop)
+    const states = [await stateOf(shop, own), await stateOf(shop, other)]
+    expect([shop.done, new Set(states)]).toEqual([['sent'], new Set(['parked', 'succeeded'])])
+  })
+
+  test("two refunds that the application adds under an order's id are both sent", async () => {
+    const shop = open()
+    const kinds = [refundOf(shop, sends(shop)), refundOf(shop, sends(shop), 'new')]
+    const addBoth = () => Promise.all(kinds.map((kind) => kind.add({ id: 'A' })))
+    await orderOf(shop, (op: Op) => op.transaction('add', addBoth)).add(null)
+    await workAll(shop)
+    expect(shop.done).toEqual(['sent', 'sent'])
+  })
+
   test('a kind that has only looked leaves the refund to another', async () => {
     const shop = open()
     const whenUnused = { first: refundOf(shop, { handler: look }), second: refundOf(shop, sends(shop), 'new') }

@@ -22,10 +22,11 @@ export interface CausingOperation {
 const SCOPES_MAX = 4_000
 const STARTERS_MAX = 16
 const OF_SCOPE = 's'
+const OF_OPERATION = 'o'
 
 /** All runs of a key have the same mark (./job-runs-per-key.ts). */
 export function operationMark(id: string): string {
-  return `o${id.slice(0, 8)}${id.slice(9, 13)}`
+  return OF_OPERATION + id.slice(0, 8) + id.slice(9, 13)
 }
 
 export function messageMark(messageId: string): string {
@@ -56,6 +57,12 @@ export function causesAfter(starters: readonly CausingOperation[]): string {
 
 export function marksOf(family: Pick<Family, 'causes'> | undefined): readonly string[] {
   return family?.causes.split(' ') ?? []
+}
+
+/** The mark of a job's parent, or else of the last operation that has led to it. */
+export function nearestOperationMark(family: Family | undefined): string | undefined {
+  if (family?.parent !== undefined) return operationMark(family.parent)
+  return marksOf(family).findLast((mark) => mark.startsWith(OF_OPERATION))
 }
 
 /** The test for `marks` of `Searched`. */
