@@ -24,7 +24,8 @@ export interface DueJob {
 /** PostgreSQL's own objects have smaller ids. */
 const FIRST_OID = 16_384
 
-const VERSION = /* @__PURE__ */ frame('Q', 'select pg_snapshot_xmax(pg_current_snapshot())')
+/** The protocol's call of `pg_current_snapshot()`, by its fixed id 5061 and without arguments. Unlike a query it needs no plan. */
+const VERSION = /* @__PURE__ */ frame('F', /* @__PURE__ */ Buffer.from([0, 0, 0x13, 0xc5, 0, 0, 0, 0, 0, 0]))
 
 const VACUUM_EVERY = 25
 
@@ -106,7 +107,10 @@ export class Database {
 
   /** Runs messages of the protocol. PGlite does not parse the answer, so it reports no notification. */
   async send(messages: Buffer): Promise<Buffer> {
-    return Buffer.from(await withTimers(false, () => this.#db.execProtocolRaw(messages)))
+    const parts: Buffer[] = []
+    const options = { syncToFs: false, onRawData: (part: Uint8Array) => void parts.push(Buffer.from(part)) }
+    await withTimers(false, () => this.#db.execProtocolRawStream(messages, options))
+    return Buffer.concat(parts)
   }
 
   take(): void {

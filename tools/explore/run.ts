@@ -9,13 +9,13 @@
 
 import { workerOfAllKinds } from '../../src/domain/job/worker/all-kinds.ts'
 import { WORK_OPTIONS } from '../../src/domain/job/worker/options.ts'
-import { standIn, type Working } from '../../src/domain/lifecycle/work.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { schedulesOf } from '../../src/domain/schedule/defined-schedule.ts'
 import { exploration } from '../../src/domain/standstill/background-checks-allowed.ts'
 import { Activities } from './activities.ts'
 import { Calls, PAYMENT_FAILS } from './calls.ts'
 import { Driver, type World } from './driver.ts'
+import { enterWorld } from './enter-world.ts'
 import { Findings } from './findings.ts'
 import type { Call } from './network.ts'
 import {
@@ -35,13 +35,6 @@ import { eventsOf, Sender, startsOf } from './senders.ts'
 import { Story } from './story.ts'
 import { CONFLICT, LOST_COMMIT } from './transactions.ts'
 import { judge } from './verdict.ts'
-
-/** The application's `once.work()`. Its own worker would run jobs at moments that no schedule names. */
-const NOT_WORKING: Working = {
-  drain: async () => {},
-  stop: async () => {},
-  health: () => ({ state: 'idle', running: 0, lastAnswerAgeMs: null }),
-}
 
 /** The schedule has an event at a moment at which it is not possible. */
 export class NotPossible extends Error {
@@ -150,29 +143,21 @@ export class Run {
   }
 
   async #inWorld(work: () => Promise<void>): Promise<void> {
-    const { clock, network } = this.#world
+    const { clock } = this.#world
     const { provider, only } = this.#settings
-    const restores = [
-      ...clock.install(),
-      replace(exploration, 'isRunning', true),
-      replace(standIn, 'working', NOT_WORKING),
-      ...network.install({
-        isOutside: () => clock.isReal,
-        providers: () => this.#servers,
-        called: (call) => this.#hold(call),
-        refused: (address) => this.#driver.fail(new NoVerdict(refusalOf(address), { place: network.place() })),
-      }),
-      ...(only === undefined ? [withoutWarnings()] : []),
-    ]
+    const leave = enterWorld(this.#world, {
+      printsWarnings: only !== undefined,
+      providers: () => this.#servers,
+      called: (call) => this.#hold(call),
+      fail: (problem) => this.#driver.fail(problem),
+    })
     try {
       this.#provider = await clock.real(() => provider?.())
       this.#servers = serversOf(this.#provider)
       if (provider !== undefined) checkServers(this.#servers)
       await work()
     } finally {
-      await this.#kill().finally(() => {
-        for (const restore of restores) restore()
-      })
+      await this.#kill().finally(leave)
       for (const server of this.#servers) await server?.stop?.()
     }
   }
@@ -494,18 +479,4 @@ export class Run {
       place: place(),
     })
   }
-}
-
-function refusalOf(address: string): string {
-  const cure =
-    'Give its client the `url` of `provider`, and its store the `pool`. MongoDB and other stores cannot be explored.'
-  return `The application has tried to reach ${address}, which is not its provider. ${cure}`
-}
-
-/** Each fault would print its warning in every schedule. */
-function withoutWarnings() {
-  const { error } = console
-  return replace(console, 'error', (...given: unknown[]) => {
-    if (typeof given[0] !== 'string' || !given[0].startsWith('effectively-once: ')) error.apply(console, given)
-  })
 }

@@ -14,7 +14,7 @@ import { PACKAGE_VERSION } from '../../src/shared/process-wide.ts'
 
 export interface Pglite extends PgliteInstance {
   exec(text: string): Promise<readonly { readonly rows: unknown[] }[]>
-  execProtocolRaw(messages: Uint8Array): Promise<Uint8Array>
+  execProtocolRawStream(messages: Uint8Array, options: { onRawData(part: Uint8Array): void }): Promise<void>
   dumpDataDir(compression: 'none'): Promise<Blob>
 }
 
