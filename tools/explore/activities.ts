@@ -5,6 +5,7 @@
  */
 
 import { inspect } from 'node:util'
+import { type ProviderProfile, providers } from '../../src/domain/effect/provider/index.ts'
 import type { OnceEvent, Part } from '../../src/shared/events/event.ts'
 import type { Span, Tracer } from '../../src/shared/events/tracer.ts'
 import { withTimers } from './clock.ts'
@@ -14,6 +15,7 @@ import type { Process } from './process.ts'
 import { NoVerdict } from './result.ts'
 import type { Story } from './story.ts'
 import { quoted, type Statement } from './transactions.ts'
+import { isOfRefundJob } from './verdict.ts'
 
 export interface Effect {
   readonly operationId: string
@@ -64,6 +66,8 @@ export class Activities {
     string,
     Pick<Effect, 'place' | 'mayRepeat' | 'storesErrors'> & { readonly step: string }
   >()
+  /** By the id of the operation. */
+  readonly #lastCalls = new Map<string, Place>()
   #count = 0
   /** The effects for which a call was seen, in any attempt. */
   readonly #seen = new Set<string>()
@@ -86,9 +90,10 @@ export class Activities {
         // The package starts some steps itself, such as those of `undo`.
         this.place = () => place() ?? before()
         if (call === undefined) return
+        this.#lastCalls.set(id, place)
         const step = `${id} ${call.storedName}`
         const { request, delivery, provider } = call.options ?? {}
-        const how = { mayRepeat: delivery === 'at-least-once', storesErrors: provider === 'stripeV1' }
+        const how = { mayRepeat: delivery === 'at-least-once', storesErrors: storesErrors(provider) }
         this.#reached.set(`${id} ${name}`, { step, place, ...how })
         this.#findings.requested(step, name, request, place)
       },
@@ -152,6 +157,11 @@ export class Activities {
     this.#findings.add(`The statement ${quoted(statement)} has changed rows twice. ${cure}`, statement.place)
   }
 
+  /** The call that an entry of `unaccounted` is about. A refund job is listed by a signal that the package has sent. */
+  placeOfListed(id: string, name: string): string | undefined {
+    return (isOfRefundJob(name) ? this.#lastCalls.get(id) : this.#reached.get(`${id} ${name}`)?.place)?.()
+  }
+
   crashed(): void {
     this.#open.clear()
     this.#openEffects.clear()
@@ -180,4 +190,10 @@ export class Activities {
       this.#fail(new NoVerdict(problem, { place: this.#reached.get(`${id} ${name}`)?.place() }))
     }
   }
+}
+
+/** @param provider - The option of an effect, which the step has yet to check. */
+function storesErrors(provider: unknown): boolean {
+  const profile: unknown = typeof provider === 'string' ? Reflect.get(providers, provider) : provider
+  return (profile as Partial<ProviderProfile> | undefined)?.storedFailures === 'replays'
 }

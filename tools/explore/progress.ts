@@ -4,6 +4,8 @@
  * @module
  */
 
+import { writeFileSync } from 'node:fs'
+
 const QUIET_MS = 3_000
 const CLEAR_LINE = '\r\u001B[K'
 
@@ -13,12 +15,23 @@ export class Progress {
 
   /** Call it between two runs, when the clock is real. */
   show(done: number, known: number): void {
-    if (process.stderr.isTTY !== true || performance.now() < this.#fromMs) return
+    if (performance.now() < this.#fromMs) return
     this.#isShown = true
-    process.stderr.write(`${CLEAR_LINE}explore: ${done} of ${known} schedules so far`)
+    writeToTerminal(`${CLEAR_LINE}explore: ${done} of ${known} schedules so far`)
   }
 
   end(): void {
-    if (this.#isShown) process.stderr.write(CLEAR_LINE)
+    if (this.#isShown) writeToTerminal(CLEAR_LINE)
+  }
+}
+
+function writeToTerminal(text: string): void {
+  if (process.stderr.isTTY === true) return void process.stderr.write(text)
+  // `node --test` gives each file a pipe, and shows nothing itself while a test runs.
+  if (process.env['NODE_TEST_CONTEXT'] === undefined) return
+  try {
+    writeFileSync('/dev/tty', text, { flag: 'r+' })
+  } catch {
+    // The process has no terminal.
   }
 }

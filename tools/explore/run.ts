@@ -267,7 +267,11 @@ export class Run {
 
   #choose(faults: readonly string[], isSilent = false): string | undefined {
     const fault = this.choices.choose(faults, this.story.lastStep, isSilent)
-    if (fault !== undefined) this.place = this.activities.place
+    if (fault !== undefined) {
+      const { place } = this.activities
+      // A fault before the first step shows at the step that the run ends with.
+      this.place = () => place() ?? this.activities.place()
+    }
     return fault
   }
 
@@ -450,6 +454,7 @@ export class Run {
         findings: this.unaccepted,
         parked,
         listenedAt: main.listeners.exist ? main.listeners.place : undefined,
+        placeOfListed: (id, name) => this.activities.placeOfListed(id, name),
         error: this.#error,
         isCutShort,
         leftMs: this.#endAtMs - this.#world.clock.nowMs,

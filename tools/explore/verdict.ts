@@ -5,9 +5,11 @@
  */
 
 import { listedText } from '../../src/admin/inspection/unaccounted-calls.ts'
+import { signalName } from '../../src/contracts/store/rules/wait-names.ts'
+import { UNDONE_CALL, UNUSED_PAYMENT } from '../../src/domain/job/refund-job.ts'
 import type { LiveOnce } from '../../src/once/live-interface.ts'
 import type { ExploredApp, ExploredEnd, ExploreProviders, ListedJob, Settings } from './options.ts'
-import type { Place } from './place.ts'
+import { type Place, placeOfError } from './place.ts'
 import { type Finding, messageOf, Problem } from './result.ts'
 import { type Sender, TRIES_MAX } from './senders.ts'
 
@@ -29,10 +31,12 @@ export interface Ended extends Omit<ExploredEnd<ExploredApp, ExploreProviders | 
   readonly parked: readonly { readonly topic: string; readonly reason: string }[]
   /** Of `once.listen`, if the application has called it. */
   readonly listenedAt: Place | undefined
+  readonly placeOfListed: (id: string, name: string) => string | undefined
 }
 
 const MESSAGE_LINES_MAX = 20
 const ACCEPT_FINDING = 'If that is harmless, call accept() on this entry of `findings` in `check`.'
+const NO_REFUND = '. Check the amount and the direction in the `facts` of its refund'
 const ACCEPT = 'If that is the right end, call accept() on this entry of `listed` in `check`.'
 
 /**
@@ -41,23 +45,28 @@ const ACCEPT = 'If that is the right end, call accept() on this entry of `listed
  */
 export async function judge(
   { check, strict }: Settings,
-  { senders, error, isCutShort, leftMs, isBeyondRepair, findings, parked, listenedAt, ...end }: Ended,
+  { senders, error, isCutShort, leftMs, isBeyondRepair, findings, parked, listenedAt, placeOfListed, ...end }: Ended,
 ): Promise<boolean> {
   const { admin } = end.app.once
   const lastError = error === undefined ? '' : ` The last error of a handler was: ${messageOf(error)}`
   const unfinished = await admin.unfinished({ states: ['processing', 'unknown', 'parked'] })
   const messages = listenedAt === undefined ? [] : await stuckMessages(admin, parked)
-  const place = messages.length > 0 ? listenedAt?.() : undefined
+  const unaccounted = await admin.unaccounted()
+  const [place] = [
+    messages.length > 0 ? listenedAt?.() : undefined,
+    unfinished.some(({ state }) => state === 'parked') ? placeOfError(error) : undefined,
+    ...unaccounted.map(({ id, effect }) => placeOfListed(id, effect)),
+  ].filter((one) => one !== undefined)
   const listed: Listed[] = [
     ...messages,
     ...unfinished.flatMap(({ kind, state, reason }) =>
       state === 'processing' ? [] : { kind, state, reason: reason ?? '' },
     ),
     ...(await admin.refused()).map(({ kind, reason }) => ({ kind, state: 'refused' as const, reason: reason ?? '' })),
-    ...(await admin.unaccounted()).map((call) => ({
+    ...unaccounted.map((call) => ({
       kind: call.kind ?? null,
       state: 'unaccounted' as const,
-      reason: listedText(call),
+      reason: listedText(call) + (isOfRefundJob(call.effect) ? NO_REFUND : ''),
     })),
   ]
 
@@ -110,6 +119,10 @@ async function stuckMessages(admin: LiveOnce<unknown>['admin'], parked: Ended['p
     ...outbox.map(({ topic, reason, lastError }) => ({ kind: `the event ${topic}`, reason: lastError ?? reason })),
     ...inbox.map(({ consumer, reason, lastError }) => ({ kind: consumer, reason: lastError ?? reason })),
   ].map((one) => ({ ...one, state: 'parked' }))
+}
+
+export function isOfRefundJob(listedName: string): boolean {
+  return [UNDONE_CALL, UNUSED_PAYMENT].some((signal) => listedName === signalName(signal))
 }
 
 const nameOf = (kind: string | null) => (kind === null ? 'The operation' : `The job ${kind}`)

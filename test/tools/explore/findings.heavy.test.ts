@@ -128,3 +128,13 @@ test('an expected event that wakes nothing fails also without `strict`', async (
     ['"shipped" wakes no job', 'op.waitFor'].map((text) => expect.stringContaining(text)),
   )
 })
+
+test('the report of a parked job begins with the line that has thrown', async () => {
+  const failure = await failureOf(
+    ofHandler(async (op, url) => {
+      await charge(op, url)
+      throw new Error('a mistake after the charge')
+    }),
+  )
+  expect(lineAt(failure.place)).toContain('a mistake after the charge')
+})
