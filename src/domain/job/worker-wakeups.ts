@@ -15,6 +15,8 @@ const COMMIT_MS = 15
 
 export class WorkerWakeups {
   readonly workers: Set<WakeWorker> = new Set()
+  /** Set once a job was announced whose commit we do not see, so that only a poll may find it. */
+  mayComeEarly = false
   readonly #notifier: OutboxBell
   readonly #soon = new Set<string>()
 
@@ -33,6 +35,7 @@ export class WorkerWakeups {
   notifySoon(kind: string): void {
     if (this.#soon.size === 0) detached(() => setTimeout(() => this.end(), COMMIT_MS).unref())
     this.#soon.add(kind)
+    this.mayComeEarly = true
   }
 
   /** Ends the wait of `notifySoon`. */

@@ -51,3 +51,10 @@ test('B36: polls for a due but locked job back off up to a bound, without delayi
   expect(poll.untilDue(40)).toBe(40)
   expect(poll.untilDue(0)).toBe(held[0])
 })
+
+test('after a job that was announced, the two earliest polls are left out', () => {
+  const poll = new IdlePoll(MAX_MS, () => 0.5)
+  const idle = sleeps(poll, 6)
+  poll.reset(true)
+  expect(sleeps(poll, 4)).toEqual(idle.slice(2))
+})

@@ -159,3 +159,44 @@ test.for([1, 4])('a worker on a pool of %i keeps no connection, and polls', asyn
   await other.ran()
   expect(await other.listenConnections()).toBe(0)
 })
+
+test('jobs that come one by one take one claim each', async () => {
+  withoutPolls()
+  const { store, once, kind } = open()
+  let completed = 0
+  const worker = once.worker({
+    kinds: [kind],
+    onEvent: ({ event }) => void (completed += Number(event === 'completed')),
+  })
+  await worker.start()
+  await worker.drain()
+  const claims = vi.spyOn(store.jobs, 'claimDue')
+  for (let count = 1; count <= 10; count++) {
+    await kind.start(job())
+    await eventually('the job has ended', () => completed === count && worker.health().running === 0)
+  }
+  expect(claims.mock.calls.length).toBeLessThanOrEqual(12)
+})
+
+test('a run of `latest` that was started during the first one follows it without a poll', async () => {
+  withoutPolls()
+  const { store, once } = open()
+  const claims = vi.spyOn(store.jobs, 'claimDue')
+  const begun: number[] = []
+  let mayEnd = false
+  const kind = once.define(`k${randomUUID()}`, {
+    key: (_: number) => 'the-search-index',
+    async handler(_op, run) {
+      begun.push(run)
+      await eventually('the run may end', () => mayEnd)
+    },
+  })
+  await once.worker({ kinds: [kind] }).start()
+  await kind.add(1, { whenExists: 'latest' })
+  await eventually('the first run begins', () => begun.length === 1)
+  claims.mockClear()
+  await kind.add(2, { whenExists: 'latest' })
+  await eventually('the worker has looked', () => claims.mock.settledResults[0]?.type === 'fulfilled')
+  mayEnd = true
+  await expect.poll(() => begun, { timeout: 20_000 }).toEqual([1, 2])
+})

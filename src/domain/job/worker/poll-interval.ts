@@ -1,7 +1,7 @@
 /**
  * Poll interval: how long an idle worker sleeps before it looks by itself.
  *
- * It polls often after work, when more is likely, and less often while idle. Jitter keeps workers from polling in step
+ * It polls often after a poll has found work, when more is likely, and less often while idle. Jitter keeps workers from polling in step
  * after a common stall (B36). It never sleeps longer than its configured bound: a job that another process has stored
  * or given back is taken up within that.
  *
@@ -14,6 +14,7 @@ import { idlePollMs } from '../../../shared/poll-interval.ts'
 const GROWTH = 6.25
 /** Longest pause while a job is due that cannot be taken, milliseconds. */
 const HELD_MAX_MS = 256
+const SKIPPED_POLLS = 2
 
 export class IdlePoll {
   readonly #maxMs: number
@@ -26,9 +27,13 @@ export class IdlePoll {
     this.#random = random
   }
 
-  /** Called after work, or when this process starts a job. */
-  reset(): void {
-    this.#idle = 0
+  /**
+   * Called after work, or when this process starts a job.
+   *
+   * @param wasAnnounced - The work needed no poll, and the next job will probably be announced too.
+   */
+  reset(wasAnnounced = false): void {
+    this.#idle = wasAnnounced ? SKIPPED_POLLS : 0
   }
 
   /** Milliseconds until the next look; grows with each call. */
