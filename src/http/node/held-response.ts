@@ -13,7 +13,7 @@
  * @module
  */
 
-import { type ServerResponse, STATUS_CODES } from 'node:http'
+import type { ServerResponse } from 'node:http'
 import { currentWork, isInside } from '../../domain/transaction/current-work.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { microtask } from '../../shared/fake-timer-safe-waits.ts'
@@ -27,6 +27,7 @@ import {
 } from '../response/response.ts'
 import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './deferred-socket-close.ts'
 import { ClientDisconnect } from './hide-client-disconnect.ts'
+import { http } from './http-module.ts'
 import {
   type Holder,
   type NativeMethods,
@@ -156,7 +157,7 @@ export class HeldResponse implements Holder {
     const response = this.#response
     this.#resetHeaders()
     setHead(response, answer)
-    setReasonPhrase(response, STATUS_CODES[answer.status])
+    setReasonPhrase(response, http.STATUS_CODES[answer.status])
     this.#replacement = Buffer.from(answer.body)
     this.#send(this.#replacement)
     this.#showDisconnect()
@@ -171,7 +172,7 @@ export class HeldResponse implements Holder {
       this.hasHead = false
       this.#resetHeaders()
       setHead(response, answer)
-      setReasonPhrase(response, STATUS_CODES[answer.status])
+      setReasonPhrase(response, http.STATUS_CODES[answer.status])
       response.end(answer.body)
     } else if (!this.hasEnded && this.#phase !== 'dropped') {
       // A part may have been sent, so only a closed connection can show that the response is incomplete.

@@ -10,8 +10,9 @@
  * @module
  */
 
-import { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
+import { http } from './http-module.ts'
 
 /**
  * `socket._httpMessage`: the response that is being written on a connection. It has to learn of a closing connection before
@@ -40,7 +41,7 @@ export function setSocket(response: { socket: Socket | null }, socket: Socket | 
  * getter of other classes, for a connection that all streams share.
  */
 export function ownsSocket(message: IncomingMessage | ServerResponse): boolean {
-  return message instanceof ServerResponse || Object.hasOwn(message, 'socket')
+  return message instanceof http.ServerResponse || Object.hasOwn(message, 'socket')
 }
 
 /**
@@ -56,5 +57,5 @@ export function hasArrived(request: IncomingMessage): boolean {
  * and those of HTTP/2 have another one, and deliver their body only to a reader.
  */
 export function arrivesUnread(request: IncomingMessage): boolean {
-  return request._read === IncomingMessage.prototype._read
+  return request._read === http.IncomingMessage.prototype._read
 }

@@ -8,8 +8,9 @@
  */
 
 import { AsyncResource } from 'node:async_hooks'
-import { IncomingMessage } from 'node:http'
+import type { IncomingMessage } from 'node:http'
 import { RELEASE } from '../../shared/process-wide.ts'
+import { http } from './http-module.ts'
 import { arrivesUnread, hasArrived, ownsSocket } from './internals.ts'
 
 /**
@@ -44,7 +45,7 @@ export function copyArrivingBody(request: IncomingMessage, length: number): Prom
       } else {
         resolve(chunk === null && size === length ? bytes : undefined)
       }
-      return IncomingMessage.prototype.push.call(request, chunk, encoding)
+      return http.IncomingMessage.prototype.push.call(request, chunk, encoding)
     }
   })
 }
@@ -70,7 +71,7 @@ export function showSocketAsReadable(request: IncomingMessage): void {
  * on which the error has yet to be answered.
  */
 function destroyWhenRead(this: IncomingMessage, error?: Error): IncomingMessage {
-  return this.readableEnded ? IncomingMessage.prototype.destroy.call(this, error) : this
+  return this.readableEnded ? http.IncomingMessage.prototype.destroy.call(this, error) : this
 }
 
 /** The member of a request that holds its real socket. */

@@ -6,7 +6,8 @@
  * @module
  */
 
-import { type ServerResponse, validateHeaderName, validateHeaderValue } from 'node:http'
+import type { ServerResponse } from 'node:http'
+import { http } from './http-module.ts'
 import type { Trailers } from './response-overlay.ts'
 import { hasBody, reasonPhraseOf, setReasonPhrase } from './whole-response.ts'
 
@@ -58,8 +59,8 @@ export function invalidChunkError(chunk: unknown): Error {
 export function checkTrailers(trailers: Trailers): void {
   const pairs: readonly (readonly [string, unknown])[] = Array.isArray(trailers) ? trailers : Object.entries(trailers)
   for (const [name, value] of pairs) {
-    validateHeaderName(name)
-    validateHeaderValue(name, String(value))
+    http.validateHeaderName(name)
+    http.validateHeaderValue(name, String(value))
   }
 }
 
