@@ -46,8 +46,9 @@ interface RedisStorage {
 
 /** Adds the routes `/table` and `/redis`. */
 export async function addOtherGuards(app: FastifyInstance, pool: pg.Pool, redisUrl: string): Promise<void> {
+  const insert = async (tx: pg.PoolClient) => ({ orderId: String((await tx.query(orderInsert('c-7'))).rows[0].id) })
   app.post('/table', async (request, reply) => {
-    const { status, body } = await withTable(pool, String(request.headers['idempotency-key']), request.body)
+    const { status, body } = await withTable(pool, String(request.headers['idempotency-key']), request.body, insert)
     return reply.code(status).send(body)
   })
   const guard = await redisGuard(redisUrl)
@@ -62,7 +63,12 @@ export async function addOtherGuards(app: FastifyInstance, pool: pg.Pool, redisU
 }
 
 /** Key, work and response commit together. A concurrent duplicate waits in the claim, and holds its connection. */
-async function withTable(pool: pg.Pool, key: string, request: unknown): Promise<Answer> {
+export async function withTable(
+  pool: pg.Pool,
+  key: string,
+  request: unknown,
+  work: (tx: pg.PoolClient) => Promise<object>,
+): Promise<Answer> {
   const id = ['acme', key]
   const hash = createHash('sha256').update(JSON.stringify(request)).digest()
   const client = await pool.connect()
@@ -70,8 +76,7 @@ async function withTable(pool: pg.Pool, key: string, request: unknown): Promise<
     await client.query('begin')
     let answer: Answer
     if ((await client.query({ ...CLAIM, values: [...id, hash] })).rowCount === 1) {
-      const { rows } = await client.query(orderInsert('c-7'))
-      answer = { status: 201, body: { orderId: String(rows[0].id) } }
+      answer = { status: 201, body: await work(client) }
       await client.query({ ...STORE, values: [...id, answer.status, answer.body] })
     } else {
       const [row] = (await client.query({ ...READ, values: id })).rows

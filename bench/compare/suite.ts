@@ -19,6 +19,7 @@ import { core, stores, versionOf } from '../subject.ts'
 import type { SuiteOptions, SuiteResult } from '../suite.ts'
 import { AT_LEAST_ONCE, compareQueues, nameOf, SAME_PROMISE } from './drains.ts'
 import type { CompareOptions } from './options.ts'
+import { compareReadme, README_RESULTS } from './readme.ts'
 import { compareRoutes } from './routes.ts'
 
 const QUEUES = ['graphile-worker', 'pg-boss']
@@ -37,11 +38,17 @@ export async function compareSuite({ say, only, pairs = 7, messages = 6_000 }: S
     ...(await compareQueues(database, AT_LEAST_ONCE, options)),
     ...(await compareRoutes(database, options)),
   ])
+  const hasReadme = README_RESULTS.some(({ name }) => options.wanted(name))
+  const readme = hasReadme ? (await onNewDatabase((database) => compareReadme(database, options))).results : []
   const peers = {
     ...Object.fromEntries(QUEUES.map((name) => [name, versionOf(name)])),
     [GUARD]: versionOf(GUARD, 'peers'),
   }
-  return { durable, versions: { ...versions, ...peers, ...newest.versions }, results: [...newest.results, ...results] }
+  return {
+    durable,
+    versions: { ...versions, ...peers, ...newest.versions },
+    results: [...newest.results, ...results, ...readme],
+  }
 }
 
 /** The newest peers need a newer Node.js than the project, and a database without the schemas of their older releases. */

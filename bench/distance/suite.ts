@@ -23,8 +23,8 @@ const atLeast = (name: string, limit: number, unit: string): Goal => ({ name, li
 /** A measurement returns one figure for each of its goals, in their order. */
 const MEASUREMENTS: readonly (readonly [Measure, ...Goal[]])[] = [
   [readsAndWrites, atMost('distance-route', 12, 'trips')],
-  [insertAndStart, atMost('distance-start', 5, 'trips')],
-  [hotRow, atMost('distance-hot-row', 5, 'trips')],
+  [insertAndStart, atMost('distance-start', 4, 'trips')],
+  [hotRow, atMost('distance-hot-row', 4, 'trips')],
   [overload, atLeast('distance-overload', 0.8, 'of the capacity'), atLeast('distance-overload-jobs', 8, 'jobs/s')],
   [wake, atMost('distance-wake', 30, 'ms')],
   [oneKey, atMost('distance-one-key', 1.3, 'commits/event')],

@@ -28,6 +28,8 @@ test.skipIf(!canStartRedis)(
       'route-vs-bare',
       'route-vs-table',
       'route-vs-redis',
+      'readme-vs-table',
+      'readme-job-vs-table-and-graphile',
     ])
     expect(results.filter(({ ratio, cpuRatio }) => !Number.isFinite(ratio) || !Number.isFinite(cpuRatio))).toEqual([])
   },
