@@ -36,8 +36,8 @@ export const joinedMutants: readonly Mutant[] = [
   }),
   ...inFile('src/adapters/stores/postgres/guarded/client-for-nested-calls.ts', {
     'start-takes-no-turn': [
-      'isShared ? poolFor(plain, plain) : tx',
-      'isShared ? tx : tx',
+      '? poolFor(plain, plain) : tx',
+      '? tx : tx',
       JOINED,
       'failing queries at the same time undo no job',
     ],

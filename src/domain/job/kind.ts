@@ -24,6 +24,7 @@ import { type KindLimit, LIMIT } from './limit.ts'
 import type { JobReference, NamingOptions } from './naming.ts'
 import { LEASE_OPTIONS, type LeaseOptions, type LeaseSettings, type RunOptions, type StartOptions } from './options.ts'
 import type { Started } from './start.ts'
+import type { StartHalves } from './start-list.ts'
 import type { StartedMany, StartManyOptions } from './start-many.ts'
 import type { JobOutcome } from './step/child-options.ts'
 import { checkErrorClasses, type ErrorClasses } from './step/error-classes.ts'
@@ -272,6 +273,8 @@ export interface DefinedKind<Tx> {
   readonly isResting?: () => boolean
   /** A worker takes this kind too, unless it has another one of that name. */
   readonly former?: DefinedKind<Tx>
+  /** @internal */
+  readonly starter: StartHalves<unknown, Job<unknown>>
 }
 
 /** A member of the options of a kind whose keys the application does not choose, so that `weakKeys` does not apply. */

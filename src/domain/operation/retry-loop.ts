@@ -133,7 +133,7 @@ class Transaction<Tx, W> {
 
   run(): Promise<Found> {
     return this.#settings.whenInProgress === 'reject'
-      ? this.#reporting(this.#engine.inFlight.enter(this.#first))
+      ? this.#tryUntilDecided(this.#engine.inFlight.enter(this.#first))
       : this.#inTurn()
   }
 
@@ -146,7 +146,7 @@ class Transaction<Tx, W> {
       const running = leave === undefined ? inFlight.get(this.#first.id) : undefined
       // Another payload is not waited for: the store reports at once that the key is taken (SC10).
       if (running === undefined || !sameBytes(running.payload, this.#first.fingerprint.value)) {
-        return await this.#reporting(leave)
+        return await this.#tryUntilDecided(leave)
       }
       const record = await this.#waitInProcess(running.ended)
       if (record !== undefined) return { record, replayed: true }
@@ -154,7 +154,7 @@ class Transaction<Tx, W> {
   }
 
   /** Runs the tries, and passes the record to the callers that wait in this process. */
-  async #reporting(leave: ((record: OperationRecord | undefined) => void) | undefined): Promise<Found> {
+  async #tryUntilDecided(leave: ((record: OperationRecord | undefined) => void) | undefined): Promise<Found> {
     let found: Found | undefined
     try {
       for (let turn = 0; turn - this.#polls - (this.#contention?.waits ?? 0) < TURNS_MAX; turn++) {
@@ -289,7 +289,7 @@ class Transaction<Tx, W> {
     if (attemptsMax > 1 && (await this.#contention.waitOut(error, signal))) return undefined
     this.#tries += 1
     // A call that has waited out conflicts has used up its time limit already.
-    if (this.#tries >= (this.#contention.waits > 0 ? attemptsMax : conflictsMax)) {
+    if (this.#tries >= (this.#contention.waits > 0 ? attemptsMax : conflictsMax) && !this.#isSpared) {
       const message = `The transaction was rolled back by conflicts or lost connections ${this.#tries} times`
       raise(error ?? withReason('conflict', new OnceError('STORE_UNAVAILABLE', message, AFTER_CONFLICT)))
     }
@@ -300,9 +300,7 @@ class Transaction<Tx, W> {
   async #afterLoss(attempt: Attempt, error: Error): Promise<Found | undefined> {
     this.#tries += 1
     this.#wasAtWork = true
-    // Idle connections die while an instance is frozen. A work that may run only once can take another if it has not started.
-    const isSpared = this.#tries === 1 && !this.#hasWorkStarted
-    if (this.#tries >= this.#settings.attemptsMax && !isSpared) throw error
+    if (this.#tries >= this.#settings.attemptsMax && !this.#isSpared) throw error
     if (!this.#canVerify()) {
       await pause(backoffMs(this.#tries, RETRY))
       return undefined
@@ -311,6 +309,14 @@ class Transaction<Tx, W> {
     const verdict = await this.#engine.store.operations.verifyCommit(attempt, SETTLE_MS)
     if (verdict === 'unresolved') throw error
     return verdict === 'notCommitted' ? undefined : await this.#lookup()
+  }
+
+  /**
+   * A work that may run only once gets a second try if it has not started. Idle connections die while an instance is frozen, and a
+   * pooler may have lost the prepared gate.
+   */
+  get #isSpared(): boolean {
+    return this.#tries === 1 && !this.#hasWorkStarted
   }
 
   #canVerify(): boolean {

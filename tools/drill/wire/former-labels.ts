@@ -19,6 +19,8 @@ const FORMER_TEXTS: ReadonlyMap<string, readonly string[]> = new Map([
   ['job.gate', ['select :schema.step_gate()']],
   ['job.seal_step', ['select :schema.step_seal()']],
   ['job.enqueue_in', ['select :schema.enqueue()']],
+  ['job.enqueue_new', ['select :schema.enqueue()', 'select nullif()']],
+  ['job.enqueue_list', ['select :schema.enqueue()', 'select nullif()']],
   ['job.effect_resolve', ['select :schema.effect_resolve()', 'select :schema.effect_answer()']],
   ['job.find', ['select o.id, o.scope, o.state,']],
   ['job.steps', ['select r.standby, s.name, s.position,']],

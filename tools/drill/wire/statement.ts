@@ -56,6 +56,8 @@ function oneLabel(statement: string, ours: string | undefined): string {
   for (const [pattern, label] of VERBS) {
     if (pattern.test(lower)) return label === '' ? lower.split(' ').slice(0, 2).join(' ') : label
   }
+  // Their first table would make them look like reads.
+  if (ours === 'job.enqueue_new' || ours === 'job.enqueue_list') return `select ${ours}`
   const writes = WRITE.exec(lower)
   if (writes !== null && !/^select\b/.test(lower)) return `${writes[1]} ${writes[2]}`
   const from = /^(?:select|with)\b[\s\S]*?\bfrom ([\w$.]+)/.exec(lower.replaceAll(NO_TABLE, ''))

@@ -496,6 +496,13 @@ export interface JobStore<Tx>
    * known yet whether it exists (B27).
    */
   enqueueIn(tx: Tx, job: NewJob, delayMs: number): Promise<'stored' | 'exists' | 'busy'>
+  /**
+   * The usual case of `enqueueIn` in a guarded transaction, in one round trip. It stores the jobs in their order, stops before the
+   * first one whose key is busy or has a record, and returns the count of the stored ones. It does not lock a key that has a record.
+   *
+   * @internal
+   */
+  enqueueNewIn?(tx: Tx, jobs: readonly { readonly job: NewJob; readonly delayMs: number }[]): Promise<number>
   /** @internal */
   readonly runs?: JobRuns<Tx, Lease> | undefined
   /** @internal */

@@ -9,12 +9,13 @@ import { OnceError } from '../../../shared/errors.ts'
 import { type EffectPort, untilAnswered, writeVerdicts } from '../../effect/step-writes.ts'
 import { reportLeft, reportSkippedChildren } from '../../effect/warnings.ts'
 import { identify } from '../../operation/identity.ts'
+import { type WorkInTransaction, workInTransaction } from '../../transaction/current-work.ts'
 import { outcomeOfCancelledJob } from '../cancelled-outcome.ts'
 import type { OwnerEngine } from '../encrypted.ts'
 import { isChildOf, newestRuns, type Parent } from '../family/newest-runs.ts'
-import { type Job, type LiveKind, PARENT } from '../kind.ts'
+import { definedKind, type Job, type LiveKind, PARENT } from '../kind.ts'
 import type { LeaseSettings } from '../options.ts'
-import { isClosedByOperator } from '../start.ts'
+import { type ListStarter, startList } from '../start-list.ts'
 import type { ChildOptions, JobOutcome } from './child-options.ts'
 import type { LiveOp } from './op.ts'
 import { readOutcomes } from './read-outcomes.ts'
@@ -59,17 +60,17 @@ export class StartedChildren<Tx, Payload, Result> implements Parent {
     const { families } = engine.store.jobs
     const [own] = families === undefined ? [] : await untilAnswered(port, () => families.members([this.id]))
     const parent = { parent: this.id, parentStartMs: own?.startedAtMs }
+    const { prepared, join } = definedKind(this.#call.kind).starter
     for (let from = 0; from < jobs.length; from += PORTION) {
       const portion = jobs.slice(from, from + PORTION)
       const existing = await op.transaction(`${this.#call.name}:${this.#portions.length + 1}`, async () => {
         const places: number[] = []
-        for (const [at, job] of portion.entries()) {
-          const child = { ...job, [PARENT]: parent }
-          const started = await this.#call.kind.start(child).catch((error: unknown) => {
-            if (!isClosedByOperator(error)) throw error
-          })
-          if (started !== 'started') places.push(at)
+        const starter: ListStarter<unknown, Job<Payload>> = {
+          prepared: (job) => prepared({ ...job, [PARENT]: parent } as Job<Payload>, {}),
+          join,
+          answered: (answer, at) => void (answer === 'started' || places.push(at)),
         }
+        await startList(starter, portion, workInTransaction() as WorkInTransaction)
         return places
       })
       this.#portions.push(portion.filter((_, at) => !existing.includes(at)))

@@ -12,7 +12,7 @@ export const KEY_LOCKS_MAX = 500
 
 /**
  * The server keeps the plans of our functions. One made for a nearly empty table scans it, and no ANALYZE sees the rows of an
- * open transaction. So the plans are made anew after this many statements.
+ * open transaction. So the plans are made anew after this many jobs.
  */
 export const REPLAN_AFTER = 500
 
@@ -20,7 +20,7 @@ export class JobsInTransaction {
   /** Undefined until the server was asked. */
   transactionId: string | undefined
   #locks = 0
-  #statements = 0
+  #jobs = 0
   #spareId: string | undefined
 
   /**
@@ -32,10 +32,15 @@ export class JobsInTransaction {
     return this.#locks <= KEY_LOCKS_MAX ? id : (this.#spareId ??= randomUUID())
   }
 
-  /** Counts a statement, and returns true if new plans are due before it. */
-  takeReplan(): boolean {
-    this.#statements += 1
-    return this.#statements % REPLAN_AFTER === 0
+  /** For jobs of `lockedFor` that were not stored. */
+  notLocked(count: number): void {
+    this.#locks -= count
+  }
+
+  /** Counts a statement for so many jobs, and returns true if new plans are due before it. */
+  takeReplan(jobs: number): boolean {
+    this.#jobs += jobs
+    return this.#jobs % REPLAN_AFTER < jobs
   }
 }
 

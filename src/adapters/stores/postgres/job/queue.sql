@@ -1,4 +1,4 @@
--- Starting, replacing, parking and ending jobs. These statements can run on the caller's connection, so they are not prepared.
+-- Starting, replacing, parking and ending jobs. On the caller's own connection, these statements are sent without their names.
 -- With a transactionId they do nothing in any other transaction, and with a savepoint token (../operation/callers-outbox.ts) nothing
 -- after its rollback.
 -- With `waits` they answer `ahead`, and lock nothing, while only a worker knows whether the job has begun.
@@ -13,7 +13,7 @@ select pg_catalog.pg_current_xact_id()::text as xid;
 do 'begin discard plans; end';
 
 -- name: job.enqueue_in
--- prepared: no
+-- columns: answer
 select nullif(:schema.job_keep_line(:schema.job_enqueue(
   :transactionId::text, :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode,
   :keyId::text, :fingerprint::bytea, :scope::text, :kind::text, :version::integer, :payload::text, :dueInMs::bigint,
@@ -21,8 +21,45 @@ select nullif(:schema.job_keep_line(:schema.job_enqueue(
 ), :id::uuid, :token::uuid, :hasLine::boolean), 'ended') as answer
 where :mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ','));
 
+-- name: job.enqueue_new
+-- columns: answer
+-- job.enqueue_in, unless the key has a record. Under SERIALIZABLE a plain search would conflict with the records of other keys.
+select case
+  when case when pg_catalog.current_setting('transaction_isolation') = 'serializable'
+    then (select true from :schema.operation_find(:id::uuid, false))
+    else (select true from :schema.operation where id = :id::uuid) end then 'exists'
+  else :schema.job_keep_line(:schema.job_enqueue(
+    :transactionId::text, :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode,
+    :keyId::text, :fingerprint::bytea, :scope::text, :kind::text, :version::integer, :payload::text, :dueInMs::bigint,
+    :memberDigests::bytea, :trace::text, :startedBy::text, :retentionMs::bigint, :causes::text, :parent::uuid, :parentStartMs::bigint
+  ), :id::uuid, :token::uuid, :hasLine::boolean) end as answer
+where :schema.sees_operations();
+
+-- name: job.enqueue_list
+-- columns: answer
+-- The same for several jobs. The limit ends the scan at the first one that is not stored, and the answer is its place, or 0.
+select coalesce((
+  select place
+  from unnest(
+    (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
+    (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
+    (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
+    (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[]), (select :startedBy::text[]),
+    (select :retentionMs::bigint[]), (select :hasLine::boolean[]), (select :causes::text[]), (select :parent::uuid[]),
+    (select :parentStartMs::bigint[])
+  ) with ordinality
+    as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms, member_digests, trace,
+      started_by, retention_ms, has_line, causes, parent, parent_start_ms, place)
+  where case when (select true from :schema.operation_find(sent.id, false)) then true
+    else :schema.job_keep_line(:schema.job_enqueue(
+      :transactionId::text, id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms,
+      member_digests, trace, started_by, retention_ms, causes, parent, parent_start_ms
+    ), id, token, has_line) <> 'stored' end
+  limit 1), 0)::text as answer
+where :schema.sees_operations();
+
 -- name: job.replace
--- prepared: no
+-- columns: answer
 select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead' else :schema.job_keep_line(:schema.job_keep_start(:schema.job_replace(
   :id::uuid, :keyLock::bigint, :token::uuid, :mode:: :schema.operation_fingerprint_mode, :keyId::text,
   :fingerprint::bytea, :kind::text, :version::integer, :payload::text, :dueInMs::bigint
@@ -32,7 +69,7 @@ where (:transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned
   and (:mark::text is null or :mark::text = any(pg_catalog.string_to_array(pg_catalog.current_setting('effectively_once.marks', true), ',')));
 
 -- name: job.latest
--- prepared: no
+-- columns: answer
 -- In the caller's transaction it waits for other transactions with the same key.
 select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead' else :schema.job_keep_line(:schema.job_keep_start(:schema.job_want_latest(
   :id::uuid, :keyLock::bigint, :transactionId::xid8 is not null, :spareId::uuid, :token::uuid,
@@ -71,6 +108,7 @@ where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned(
 
 -- name: job.cancel
 -- prepared: no
+-- columns: answer
 -- Returns the answers for the newest run and the unfinished ones before it. They are locked in the order of their ids.
 select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead' else (
   select pg_catalog.string_agg(:schema.effect_withhold(run.id, :schema.job_cancel(
@@ -92,7 +130,7 @@ select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead
 where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned() = :transactionId::xid8;
 
 -- name: job.signal
--- prepared: no
+-- columns: answer
 select case when :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text) then :schema.job_listed_answer(
   :id::uuid,
   :schema.job_payment_answer(

@@ -1,7 +1,7 @@
 -- Operations that run in one transaction. The functions that are called here are in schema/operation.sql.
 
 -- name: operation.open
--- columns: time_limit, xid
+-- columns: time_limit, xid, pid
 -- Limits the transaction's time. Entering PL/pgSQL costs more than these checks, so the function is called only for the
 -- unusual cases: a limit of the application's own, a server before version 17, a standby, or a BEGIN that failed.
 select
@@ -12,10 +12,11 @@ select
     then pg_catalog.set_config('transaction_timeout', :limitMs::text, true)
     else :schema.open(:limitMs::text)
   end as time_limit,
-  pg_catalog.pg_current_xact_id() as xid;
+  pg_catalog.pg_current_xact_id() as xid,
+  pg_catalog.pg_backend_pid() as pid;
 
 -- name: operation.gate
--- columns: time_limit, xid
+-- columns: time_limit, xid, pid
 -- The same, and takes the payload's lock, then the key's. If one is held, the function raises the error that names it.
 -- A record that row security hides would let the work run again, so `sees_operations` raises an error first.
 select
@@ -32,7 +33,8 @@ select
       or not pg_catalog.pg_try_advisory_xact_lock(:keyLock::bigint)
     then :schema.gate(:id::uuid, :payloadLock::bigint, :keyLock::bigint, :limitMs::text)::xid8
     else pg_catalog.pg_current_xact_id()
-  end as xid;
+  end as xid,
+  pg_catalog.pg_backend_pid() as pid;
 
 -- name: operation.gate_lookup
 -- A statement of its own, so that its snapshot is taken after the locks (I4). If there is a record, the function raises

@@ -5,10 +5,12 @@
  */
 
 import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
-import { sqlState } from '../connection/classify.ts'
-import type { PgClient } from '../connection/driver-types.ts'
+import { classify, sqlState } from '../connection/classify.ts'
+import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'
+import { type PostgresSettings, withoutName } from '../connection/store-settings.ts'
 import { owned } from '../connection/type-parsers.ts'
-import { joinedClient } from '../guarded/client-for-nested-calls.ts'
+import { blocked, goesThroughPool, joinedClient } from '../guarded/client-for-nested-calls.ts'
+import { withMembers } from '../guarded/pool-proxy.ts'
 import { statements } from '../transaction/transaction.sql.ts'
 import { type HandledTransaction, transactionBehind } from '../transaction/user-handle.ts'
 
@@ -47,19 +49,56 @@ export async function isUnwritable(tx: PgClient, schema: string, table: string):
 /** Runs `write` on the work's connection. Resolves with undefined if its transaction cannot store a job. */
 export async function joined<C extends PgClient, T>(
   tx: C,
-  schema: string,
+  settings: PostgresSettings,
   write: (tx: C) => Promise<T>,
 ): Promise<T | undefined> {
-  if (await isUnwritable(tx, schema, 'operation')) return undefined
+  const transaction = transactionBehind(tx)
+  if (transaction === undefined) return await write(tx)
+  if (transaction.openCursors > 0 && !transaction.isCutOff) return undefined
+  const query = (statement: PgStatement) => send(tx, transaction, statement, settings)
   try {
-    return await write(joinedClient(tx))
+    // BEGIN may be yet to travel with the first statement, so the driver does not know of the transaction.
+    return await write(withMembers(tx, { query, getTransactionStatus: () => 'T', isOfJoinedCall: true }))
   } catch (error) {
     const state = sqlState(error) ?? sqlState((error as Error | undefined)?.cause)
     const cannotWrite = state === ABORTED_STATE || (isShared() && REFUSED_STATES.includes(state))
     // After the gate's refusal the transaction has failed too, but a duplicate must stop.
-    if (cannotWrite && transactionBehind(tx)?.isCutOff === false) return undefined
+    if (cannotWrite && !transaction.isCutOff) return undefined
     throw error
   }
+}
+
+/** Whether it is the client that `joined` gives to `write`, which takes statements with names. */
+export function isOfJoinedCall(tx: object): boolean {
+  return Reflect.get(tx, 'isOfJoinedCall') === true
+}
+
+/**
+ * A refusal must not fail the transaction. So the statement runs in a savepoint, or else only after `isUnwritable`. A pooler may have
+ * lost a prepared statement, so it keeps its name only in a savepoint.
+ */
+async function send(
+  tx: PgClient,
+  transaction: HandledTransaction,
+  statement: PgStatement,
+  settings: PostgresSettings,
+): Promise<PgResult> {
+  try {
+    if (goesThroughPool(transaction)) {
+      return await joinedClient(tx).query(settings.prepare ? statement : owned(withoutName(statement)))
+    }
+    const answer = transaction.inSavepoint(statement, isRefusal)
+    if (answer !== undefined) return await answer
+  } catch (error) {
+    if (classify(error) !== 'statement') throw isRefusal(error) && transaction.isUsedDirectly ? blocked() : error
+    settings.prepare = false
+  }
+  if (await isUnwritable(tx, settings.schema, 'operation')) throw blocked()
+  return await joinedClient(tx).query(owned(withoutName(statement)))
+}
+
+function isRefusal(error: unknown): boolean {
+  return REFUSED_STATES.includes(sqlState(error)) || classify(error) === 'statement'
 }
 
 /** The work has used a guarded pool, which undoes a refused statement of a joined call and nothing else. */

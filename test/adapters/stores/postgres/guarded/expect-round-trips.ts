@@ -43,6 +43,6 @@ export async function expectFewRoundTrips<Tx>(once: Once<Tx>, proxy: CountingPro
     }),
   }
   expect.soft(roundTrips.readsAndWrites).toBeLessThanOrEqual(12)
-  expect.soft(roundTrips.insertAndStart).toBeLessThanOrEqual(5)
-  expect.soft(roundTrips.rowLocked).toBeLessThanOrEqual(5)
+  expect.soft(roundTrips.insertAndStart).toBeLessThanOrEqual(4)
+  expect.soft(roundTrips.rowLocked).toBeLessThanOrEqual(4)
 }
