@@ -12,7 +12,7 @@ import type pg from 'pg'
 import { idempotency } from '../src/adapters/frameworks/fetch/index.ts'
 import { createLedger, transfer } from '../src/adapters/ledger/index.ts'
 import { postgres } from '../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type Op } from '../src/index.ts'
+import { createOnce, type LiveOnce, type Op } from '../src/index.ts'
 import { memoryBroker } from '../tools/memory/broker/index.ts'
 import { startDatabase } from './database.ts'
 import { type Result, valueResult } from './report.ts'
@@ -25,7 +25,7 @@ const CALLERS = 8
 const CONTENT_BYTES = 200
 
 interface Subject {
-  readonly once: Once<pg.PoolClient>
+  readonly once: LiveOnce<pg.PoolClient>
   readonly pool: pg.Pool
   readonly schema: string
 }
@@ -91,7 +91,34 @@ const outbox: Kind = {
       once.transaction(operation(), ({ outbox }) => outbox.add(event())),
 }
 
+/** The README's program: a request with its response, and its finished job with one call. */
+const readmeOrder: Kind = {
+  writer({ once }) {
+    type Order = { readonly id: string; readonly cents: number }
+    const confirmation = once.define('order.confirm', {
+      key: ({ id }: Order) => id,
+      handler: (op, request) =>
+        op.effect('send', {
+          request,
+          delivery: 'keyed',
+          call: (_order, { idempotencyKey }) => ({ id: idempotencyKey }),
+        }),
+    })
+    const serve = idempotency(once, { scope: () => randomUUID(), operation: 'POST /orders' }, async () => {
+      const order = { id: randomUUID(), cents: 4_200 }
+      await confirmation.add(order)
+      return Response.json(order, { status: 201 })
+    })
+    return async () => {
+      const request = { method: 'POST', headers: { 'idempotency-key': randomUUID() }, body: '{"cents":4200}' }
+      const response = await serve(new Request('http://127.0.0.1/orders', request))
+      await confirmation.run(confirmation.job((await response.json()) as Order))
+    }
+  },
+}
+
 const KINDS: Readonly<Record<string, Kind>> = {
+  'readme-order': readmeOrder,
   request: route(201, false),
   'request-with-response': route(201, true),
   refused: route(422, false),

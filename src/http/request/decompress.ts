@@ -5,9 +5,9 @@
  * @module
  */
 
-import { promisify } from 'node:util'
 import zlib from 'node:zlib'
 import { contentEncodings, linesOf, type RequestHeaders } from '../../fingerprint/request.ts'
+import { util } from '../../shared/node-util.ts'
 
 /** Each coding may cost the whole limit, and the sender chooses their number. */
 const CODINGS_MAX = 2
@@ -48,7 +48,7 @@ export async function decompressedPost(
     for (const coding of codingsOf(headers)) {
       const method = methodOf(coding, content)
       if (method === undefined) return bytes
-      const inflate = promisify<Uint8Array, zlib.ZlibOptions, unknown>(zlib[method])
+      const inflate = util.promisify<Uint8Array, zlib.ZlibOptions, unknown>(zlib[method])
       content = outputOf(method, content, await inflate(content, { maxOutputLength: bytesMax, info: true }))
     }
     return content

@@ -7,20 +7,20 @@
  * @module
  */
 
-import { promisify } from 'node:util'
 import { brotliDecompress, gunzip, inflate } from 'node:zlib'
 import { OF_EXACT_BYTES } from '../../domain/operation/response.ts'
 import type { RequestHeaders } from '../../fingerprint/request.ts'
+import { util } from '../../shared/node-util.ts'
 import { requestHeader } from '../request/read-header.ts'
 import { headerOf, type WholeResponse } from './response.ts'
 
 type Decode = (bytes: Uint8Array, options: { readonly maxOutputLength: number }) => Promise<Buffer>
 
 const DECODERS: ReadonlyMap<string, Decode> = new Map<string, Decode>([
-  ['gzip', promisify(gunzip)],
-  ['x-gzip', promisify(gunzip)],
-  ['deflate', promisify(inflate)],
-  ['br', promisify(brotliDecompress)],
+  ['gzip', util.promisify(gunzip)],
+  ['x-gzip', util.promisify(gunzip)],
+  ['deflate', util.promisify(inflate)],
+  ['br', util.promisify(brotliDecompress)],
 ])
 
 /** Most bytes of a decoded answer. */

@@ -185,7 +185,7 @@ test('a run of `latest` that was started during the first one follows it without
   const begun: number[] = []
   let mayEnd = false
   const kind = once.define(`k${randomUUID()}`, {
-    key: (_: number) => 'the-search-index',
+    key: (_run: number) => 'the-search-index',
     async handler(_op, run) {
       begun.push(run)
       await eventually('the run may end', () => mayEnd)

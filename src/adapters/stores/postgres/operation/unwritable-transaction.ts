@@ -68,11 +68,6 @@ export async function joined<C extends PgClient, T>(
   }
 }
 
-/** Whether it is the client that `joined` gives to `write`, which takes statements with names. */
-export function isOfJoinedCall(tx: object): boolean {
-  return Reflect.get(tx, 'isOfJoinedCall') === true
-}
-
 /**
  * A refusal must not fail the transaction. So the statement runs in a savepoint, or else only after `isUnwritable`. A pooler may have
  * lost a prepared statement, so it keeps its name only in a savepoint.

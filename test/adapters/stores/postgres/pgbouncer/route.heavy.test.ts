@@ -17,12 +17,16 @@ function openShop(url: string, on: 'tx' | 'pool'): (status: number) => Promise<n
   const once = createOnce({ store: postgres(pool), quiet: true })
   onTestFinished(() => once.close().then(() => pool.end()))
   const mail = once.define('mail', { key: (id: string) => id, handler() {} })
-  const route = idempotency(once, { scope: () => 'shop', operation: 'POST /orders', isolation: 'read committed' }, async (request, { tx }) => {
-    const status = Number(await request.text())
-    await (on === 'tx' ? tx.query('select 1') : pool.query('select 1'))
-    if (status === 201) expect(await mail.add(randomUUID(), { delayMs: 1 })).toBe('started')
-    return new Response(null, { status })
-  })
+  const route = idempotency(
+    once,
+    { scope: () => 'shop', operation: 'POST /orders', isolation: 'read committed' },
+    async (request, { tx }) => {
+      const status = Number(await request.text())
+      await (on === 'tx' ? tx.query('select 1') : pool.query('select 1'))
+      if (status === 201) expect(await mail.add(randomUUID(), { delayMs: 1 })).toBe('started')
+      return new Response(null, { status })
+    },
+  )
   return async (status) => {
     const init = { method: 'POST', headers: { 'idempotency-key': randomUUID() }, body: String(status) }
     return (await route(new Request('http://127.0.0.1/orders', init))).status
@@ -49,6 +53,6 @@ describe.skipIf(!canStartPgBouncer).for(['tx', 'pool'] as const)('a route that q
     const other = openShop(url, on)
     if (othersStatus !== undefined)
       expect([await other(othersStatus), await other(othersStatus)]).toEqual([othersStatus, othersStatus])
-    expect([await post(201), await post(201)]).toEqual([201, 201])
+    expect([await post(200), await post(201)]).toEqual([200, 201])
   })
 })

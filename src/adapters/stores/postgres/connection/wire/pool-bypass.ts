@@ -7,7 +7,7 @@
  * @module
  */
 
-import { types } from 'node:util'
+import { util } from '../../../../../shared/node-util.ts'
 
 /** The members of pg-pool that this file uses. */
 interface DriverPool {
@@ -27,7 +27,7 @@ const pools = new WeakMap<object, { pool: DriverPool; connect: unknown; inherite
  */
 export function noteUnmodifiedPool(view: object, pool: { readonly connect: unknown }): void {
   // A proxy may choose another pool for each request, such as that of a tenant's own database.
-  if (types.isProxy(pool)) return
+  if (util.types.isProxy(pool)) return
   const inherited = inheritedConnect(pool)
   // Only the text of the method shows that it is pg-pool's own, and not that of a subclass or of a patched class.
   if (String(inherited).includes('this._pendingQueue.push')) {
