@@ -28,7 +28,8 @@ const notice = once.define('merchant.notify', {
   concurrency: 5, // half of a worker's slots stay free for other kinds
   async handler(op, event) {
     const { url, secret } = await endpointOf(event.merchant) // a retry reads a corrected URL
-    await op.effect('post', signedPost(standardWebhooks({ secrets: secret }), url, event))
+    const signer = standardWebhooks({ secrets: secret })
+    await op.effect('post', signedPost(signer, url, event, { publicOnly: true }))
   },
 })
 // #endregion

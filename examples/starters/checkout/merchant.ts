@@ -15,7 +15,7 @@ export function defineNotice(once: LiveOnce<Tx>, merchant: Merchant, leaseMs: nu
   const notice = once.define('merchant.notify', {
     key: (event: { type: string; order: string }) => `${event.type}:${event.order}`,
     leaseMs,
-    handler: (op, event) => op.effect('post', signedPost(signer, merchant.url, event)),
+    handler: (op, event) => op.effect('post', signedPost(signer, merchant.url, event, { publicOnly: true })),
   })
   // #endregion
   return notice

@@ -9,21 +9,37 @@ import { retryAfterOf } from '../../domain/effect/provider/classify-answer.ts'
 import { RECEIVER, type Receiver } from '../../domain/effect/receivers.ts'
 import type { SignOptions, WebhookProvider } from '../../http/webhook/provider.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { Lazy } from '../../shared/lazy.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
+import type { Reporter } from '../../shared/reporter.ts'
+import type { Head, Post } from './public-post.ts'
 
 export interface SignedPostOptions extends Pick<SignOptions, 'type' | 'headers'> {
   /** The id by which the receiver drops duplicates. Default: an id derived from the job and the name of the step. */
   readonly id?: string | undefined
+  /**
+   * True: if NODE_ENV is `production`, the post fails instead of connecting to a private, loopback or link-local address. Set it
+   * if others enter the URL. False allows such an address. By default it is allowed too, with one warning in production.
+   */
+  readonly publicOnly?: boolean | undefined
+  /** Sends the request, for example through a proxy. No address is checked then. */
+  readonly fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined
 }
 
 /** A receiver must not keep its events waiting for days. */
 const RETRY_AFTER_MAX_MS = 300_000
+const ORIGINS_MAX = 10_000
+
+/** Receivers of webhooks import this entry point too, also on hosts without sockets. */
+const sockets = /* @__PURE__ */ new Lazy(() => import('./public-post.ts'))
+/** The origins that were looked up, until one has caused the warning. */
+const lookedUp = /* @__PURE__ */ new WeakMap<Reporter, Set<string> | 'warned'>()
 
 class NotAcknowledged extends Error {
   readonly status: number
   readonly headers: Readonly<Record<string, number>>
 
-  constructor({ status, headers }: Response) {
+  constructor({ status, headers }: Head) {
     super(`the receiver answered ${status}`)
     this.status = status
     const waitMs = retryAfterOf((name) => headers.get(name) ?? undefined) ?? 0
@@ -48,8 +64,16 @@ export function signedPost<Event>(
     throw new TypeError('signedPost needs a signer, such as standardWebhooks({ secrets })')
   }
   checkUrl(String(url))
-  refuseUnknownOptions('signedPost', options, ['id', 'type', 'headers'])
-  const marked = { [RECEIVER]: { origin: new URL(url).origin, hasCaused } satisfies Receiver }
+  refuseUnknownOptions('signedPost', options, ['id', 'type', 'headers', 'publicOnly', 'fetch'])
+  const { publicOnly, fetch: ownFetch } = options
+  if (typeof (publicOnly ?? false) !== 'boolean') throw new TypeError('signedPost: publicOnly takes true or false')
+  if (typeof (ownFetch ?? fetch) !== 'function') throw new TypeError('signedPost: fetch takes a function')
+  const target = new URL(url)
+  const mayCheck = ownFetch === undefined && process.env['NODE_ENV'] === 'production'
+  const called = (reporter: Reporter) => {
+    if (mayCheck && publicOnly === undefined) warnIfPrivate(reporter, target).catch(() => {})
+  }
+  const marked = { [RECEIVER]: { origin: target.origin, hasCaused, called } satisfies Receiver }
   return {
     ...marked,
     request: event,
@@ -58,13 +82,35 @@ export function signedPost<Event>(
     async call(payload, { idempotencyKey, signal }) {
       const { id = idempotencyKey, type, headers } = options
       const named = { type, headers: { 'webhook-id': id, ...headers }, ...(signer.hasIdHeader !== false && { id }) }
-      // After a 301 or 302, `fetch` would send a GET without the event, and return its 200.
-      const response = await fetch(url, { ...signer.sign(payload, named), redirect: 'manual', signal })
-      await response.body?.cancel().catch(() => {})
-      if (!response.ok) throw new NotAcknowledged(response)
+      const post = { ...signer.sign(payload, named), signal }
+      const head = await (mayCheck && publicOnly === true
+        ? (await sockets.get()).publicPost(target, post)
+        : fetchHead(ownFetch ?? fetch, target, post))
+      if (head.status < 200 || head.status > 299) throw new NotAcknowledged(head)
       return null
     },
   }
+}
+
+async function fetchHead(send: NonNullable<SignedPostOptions['fetch']>, url: URL, post: Post): Promise<Head> {
+  // After a 301 or 302, `fetch` would send a GET without the event, and return its 200.
+  const response = await send(url.href, { ...post, redirect: 'manual' })
+  // The body of node-fetch has no `cancel`.
+  await response.body?.cancel?.().catch(() => {})
+  return response
+}
+
+async function warnIfPrivate(reporter: Reporter, url: URL): Promise<void> {
+  const origins = lookedUp.get(reporter) ?? new Set<string>()
+  if (origins === 'warned' || origins.has(url.origin)) return
+  if (origins.size === ORIGINS_MAX) origins.clear()
+  lookedUp.set(reporter, origins.add(url.origin))
+  if (!(await (await sockets.get()).leadsToPrivateAddress(url))) return
+  lookedUp.set(reporter, 'warned')
+  reporter.report(
+    'post-to-private-address',
+    'signedPost has called a private address. If others enter its URL, they can reach your own network: set publicOnly: true. If the address is intended, set publicOnly: false',
+  )
 }
 
 /** TOO_BUSY is `timeoutMs`. `fetch` has one message for each failure of the name, the connection, TLS or HTTP, and for a 407. */
