@@ -9,10 +9,10 @@ import { PACKAGE_VERSION } from '../../src/shared/process-wide.ts'
 import { bounded } from '../../src/shared/waiting.ts'
 import { actReads, performers, runs } from './acts/index.ts'
 import type { Body } from './body.ts'
+import { FOR_VIEWERS } from './for-viewers.ts'
 import { type Asking, type Read, Refusal } from './handler-types.ts'
 import type { Attention, Reads, Session } from './protocol.ts'
 import { stateReads } from './reads/index.ts'
-import { withoutFacts } from './reads/search.ts'
 import { SHARING, SharedReads, silence } from './shared-reads.ts'
 import { UPLOAD_BYTES_MAX, uploads } from './statements/index.ts'
 
@@ -46,11 +46,10 @@ export function questions(flags: string): (name: string, asking: Asking, body: B
       return { ...person, version: PACKAGE_VERSION, uploadBytesMax: UPLOAD_BYTES_MAX, flags } satisfies Session
     if (has(reads, name)) {
       const read = async () => reads[name](admin, given)
-      if (name === 'search' && person.role !== 'operator')
-        return withoutFacts((await shared.get(keyOf(name, given), read)) as Reads['search']['answer'])
-      if (name === 'jobs' && person.role !== 'operator')
-        return withoutReferences((await shared.get(keyOf(name, given), read)) as Reads['jobs']['answer'])
-      return await (name === 'attention' ? shared.get(name, read, CHECKING) : shared.get(keyOf(name, given), read))
+      const answer = await (name === 'attention'
+        ? shared.get(name, read, CHECKING)
+        : shared.get(keyOf(name, given), read))
+      return person.role === 'operator' ? answer : FOR_VIEWERS[name](answer as never)
     }
     if (person.role !== 'operator')
       throw new Refusal('forbidden', 'Only an operator may do this, and you are a viewer.')
@@ -65,10 +64,6 @@ export function questions(flags: string): (name: string, asking: Asking, body: B
     if (waited.kind === 'done') return waited.value
     throw silence(name === 'act' ? ' The act may still take effect: look at the audit log.' : '')
   }
-}
-
-function withoutReferences(page: Reads['jobs']['answer']): Reads['jobs']['answer'] {
-  return { ...page, jobs: page.jobs.map((job) => ({ ...job, reference: null })) }
 }
 
 /** A digest, because `given` may be large. */

@@ -69,6 +69,46 @@ test('a viewer finds an order without its facts, also right after an operator ha
   expect(JSON.stringify(seen)).not.toMatch(/order-7|12\.50/)
 })
 
+test('a viewer sees a listed call without its amount and reference', async () => {
+  let person: object = ANN
+  const { url, once } = await served(memory(), () => person)
+  const facts = { reference: 'invoice-7', amount: 1_250, currency: 'EUR', direction: 'in' } as const
+  const order = once.define('order', {
+    key: (id: string) => id,
+    async handler(op) {
+      await op.effect('charge', { request: null, facts, delivery: 'at-most-once', call: () => null })
+      await op.sleep('pause', 3_600_000)
+    },
+  })
+  const worker = await once.work()
+  onTestFinished(() => worker.stop())
+  await order.add('o-1').then(() => worker.drain())
+  await order.cancel('o-1').then(() => worker.drain())
+  const [call] = await once.admin.unaccounted()
+  const showsFacts = async () => {
+    const answers = [await ask(url, 'unaccounted'), await ask(url, 'story', { id: call?.id })]
+    return answers.map((answer) =>
+      [/charge/, /invoice-7|12\.50|"amount"/].map((words) => words.test(JSON.stringify(answer))),
+    )
+  }
+  expect(await showsFacts()).toEqual([
+    [true, true],
+    [true, true],
+  ])
+  person = { name: 'bob', role: 'viewer' }
+  expect(await showsFacts()).toEqual([
+    [true, false],
+    [true, false],
+  ])
+})
+
+test('an unknown option causes a warning that names it, without its value', async () => {
+  const { once, warnings } = await served()
+  const options = { authorize: () => ANN, password: 'hunter2' }
+  operatorConsole(once, options)
+  expect(warnings).toEqual([expect.stringMatching(/^(?!.*hunter2).*ignores password/)])
+})
+
 test('the flags for commands name a schema that is not the default', async () => {
   const { url } = await served(postgres(new pg.Pool({ host: '127.0.0.1', port: 1 }), { schema: 'tenant_7' }))
   expect(await ask(url, 'session')).toMatchObject({ flags: '--schema tenant_7' })

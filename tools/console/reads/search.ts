@@ -24,15 +24,6 @@ export async function searchUnquoted(admin: OnceAdmin, given: Reads['search']['g
   return found.hits.length === 0 && text ? await search(admin, { ...given, text }) : found
 }
 
-/** For a viewer, because facts are data of users. */
-export function withoutFacts(found: Hits): Hits {
-  const hits = found.hits.map((hit) => ({
-    ...hit,
-    calls: hit.calls?.map(({ effect, state, atMs, isRepeated }) => ({ effect, state, atMs, isRepeated })),
-  }))
-  return { ...found, hits }
-}
-
 async function search(admin: OnceAdmin, { text: typed, after }: Reads['search']['given']): Promise<Hits> {
   const text = typeof typed === 'string' ? typed.trim() : ''
   if (text === '' || text.length > TEXT_CHARS_MAX) {
