@@ -211,7 +211,7 @@ async function measure(pool: pg.Pool, name: string, { writer, without = [] }: Ki
   return { table: grown('table'), indexes: grown('indexes') }
 }
 
-async function publish(once: Once<pg.PoolClient>): Promise<void> {
+async function publish(once: LiveOnce<pg.PoolClient>): Promise<void> {
   const broker = memoryBroker()
   broker.queue('all', { topics: ['#'] })
   const relay = once.relay({ broker, history: true })

@@ -36,6 +36,8 @@ export interface StoredFingerprint {
 
 /** The fingerprint of an attempt. It has `members` if `secrets` or `ignoreMembers` are set (./members/compare-members.ts). */
 export interface AskedFingerprint extends Fingerprint {
+  /** Those of other payloads with the same meaning. @internal */
+  readonly sameAs?: () => readonly Fingerprint[]
   readonly members?:
     | {
         digests(fingerprint: Uint8Array, secrets: FingerprintSecrets): Uint8Array

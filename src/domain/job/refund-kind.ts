@@ -5,9 +5,10 @@
  * @module
  */
 
+import type { Attempt } from '../../contracts/store/operation/operation-store.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { boolean, integer, OptionTable } from '../../shared/option-table.ts'
-import { identify } from '../operation/identity.ts'
+import { identify, type ScopeInput, scopeParts } from '../operation/identity.ts'
 import { RETENTION_MAX_MS } from '../retention/bounds.ts'
 import type { Job, KeyedKind, LiveKindOptions } from './kind.ts'
 import type { Naming } from './naming.ts'
@@ -71,4 +72,22 @@ export function refuseSecondRefund(kind: string, naming: Naming, job: Job<unknow
   throw inOwnWords(
     new TypeError(`the kind ${kind} has one job for each payment; start it with only ${call}, id as text`),
   )
+}
+
+/** The tenants `7`, `'7'` and `['7']` have one scope, so the attempt also repeats a job that was stored with another of them. */
+export function forEachSpelling(payload: unknown, attemptWith: (payload: unknown) => Attempt): Attempt {
+  const { id, tenant } = payload as Payment<true, ScopeInput>
+  const attempt = attemptWith(payload)
+  const sameAs = () => spellingsOf(scopeParts(tenant)).map((one) => attemptWith({ id, tenant: one }).fingerprint)
+  const fingerprint = { ...attempt.fingerprint, sameAs }
+  return { ...attempt, fingerprint }
+}
+
+function spellingsOf(parts: readonly string[]): unknown[] {
+  let lists: unknown[][] = [[]]
+  for (const part of parts) {
+    const forms = Number.isSafeInteger(Number(part)) ? [part, Number(part)] : [part]
+    lists = lists.flatMap((list) => forms.map((form) => [...list, form]))
+  }
+  return parts.length === 1 ? [...lists, ...lists.flat()] : lists
 }

@@ -206,6 +206,7 @@ export function refuseOther(
   switch (matchesStored(asked, record.fingerprint, secrets)) {
     case 'other':
       if (asked.members?.repeats(record.fingerprint, secrets)) return
+      if (asked.sameAs?.().some((one) => matchesStored(one, record.fingerprint, secrets) === 'same')) return
       throw reused(asked.members?.differenceFrom(record.fingerprint, secrets) ?? NO_SECRETS, typeof kind === 'string')
     case 'unreadable':
       // Another process may have the secret: in a rolling deploy, or after one was removed too early.

@@ -27,3 +27,18 @@ test('the error for a large position names the chunk, and no option', async () =
   const chunk = createOnce({ store: memory() }).chunk({ scope: 'shop', name: 'rows' }, () => 'x'.repeat(70_000))
   await expect(chunk).rejects.toThrow(/^The position of the chunk has more than 65536 bytes(?!.*outcomeBytesMax)/)
 })
+
+test('a payload above the limit is not read to its end', async () => {
+  const kind = createOnce({ store: memory() }).define('import', { handler: (_op, rows: unknown[]) => rows.length })
+  let reads = 0
+  const last = {
+    get text() {
+      return (reads += 1)
+    },
+  }
+  const payload = [...Array.from({ length: 20 }, () => 'x'.repeat(1_000_000)), last]
+  await expect(kind.start({ scope: 'shop', key: 'file-1', payload })).rejects.toMatchObject({
+    code: 'OUTCOME_TOO_LARGE',
+  })
+  expect(reads).toBe(0)
+})

@@ -108,3 +108,21 @@ test('a wrong undo fails before its step', async () => {
   })
   expect(shop.done).toEqual([])
 })
+
+test.for<[unknown, unknown]>([
+  [7, '7'],
+  ['7', [7]],
+  [['7'], 7],
+  [
+    [7, 'eu', '8'],
+    ['7', 'eu', 8],
+  ],
+])('a refund with the tenant %j is the job of the tenant %j', async ([first, second]) => {
+  const shop = open()
+  const refund = refundOf(shop, { perTenant: true })
+  const add = (tenant: unknown) => refund.add({ id: 'A', tenant } as never)
+  expect([await add(first), await add(second)]).toEqual(['started', 'exists'])
+  expect((await shop.once.transaction(shop.job, () => add(second))).value).toBe('exists')
+  await workAll(shop)
+  expect([await add(second), shop.done.length]).toEqual(['exists', 1])
+})
