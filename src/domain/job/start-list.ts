@@ -20,7 +20,8 @@ const CHARS_MAX = 1_000_000
 /** The two halves of `start` in a transaction, for lists of jobs. */
 export interface StartHalves<Tx, Given> {
   readonly prepared: (job: Given, options: StartOptions) => Promise<Start<Tx>>
-  readonly join: (start: Start<Tx> | Promise<Start<Tx>>, work: WorkInTransaction) => Promise<Started>
+  /** @param number - As in `Joined.run`. */
+  readonly join: (start: Start<Tx> | Promise<Start<Tx>>, work: WorkInTransaction, number?: number) => Promise<Started>
 }
 
 export interface ListStarter<Tx, Job> {
@@ -47,6 +48,7 @@ export async function startList<Tx, Job>(
 class StartList<Tx, Job> {
   readonly #starter: ListStarter<Tx, Job>
   readonly #work: WorkInTransaction
+  readonly #number: number
   readonly #gathered: Start<Tx>[] = []
   #chars = 0
   #answered = 0
@@ -56,6 +58,7 @@ class StartList<Tx, Job> {
   constructor(starter: ListStarter<Tx, Job>, work: WorkInTransaction) {
     this.#starter = starter
     this.#work = work
+    this.#number = ++joinedOf(work).calls
   }
 
   async add(job: Job): Promise<void> {
@@ -73,7 +76,8 @@ class StartList<Tx, Job> {
     while (rest.length > 0) {
       if (!this.#work.open) throw new OnceError('NOT_A_TRANSACTION', 'The transaction ended before startMany did')
       const tried = rest.slice(0, this.#size)
-      const count = await joinedOf(this.#work).run((turn) => turn.then(() => storeNew(tried, this.#work)))
+      const store = (turn: Promise<unknown>) => turn.then(() => storeNew(tried, this.#work))
+      const count = await joinedOf(this.#work).run(store, undefined, this.#number)
       for (const start of rest.splice(0, count)) await this.#join(start, true)
       const other = count > 0 && count === tried.length ? undefined : rest.shift()
       const isNew = other !== undefined && (await this.#join(other, false)) === 'started'
@@ -83,7 +87,7 @@ class StartList<Tx, Job> {
 
   async #join(start: Start<Tx>, isStored: boolean): Promise<Started> {
     const answer = await this.#starter
-      .join({ ...start, isStored }, this.#work)
+      .join({ ...start, isStored }, this.#work, this.#number)
       .catch((error: unknown) => (isClosedByOperator(error) ? ('exists' as const) : this.#fail(error)))
     this.#starter.answered(answer, this.#answered++)
     return answer

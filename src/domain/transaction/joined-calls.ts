@@ -31,6 +31,10 @@ export class Joined {
   /** Writes that the transaction could not take at their call. They are made in this order, before the commit. */
   readonly postponed: (() => Promise<unknown>)[] = []
   readonly afterCommit: (() => void)[] = []
+  /** Counts the calls that the application has made. */
+  calls = 0
+  /** The number of the call whose turn it is. */
+  current = 0
   readonly #work: { readonly open: boolean }
   /** Also those of calls that have not ended, because a route does not wait for them before it rolls back. */
   readonly #changes = new Set<Change<never>>()
@@ -60,11 +64,12 @@ export class Joined {
   /**
    * @param call - Starts at once, so that it reads its arguments before they can change. It awaits `turn` before a statement.
    * @param change - An object of this call alone; undefined for a read.
+   * @param number - Of the call that this one is a part of.
    */
-  run<T>(call: (turn: Promise<unknown>) => Promise<T>, change?: Change<T>): Promise<T> {
-    const turn = this.#last
+  run<T>(call: (turn: Promise<unknown>) => Promise<T>, change?: Change<T>, number: number = ++this.calls): Promise<T> {
+    const turn = this.#last.then(() => void (this.current = number))
     const ran = call(turn)
-    this.#last = Promise.allSettled([turn, ran]).then(() => {})
+    this.#last = Promise.allSettled([turn, ran])
     return this.hold(ran, change)
   }
 

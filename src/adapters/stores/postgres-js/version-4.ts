@@ -99,7 +99,11 @@ class Link4 implements Link {
   }
 
   sendAll(queries: readonly Query[], end: End<readonly Rows[]>): void {
-    this.send(this.sql.batch?.(queries) as Query, end)
+    this.send(this.sql.batch?.(queries) as Query, (error, answers) => {
+      // The place of a statement in our batch would pass for that of a job in `startMany`.
+      if (error !== null) Reflect.deleteProperty(error, 'index')
+      end(error, answers as never)
+    })
   }
 
   /** The driver would refuse a query that was sent in this tick. */

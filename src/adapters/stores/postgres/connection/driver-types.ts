@@ -7,6 +7,8 @@
 
 /** A statement for node-postgres. With `name` it becomes a prepared statement. */
 export interface PgStatement {
+  /** Spares a guarded pool the try in read-only mode by which it finds that out. @internal */
+  readonly hasWritten?: (answer: PgResult) => boolean
   text: string
   values?: unknown[]
   name?: string

@@ -10,7 +10,7 @@ import { InnerTransaction } from '../../../../domain/transaction/inner-transacti
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { textOf, valuesOf } from '../connection/callback-or-promise.ts'
 import { sqlState } from '../connection/classify.ts'
-import type { PgClient, PgResult } from '../connection/driver-types.ts'
+import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'
 import { owned } from '../connection/type-parsers.ts'
 import { inlined } from '../connection/wire/inline-values.ts'
 import { isConnectionLoss } from '../transaction/failure.ts'
@@ -157,12 +157,12 @@ export class SharedTransaction {
    *
    * @param canRepeat - The statement may be sent again if the server refused it.
    */
-  async alone<T>(send: () => Promise<T>, canRepeat: boolean): Promise<T> {
+  async alone<T>(send: () => Promise<T>, canRepeat: boolean, hasWritten?: PgStatement['hasWritten']): Promise<T> {
     if (this.turns.open.length === 0) return await this.#saved(send)
-    const read = canRepeat ? await this.#readOnly(send) : undefined
+    const read = canRepeat && hasWritten === undefined ? await this.#readOnly(send) : undefined
     if (read !== undefined) return read.result
     const result = await this.#saved(send)
-    this.#kept += 1
+    if (hasWritten?.(result as PgResult) !== false) this.#kept += 1
     return result
   }
 

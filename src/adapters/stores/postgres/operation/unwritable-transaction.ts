@@ -78,6 +78,7 @@ async function send(
   statement: PgStatement,
   settings: PostgresSettings,
 ): Promise<PgResult> {
+  if (isOvertaken(transaction)) throw blocked()
   try {
     if (goesThroughPool(transaction)) {
       return await joinedClient(tx).query(settings.prepare ? statement : owned(withoutName(statement)))
@@ -88,8 +89,12 @@ async function send(
     if (classify(error) !== 'statement') throw isRefusal(error) && transaction.isUsedDirectly ? blocked() : error
     settings.prepare = false
   }
-  if (await isUnwritable(tx, settings.schema, 'operation')) throw blocked()
+  if ((await isUnwritable(tx, settings.schema, 'operation')) || isOvertaken(transaction)) throw blocked()
   return await joinedClient(tx).query(owned(withoutName(statement)))
+}
+
+function isOvertaken({ undone }: HandledTransaction): boolean {
+  return undone.hasOvertaken(workInTransaction()?.joined?.current ?? Number.POSITIVE_INFINITY)
 }
 
 function isRefusal(error: unknown): boolean {

@@ -20,9 +20,17 @@ export function mayUseSavepoint(text: string): boolean {
   return MENTIONS.test(text)
 }
 
+interface Savepoint {
+  readonly name: string
+  readonly writes: number
+  readonly inner: InnerTransaction
+  /** The count of joined calls when the server had set it. Only later ones were made inside it. */
+  callsBefore: number
+}
+
 export class UndoneWrites {
   /** The innermost last. */
-  readonly #savepoints: { readonly name: string; readonly writes: number; readonly inner: InnerTransaction }[] = []
+  readonly #savepoints: Savepoint[] = []
   #writes = 0
 
   /** Call it for each text of the application that has succeeded. */
@@ -32,10 +40,26 @@ export class UndoneWrites {
     if (text === '') this.#writes += 1
   }
 
+  /** The same for a text on `tx` that may set a savepoint, and is on its way. */
+  followSent(text: string, work: WorkInTransaction | undefined, answer: unknown): void {
+    this.follow(text, work)
+    const savepoint = this.#savepoints.at(-1)
+    if (savepoint === undefined || !statementsIn(text).some(setsSavepoint)) return
+    const answered = () => void (savepoint.callsBefore = work?.joined?.calls ?? 0)
+    if (!(answer instanceof Promise)) return answered()
+    savepoint.callsBefore = Number.POSITIVE_INFINITY
+    answer.then(answered, answered)
+  }
+
+  /** Whether the write of this joined call would land in the savepoint of another branch, whose rollback would lose it. */
+  hasOvertaken(call: number): boolean {
+    return call <= (this.#savepoints.at(-1)?.callsBefore ?? 0)
+  }
+
   #follow(text: string, work: WorkInTransaction | undefined): void {
     const act = savepointAct(text)
     if (act?.kind === 'savepoint') {
-      this.#savepoints.push({ name: act.name, writes: this.#writes, inner: new InnerTransaction(work) })
+      this.#savepoints.push({ name: act.name, writes: this.#writes, inner: new InnerTransaction(work), callsBefore: 0 })
     } else if (act !== undefined && this.#end(act) && work !== undefined) work.hasUndoneWrites = true
     if (this.#savepoints.length > 0 && mayWrite(text)) this.#writes += 1
   }
@@ -49,6 +73,10 @@ export class UndoneWrites {
     found?.inner.dropMessages()
     return this.#writes > (found?.writes ?? 0)
   }
+}
+
+function setsSavepoint(statement: string): boolean {
+  return savepointAct(statement)?.kind === 'savepoint'
 }
 
 /** No statement contains U+0000, so it marks the semicolons outside literals and comments. */

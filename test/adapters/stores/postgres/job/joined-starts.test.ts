@@ -191,3 +191,63 @@ describe.for(['tx', 'pool'] as const)('startMany after a query on the %s', (on) 
     expect(await count()).toBe(1 + index)
   })
 })
+
+test('after a caught error, a generator still has the jobs behind the failed one', async () => {
+  const { mail, inWork } = await open()
+  const known = order()
+  await mail.add(known)
+  const waiting = [order(), { ...known, cents: 1 }, ...orders(3)]
+  function* jobs() {
+    for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) yield mail.job(next)
+  }
+  await inWork(() => expect(mail.startMany(jobs())).rejects.toMatchObject({ index: 1 }))
+  expect(waiting).toHaveLength(3)
+})
+
+describe.for(['before', 'after'])('a start that is called just %s the savepoint of another branch', (when) => {
+  test.for(['add', 'latest', 'startMany'] as const)('survives its rollback, unlike one inside it: %s', async (way) => {
+    const { mail, inWork, startAll } = await open()
+    const [beside, inside] = [order(), order()]
+    const start = (one: Order) =>
+      way === 'startMany' ? startAll([order(), one]) : mail.add(one, { whenExists: way === 'add' ? 'refuse' : way })
+    await inWork(async (tx) => {
+      await tx.query('select 1')
+      const undone = async () => {
+        await tx.query('savepoint part')
+        await start(inside)
+        await tx.query('rollback to part')
+      }
+      await Promise.all(when === 'before' ? [start(beside), undone()] : [undone(), start(beside)])
+    })
+    expect([await mail.add(beside), await mail.add(inside)]).toEqual(['exists', 'started'])
+  })
+})
+
+describe("while a transaction of the application's own is open on a guarded pool", () => {
+  async function openInner() {
+    const shop = await open()
+    const inner = (end: string, act: () => Promise<unknown>) =>
+      shop.inWork(async () => {
+        const client = await shop.pool.connect()
+        await client.query('begin')
+        await act()
+        await client.query(end)
+        client.release()
+      })
+    return { ...shop, inner }
+  }
+
+  test('an add takes one round trip', async () => {
+    const { mail, inner, trips, count } = await openInner()
+    await inner('commit', async () => expect(await least(() => trips(() => mail.add(order(), LATER)))).toBe(1))
+    expect(await count()).toBe(4)
+  })
+
+  test('its rollback fails the work only if the add has stored a job', async () => {
+    const { mail, inner } = await openInner()
+    const known = order()
+    await mail.add(known)
+    await inner('rollback', () => mail.add(known))
+    await expect(inner('rollback', () => mail.add(order()))).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
+  })
+})

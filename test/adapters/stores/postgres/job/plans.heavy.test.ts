@@ -227,6 +227,8 @@ const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['seal', () => sql.seal({ ...step, transactionId: null })],
   ['sealStep', () => sql.sealStep({ ...step, transactionId: null, links: null })],
   ['enqueueIn', () => sql.enqueueIn(insert)],
+  ['enqueueNew', () => sql.enqueueNew(insert)],
+  ['enqueueList', () => sql.enqueueList({ ...columnsOf([insert]), transactionId: null })],
   ['insertCaused', () => sql.insertCaused(columnsOf([{ ...insert, causes: 'o1', parent: lease.id }]))],
   ['replace', () => sql.replace(insert)],
   ['latest', () => sql.latest({ ...insert, spareId: randomUUID() })],
