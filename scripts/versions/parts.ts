@@ -21,7 +21,7 @@ const below = (folder: string, ...names: readonly string[]) => names.map((name) 
 /** These files test the repository or its scripts, not the package. */
 const OF_REPOSITORY = [
   'scripts/',
-  ...below('package', 'boundary.', 'core-size.', 'docs.', 'layout.', 'manual.', 'types.'),
+  ...below('package', 'boundary.', 'core-size.', 'docs.', 'layout.', 'types.'),
 ]
 
 /** These files use no PostgreSQL server, or test the layers above the stores, whose statements other files send too. */

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { posix } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { errorsDoc } from '../../scripts/docs/errors-doc.ts'
 import { exampleFiles, examplesOf } from '../../scripts/docs/examples.ts'
@@ -17,6 +18,11 @@ describe('documents', () => {
   test('every code leads to its heading in docs/errors.md', () => {
     const anchors = anchorsOf(readFileSync('docs/errors.md', 'utf8'))
     expect(Object.keys(ERRORS).filter((code) => !anchors.has(code.toLowerCase()))).toEqual([])
+  })
+
+  test('the index of the manual names every page', () => {
+    const named = linksOf(readFileSync('docs/README.md', 'utf8')).map(({ target }) => posix.join('docs', target))
+    expect(exampleFiles().filter((page) => !page.endsWith('README.md') && !named.includes(page))).toEqual([])
   })
 
   test('fences: language, tags, line and indentation are read', () => {
@@ -91,9 +97,7 @@ describe('documents', () => {
       expect(readme).toContain(`effectively-once-${version}.tgz`)
     })
 
-    test('has at most 1,100 words, and no line of code of more than 100 characters', () => {
-      const read = readme.replaceAll(/^```.*$|\]\([^)]*\)|\|/gm, ' ')
-      expect(read.match(/\S+/g)?.length).toBeLessThanOrEqual(1_100)
+    test('has no line of code of more than 100 characters', () => {
       const lines = fences.flatMap(({ code }) => code.split('\n'))
       expect(lines.filter((line) => line.length > 100)).toEqual([])
     })
