@@ -11,6 +11,7 @@ import { detailsOf } from './error-details.ts'
 import { framesOf } from './error-name.ts'
 import { causeOf } from './error-text.ts'
 import type { Identity } from './events/event.ts'
+import type { WarningCode } from './warning-code.ts'
 
 /** pino, `console`, or another object whose methods take the fields first, as those of pino do. */
 export interface Logger {
@@ -76,7 +77,7 @@ export const NEEDS_PERSON: readonly string[] = [
   'tables-not-ready',
   'tick-failed',
   'webhook-parked',
-]
+] satisfies WarningCode[]
 
 /** Characters of a line; an error of a driver may quote a whole statement. */
 const LINE_MAX = 1_000

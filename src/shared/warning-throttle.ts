@@ -7,6 +7,7 @@
 
 import { detached } from './detach-async-context.ts'
 import type { WarningFacts } from './logger.ts'
+import type { WarningCode } from './warning-code.ts'
 
 const SUMMARY_MINUTES = [1, 10, 60] as const
 /** Failures of one code that are followed separately. Further ones share one count. */
@@ -16,7 +17,7 @@ const RECOVERIES_MAX = 2
 const OTHERS = '\0'
 
 /** `ended`: with the code `recovered`, the code of the failure. */
-export type Say = (code: string, message: string, count?: number, facts?: WarningFacts, ended?: string) => void
+export type Say = (code: WarningCode, message: string, count?: number, facts?: WarningFacts, ended?: string) => void
 
 export class WarningThrottle {
   readonly #say: Say
@@ -26,7 +27,7 @@ export class WarningThrottle {
     this.#say = say
   }
 
-  occurred(code: string, about: string, message: string, afterMs: number, facts?: WarningFacts): void {
+  occurred(code: WarningCode, about: string, message: string, afterMs: number, facts?: WarningFacts): void {
     const failures = this.#byCode.get(code) ?? new Map<string, RepeatedFailure>()
     this.#byCode.set(code, failures)
     const name = failures.has(about) || makeRoom(failures) ? about : OTHERS
@@ -39,7 +40,7 @@ export class WarningThrottle {
     )
   }
 
-  recovered(code: string, about: string, message: string | undefined): boolean {
+  recovered(code: WarningCode, about: string, message: string | undefined): boolean {
     return this.#byCode.get(code)?.get(about)?.recovered(message) ?? false
   }
 
@@ -58,7 +59,7 @@ function makeRoom(failures: Map<string, RepeatedFailure>): boolean {
 
 /** Its timers never keep the process alive. */
 class RepeatedFailure {
-  readonly #code: string
+  readonly #code: WarningCode
   readonly #say: Say
   #message = ''
   /** Of the last occurrence, until it is reported: an error may hold a whole request. */
@@ -73,7 +74,7 @@ class RepeatedFailure {
   #delay: NodeJS.Timeout | undefined
   #summary: NodeJS.Timeout | undefined
 
-  constructor(code: string, say: Say) {
+  constructor(code: WarningCode, say: Say) {
     this.#code = code
     this.#say = say
   }

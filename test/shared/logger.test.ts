@@ -133,12 +133,12 @@ test('the end of a failure is info, and any thrown value can be logged', () => {
   const { proxy, revoke } = Proxy.revocable({}, {})
   revoke()
   for (const [at, error] of ['SECRET', { message: 'SECRET' }, null, proxy].entries()) {
-    reporter.failed('down', '100%s\ndown', String(at), { error })
+    reporter.failed('relay-broker', '100%s\ndown', String(at), { error })
   }
-  reporter.recovered('down', 'up', '0')
+  reporter.recovered('relay-broker', 'up', '0')
   reporter.endTimers()
   expect(lines).toHaveLength(5)
-  expect(entry('down')).toMatchObject({ level: 40, msg: '100%s down' })
+  expect(entry('relay-broker')).toMatchObject({ level: 40, msg: '100%s down' })
   expect(entry('recovered')).toMatchObject({ level: 30, msg: 'up' })
   expect(lines.join()).not.toContain('SECRET')
 })
@@ -158,8 +158,8 @@ test.for([fail, async () => fail()])(
 )
 
 test('a line on stderr ends with its code, also if it is cut', () => {
-  new Reporter().report('too-long', 'x'.repeat(5_000))
-  expect(stderr).toEqual([expect.stringMatching(/^effectively-once: x+\.\.\. \[too-long\]$/)])
+  new Reporter().report('weak-key', 'x'.repeat(5_000))
+  expect(stderr).toEqual([expect.stringMatching(/^effectively-once: x+\.\.\. \[weak-key\]$/)])
 })
 
 test('a logger without its methods is refused', () => {

@@ -10,8 +10,8 @@ const lines = consoleLines()
 describe('a reporter', () => {
   test('writes one line for each cause, however often it is met', () => {
     const reporter = new Reporter()
-    for (const about of ['a', 'b', 'a']) reporter.report('code', `route ${about} has no scope`, about)
-    reporter.report('other', 'route a has no scope')
+    for (const about of ['a', 'b', 'a']) reporter.report('scope-of-nobody', `route ${about} has no scope`, about)
+    reporter.report('weak-key', 'route a has no scope')
     expect(lines).toEqual([
       'effectively-once: route a has no scope',
       'effectively-once: route b has no scope',
@@ -20,7 +20,7 @@ describe('a reporter', () => {
   })
 
   test('keeps a message on one line of bounded length', () => {
-    new Reporter().report('code', `a\r\nforged\u2028line\u001b[31m${'x'.repeat(5_000)}`)
+    new Reporter().report('scope-of-nobody', `a\r\nforged\u2028line\u001b[31m${'x'.repeat(5_000)}`)
     expect(lines).toHaveLength(1)
     expect(lines[0]).toMatch(/^effectively-once: a forged line \[31mx+\.\.\.$/)
     expect(lines[0]?.length).toBeLessThan(1_100)
@@ -28,10 +28,10 @@ describe('a reporter', () => {
 
   test('says when it stops reporting a code, and still reports other codes', () => {
     const reporter = new Reporter()
-    for (let n = 0; n < 5_000; n++) reporter.report('code', `cause ${n}`)
-    reporter.report('other', 'another mistake')
+    for (let n = 0; n < 5_000; n++) reporter.report('scope-of-nobody', `cause ${n}`)
+    reporter.report('weak-key', 'another mistake')
     expect(lines.slice(49)).toEqual([
-      'effectively-once: cause 49 (further warnings "code" are left out)',
+      'effectively-once: cause 49 (further warnings "scope-of-nobody" are left out)',
       'effectively-once: another mistake',
     ])
   })

@@ -6,6 +6,7 @@
 
 import type { Engine } from '../../domain/operation/engine.ts'
 import type { NamedCounts, RouteCounts } from '../../domain/operation/route-counts.ts'
+import type { WarningCode } from '../../shared/warning-code.ts'
 import type { Policy } from '../policy.ts'
 import { type Matched, routeOf } from '../reports/route-name.ts'
 import { ROUTES_MAX } from './stored-names.ts'
@@ -58,7 +59,7 @@ export function countRefusal({ refused }: RouteCounts, code: string): number {
 export function reportCount(
   { reporter }: Engine<unknown>,
   { name, requests }: NamedCounts,
-  { code, count, text }: { readonly code: string; readonly count: number; readonly text: string },
+  { code, count, text }: { readonly code: WarningCode; readonly count: number; readonly text: string },
 ): void {
   if (!Number.isInteger(Math.log10(count))) return
   reporter.report(code, `${name}: ${count} of ${requests} requests to this process ${text}`)

@@ -16,11 +16,11 @@ function setUp() {
 test('a subscriber gets warnings without taking them from onEvent, until it unsubscribes', () => {
   const { once, reporter, warnings, events, record } = setUp()
   const stop = once.subscribe(record)
-  reporter.report('first', 'a sentence')
+  reporter.report('no-worker', 'a sentence')
   stop()
-  reporter.report('second', 'a sentence')
-  expect(events).toEqual([{ event: 'warning.raised', name: 'first', count: 1, atMs: expect.any(Number) }])
-  expect(warnings).toEqual(['first', 'second'])
+  reporter.report('no-relay', 'a sentence')
+  expect(events).toEqual([{ event: 'warning.raised', name: 'no-worker', count: 1, atMs: expect.any(Number) }])
+  expect(warnings).toEqual(['no-worker', 'no-relay'])
 })
 
 test('the end of a failure has the code of that failure as its name', () => {
