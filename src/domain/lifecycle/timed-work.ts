@@ -103,7 +103,7 @@ export async function workFor<Tx>(host: TimedHost<Tx>, call: TimedCall<Tx>): Pro
       if (failure !== undefined) throw failure.error
       // Wakes other processes, and returns the connection that renews leases.
       await Promise.all([engine.store.outbox.bell.rung?.(), engine.store.jobs.renew([])])
-      return await workLeft(engine, own, Date.now())
+      return await workLeft(engine, own, 0)
     },
   )
   const ended = await bounded(ending, Math.max(0, endMs - performance.now()))
@@ -178,7 +178,7 @@ async function untilIdle<Tx>({ engine, working, publisher, own, stopAtMs, signal
     const drained = await Promise.allSettled([publisher?.drain(signal), working.drain({ timeoutMs: DRAIN_MS, signal })])
     if (signal.aborted || isBusy()) return undefined
     if (drained.some(({ status }) => status === 'rejected')) return 0
-    const left = await workLeft(engine, own, Date.now() - TICK_MS)
+    const left = await workLeft(engine, own, TICK_MS)
     return isBusy() ? undefined : (left.nextInMs ?? Infinity)
   }
   while (!signal.aborted && !engine.registry.isClosing) {

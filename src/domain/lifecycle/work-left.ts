@@ -1,5 +1,5 @@
 /**
- * Work left: what the workers, schedules and listeners of this process would do next.
+ * Work left: what the workers, schedules and listeners of this process would do next, by the store's clock.
  *
  * @module
  */
@@ -8,6 +8,7 @@ import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import { nextJobs } from '../job/worker/stranded-jobs.ts'
 import { consumerOf } from '../listener/subscriptions.ts'
 import type { Engine } from '../operation/engine.ts'
+import { progressOf } from '../progress/stream-identity.ts'
 import { schedulesOf } from '../schedule/defined-schedule.ts'
 import { isAmong, pausesIn } from '../standstill/pauses.ts'
 import { hasKind, type TimedKind } from '../standstill/timed-workers.ts'
@@ -32,26 +33,31 @@ export interface Own {
 
 const MESSAGES_MAX = 100
 
-/** @param ticksAfterMs - A tick since this instant counts as due. */
-export async function workLeft<Tx>(engine: Engine<Tx>, own: Own, ticksAfterMs: number): Promise<WorkLeft> {
+/** @param pastTicksMs - A tick up to this long before the call counts as due. */
+export async function workLeft<Tx>(engine: Engine<Tx>, own: Own, pastTicksMs: number): Promise<WorkLeft> {
   const { store, parts } = engine
+  const ticksSinceMs = performance.now() - pastTicksMs
   const pauses = await pausesIn(store)
   const isInOutbox = !parts.missing.includes('outbox') && (await store.outbox.pending()).oldestMs !== null
-  const messagesInMs: number[] = []
+  const messagesAtMs: number[] = []
   for (const name of own.listeners.filter((one) => !isAmong(pauses, { part: 'listener', name: one }))) {
     const waiting = await store.inbox.listWaiting({ consumer: consumerOf(name), limit: MESSAGES_MAX })
     // The later messages of a key wait for its first one.
     const firsts = new Map(waiting.toReversed().map((message) => [message.orderingKey ?? message, message]))
-    for (const { reason, dueAt } of firsts.values())
-      if (reason !== 'no-handler') messagesInMs.push(dueAt.getTime() - Date.now())
+    for (const { reason, dueAt } of firsts.values()) if (reason !== 'no-handler') messagesAtMs.push(dueAt.getTime())
   }
   const jobs = await nextJobs(
     store,
     ({ kind, version }) => hasKind(own.kinds, kind, version) && !isAmong(pauses, { part: 'kind', name: kind }),
   )
+  const { schedules } = schedulesOf(engine)
+  // The clock is read last, so that a message that became due during the other reads counts as due.
+  const nowMs = messagesAtMs.length + schedules.size === 0 ? 0 : await storeTimeMs(engine)
+  const messagesInMs = messagesAtMs.map((atMs) => atMs - nowMs)
+  const ticksAfter = new Date(nowMs - (performance.now() - ticksSinceMs))
   const ticksInMs = Array.from(
-    schedulesOf(engine).schedules.values(),
-    ({ times }) => (times.next(new Date(ticksAfterMs))?.at.getTime() ?? Infinity) - Date.now(),
+    schedules.values(),
+    ({ times }) => (times.next(ticksAfter)?.at.getTime() ?? Infinity) - nowMs,
   )
   const kinds = [...new Set(jobs.filter(({ inMs }) => inMs <= 0).map(({ kind }) => controlName(kind)))]
   const hasEvents = isInOutbox || messagesInMs.some((inMs) => inMs <= 0)
@@ -68,4 +74,9 @@ export async function workLeft<Tx>(engine: Engine<Tx>, own: Own, ticksAfterMs: n
     hasEvents,
     nextInMs: nextInMs === Infinity ? null : nextInMs,
   }
+}
+
+/** Listeners and schedules need a store with progress, and every read of it returns the time, also for an unknown id. */
+async function storeTimeMs<Tx>({ store }: Engine<Tx>): Promise<number> {
+  return (await store.progress.read(progressOf('work', 'effectively-once', 'clock').id)).nowMs
 }
