@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Acts, Failure, Line, Reads, Runs, Uploads } from '../../tools/console/protocol.ts'
+import type { Acts, Failure, Reads, Runs, RunUpdate, Uploads } from '../../tools/console/protocol.ts'
 
 type Questions = Reads & Acts
 
@@ -48,7 +48,7 @@ export async function run<Name extends keyof Runs>(
     const lines = (rest + read.value).split('\n')
     rest = lines.pop() ?? ''
     for (const text of lines.filter(Boolean)) {
-      const line = answerOf<Line<Name>>(200, text)
+      const line = answerOf<RunUpdate<Name>>(200, text)
       if ('answer' in line) return line.answer
       if ('failure' in line) throw new Failed(line.failure)
       onProgress(line.progress)

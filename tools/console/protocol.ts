@@ -74,7 +74,7 @@ export interface Acts {
   stop: { given: { ticket: string }; answer: { readonly isStopping: boolean } }
 }
 
-/** Questions of operators that are answered with one `Line` after the other. The work stops if the connection closes. */
+/** Questions of operators that are answered with one `RunUpdate` after the other. The work stops if the connection closes. */
 export interface Runs {
   /** `counted` is the act on no more than the rows of `total`, and `command` is its command. */
   bulk: {
@@ -84,7 +84,7 @@ export interface Runs {
   }
 }
 
-export type Line<Run extends keyof Runs> =
+export type RunUpdate<Run extends keyof Runs> =
   | { readonly progress: Runs[Run]['progress'] }
   | { readonly answer: Runs[Run]['answer'] }
   | { readonly failure: Failure }

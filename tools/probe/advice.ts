@@ -10,7 +10,7 @@ import type { Cause, Evidence } from './judge.ts'
 import type { Attempt } from './send.ts'
 
 /** Upper case is a failure. */
-export type Verdict =
+export type ProbeVerdict =
   | 'ok'
   | 'note'
   | 'undecided'
@@ -23,19 +23,19 @@ export type Verdict =
   | 'DIFFERENT'
 
 export interface Advice {
-  readonly verdict: Verdict
+  readonly verdict: ProbeVerdict
   readonly advice?: string | undefined
   readonly docs?: string | undefined
 }
 
 const GUIDE = 'effectively-once/docs/drill/probe.md'
 
-export const isFailure = (verdict: Verdict): boolean => verdict === verdict.toUpperCase()
+export const isFailure = (verdict: ProbeVerdict): boolean => verdict === verdict.toUpperCase()
 
 /** A test that could not be finished has not passed. */
-export const isPass = (verdict: Verdict): boolean => verdict === 'ok' || verdict === 'note'
+export const isPass = (verdict: ProbeVerdict): boolean => verdict === 'ok' || verdict === 'note'
 
-const said = (verdict: Verdict, advice: string): Advice => ({
+const said = (verdict: ProbeVerdict, advice: string): Advice => ({
   verdict,
   advice,
   docs: `${GUIDE}#${verdict.toLowerCase().replace(' ', '-')}`,

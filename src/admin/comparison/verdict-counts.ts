@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Verdict } from './matching.ts'
+import type { MatchVerdict } from './matching.ts'
 import type { ComparedCall, CompareReport, Difference } from './options-and-report-types.ts'
 import { DOUBTS, type Doubt, INCONCLUSIVE, KEEP_LONGER, NO_CALLS, NO_MATCH, NOTES, PARTLY } from './sentences.ts'
 
@@ -31,7 +31,7 @@ export class VerdictCounts {
   }
 
   /** Returns the verdict if it is a difference. */
-  add(verdict: Verdict | undefined): Difference | undefined {
+  add(verdict: MatchVerdict | undefined): Difference | undefined {
     if (verdict === undefined) return undefined
     if (verdict === 'matched') this.#matched += 1
     else if (typeof verdict === 'string') this.#apart[verdict] += 1

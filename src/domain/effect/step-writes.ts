@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Verdicts } from '../../contracts/store/effect/uncompensated-steps.ts'
+import type { CompensationVerdicts } from '../../contracts/store/effect/uncompensated-steps.ts'
 import type {
   CallFinding,
   EffectCall,
@@ -165,7 +165,7 @@ async function submit(
   return false
 }
 
-export async function writeVerdicts(port: EffectPort, verdicts: Verdicts): Promise<void> {
+export async function writeVerdicts(port: EffectPort, verdicts: CompensationVerdicts): Promise<void> {
   const { left } = port.store
   if (left !== undefined) await untilAnswered(port, () => left.judge(port.held.lease, verdicts))
 }

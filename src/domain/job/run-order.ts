@@ -17,7 +17,7 @@ import { identify } from '../operation/identity.ts'
 import { cancelSuperseded, endSuperseded, type OfKind } from './superseded.ts'
 
 /** `outdated`: the run itself was ended or cancelled. */
-export type Turn = 'begin' | 'outdated' | RunWait
+export type RunDecision = 'begin' | 'outdated' | RunWait
 
 /** A waiting run looks again after half of its age, within these bounds. */
 const LOOK = { minMs: 500, maxMs: 30_000 }
@@ -33,7 +33,12 @@ export function keyIdOfRun(job: JobRecord, key: string): string | undefined {
 }
 
 /** Ends or cancels the older runs, unless they have to finish. */
-export async function takeTurn<Tx>(store: Store<Tx>, ofKind: OfKind, job: JobRecord, keyId: string): Promise<Turn> {
+export async function takeTurn<Tx>(
+  store: Store<Tx>,
+  ofKind: OfKind,
+  job: JobRecord,
+  keyId: string,
+): Promise<RunDecision> {
   const ids = (await store.jobs.runs?.ofKey(keyId)) ?? []
   const place = ids.indexOf(job.id)
   const [older, newer] = place < 0 ? [[], []] : [ids.slice(0, place), ids.slice(place + 1)]
@@ -87,7 +92,7 @@ async function hasOvertaken<Tx>({ jobs, operations }: Store<Tx>, id: string): Pr
 }
 
 /** An overtaken run must take no new step. Only its compensation may continue. */
-async function giveWay<Tx>(jobs: JobStore<Tx>, ofKind: OfKind, job: JobRecord, by: string): Promise<Turn> {
+async function giveWay<Tx>(jobs: JobStore<Tx>, ofKind: OfKind, job: JobRecord, by: string): Promise<RunDecision> {
   const superseded = { job, steps: await jobs.steps(job.id) }
   const answer = await endSuperseded(jobs, ofKind, superseded, { by, mayFinish: false })
   if (answer === 'kept') await cancelSuperseded(jobs, ofKind, job.id)

@@ -26,17 +26,17 @@ const STALL = { roundTrips: 4, minMs: 100, maxMs: 1_000 }
 /** With more topics or keys, those without a message in flight are forgotten. */
 const LINES_MAX = 10_000
 
-interface Line {
+interface FlightWindow {
   flights: number
   flightsMax: number
 }
 
-interface Key extends Line {
+interface Key extends FlightWindow {
   /** Of its last message. */
   topic: string
 }
 
-interface Topic extends Line {
+interface Topic extends FlightWindow {
   /** Answers since the topic last had no message in flight, and in the run before. */
   answers: number
   answersBefore: number
@@ -119,7 +119,7 @@ export class FlowControl {
     topic.waitLimitMs = Math.min(STALL.maxMs, Math.max(STALL.minMs, STALL.roundTrips * tookMs))
   }
 
-  #leave(line: Line, place: number, bytes: number, tookMs: number | undefined): void {
+  #leave(line: FlightWindow, place: number, bytes: number, tookMs: number | undefined): void {
     line.flights -= 1
     if (tookMs === undefined) return
     const least = Math.min(LINE_MIN, Math.ceil(LINE_BYTES_MIN / bytes))
@@ -132,7 +132,7 @@ function newTopic(): Topic {
   return { flights: 0, flightsMax, answers: 0, answersBefore: 0, activeAt: 0, waitLimitMs: STALL.minMs }
 }
 
-function add<One extends Line>(lines: Map<string, One>, name: string, line: One): One {
+function add<One extends FlightWindow>(lines: Map<string, One>, name: string, line: One): One {
   if (lines.size % LINES_MAX === 0) {
     for (const [other, { flights }] of lines) if (flights === 0) lines.delete(other)
   }

@@ -33,7 +33,7 @@ type Failure = Exclude<PublishResult, { kind: 'confirmed' }>
 /** Longest stored error text. */
 const ERROR_CHARS_MAX = 500
 
-export class Verdicts {
+export class PublishVerdicts {
   readonly #settings: RelaySettings
   readonly #stopped: StoppedKeys
   readonly #unresponsive: UnresponsiveTopics

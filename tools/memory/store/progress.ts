@@ -13,7 +13,7 @@ import {
 } from '../../../src/contracts/store/stream-and-schedule-progress.ts'
 import type { MemoryDatabase, MemoryTx } from './database.ts'
 
-interface Line {
+interface StoredProgress {
   readonly scope: string
   readonly name: string
   readonly number: number
@@ -32,7 +32,7 @@ export class MemoryProgress implements ProgressStore<MemoryTx> {
 
   async read(id: string): Promise<ProgressRecord> {
     const nowMs = this.#database.now()
-    const line = this.#database.data.get(nameOf(id)) as Line | undefined
+    const line = this.#database.data.get(nameOf(id)) as StoredProgress | undefined
     if (line === undefined) return { number: 0, position: null, nowMs, ageMs: null }
     return { number: line.number, position: line.position, nowMs, ageMs: nowMs - line.atMs }
   }
@@ -44,9 +44,9 @@ export class MemoryProgress implements ProgressStore<MemoryTx> {
     position: string,
   ): Promise<'advanced' | 'fenced'> {
     await this.#assertTransaction(tx)
-    const line = tx.get(nameOf(id)) as Line | undefined
+    const line = tx.get(nameOf(id)) as StoredProgress | undefined
     if ((line?.number ?? 0) !== from) return 'fenced'
-    const next: Line = { scope, name, number: from + 1, position, atMs: this.#database.now() }
+    const next: StoredProgress = { scope, name, number: from + 1, position, atMs: this.#database.now() }
     tx.put(nameOf(id), next)
     return 'advanced'
   }
@@ -54,7 +54,7 @@ export class MemoryProgress implements ProgressStore<MemoryTx> {
   async schedules(limit: number): Promise<ProgressLines> {
     const found = this.lines().filter(({ scope }) => scope.startsWith(SCHEDULE_SCOPE_START))
     const lines = found.slice(0, limit).map(({ id }) => {
-      const { scope, name, number, position } = this.#database.data.get(nameOf(id)) as Line
+      const { scope, name, number, position } = this.#database.data.get(nameOf(id)) as StoredProgress
       return { id, scope, name, number, position }
     })
     return { lines, nowMs: this.#database.now() }
@@ -63,7 +63,7 @@ export class MemoryProgress implements ProgressStore<MemoryTx> {
   /** The lines that are not erased. */
   lines(): { readonly id: string; readonly scope: string }[] {
     return [...this.#database.data].flatMap(([name, value]) => {
-      const line = name.startsWith(nameOf('')) ? (value as Line) : undefined
+      const line = name.startsWith(nameOf('')) ? (value as StoredProgress) : undefined
       return line?.position ? { id: name.slice(nameOf('').length), scope: line.scope } : []
     })
   }
@@ -75,7 +75,7 @@ export class MemoryProgress implements ProgressStore<MemoryTx> {
   }
 
   erase(id: string): boolean {
-    const line = this.#database.data.get(nameOf(id)) as Line | undefined
+    const line = this.#database.data.get(nameOf(id)) as StoredProgress | undefined
     if (!line?.position) return false
     this.#database.data.set(nameOf(id), { ...line, number: line.number + 1, position: '' })
     return true

@@ -116,14 +116,14 @@ export interface FaultTarget {
   readonly key: string | undefined
 }
 
-interface Line {
+interface PendingFault {
   readonly fault: ProviderFault
   left: number
 }
 
 /** Decides which fault each request meets. The script comes first, then the seed. */
 export class FaultScript {
-  readonly #lines = new Set<Line>()
+  readonly #lines = new Set<PendingFault>()
   readonly #seeded: SeededFaults | undefined
   /** Requests and faults so far, by key or reference. */
   readonly #seen = new Map<string, { requests: number; faults: number }>()

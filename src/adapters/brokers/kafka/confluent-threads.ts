@@ -15,13 +15,13 @@ const POOL_DEFAULT = 4
 /** A call that never returns must not stop all later ones. */
 const TURN_MS_MAX = 60_000
 
-interface Turn {
+interface ThreadUse {
   readonly client: object
   isRunning: boolean
 }
 
 /** In the order of their calls. */
-const turns = /* @__PURE__ */ new Set<Turn>()
+const turns = /* @__PURE__ */ new Set<ThreadUse>()
 const changed = /* @__PURE__ */ new ConditionWaiters()
 
 /** The calls of one producer, consumer or admin. */

@@ -15,13 +15,17 @@ import { FairQueue, type Waiter } from './fair-queue.ts'
  * - `background`: the transaction of a worker's step or of a message.
  * - `request`: a caller waits for it: a route, `once.transaction`, `once.statement`, or a step of `once.run`.
  */
-export type Line = 'statement' | 'background' | 'request'
+export type AdmissionLine = 'statement' | 'background' | 'request'
 
 export interface InLine extends Waiter {
-  readonly line: Line
+  readonly line: AdmissionLine
 }
 
-const AFTER: Readonly<Record<Line, Line>> = { statement: 'background', background: 'request', request: 'statement' }
+const AFTER: Readonly<Record<AdmissionLine, AdmissionLine>> = {
+  statement: 'background',
+  background: 'request',
+  request: 'statement',
+}
 /** If one caller has left, the callers of the next requests have waited nearly as long. */
 const PASSES_AFTER_LEAVING = 16
 const PASSES_MAX = 64
@@ -32,8 +36,8 @@ const PASSES_MIN = -32
 const FLOOD = 128
 
 export class AdmissionQueue<W extends InLine> {
-  readonly #queues: Readonly<Record<Line, FairQueue<W>>>
-  #turn: Line = 'statement'
+  readonly #queues: Readonly<Record<AdmissionLine, FairQueue<W>>>
+  #turn: AdmissionLine = 'statement'
   /** If positive, so many more times a new request is served before the older ones. */
   #passes = PASSES_MIN
   /** Recent time-outs of requests, less the requests that were served. */
@@ -64,7 +68,7 @@ export class AdmissionQueue<W extends InLine> {
     return this.firstOf(this.#turn) ?? this.firstOf(second) ?? this.firstOf(AFTER[second])
   }
 
-  firstOf(line: Line): W | undefined {
+  firstOf(line: AdmissionLine): W | undefined {
     return line === 'request' && this.#passes > 0 ? this.#queues.request.newest : this.#queues[line].first
   }
 

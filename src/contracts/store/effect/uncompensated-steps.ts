@@ -11,10 +11,10 @@ import type { PartAct } from '../admin-act.ts'
 import type { LeftCause, UnaccountedEffect } from './unaccounted-calls.ts'
 
 /** `settled`: the step was compensated, or may stay. */
-export type Verdict = 'settled' | LeftCause
+export type CompensationVerdict = 'settled' | LeftCause
 
 /** By the name of the step. */
-export type Verdicts = ReadonlyMap<string, Verdict>
+export type CompensationVerdicts = ReadonlyMap<string, CompensationVerdict>
 
 /** An operation with left steps. Payload and facts may be encrypted. */
 export interface LeftOperation {
@@ -32,7 +32,7 @@ export type ListedReference = { readonly id: string } | { readonly providerKey: 
 
 /** An optional part of a job store. Without it, an owner only warns of the steps that it leaves. @internal */
 export interface LeftSteps<Lease> {
-  judge(lease: Lease, verdicts: Verdicts): Promise<'stored' | 'fenced' | 'unresolved'>
+  judge(lease: Lease, verdicts: CompensationVerdicts): Promise<'stored' | 'fenced' | 'unresolved'>
   /** Sets `mayChange` of the calls that the operation has stored. Audited. */
   acceptChanged(id: string, act: PartAct): Promise<'accepted' | 'busy'>
   /** As `unaccounted`, for one operation or key. */

@@ -65,9 +65,9 @@ interface Conditions {
  * - `unlist`: the call is taken off that list, if it is there as possibly applied.
  * - `decided`, `busy`: nothing changes.
  */
-type Verdict = 'store' | 'listApplied' | 'listPossible' | 'unlist' | 'decided' | 'busy'
+type ProofVerdict = 'store' | 'listApplied' | 'listPossible' | 'unlist' | 'decided' | 'busy'
 
-type Rule = { readonly [Name in keyof Conditions]?: readonly Conditions[Name][] } & { readonly verdict: Verdict }
+type Rule = { readonly [Name in keyof Conditions]?: readonly Conditions[Name][] } & { readonly verdict: ProofVerdict }
 
 /** The first matching rule decides. If none matches, the proof is stored. */
 export const RESOLUTION_RULES: readonly Rule[] = [
@@ -85,7 +85,7 @@ export const RESOLUTION_RULES: readonly Rule[] = [
 ]
 
 export interface Resolution {
-  readonly verdict: Verdict
+  readonly verdict: ProofVerdict
   /** The call to list as unaccounted. With `store` it is a later call that may have been applied as well. */
   readonly listed?: { readonly providerKey: string; readonly applied: boolean }
   /** The hash of the id in the proof that lists the call. The step keeps it, so that a repeated webhook differs from a further charge. */
@@ -212,7 +212,7 @@ export function isRefusedResult(effect: Pick<EffectFacts, 'evidence'> | undefine
   return effect?.evidence === REFUSED_RESULT
 }
 
-function verdictOf({ proof, key, effect, operation }: Conditions): Verdict {
+function verdictOf({ proof, key, effect, operation }: Conditions): ProofVerdict {
   const allows = (values: readonly string[] | undefined, value: string) => values?.includes(value) ?? true
   const matches = (rule: Rule) =>
     allows(rule.proof, proof) &&

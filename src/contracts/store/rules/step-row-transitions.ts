@@ -5,7 +5,7 @@
  */
 
 import type { ProofAct } from '../admin-act.ts'
-import type { Verdict } from '../effect/uncompensated-steps.ts'
+import type { CompensationVerdict } from '../effect/uncompensated-steps.ts'
 import {
   type EffectChange,
   type EffectIntent,
@@ -38,7 +38,7 @@ export interface EffectRow extends Omit<StoredEffect, 'firstAttemptAgeMs' | 'las
 export interface StepRow extends Omit<NewStep, 'effect'> {
   readonly fence: bigint
   readonly effect?: EffectRow | undefined
-  readonly verdict?: Verdict | undefined
+  readonly verdict?: CompensationVerdict | undefined
   /** The hashes of the ids whose proofs have listed the call. */
   readonly extraHashes?: readonly number[] | undefined
 }

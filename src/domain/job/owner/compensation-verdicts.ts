@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Verdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
+import type { CompensationVerdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
 import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { isInDoubt } from '../../../contracts/store/rules/effect-resolution.ts'
 import { mustNotStay } from '../../../contracts/store/rules/uncompensated-steps.ts'
@@ -56,7 +56,7 @@ export class StepVerdicts {
     return judgement
   }
 
-  async #store(verdicts: Verdicts): Promise<void> {
+  async #store(verdicts: CompensationVerdicts): Promise<void> {
     const news = new Map([...verdicts].filter(([name, verdict]) => this.#stored.get(name) !== verdict))
     if (news.size > 0) await writeVerdicts(this.#port, news)
     for (const [name, verdict] of news) this.#stored.set(name, verdict)

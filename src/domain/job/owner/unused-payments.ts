@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Verdict, Verdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
+import type { CompensationVerdict, CompensationVerdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
 import { signalName } from '../../../contracts/store/rules/wait-names.ts'
 import { readAgain, writeStep } from '../../effect/step-writes.ts'
 import { payerOf } from '../refund-job.ts'
@@ -19,9 +19,9 @@ import { timeOutRow } from '../step/waits.ts'
  *
  * @param hasRefunded - The job has made a refund itself, perhaps of the same payment. A person then decides.
  */
-export async function refundUnused<Tx>(run: OpRun<Tx>, hasRefunded: boolean): Promise<Verdicts> {
+export async function refundUnused<Tx>(run: OpRun<Tx>, hasRefunded: boolean): Promise<CompensationVerdicts> {
   const { port, settings, finished } = run
-  const verdicts = new Map<string, Verdict>()
+  const verdicts = new Map<string, CompensationVerdict>()
   for (const [signal, declared] of settings.refunds ?? []) {
     const name = signalName(signal)
     if ((await writeStep(port, timeOutRow(name))) === 'stored') continue

@@ -1,7 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { AdmissionQueue, type InLine, type Line } from '../../../../src/adapters/stores/waiting/admission-queue.ts'
+import {
+  type AdmissionLine,
+  AdmissionQueue,
+  type InLine,
+} from '../../../../src/adapters/stores/waiting/admission-queue.ts'
 
-const waiter = (scope: string, line: Line = 'request'): InLine => ({ scope, line, refuse() {} })
+const waiter = (scope: string, line: AdmissionLine = 'request'): InLine => ({ scope, line, refuse() {} })
 const users = (length: number) => Array.from({ length }, (_, n) => waiter(`user-${n}`))
 
 function servedOf(waiters: readonly InLine[], then?: (lines: AdmissionQueue<InLine>) => void): InLine[] {

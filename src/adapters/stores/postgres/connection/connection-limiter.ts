@@ -9,7 +9,7 @@
  */
 
 import type { OnceError } from '../../../../shared/errors.ts'
-import { AdmissionQueue, type InLine, type Line } from '../../waiting/admission-queue.ts'
+import { type AdmissionLine, AdmissionQueue, type InLine } from '../../waiting/admission-queue.ts'
 import { poolMax } from '../options.ts'
 import { classify } from './classify.ts'
 import { ClientCheckout } from './client-checkout.ts'
@@ -66,7 +66,7 @@ export class Connections<C extends PgClient> {
    *
    * @param scope - Waiting callers are served in turns, one of each scope after the other.
    */
-  acquire(scope = '', line: Line = 'request'): Promise<C> {
+  acquire(scope = '', line: AdmissionLine = 'request'): Promise<C> {
     const { acquireTimeoutMs } = this.#limits
     if (this.#held < this.#limit || (line === 'statement' && this.#mayUseSpare)) {
       this.#count(line, 1)
@@ -162,7 +162,7 @@ export class Connections<C extends PgClient> {
     boundMs: number,
     work: (client: C) => Promise<T>,
     transactional = false,
-    line: Line = 'statement',
+    line: AdmissionLine = 'statement',
   ): Promise<T> {
     return this.acquire('', line).then(
       (client) =>
@@ -211,7 +211,7 @@ export class Connections<C extends PgClient> {
   }
 
   /** The place is taken; it is left again when the pool gives no client. */
-  #connect(boundMs: number, line: Line): Promise<C> {
+  #connect(boundMs: number, line: AdmissionLine): Promise<C> {
     return new Promise((resolve, reject) => {
       let waiting = true
       const fail = (error: OnceError) => {
@@ -243,7 +243,7 @@ export class Connections<C extends PgClient> {
     })
   }
 
-  #admission(scope: string, line: Line): Promise<C | undefined> {
+  #admission(scope: string, line: AdmissionLine): Promise<C | undefined> {
     const { waitersMax, acquireTimeoutMs } = this.#limits
     const isBrief = line === 'request' && this.#waiting.isFlooded
     const waitMs = isBrief ? Math.ceil(acquireTimeoutMs * FLOOD_WAIT_SHARE) : acquireTimeoutMs
@@ -296,12 +296,12 @@ export class Connections<C extends PgClient> {
     caller.admit(client)
   }
 
-  #leave(line: Line): void {
+  #leave(line: AdmissionLine): void {
     this.#count(line, -1)
     this.admit()
   }
 
-  #count(line: Line, places: 1 | -1): void {
+  #count(line: AdmissionLine, places: 1 | -1): void {
     if (this.#held === 0) this.#limits.reserved?.busy.add(this)
     this.#held += places
     if (line === 'statement') this.#statements += places

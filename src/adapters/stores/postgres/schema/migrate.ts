@@ -106,7 +106,7 @@ export async function runMigrations(
   let losses = 0
   for (;;) {
     const turn = await withClient(address, signal, (client) => applyNext(client, address, files, lockTimeoutMs)).catch(
-      (error: unknown): Turn => afterError(error, address),
+      (error: unknown): MigrationTurnEnd => afterError(error, address),
     )
     if (turn.kind === 'current') return { schema, dryRun, before, after: newest(turn.applied), steps }
     if (turn.kind === 'applied') {
@@ -131,7 +131,7 @@ export async function runMigrations(
 }
 
 /** How one turn ended: a file committed, nothing left to do, or a reason to come back later. */
-type Turn =
+type MigrationTurnEnd =
   | { readonly kind: 'applied'; readonly step: MigrationStep }
   | { readonly kind: 'current'; readonly applied: readonly AppliedMigration[] }
   | { readonly kind: 'busy' | 'lost'; readonly why: string; readonly cause?: unknown }
@@ -142,7 +142,7 @@ async function applyNext(
   address: SchemaAddress,
   files: readonly MigrationFile[],
   lockTimeoutMs: number,
-): Promise<Turn> {
+): Promise<MigrationTurnEnd> {
   const { schema } = address
   const sql = statements(quoted(schema))
   if (!(await beginLocked(client, schema, lockTimeoutMs))) return { kind: 'busy', why: 'another process is migrating' }
@@ -186,7 +186,7 @@ function newest(applied: readonly { readonly version: number }[]): number | null
 }
 
 /** Turns a passing error into a reason to try again, and rethrows any other. */
-function afterError(error: unknown, address: DatabaseAddress): Turn {
+function afterError(error: unknown, address: DatabaseAddress): MigrationTurnEnd {
   if (sqlState(error) === '55P03')
     return { kind: 'busy', why: 'other transactions held locks on the tables', cause: error }
   if (classify(error) === 'retry') return { kind: 'busy', why: 'other transactions were in the way', cause: error }

@@ -17,7 +17,7 @@ import { eraseOperations, searchOperations } from './operations.ts'
 import { pageById, SEARCHING } from './pages.ts'
 import { forgetActs } from './undo-records.ts'
 
-interface Line {
+interface ProgressToErase {
   readonly _id: string
   readonly scope: string
   readonly hasPosition: boolean
@@ -38,7 +38,9 @@ export function mongoEraser(database: MongoDatabase): Eraser {
       },
       async streams(page) {
         const $project = { format: 1, scope: 1, hasPosition: { $ne: ['$position', ''] } }
-        const { rows, after } = await pageById<Line>(database, [PROGRESS, PROGRESS_FORMAT], page, [{ $project }])
+        const { rows, after } = await pageById<ProgressToErase>(database, [PROGRESS, PROGRESS_FORMAT], page, [
+          { $project },
+        ])
         const named = rows.filter(({ scope, hasPosition }) => hasPosition && scope.startsWith(page.scopeStart))
         return { found: named.map(({ _id: id, scope }) => ({ id, scope })), after }
       },

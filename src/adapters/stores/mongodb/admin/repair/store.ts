@@ -28,11 +28,14 @@ import { UNDO, UNDO_FORMAT, type UndoDocument } from '../../schema/undo-document
 import type { TransactionHost } from '../../transaction/transaction.ts'
 import { inBatches } from '../batches.ts'
 import { removeOrphanedPieces } from '../orphaned-pieces.ts'
-import type { Obstacle, Undoing, Verdict } from './undo-checks.ts'
+import type { Obstacle, UndoDecision, Undoing } from './undo-checks.ts'
 import { settleOperations, undoAccount, undoOnOperation } from './undo-job-repairs.ts'
 import { futileEntries, futileEvents, undoOnDelivery, undoOnEvent } from './undo-message-repairs.ts'
 
-type Undo = readonly [judge: (undoing: Undoing, kept: UndoDocument<never>) => Promise<Verdict>, afterErasure: Obstacle]
+type Undo = readonly [
+  judge: (undoing: Undoing, kept: UndoDocument<never>) => Promise<UndoDecision>,
+  afterErasure: Obstacle,
+]
 
 const UNDOS: Readonly<Record<UndoableAct, Undo>> = {
   'operation.resolve': [undoOnOperation, 'attempted'],

@@ -17,7 +17,7 @@ export interface Undoing {
 export type Obstacle = Exclude<UndoAnswer, 'undone'>
 
 /** The obstacle, or the function that restores the state before the act. */
-export type Verdict = Obstacle | (() => Promise<unknown>)
+export type UndoDecision = Obstacle | (() => Promise<unknown>)
 
 /** Only writes conflict. So a document on which the verdict rests is written, and ends as it was. */
 export async function hold(

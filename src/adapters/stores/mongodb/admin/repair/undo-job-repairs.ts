@@ -12,13 +12,16 @@ import { holdsKey, isUnfinished, stepKey, stepRowOf } from '../../job/rows.ts'
 import { unlistLeft } from '../../job/uncompensated-steps.ts'
 import { happened, jobFields } from '../../job/update-expressions.ts'
 import { UNDO, type UndoDocument } from '../../schema/undo-documents.ts'
-import type { Undoing, Verdict } from './undo-checks.ts'
+import type { UndoDecision, Undoing } from './undo-checks.ts'
 
 const OUTCOME = ['provisional', 'notApplied', 'outcomeVersion', 'outcome', 'finishedAt', 'expiresAt', 'purgeAt']
 const WITHOUT_OUTCOME = Object.fromEntries(OUTCOME.map((name) => [name, '$$REMOVE']))
 
 /** A claim and a look-up that makes an outcome final write the operation's document, so both conflict with the undo. (I1) */
-export async function undoOnOperation({ database, session }: Undoing, kept: UndoDocument<FormerJob>): Promise<Verdict> {
+export async function undoOnOperation(
+  { database, session }: Undoing,
+  kept: UndoDocument<FormerJob>,
+): Promise<UndoDecision> {
   const { act, former } = kept
   const records = new JobRecords(database)
   const found = await records.read(kept.operation ?? '', session)
@@ -54,7 +57,7 @@ export async function undoOnOperation({ database, session }: Undoing, kept: Undo
 export async function undoAccount(
   { database, session }: Undoing,
   { former }: UndoDocument<FormerCalls>,
-): Promise<Verdict> {
+): Promise<UndoDecision> {
   const calls = { _id: { $in: former.calls } }
   return () => database.collection(UNACCOUNTED).updateMany(calls, { $set: { accountedAt: null } }, { session })
 }

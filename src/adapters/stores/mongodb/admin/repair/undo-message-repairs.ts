@@ -12,11 +12,14 @@ import type { Document } from '../../driver-types.ts'
 import { type FormerEntry, MARKS, QUARANTINE, WAITING } from '../../inbox/documents.ts'
 import { BY, type FormerMessage, IS_PARKED_OR_QUARANTINED, LANES, MESSAGES } from '../../outbox/documents.ts'
 import type { UndoDocument } from '../../schema/undo-documents.ts'
-import { hold, type Undoing, type Verdict } from './undo-checks.ts'
+import { hold, type UndoDecision, type Undoing } from './undo-checks.ts'
 
 const CHECKING = 'checking messages before a redrive'
 
-export async function undoOnEvent(undoing: Undoing, { act, former }: UndoDocument<FormerMessage>): Promise<Verdict> {
+export async function undoOnEvent(
+  undoing: Undoing,
+  { act, former }: UndoDocument<FormerMessage>,
+): Promise<UndoDecision> {
   const { database, session } = undoing
   const { message, idleFence, follower } = former
   const { _id, lane } = message
@@ -44,7 +47,7 @@ export async function undoOnEvent(undoing: Undoing, { act, former }: UndoDocumen
 export async function undoOnDelivery(
   undoing: Undoing,
   { act, at, former }: UndoDocument<FormerEntry>,
-): Promise<Verdict> {
+): Promise<UndoDecision> {
   const { database, session } = undoing
   const { entry, handledAt } = former
   const { markId, fingerprint, messageId } = entry
