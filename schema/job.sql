@@ -38,10 +38,7 @@ create trigger job_latest_moved before update of job on :schema.job_latest for e
 -- From 0037_refused_jobs.sql
 create trigger job_unlist_outdated after insert or update on :schema.job_latest for each row execute function :schema.job_unlist_outdated();
 
--- From 0046_job_limits.sql
--- `allowance` of src/contracts/store/rules/job-limits.ts, with its constants. If there is room, the control is locked.
--- r_opens_at is null while long jobs take all places.
--- Replaced by 0055_job_turns.sql
+-- From 0055_job_turns.sql
 -- `allowance` of src/contracts/store/rules/job-limits.ts, with its constants. If there is room, the control is locked.
 -- r_opens_at is null while long jobs take all places. r_running has the jobs that take a place, and r_lines their lines.
 create or replace function :schema.job_allowance(p_name text, p_every_ms double precision,
@@ -76,9 +73,8 @@ begin
 end
 $function$;
 
--- From 0027_cancel.sql
+-- From 0037_refused_jobs.sql
 -- Answers as src/contracts/store/job/cancel.ts describes. p_kind null: any kind. p_actor null: not audited.
--- Replaced by 0037_refused_jobs.sql
 -- A cancel also takes a refused job off the list, or reaches the run that a redrive has started for it.
 create or replace function :schema.job_cancel(p_id uuid, p_kind text, p_token uuid,
     p_outcome_version integer, p_outcome text, p_retention_ms bigint, p_response bytea, p_response_ms bigint,
@@ -142,39 +138,8 @@ begin
 end
 $function$;
 
--- From 0025_job_claim.sql
--- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
---
--- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
--- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
--- Replaced by 0041_claim_floor.sql
--- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
--- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
---
--- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
--- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
--- Replaced by 0041_claim_floor.sql
+-- From 0041_claim_floor.sql
 -- The form without p_floor and p_ceiling is for 0.3.0.
--- Replaced by 0046_job_limits.sql
--- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
--- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
--- p_limited, p_every_ms and p_concurrency describe the limits, and p_limit_of has the place in them for each of p_kind.
---
--- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
--- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
--- Replaced by 0048_claim_behind.sql
--- Looks for the lease of an earlier run only if the job has one.
--- Replaced by 0055_job_turns.sql
--- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones.
--- Returns a row for each claimed or parked job, and a last row without a job.
--- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
--- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
---
--- A function for the sake of its settings, which also hold in the functions that it calls: plans are made once, and stay right if the
--- table was empty at that time. Each statement has the condition of one index only. `is true` hides the others from the planner.
 create or replace function :schema.job_claim(p_kind text[], p_version integer[], p_lease_ms bigint[],
     p_claims_max integer[], p_may_ahead boolean[], p_limit integer, p_ahead integer, p_ahead_bytes_max integer,
     p_spares_last boolean)
@@ -188,33 +153,9 @@ as $function$
   )
 $function$;
 
--- From 0025_job_claim.sql
--- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
---
--- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
--- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
--- Replaced by 0041_claim_floor.sql
--- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
--- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
---
--- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
--- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
--- Replaced by 0041_claim_floor.sql
--- The form without p_floor and p_ceiling is for 0.3.0.
--- Replaced by 0046_job_limits.sql
--- Claims p_limit due jobs, oldest first, and then up to p_ahead of the following ones without counting the claim
--- (src/contracts/store/rules/job-prefetch.ts). Returns a row for each claimed or parked job, and a last row without a job.
--- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
--- p_limited, p_every_ms and p_concurrency describe the limits, and p_limit_of has the place in them for each of p_kind.
---
--- A function for the sake of its settings: its plans are made once, and stay right if the table was empty at that time.
--- Each statement has the condition of one index only. `is true` hides the other conditions from the planner.
--- Replaced by 0048_claim_behind.sql
--- Looks for the lease of an earlier run only if the job has one.
--- Replaced by 0055_job_turns.sql
--- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones.
+-- From 0055_job_turns.sql
+-- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones without
+-- counting the claim (src/contracts/store/rules/job-prefetch.ts). Looks for the lease of an earlier run only if the job has one.
 -- Returns a row for each claimed or parked job, and a last row without a job.
 -- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
 -- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
@@ -469,10 +410,7 @@ begin
 end
 $function$;
 
--- From 0054_job_batches.sql
--- Claims up to p_limit further jobs for a batch, as `claimAlong` of src/contracts/store/job/job-store.ts describes.
--- It has the settings of job_claim, for the same reason.
--- Replaced by 0057_job_family.sql
+-- From 0057_job_family.sql
 -- Claims up to p_limit further jobs for a batch, as `claimAlong` of src/contracts/store/job/job-store.ts describes.
 -- It has the settings of job_claim, for the same reason.
 create or replace function :schema.job_claim_along(p_kind text, p_version integer,
@@ -576,14 +514,10 @@ begin
 end
 $function$;
 
--- From 0008_replace.sql
--- Ends an unfinished operation with an outcome, also under the hands of an owner, who is fenced by it. An operation that
--- is parked, or one of whose effects may have happened, is kept: only its proof or a person ends it (I11).
--- Answers ended, kept, decided, missing.
--- Replaced by 0027_cancel.sql
--- As in 0008, but a cancelled job is kept too: its replacement would skip its compensation.
--- Replaced by 0028_compensation.sql
--- As in 0027, but an operation with a stored rejection is kept too.
+-- From 0028_compensation.sql
+-- Ends an unfinished operation with an outcome, and fences its owner if it has one. An operation that is parked, or one of
+-- whose effects may have happened, is kept: only its proof or a person ends it (I11). So is one that is cancelled or has a
+-- stored rejection: its replacement would skip its compensation. Answers ended, kept, decided, missing.
 create or replace function :schema.job_end(p_id uuid, p_token uuid, p_state :schema.operation_state,
     p_outcome_version integer, p_outcome text, p_retention_ms bigint, p_detail text)
   returns text
@@ -618,15 +552,7 @@ end
 $function$;
 
 -- From 0034_timeline.sql
--- As enqueue (0005) followed by job_keep (0030), but with one write.
--- Replaced by 0040_acts.sql
--- Also stores the retention.
--- Replaced by 0042_serializable.sql
--- Takes no predicate lock.
--- Replaced by 0056_restore.sql
--- Also passes on the doubt of the starter.
--- Replaced by 0057_job_family.sql
--- Also stores the family.
+-- As the longest form below, without the retention, the doubt and the family. It takes a predicate lock.
 create or replace function :schema.job_enqueue(p_xid text, p_id uuid, p_key_lock bigint,
     p_token uuid, p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text,
     p_fingerprint bytea, p_scope text, p_kind text, p_version integer, p_payload text, p_delay_ms bigint,
@@ -664,16 +590,8 @@ begin
 end
 $function$;
 
--- From 0034_timeline.sql
--- As enqueue (0005) followed by job_keep (0030), but with one write.
--- Replaced by 0040_acts.sql
--- Also stores the retention.
--- Replaced by 0042_serializable.sql
--- Takes no predicate lock.
--- Replaced by 0056_restore.sql
--- Also passes on the doubt of the starter.
--- Replaced by 0057_job_family.sql
--- Also stores the family.
+-- From 0056_restore.sql
+-- As the longest form below, without the family.
 create or replace function :schema.job_enqueue(p_xid text, p_id uuid, p_key_lock bigint,
     p_token uuid, p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text,
     p_fingerprint bytea, p_scope text, p_kind text, p_version integer, p_payload text, p_delay_ms bigint,
@@ -722,16 +640,12 @@ begin
 end
 $function$;
 
--- From 0034_timeline.sql
--- As enqueue (0005) followed by job_keep (0030), but with one write.
--- Replaced by 0040_acts.sql
--- Also stores the retention.
--- Replaced by 0042_serializable.sql
--- Takes no predicate lock.
--- Replaced by 0056_restore.sql
--- Also passes on the doubt of the starter.
--- Replaced by 0057_job_family.sql
--- Also stores the family.
+-- From 0057_job_family.sql
+-- Stores a job in the caller's own transaction, in one write with its digests, trace, starter, retention and family, and
+-- passes on the doubt of the starter. Every kind of attempt takes or asks for the key's lock. A transaction that holds it
+-- may or may not commit, so it is not known yet whether the job exists (B27).
+-- Takes no predicate lock, which would fail SERIALIZABLE transactions with unrelated keys.
+-- Answers stored, exists, busy, ended (it is not the transaction that asked for p_xid).
 create or replace function :schema.job_enqueue(p_xid text, p_id uuid, p_key_lock bigint,
     p_token uuid, p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text,
     p_fingerprint bytea, p_scope text, p_kind text, p_version integer, p_payload text, p_delay_ms bigint,
@@ -915,13 +829,7 @@ end
 $function$;
 
 -- From 0034_timeline.sql
--- As job_keep (0030), and also adds the starter.
--- Replaced by 0040_acts.sql
--- As in 0034, and also adds the retention.
--- Replaced by 0056_restore.sql
--- Also passes on the doubt of the starter.
--- Replaced by 0057_job_family.sql
--- Also stores the causes.
+-- As the longest form below, without the retention, the doubt and the causes.
 create or replace function :schema.job_keep_start(p_answer text, p_id uuid, p_token uuid,
     p_member_digests bytea, p_trace text, p_started_by text)
   returns text
@@ -938,14 +846,8 @@ begin
 end
 $function$;
 
--- From 0034_timeline.sql
--- As job_keep (0030), and also adds the starter.
--- Replaced by 0040_acts.sql
--- As in 0034, and also adds the retention.
--- Replaced by 0056_restore.sql
--- Also passes on the doubt of the starter.
--- Replaced by 0057_job_family.sql
--- Also stores the causes.
+-- From 0056_restore.sql
+-- As the longest form below, without the causes.
 create or replace function :schema.job_keep_start(p_answer text, p_id uuid, p_token uuid,
     p_member_digests bytea, p_trace text, p_started_by text, p_retention_ms bigint)
   returns text
@@ -968,14 +870,10 @@ begin
 end
 $function$;
 
--- From 0034_timeline.sql
--- As job_keep (0030), and also adds the starter.
--- Replaced by 0040_acts.sql
--- As in 0034, and also adds the retention.
--- Replaced by 0056_restore.sql
--- Also passes on the doubt of the starter.
--- Replaced by 0057_job_family.sql
--- Also stores the causes.
+-- From 0057_job_family.sql
+-- Adds the digests, trace, starter, retention and causes to the job that another function has just written with p_token,
+-- passes on the doubt of the starter, and returns that function's answer.
+-- The statement that called it cannot see the new row; a volatile function can.
 create or replace function :schema.job_keep_start(p_answer text, p_id uuid, p_token uuid,
     p_member_digests bytea, p_trace text, p_started_by text, p_retention_ms bigint, p_causes text)
   returns text
@@ -1272,10 +1170,9 @@ begin
 end
 $function$;
 
--- From 0037_refused_jobs.sql
--- Answers as `rerun` in src/contracts/store/effect/refused-work.ts. The key's lock keeps a start with `latest` out.
--- Replaced by 0057_job_family.sql
--- Also copies the family.
+-- From 0057_job_family.sql
+-- Answers as `rerun` in src/contracts/store/effect/refused-work.ts, and copies the family to the new run.
+-- The key's lock keeps a start with `latest` out.
 create or replace function :schema.job_rerun(p_id uuid, p_run uuid, p_series uuid,
     p_key_lock bigint, p_actor text, p_reason text)
   returns text
@@ -1312,10 +1209,9 @@ begin
 end
 $function$;
 
--- From 0005_job.sql
--- Attaches an outcome to an unfinished operation that nobody holds. Answers resolved, decided, notFound, busy.
--- Replaced by 0028_compensation.sql
--- As in 0005, but an operation that is cancelled or has a stored rejection cannot succeed.
+-- From 0028_compensation.sql
+-- Attaches an outcome to an unfinished operation that no owner holds. An operation that is cancelled or has a stored
+-- rejection cannot succeed. Answers resolved, decided, notFound, busy.
 create or replace function :schema.job_resolve(p_id uuid, p_token uuid, p_state :schema.operation_state,
     p_not_applied boolean, p_outcome_version integer, p_outcome text, p_retention_ms bigint, p_response bytea,
     p_response_ms bigint, p_actor text, p_reason text)
@@ -1420,10 +1316,7 @@ begin
 end
 $function$;
 
--- From 0045_signal.sql
--- Answers in JSON, like src/contracts/store/rules/signal-answer.ts. p_actor null: not audited.
--- A function, because only a statement that begins after the row's lock sees a time-out that was committing.
--- Replaced by 0049_late_signal.sql
+-- From 0049_late_signal.sql
 -- Answers in JSON, like src/contracts/store/rules/signal-answer.ts. p_actor null: not audited.
 -- A function, because only a statement that begins after the row's lock sees a time-out that was committing.
 create or replace function :schema.job_signal(p_id uuid, p_kind text, p_name text,
@@ -1679,12 +1572,6 @@ $function$;
 -- From 0005_job.sql
 -- Stores steps of operations that are owned by live leases and locked by nobody. Answers one letter for each: s = stored,
 -- e = a step of this name is there, f = not owned, or locked.
--- Replaced by 0032_evidence.sql
--- As in 0005, with p_evidence and p_facts.
--- Replaced by 0036_left_steps.sql
--- Also stores the verdict of a call with `mayStay`.
--- Replaced by 0043_call_hashes.sql
--- Also stores the hashes.
 create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
     p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
     p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
@@ -1738,15 +1625,8 @@ begin
 end
 $function$;
 
--- From 0005_job.sql
--- Stores steps of operations that are owned by live leases and locked by nobody. Answers one letter for each: s = stored,
--- e = a step of this name is there, f = not owned, or locked.
--- Replaced by 0032_evidence.sql
--- As in 0005, with p_evidence and p_facts.
--- Replaced by 0036_left_steps.sql
--- Also stores the verdict of a call with `mayStay`.
--- Replaced by 0043_call_hashes.sql
--- Also stores the hashes.
+-- From 0032_evidence.sql
+-- As the longest form below, without the verdict and the hashes.
 create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
     p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
     p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
@@ -1802,15 +1682,8 @@ begin
 end
 $function$;
 
--- From 0005_job.sql
--- Stores steps of operations that are owned by live leases and locked by nobody. Answers one letter for each: s = stored,
--- e = a step of this name is there, f = not owned, or locked.
--- Replaced by 0032_evidence.sql
--- As in 0005, with p_evidence and p_facts.
--- Replaced by 0036_left_steps.sql
--- Also stores the verdict of a call with `mayStay`.
--- Replaced by 0043_call_hashes.sql
--- Also stores the hashes.
+-- From 0036_left_steps.sql
+-- As the longest form below, without the hashes.
 create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
     p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
     p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
@@ -1866,15 +1739,10 @@ begin
 end
 $function$;
 
--- From 0005_job.sql
--- Stores steps of operations that are owned by live leases and locked by nobody. Answers one letter for each: s = stored,
--- e = a step of this name is there, f = not owned, or locked.
--- Replaced by 0032_evidence.sql
--- As in 0005, with p_evidence and p_facts.
--- Replaced by 0036_left_steps.sql
--- Also stores the verdict of a call with `mayStay`.
--- Replaced by 0043_call_hashes.sql
--- Also stores the hashes.
+-- From 0043_call_hashes.sql
+-- Stores steps of operations that are owned by live leases and not locked, with their evidence, facts and hashes, and the
+-- verdict of a call with `mayStay`. Answers one letter for each: s = stored, e = a step of this name is there,
+-- f = not owned, or locked.
 create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
     p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
     p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],

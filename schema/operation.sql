@@ -157,10 +157,9 @@ create table :schema.secret (
   constraint secret_pkey primary key (name)
 );
 
--- From 0001_operation.sql
--- The same question without aborting, for a transaction that belongs to the caller (once.in(tx).claim).
--- Replaced by 0042_serializable.sql
--- Takes no predicate lock.
+-- From 0042_serializable.sql
+-- Asks the question of gate without aborting, for a transaction that belongs to the caller (once.in(tx).claim).
+-- Takes no predicate lock, which would fail SERIALIZABLE transactions with unrelated keys.
 create or replace function :schema.claim(p_id uuid, p_payload_lock bigint, p_key_lock bigint)
   returns text
   language plpgsql
@@ -207,7 +206,7 @@ begin
 end
 $function$;
 
--- From 0001_operation.sql
+-- From 0042_serializable.sql
 -- Decides one attempt inside its own transaction; raising aborts it, so that a first statement sent in the same
 -- trip cannot run for a duplicate (I4). VOLATILE: each statement below has a fresh snapshot in READ COMMITTED,
 -- which is what lets the look-up see a record committed just before the lock was free.
@@ -217,8 +216,7 @@ $function$;
 -- another payload holds it.
 -- Returns the transaction's id. The statement that writes the record compares it, so a work that ended this
 -- transaction (COMMIT, ROLLBACK, COMMIT + BEGIN) can never be recorded as done.
--- Replaced by 0042_serializable.sql
--- Takes no predicate lock.
+-- Takes no predicate lock, which would fail SERIALIZABLE transactions with unrelated keys.
 create or replace function :schema.gate(p_id uuid, p_payload_lock bigint, p_key_lock bigint,
     p_timeout_ms text)
   returns text

@@ -41,8 +41,7 @@ create table :schema.undo (
 -- From 0016_undo.sql
 create index undo_age on :schema.undo (at);
 
--- From 0013_audit.sql
--- Replaced by 0021_moves.sql
+-- From 0021_moves.sql
 -- A move empties the tables of its target first. A DELETE that can see no row removes none; TRUNCATE stays refused, because
 -- it also removes rows that its snapshot does not show.
 create or replace function :schema.audit_refuse()
@@ -69,10 +68,9 @@ begin
 end
 $function$;
 
--- From 0032_evidence.sql
--- Changes with each claim, step, proof and act, but not with the renewal of a lease. Null if there is no such operation.
--- Replaced by 0040_acts.sql
--- Also changes with the number of rows that a person has accepted for a call.
+-- From 0040_acts.sql
+-- Changes with each claim, step, proof and act, and with the number of rows that a person has accepted for a call, but not
+-- with the renewal of a lease. Null if there is no such operation.
 create or replace function :schema.operation_version(p_id uuid)
   returns text
   language sql
@@ -88,12 +86,11 @@ as $function$
   where job.id = p_id
 $function$;
 
--- From 0016_undo.sql
+-- From 0018_undo_guards.sql
 -- A provisional outcome is stored in a parked row, which is marked by not_applied being true or false. No release returns
 -- the outcome of a parked row. A reader has to commit the final state first, so the row's lock decides between it and undo.
 -- This trigger stops earlier releases from redriving such a row, or storing a proof in it.
--- Replaced by 0018_undo_guards.sql
--- Reads the history, because job_resolve has already overwritten the operation's row when the trigger runs.
+-- It reads the history, because job_resolve has already overwritten the operation's row when the trigger runs.
 create or replace function :schema.provisional_keep()
   returns trigger
   language plpgsql
@@ -262,13 +259,9 @@ begin
 end
 $function$;
 
--- From 0016_undo.sql
--- This function and the next two answer undone, or the obstacle (src/contracts/store/admin/repair.ts).
--- Replaced by 0019_undo_finish.sql
--- Replaced by 0032_evidence.sql
--- As in 0019, and restores the evidence.
--- Replaced by 0043_call_hashes.sql
--- Also restores the hash of the result.
+-- From 0043_call_hashes.sql
+-- Restores an operation, with the evidence and the hash of the result. Like undo_inbox and undo_outbox, it answers undone,
+-- or the obstacle (src/contracts/store/admin/repair.ts).
 create or replace function :schema.undo_operation(p_undo :schema.undo, p_dry boolean)
   returns text
   language plpgsql
@@ -318,8 +311,7 @@ begin
 end
 $function$;
 
--- From 0016_undo.sql
--- Replaced by 0018_undo_guards.sql
+-- From 0018_undo_guards.sql
 create or replace function :schema.undo_outbox(p_undo :schema.undo, p_dry boolean)
   returns text
   language plpgsql

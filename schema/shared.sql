@@ -173,17 +173,9 @@ begin
 end
 $function$;
 
--- From 0021_moves.sql
+-- From 0056_restore.sql
 -- Raises EO014 if row security may hide rows of the tables whose names are like p_tables. Policies that let this role read
 -- and change every row are accepted, and so are the application's own policies on the ledger.
--- Replaced by 0044_control.sql
--- Raises EO014 if row security may hide rows of the tables whose names are like p_tables. Policies that let this role read
--- and change every row are accepted, and so are the application's own policies on the ledger.
--- Replaced by 0050_outbox_kept.sql
--- Raises EO014 if row security may hide rows of the tables whose names are like p_tables. Policies that let this role read
--- and change every row are accepted, and so are the application's own policies on the ledger.
--- Replaced by 0056_restore.sql
--- Also checks `doubt`.
 create or replace function :schema.refuse_hidden_rows(p_tables text)
   returns boolean
   language plpgsql

@@ -84,8 +84,7 @@ create index step_result_id on :schema.step (id_hash, created_at) where delivery
 -- Deferred, because the events are stored after their step.
 create constraint trigger step_doubt_events after insert on :schema.step deferrable initially deferred for each row when (new.links is not null) execute function :schema.step_doubt_events();
 
--- From 0033_accounted_rows.sql
--- Replaced by 0043_call_hashes.sql
+-- From 0043_call_hashes.sql
 create trigger step_erase_facts before update of request_hash on :schema.step for each row when (new.request_hash = ''::text) execute function :schema.step_erase_facts();
 
 -- From 0010_unaccounted.sql
@@ -233,15 +232,11 @@ begin
 end
 $function$;
 
--- From 0005_job.sql
+-- From 0010_unaccounted.sql
 -- Attaches a proven result to an effect, named by operation and name, or by the key that its provider was given.
--- p_state: done, refused, notApplied. Answers resolved, decided, notFound, busy.
+-- p_state: done, refused, notApplied. Answers resolved, decided, unaccounted, notFound, busy.
 -- The operation's row is locked first, as by every statement that changes a step: the owner's own change waits, and then
 -- finds the effect decided.
--- Replaced by 0009_proof.sql
--- Attaches what is proven to an effect. Answers resolved, decided, notFound, busy.
--- Replaced by 0010_unaccounted.sql
--- Attaches what is proven to an effect. Answers resolved, decided, unaccounted, notFound, busy.
 -- OLDER RELEASES ONLY: this release does not call it.
 create or replace function :schema.effect_resolve(p_id uuid, p_name text, p_provider_key text,
     p_state text, p_result text, p_result_version integer, p_actor text, p_reason text)
@@ -337,10 +332,8 @@ begin
 end
 $function$;
 
--- From 0010_unaccounted.sql
+-- From 0051_extra_hashes.sql
 -- Notes that a call with p_key was applied, or may have been. Answers unaccounted, or decided when that is accounted for.
--- Replaced by 0051_extra_hashes.sql
--- Only earlier releases call it.
 -- OLDER RELEASES ONLY: this release does not call it.
 create or replace function :schema.effect_unaccounted(p_job :schema.operation,
     p_step :schema.step, p_key text, p_applied boolean, p_actor text, p_reason text)
@@ -403,12 +396,9 @@ begin
 end
 $function$;
 
--- From 0033_accounted_rows.sql
--- An erasure empties request_hash. That of the previous release does not know the facts, and a later one skips what is erased.
--- Replaced by 0043_call_hashes.sql
--- Also removes the hashes.
--- Replaced by 0051_extra_hashes.sql
--- Also removes extra_hashes.
+-- From 0051_extra_hashes.sql
+-- Removes the facts and the hashes when an erasure empties request_hash. The erasure of an older release does not know them,
+-- and a later one skips what is erased.
 create or replace function :schema.step_erase_facts()
   returns trigger
   language plpgsql

@@ -1,5 +1,6 @@
 /** Turns a catalog into the files of schema/, written as a migration would write them. */
 import { type Catalog, type Definition, type Routine, SCHEMA, type Table } from './catalog.ts'
+import { functionKey } from './comments.ts'
 
 /** The first match decides. An index or a trigger stands with its table. */
 const PARTS: Readonly<Record<string, RegExp>> = {
@@ -40,7 +41,8 @@ export function filesOf(
   }
   for (const routine of catalog.functions) {
     const marker = uncalled.has(routine.name) ? [UNCALLED] : []
-    add(routine.name, [...above('function', routine.name), ...marker, functionText(routine)])
+    const comment = comments.get(functionKey(routine.name, routine.sql)) ?? []
+    add(routine.name, [...comment, ...marker, functionText(routine)])
   }
   return files
 }

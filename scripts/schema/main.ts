@@ -8,11 +8,12 @@ import { type Catalog, readCatalog, SCHEMA } from './catalog.ts'
 import { commentsOf } from './comments.ts'
 import { filesOf } from './files.ts'
 import { withPresentPaths } from './moved-files.ts'
+import { WHOLE_COMMENTS } from './whole-comments.ts'
 
 const indexes = Object.entries(INDEXES).map(([name, text]) => [`indexes/${name}`, text] as const)
 const applied = { ...MIGRATIONS, ...Object.fromEntries(indexes) }
 const catalog = await migratedCatalog()
-const made = filesOf(catalog, commentsOf(applied), uncalledFunctions(catalog, sourceText()))
+const made = filesOf(catalog, commentsOf(applied, WHOLE_COMMENTS), uncalledFunctions(catalog, sourceText()))
 const files = new Map([...made].map(([name, text]) => [name, withPresentPaths(text)]))
 
 const names = new Set([...files.keys(), ...readdirSync('schema').filter((name) => name.endsWith('.sql'))])

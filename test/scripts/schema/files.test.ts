@@ -37,7 +37,7 @@ test('a file has the last definition of each object with its comments, and makes
   expect([...uncalled]).toEqual(['job_old'])
   const text = filesOf(catalog, commentsOf(MIGRATIONS), uncalled).get('job.sql') ?? ''
   expect(text).toContain("  -- Why it waits.\n  reason text default 'NOT YET'::text,")
-  expect(text).toContain('-- From 0001_first.sql\n-- Counts.\n-- Replaced by 0002_second.sql\n')
+  expect(text).toContain('\n\n-- From 0002_second.sql\n-- Counts.\ncreate')
   expect(text).toMatch(/OLDER RELEASES ONLY.*\ncreate or replace function :schema\.job_old\(/)
   expect(text).not.toMatch(/select 1|gone/)
   expect(await catalogAfter(text)).toEqual(catalog)
@@ -45,4 +45,27 @@ test('a file has the last definition of each object with its comments, and makes
 
 test('an object that the files would leave out is an error', async () => {
   await expect(catalogAfter('create view :schema.states as select 1')).rejects.toThrow('cannot read the view')
+})
+
+const defined = (comment: string, parameters = '') =>
+  `-- ${comment}\ncreate or replace function :schema.f(\n${parameters}) returns integer language sql as $$ select 1 $$;`
+
+test('each form of a function has only its newest comment', () => {
+  const files = {
+    '0001_a.sql': defined('Old.'),
+    '0002_b.sql': defined('New.'),
+    '0003_c.sql': defined('Long.', 'p_id uuid'),
+  }
+  expect([...commentsOf(files).values()]).toEqual([
+    ['-- From 0002_b.sql', '-- New.'],
+    ['-- From 0003_c.sql', '-- Long.'],
+  ])
+})
+
+test.for(['Also sums.', 'As in 0001, and sums.'])('the comment "%s" needs a whole one in its place', (comment) => {
+  const files = { '0001_a.sql': defined('Counts.'), '0002_b.sql': defined(comment) }
+  expect(() => commentsOf(files)).toThrow('describes only a change')
+  expect([...commentsOf(files, { '0002 f': 'Counts and sums.' }).values()]).toEqual([
+    ['-- From 0002_b.sql', '-- Counts and sums.'],
+  ])
 })
