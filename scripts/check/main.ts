@@ -19,6 +19,7 @@ interface Step {
 
 /** TypeScript 7 checks several times faster. The scripts need the API of 6, and both packages call their program `tsc`. */
 const TSC = 'node node_modules/typescript-7/bin/tsc'
+const RESTORE = 'tsx scripts/check/restore-examples.ts'
 
 /** The longest steps come first, so that both cores have work until the end. */
 const steps: readonly Step[] = [
@@ -57,10 +58,10 @@ const steps: readonly Step[] = [
   { name: 'existing', command: `${TSC} -p examples/existing`, after: ['build'] },
   {
     name: 'released',
-    command: `${TSC} -p test/released && ${TSC} -p test/released/tsconfig.blocks.json`,
+    command: `${RESTORE} && ${TSC} -p test/released && ${TSC} -p test/released/tsconfig.blocks.json`,
     after: ['build'],
   },
-  { name: 'grown', command: `${TSC} -p test/package/grown`, after: ['build'] },
+  { name: 'grown', command: `${RESTORE} && ${TSC} -p test/package/grown`, after: ['build'] },
   { name: 'libraries', command: `${TSC} -p test/adapters/stores/postgres/libraries/types`, after: ['build'] },
 ]
 const AT_ONCE = 2

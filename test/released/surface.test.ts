@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, test } from 'vitest'
 import { commandsOf, exportsOf, membersOf, type Names, readNames } from '../../scripts/docs/surface.ts'
 import { run } from '../../tools/cli/run.ts'
 import { command } from '../support/built.ts'
-import { FROZEN } from '../support/frozen/programs.ts'
+import { RELEASES } from '../support/frozen/examples.ts'
 
 /** In this process, because twenty processes would take seconds. */
 async function help(words: readonly string[]): Promise<string> {
@@ -25,7 +25,7 @@ describe.each([
     today = await read()
   })
 
-  test.each(FROZEN)('all of %s are still there', (commit) => {
+  test.each(RELEASES)('all of %s are still there', (commit) => {
     const gone = Object.entries(readNames(`test/released/${commit}/surface/${file}.txt`)).flatMap(([place, names]) =>
       place in today ? names.filter((name) => !today[place]?.includes(name)).map((name) => `${place}: ${name}`) : place,
     )

@@ -1,8 +1,12 @@
-/** The programs that releases documented, in `test/released/COMMIT`. */
+/** The programs that releases documented, in `test/released/COMMIT`. Importing this file restores them. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
+import { test } from 'vitest'
+import { NEEDS_HISTORY, RELEASES, restoreExamples } from './examples.ts'
 
-export const FROZEN: readonly string[] = readdirSync('test/released').filter((name) => /^[0-9a-f]{7}$/.test(name))
+/** Empty without the history of git. The importing test file then reports a skipped test. */
+export const FROZEN: readonly string[] = restoreExamples() ? RELEASES : []
+if (FROZEN.length === 0) test('the programs of earlier releases still run', (context) => context.skip(NEEDS_HISTORY))
 
 /** A program of `run` that matches needs a server that only test/released/servers.release.test.ts starts. */
 export const FURTHER_SERVER: RegExp = /KAFKA_BROKERS|MONGODB_URL|SQS_ENDPOINT/

@@ -1,3 +1,0 @@
--- The tables of the three example applications.
-create table orders (id serial primary key, customer text not null);
-create table items (id serial primary key, order_id int not null references orders, article text not null);

@@ -1,1 +1,0 @@
-create publication outbox for table effectively_once.outbox with (publish = 'insert');
