@@ -198,11 +198,46 @@ function runner(title: string, folder: string, name: string): Section {
   }
 }
 
+/** The options that open the page, by the title of their section, each with the reason to set it. */
+const COMMON: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  createOnce: {
+    store: 'name your database',
+    logger: 'send warnings to your logger',
+    errorDetails: 'log and store the text of your errors',
+    secrets: 'keep payloads from being guessed from their stored hashes',
+  },
+  Routes: {
+    scope: "keep each customer's keys apart",
+    mode: 'choose between one transaction and several steps',
+    retentionMs: 'say how long a key is remembered',
+  },
+  'once.define': {
+    key: 'say which payloads are the same job',
+    handler: "do the job's work",
+    schema: 'check and type the payload',
+    failuresMax: 'say when a failing job is parked',
+    limit: 'limit how many jobs run',
+    whenUnused: 'refund a payment that its job does not use',
+  },
+  'op.effect': {
+    request: 'give the data to send',
+    call: 'send that data to the provider',
+    delivery: 'decide what follows a lost response',
+    provider: "say how the provider's keys and errors work",
+    reconcile: 'ask the provider whether a call took effect',
+    facts: "store a payment's amount, reference and direction",
+    undo: 'reverse the call if its operation is rejected',
+  },
+}
+
 const INTRODUCTION = `# Options and events
 
 <!-- Generated from the docstrings in src by \`npm run docs:options\`; do not edit. -->
 
-An unknown option, or one out of its bounds, is a \`TypeError\` that names it. Names say the unit: \`...Ms\` is milliseconds,
+Most applications need only these options. The links lead to their defaults and bounds.
+`
+
+const CONVENTIONS = `An unknown option, or one out of its bounds, is a \`TypeError\` that names it. Names say the unit: \`...Ms\` is milliseconds,
 \`...Bytes\` is bytes. An \`onEvent\` callback gets one of the events listed below the options; its name is in the field
 \`event\`. Names of earlier versions still work: see [Upgrading](../operate/upgrading.md).
 
@@ -304,9 +339,23 @@ function literalsOf(type: ts.Type): readonly string[] {
   return parts.every((part) => part.isStringLiteral()) ? parts.map((part) => part.value) : []
 }
 
+function commonTable(): string {
+  const rows = Object.entries(COMMON).flatMap(([title, purposes]) => {
+    const { options, only } = SECTIONS.find((section) => section.title === title) ?? {}
+    const known = options === undefined ? [] : optionRows(options, only)
+    return Object.entries(purposes).map(([name, purpose]) => {
+      const cell = `| \`${name}\` |`
+      if (!known.some((row) => row.startsWith(cell))) throw new Error(`COMMON: "${title}" has no option ${name}`)
+      return `${cell} [${title}](#${slugOf(title)}) | ${purpose} |`
+    })
+  })
+  return `| Option | Of | Use it to |\n| --- | --- | --- |\n${rows.join('\n')}\n`
+}
+
 /** The expected text of docs/reference/options.md. */
 export function optionsDoc(): string {
   const firstIn = new Map<string, string>()
+  const opening = [INTRODUCTION, commonTable(), CONVENTIONS].join('\n')
   return SECTIONS.reduce((page, { title, text, options, only, events }) => {
     const parts = [
       `## ${title}\n`,
@@ -315,5 +364,5 @@ export function optionsDoc(): string {
       events && eventRows(events),
     ]
     return `${page}\n${parts.filter((part) => part !== undefined).join('\n')}`
-  }, INTRODUCTION)
+  }, opening)
 }
