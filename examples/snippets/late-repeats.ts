@@ -20,9 +20,10 @@ const once = createOnce({
 // #endregion
 
 const refund = once.define('refund', {
+  key: ({ id }: { id: string; cents: number }) => id,
   retentionMs: 60 * DAY, // with the default of 30 days: the warning retention-short
   whenExpired: 'keep',
-  handler: (_op, { cents }: { cents: number }) => console.log('refunded', cents),
+  handler: (_op, { cents }) => console.log('refunded', cents),
 })
 
 for (const { entryPoint, retentionMs, horizonMs } of await once.admin.horizons()) {
@@ -30,12 +31,11 @@ for (const { entryPoint, retentionMs, horizonMs } of await once.admin.horizons()
 }
 
 await once.migrate()
-const worker = once.worker({ kinds: [refund] })
-await worker.start()
+const worker = await once.work()
 
 // #region job
 const ulid = '01ARZ3NDEKTSV4RRFFQ69G5FAV' // made in 2016
-await refund.start({ scope: 'shop', key: ulid, payload: { cents: 4200 } })
+await refund.add({ id: ulid, cents: 4200 })
 
 for (const { id, key, state, reason } of await once.admin.unfinished()) {
   console.log(key, state, reason)

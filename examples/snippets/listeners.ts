@@ -1,8 +1,9 @@
 /** One event, two listeners and no broker: the sales are counted once, and the mail is sent once. */
-import { createOnce, currentOutbox, type JobMessage } from 'effectively-once'
+import { type CallContext, createOnce, currentOutbox, type JobMessage } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
 import { fakeProvider } from 'effectively-once/testing'
+import { z } from 'zod'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool), errorDetails: true })
@@ -10,12 +11,10 @@ await once.migrate()
 await pool.query('create table if not exists sales (cents int)')
 const mailService = await fakeProvider({ keys: 'stripe-v1' }) // in place of yours
 
-type Order = { id: string; email: string; cents: number }
-
-async function sendMail(order: Order, key: string, signal: AbortSignal) {
+async function sendMail(order: Order, { idempotencyKey, signal }: CallContext) {
   const response = await fetch(`${mailService.url}/effects`, {
     method: 'POST',
-    headers: { 'content-type': 'application/json', 'idempotency-key': key },
+    headers: { 'content-type': 'application/json', 'idempotency-key': idempotencyKey },
     body: JSON.stringify({ to: order.email, reference: order.id }),
     signal,
   })
@@ -23,24 +22,21 @@ async function sendMail(order: Order, key: string, signal: AbortSignal) {
 }
 
 // #region listen
+const Order = z.object({ id: z.string(), email: z.string(), cents: z.int() })
+type Order = z.infer<typeof Order>
+
 const confirmation = once.define('order.confirm', {
-  handler: async (op, { body }: JobMessage<Order>) => {
-    await op.effect('send', {
-      request: body,
-      call: (order, { idempotencyKey, signal }) => sendMail(order, idempotencyKey, signal),
-      delivery: 'keyed', // without keys at your mail service: 'at-least-once'
-      keyLifetimeMs: 24 * 3_600_000,
-    })
-  },
+  // If your mail service takes no keys, write 'at-least-once'.
+  handler: (op, { body }: JobMessage<Order>) =>
+    op.effect('send', { request: body, call: sendMail, delivery: 'keyed' }),
 })
 
 const listeners = await once.listen({
   mail: { topics: ['order.created.v1'], job: confirmation },
   sales: {
     topics: ['order.created.v1'],
-    handle: async ({ tx, message }) => {
-      await tx.query('insert into sales values ($1)', [(message.body as Order).cents])
-    },
+    schema: Order,
+    handle: ({ tx, message }) => tx.query('insert into sales values ($1)', [message.body.cents]),
   },
 })
 // #endregion

@@ -17,8 +17,7 @@ const app = express().use(express.json())
 const report = once.define('report', {
   handler: (_op, { month }: { month: string }) => ({ month, rows: 3 }),
 })
-const worker = once.worker({ kinds: [report] })
-await worker.start()
+const worker = await once.work()
 
 // #region accept
 app.post('/reports', idempotency(once, { scope, statusPath: '/operations' }), async (req, res) => {

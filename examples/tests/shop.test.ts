@@ -69,8 +69,8 @@ test('an event outlives a kill between its commit and its publish', async () => 
 test('a lease that ends during a call charges once', async (t) => {
   const provider = await fakeProvider()
   t.after(() => provider.stop())
-  const job = { scope: 'shop', key: 'pay:7', payload: { orderId: 7, cents: 4200 } }
   const payment = definePayment(once, provider.url)
+  const job = payment.job({ orderId: 7007, cents: 4200 })
   provider.fault({ kind: 'heldAfter' }) // it charges the card, and holds its response back
   const first = payment.run(job)
   await provider.waitFor(({ held }) => held.length === 1)
@@ -94,8 +94,7 @@ test('each tick of a schedule starts its job', async () => {
   const handler = () => pool.query('insert into orders (cents) values (900)').then(() => {})
   const kind = once.define('subscription.renew', { handler })
   const monthly = once.schedule('renewals', { cron: '0 3 1 * *', timeZone: 'UTC', kind, payload: null })
-  const worker = once.worker({ kinds: [kind] })
-  await worker.start()
+  const worker = await once.work()
   await passTick(once, monthly)
   await passTick(once, monthly)
   await worker.stop()

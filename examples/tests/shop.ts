@@ -23,7 +23,8 @@ export function createApp(once: LiveOnce<pg.PoolClient>): express.Express {
 
 export function definePayment(once: LiveOnce<pg.PoolClient>, providerUrl: string) {
   return once.define('order.pay', {
-    handler: async (op, { orderId, cents }: { orderId: number; cents: number }) => {
+    key: ({ orderId }: { orderId: number; cents: number }) => orderId,
+    handler: async (op, { orderId, cents }) => {
       const charge = await op.effect('charge', {
         request: { reference: `order-${orderId}`, amount: cents },
         facts: { amount: cents, currency: 'EUR', direction: 'in' },

@@ -24,14 +24,14 @@ declare const url: string, body: { cents: number }`,
   // The class stands for the client that Prisma generates. test/adapters/stores/postgres/libraries uses the real one.
   'docs/integrations/database-libraries.md': `
 declare class PrismaClient {
-  order: { create(args: { data: object }): Promise<{ id: number }> }
+  order: { create(args: { data: object }): Promise<{ id: string }> }
   $connect(): Promise<void>
   $queryRawUnsafe(query: string, ...values: unknown[]): Promise<unknown>
   $executeRawUnsafe(query: string, ...values: unknown[]): Promise<number>
   $transaction<T>(work: (tx: Omit<PrismaClient, '$connect' | '$transaction'>) => Promise<T>): Promise<T>
 }
 declare const prisma: PrismaClient, data: object
-const confirmation = once.define('order.confirm', { handler: async () => {} })`,
+const confirmation = once.define('order.confirm', { key: (order: { id: string }) => order.id, handler: async () => {} })`,
   'docs/integrations/kafka.md': `
 import { type KafkaClient, kafkaTopic } from 'effectively-once/kafka'
 declare const client: KafkaClient, registry: { decode(bytes: Buffer): Promise<unknown> }, handle: () => void`,
