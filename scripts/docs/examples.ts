@@ -43,7 +43,7 @@ export function examplesOf(path: string, markdown: string): readonly Example[] {
 export function writeExamples(folder: string): readonly (Example & { readonly file: string })[] {
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
-  return exampleFiles().flatMap((path) =>
+  return [...exampleFiles(), 'CHANGELOG.md'].flatMap((path) =>
     examplesOf(path, readFileSync(path, 'utf8')).map((example) => {
       const file = resolve(folder, `${example.name.replaceAll(/[^a-zA-Z0-9]+/g, '-')}.ts`)
       writeFileSync(file, `${example.code}\nexport {}\n`)

@@ -102,18 +102,24 @@ describe('documents', () => {
       expect(lines.filter((line) => line.length > 100)).toEqual([])
     })
 
-    test('names figures that docs/reference/benchmarks.md has', () => {
+    test('names figures that the pages on benchmarks and capacity have', () => {
       const cost = /^## Cost\n([\s\S]*?)^## /m.exec(readme)?.[1] ?? ''
       const figures = cost.match(/\d[\d,.]*\d/g) ?? []
       expect(figures.length).toBeGreaterThan(0)
-      const measured = readFileSync('docs/reference/benchmarks.md', 'utf8')
+      const measured = ['reference/benchmarks', 'operate/capacity']
+        .map((page) => readFileSync(`docs/${page}.md`, 'utf8'))
+        .join()
       expect(figures.filter((figure) => !measured.includes(figure))).toEqual([])
     })
 
-    test('names the CPU of a guarded route, as its program is one', () => {
+    test('names the CPU that was measured for its own program', () => {
       const rows = readFileSync('docs/reference/benchmarks.md', 'utf8').split('\n')
-      const cpuOf = (result: string) => rows.find((row) => row.startsWith(`| \`${result}\` |`))?.split(' | ')[2]
-      expect(readme).toContain(`takes ${cpuOf('http-express')} times the CPU`)
+      const cpuOf = (result: string) =>
+        rows
+          .find((row) => row.startsWith(`| \`${result}\` |`))
+          ?.split(' | ')[2]
+          ?.split(' ')[0]
+      expect(readme).toContain(`takes ${cpuOf('readme-job-vs-table-and-graphile')} of the CPU`)
     })
   })
 })

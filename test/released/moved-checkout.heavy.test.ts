@@ -1,4 +1,4 @@
-/** The moves to `add` and `whenUnused` in docs/operate/upgrading.md, with the page's code beside the real code of 0.4.0. */
+/** The moves to `add` and `whenUnused` in CHANGELOG.md, with the page's code beside the real code of 0.4.0. */
 import { readFileSync } from 'node:fs'
 import { compileFunction } from 'node:vm'
 import pg from 'pg'
@@ -15,7 +15,7 @@ import { drained } from './shop.ts'
 const today = { createOnce, postgres, rejected }
 const released = await codeOf<typeof today>('8f26f7a')
 
-const [, SECTION = ''] = readFileSync('docs/operate/upgrading.md', 'utf8').split('### Move a checkout to whenUnused')
+const [, SECTION = ''] = readFileSync('CHANGELOG.md', 'utf8').split('### Move a checkout to whenUnused')
 const PAGE = fencesOf(SECTION)[0]?.code ?? ''
 const HOLD_MS = 900_000
 const FATES = ['sold', 'paid twice', 'late', 'cancelled, then paid', 'paid, then cancelled', 'never begun'] as const

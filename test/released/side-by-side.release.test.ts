@@ -1,4 +1,4 @@
-/** The real code of 45c9c98 on one database with today's, as docs/operate/upgrading.md describes it. */
+/** The real code of 45c9c98 on one database with today's, as CHANGELOG.md describes it. */
 import pg from 'pg'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'

@@ -1,4 +1,4 @@
-/** The queries of docs/operate/upgrading.md, on operations that the real code of 0.3.0 has ended. */
+/** The queries of CHANGELOG.md, on operations that the real code of 0.3.0 has ended. */
 import { readFileSync } from 'node:fs'
 import { inspect } from 'node:util'
 import { compileFunction } from 'node:vm'
@@ -18,7 +18,7 @@ const released = await codeOf<typeof today>('21815d9', ['mongodb'])
 
 const HOUR_MS = 3_600_000
 const ENCRYPTION = { current: 'k1', keys: { k1: Buffer.alloc(32, 7) } }
-const [, SECTION = ''] = readFileSync('docs/operate/upgrading.md', 'utf8').split('### Find calls that 0.3.0 left')
+const [, SECTION = ''] = readFileSync('CHANGELOG.md', 'utf8').split('### Find calls that 0.3.0 left')
 const [SQL = '', MONGOSH = ''] = fencesOf(SECTION).map(({ code }) => code)
 
 type Row = Record<'id' | 'kind' | 'name' | 'state' | 'facts' | 'result', string> & { compensation: boolean }

@@ -64,13 +64,13 @@ describe.for([false, true])('pipeline: %s', (pipeline) => {
     expect(await roundTrips()).toBe(3)
   })
 
-  test('an insert and the start of a job take 5', async () => {
+  test('an insert and the start of a job take 4', async () => {
     const { once, route, insert } = await open()
     const kind = once.define('pay', { handler() {} })
     // A due job is announced after the response, and the proxy would count that for the next request.
     const start = () => kind.start({ scope: 'shop', key: randomUUID(), payload: null }, { delayMs: 1 })
     const { roundTrips } = route(() => insert().then(start))
-    expect(await roundTrips()).toBe(5)
+    expect(await roundTrips()).toBe(4)
   })
 
   test('a single replay does not slow the route for long', async () => {
