@@ -14,6 +14,10 @@ concurrency:
 
 jobs:
   ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [rest, 1/3, 2/3, 3/3]
     runs-on: ubuntu-24.04
     # .ci/run ends its steps after 80 minutes.
     timeout-minutes: 90
@@ -36,4 +40,4 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: bash .ci/run
+      - run: bash .ci/run ${{ matrix.part }}

@@ -6,12 +6,16 @@ const FILES = 20
 export function slowestFiles(reports: Readonly<Record<string, unknown>>): readonly string[] {
   return Object.entries(reports)
     .flatMap(([script, report]) =>
-      (isReport(report) ? report.testResults : []).map(({ name, startTime = 0, endTime = 0 }) => ({
-        file: `${name.replace(/\S*\/test\//, 'test/')} (${script})`,
-        seconds: (endTime - startTime) / 1_000,
-      })),
+      secondsByFile(report).map(({ file, seconds }) => ({ file: `${file} (${script})`, seconds })),
     )
     .sort((one, other) => other.seconds - one.seconds)
     .slice(0, FILES)
     .map(({ file, seconds }) => `${seconds.toFixed(0).padStart(5)} s  ${file}`)
+}
+
+export function secondsByFile(report: unknown): readonly { readonly file: string; readonly seconds: number }[] {
+  return (isReport(report) ? report.testResults : []).map(({ name, startTime = 0, endTime = 0 }) => ({
+    file: name.replace(/\S*\/test\//, 'test/'),
+    seconds: (endTime - startTime) / 1_000,
+  }))
 }
