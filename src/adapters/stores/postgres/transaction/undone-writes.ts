@@ -26,9 +26,13 @@ interface Savepoint {
   readonly inner: InnerTransaction
   /** The count of joined calls when the server had set it. Only later ones were made inside it. */
   callsBefore: number
+  /** A call inside it was postponed because of a later savepoint, so its rollback would not undo that call. */
+  hasOvertakenCall?: true
 }
 
 export class UndoneWrites {
+  /** The application has rolled back a call that would still be written before the commit. */
+  hasMissedCall = false
   /** The innermost last. */
   readonly #savepoints: Savepoint[] = []
   #writes = 0
@@ -53,7 +57,9 @@ export class UndoneWrites {
 
   /** Whether the write of this joined call would land in the savepoint of another branch, whose rollback would lose it. */
   hasOvertaken(call: number): boolean {
-    return call <= (this.#savepoints.at(-1)?.callsBefore ?? 0)
+    if (call > (this.#savepoints.at(-1)?.callsBefore ?? 0)) return false
+    for (const around of this.#savepoints) if (call > around.callsBefore) around.hasOvertakenCall = true
+    return true
   }
 
   #follow(text: string, work: WorkInTransaction | undefined): void {
@@ -69,6 +75,7 @@ export class UndoneWrites {
     const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name)
     const found = this.#savepoints[at]
     if (at >= 0) this.#savepoints.length = kind === 'rollback' ? at + 1 : at
+    this.hasMissedCall ||= kind === 'rollback' && found?.hasOvertakenCall === true
     if (kind !== 'rollback' || name.startsWith(OWN)) return false
     found?.inner.dropMessages()
     return this.#writes > (found?.writes ?? 0)

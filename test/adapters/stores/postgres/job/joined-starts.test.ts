@@ -223,6 +223,17 @@ describe.for(['before', 'after'])('a start that is called just %s the savepoint 
   })
 })
 
+test('a rollback around both that start and that savepoint fails the work, instead of keeping the job', async () => {
+  const { mail, inWork, count } = await open()
+  const working = inWork(async (tx) => {
+    await tx.query('savepoint around')
+    await Promise.all([mail.add(order()), tx.query('savepoint part')])
+    await tx.query('rollback to around')
+  })
+  await expect(working).rejects.toThrow('ran beside another savepoint')
+  expect(await count()).toBe(0)
+})
+
 describe("while a transaction of the application's own is open on a guarded pool", () => {
   async function openInner() {
     const shop = await open()
