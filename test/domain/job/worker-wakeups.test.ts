@@ -6,6 +6,7 @@ import { type PostgresOptions, postgres } from '../../../src/adapters/stores/pos
 import { NotificationThrottle } from '../../../src/domain/job/worker/notification-throttle.ts'
 import { IdlePoll } from '../../../src/domain/job/worker/poll-interval.ts'
 import { createOnce } from '../../../src/index.ts'
+import { memory } from '../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
 
@@ -162,7 +163,11 @@ test.for([1, 4])('a worker on a pool of %i keeps no connection, and polls', asyn
 
 test('jobs that come one by one take one claim each', async () => {
   withoutPolls()
-  const { store, once, kind } = open()
+  // On PostgreSQL the start of listening wakes the worker too, at a time that depends on the machine.
+  const store = memory()
+  const once = createOnce({ store })
+  onTestFinished(() => once.close())
+  const kind = once.define('mail', { handler() {} })
   let completed = 0
   const worker = once.worker({
     kinds: [kind],

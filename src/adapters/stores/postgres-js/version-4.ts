@@ -102,7 +102,7 @@ class Link4 implements Link {
     this.send(this.sql.batch?.(queries) as Query, (error, answers) => {
       // The place of a statement in our batch would pass for that of a job in `startMany`.
       if (error !== null) Reflect.deleteProperty(error, 'index')
-      end(error, answers as never)
+      end(error, answers)
     })
   }
 
