@@ -67,7 +67,7 @@ with recursive kinds as (
   where behind is null or state <> 'processing' or lease_until is not null
     or (select older.lease_until > pg_catalog.now() from :schema.operation older where older.id = seen.behind) is not true
 ), judged as (
-  select state as stored_state, kind, kind_version, held,
+  select id, state as stored_state, kind, kind_version, held,
     case when state = 'processing' and due_at <= still then due_at else created_at end as since,
     case when held then (
       select step.name from :schema.step
@@ -103,6 +103,8 @@ with recursive kinds as (
   select case when effect is null then state when held then 'call-hangs' else coalesce(state, 'call-fails') end as state,
     case when held or state is null then effect end as effect, stored_state, kind, kind_version,
     pg_catalog.count(*) as count, pg_catalog.min(since) as since,
+    -- Ends with the id of the oldest job. Its time alone could also be that of a healthy one.
+    pg_catalog.min(pg_catalog.encode(pg_catalog.timestamptz_send(since) || pg_catalog.uuid_send(id), 'hex') collate "C") as oldest,
     pg_catalog.bool_or(pg_catalog.bool_or(held)) over (partition by kind, kind_version) as runs
   from judged
   group by 1, 2, stored_state, kind, kind_version
@@ -124,10 +126,7 @@ select ranked.state, ranked.kind as name, ranked.kind_version as version, count,
 from ranked
 cross join lateral (
   select id, scope, failures, claims, lease_until, due_at, /* data */ payload, /* data */ reason from :schema.operation
-  where ranked.state = 'no-worker' and kind = ranked.kind and kind_version = ranked.kind_version and due_at = since
-  union all
-  select id, scope, failures, claims, lease_until, due_at, /* data */ payload, /* data */ reason from :schema.operation
-  where expires_at = 'infinity' and state = stored_state and created_at = since and kind is not distinct from ranked.kind
+  where id = pg_catalog.right(ranked.oldest, 32)::uuid
   limit 1
 ) job
 left join lateral (
