@@ -5,8 +5,9 @@ import { createOnce } from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 
 const HOUR_MS = 3_600_000
+const NAMES = ['first', 'second', 'third']
 
-test('a group of failing jobs names one of them, not a healthy job that was started at the same instant', async () => {
+test.for(NAMES)('of jobs that were started at one instant, a group names the failing %s', async (bad) => {
   const database = await migratedDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
   const once = createOnce({ store: postgres(pool), quiet: true })
@@ -18,15 +19,13 @@ test('a group of failing jobs names one of them, not a healthy job that was star
   const order = once.define('order', {
     key: (name: string) => name,
     backoff: { minMs: 2 * HOUR_MS, maxMs: 2 * HOUR_MS },
-    handler: (op, name) => (name === 'failing' ? Promise.reject(new Error('a bug')) : op.sleep('nap', HOUR_MS / 2)),
+    handler: (op, name) => (name === bad ? Promise.reject(new Error('a bug')) : op.sleep('nap', HOUR_MS / 2)),
   })
-  for (const name of ['before', 'failing', 'after']) await order.add(name)
+  for (const name of NAMES) await order.add(name)
   await (await once.work({ concurrency: 1 })).drain()
-  // The failing row is written last, so that a search by the time meets a healthy one first.
-  const age = `update effectively_once.operation set created_at = '2026-01-01' where failures = $1`
-  for (const failures of [0, 1]) await pool.query(age, [failures])
+  await pool.query(`update effectively_once.operation set created_at = now() - interval '1 hour'`)
 
-  const failing = await once.admin.show({ scope: 'order', key: 'failing' })
+  const failing = await once.admin.show({ scope: 'order', key: bad })
   const { standstills } = await once.admin.standstills({ of: 'operations', stillMs: 0 })
   expect(standstills).toMatchObject([{ state: 'job-fails', count: 1, first: { id: failing?.id } }])
 })
