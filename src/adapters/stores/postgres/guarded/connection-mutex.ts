@@ -103,8 +103,8 @@ export class ConnectionMutex {
    * that has thrown may never close it.
    */
   async idle(): Promise<void> {
-    for (let seen = -1; seen !== this.#count || this.#isBusy; ) {
-      if (this.#isBusy) {
+    for (let seen = -1; seen !== this.#count || this.isBusy; ) {
+      if (this.isBusy) {
         await new Promise<void>((resolve) => {
           this.#onFree = resolve
         })
@@ -125,7 +125,8 @@ export class ConnectionMutex {
     return this.#isTaken || this.open.length > 0
   }
 
-  get #isBusy(): boolean {
+  /** A statement is under way. */
+  get isBusy(): boolean {
     return this.#isTaken && !this.#hasCursor
   }
 

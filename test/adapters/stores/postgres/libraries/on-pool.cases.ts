@@ -1,12 +1,15 @@
 /** A library on a guarded pool. */
 import { randomUUID } from 'node:crypto'
 import { inspect } from 'node:util'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { outside, uniqueViolation } from '../../../../../src/adapters/stores/postgres/index.ts'
 import { currentOutbox, rejected } from '../../../../../src/index.ts'
+import { eventually } from '../../../../support/eventually.ts'
 import { consume } from '../../../../support/scenes/consume.ts'
 import type { Library } from './library.ts'
 import { failed, newOperation, observer, once, pool, run, written } from './stage.ts'
+
+const WAITING_LOCKS = 'select from pg_stat_activity where pg_backend_pid() = any(pg_blocking_pids(pid))'
 
 export function onPoolCases(library: Library): void {
   const undone = (name: string, on?: Library['db']) =>
@@ -34,6 +37,28 @@ export function onPoolCases(library: Library): void {
     })
     const { rows } = await observer.query('select topic from effectively_once.outbox order by topic')
     expect(rows.map(({ topic }) => topic)).toEqual(['after', 'first', 'second'])
+  })
+
+  test.for(['event', 'row'])('I6: a branch whose statement is under way at the rollback leaves no %s', async (next) => {
+    const holder = await observer.connect()
+    onTestFinished(() => holder.release(true))
+    await holder.query('select pg_advisory_lock(87)')
+    const outlive = async (tx: Library['db']) => {
+      await library.rows('select pg_advisory_xact_lock(87)::text', tx)
+      if (next === 'row') await library.insert('late', tx)
+      await currentOutbox().add({ topic: 'ghost', payload: null })
+    }
+    let branch: Promise<unknown> | undefined
+    const failBeside = async (tx: Library['db']) => {
+      branch = outlive(tx).catch(() => {})
+      await eventually('the branch waits', async () => (await holder.query(WAITING_LOCKS)).rowCount === 1)
+      void holder.query('select pg_advisory_unlock(87)')
+      throw failed
+    }
+    const work = run(() => library.transaction(failBeside).catch(() => branch))
+    await work.catch((error: unknown) => expect(error).toMatchObject({ code: 'NOT_A_TRANSACTION' }))
+    expect(await written()).toEqual([])
+    expect((await observer.query('select topic from effectively_once.outbox')).rows).toEqual([])
   })
 
   test('a deferred constraint fails its own statement or transaction only', async () => {
