@@ -5,6 +5,7 @@
  */
 
 import { inspect } from 'node:util'
+import { isOfRefundJob } from '../../src/admin/inspection/unaccounted-calls.ts'
 import { type ProviderProfile, providers } from '../../src/domain/effect/provider/index.ts'
 import type { OnceEvent, Part } from '../../src/shared/events/event.ts'
 import type { Span, Tracer } from '../../src/shared/events/tracer.ts'
@@ -15,7 +16,6 @@ import type { Process } from './process.ts'
 import { NoVerdict } from './result.ts'
 import type { Story } from './story.ts'
 import { quoted, type Statement } from './transactions.ts'
-import { isOfRefundJob } from './verdict.ts'
 
 export interface Effect {
   readonly operationId: string
@@ -52,6 +52,9 @@ export class Activities {
   hasRunHandler = false
   /** Of the step that a handler has come to last. */
   place: Place = NOWHERE
+  /** Of the step at which a job has last begun to wait. */
+  placeOfWait: Place = NOWHERE
+  placeOfWrite: Place = NOWHERE
   /** The names of the effects that have an amount and no direction. */
   readonly undeclared: Set<string> = new Set()
   readonly #story: Story
@@ -59,6 +62,7 @@ export class Activities {
   readonly #fail: (problem: NoVerdict) => void
   /** By the id of the operation. */
   readonly #kinds = new Map<string | undefined, string>()
+  readonly #numbersJobs: boolean
   readonly #openEffects = new Set<Effect>()
   readonly #open = new Set<Activity>()
   /** By the id of the operation and the name of the step. */
@@ -72,7 +76,9 @@ export class Activities {
   /** The effects for which a call was seen, in any attempt. */
   readonly #seen = new Set<string>()
 
-  constructor(story: Story, findings: Findings, fail: (problem: NoVerdict) => void) {
+  /** @param numbersJobs - The story tells the jobs of one kind apart, in the order of their first attempts. */
+  constructor(story: Story, findings: Findings, fail: (problem: NoVerdict) => void, numbersJobs: boolean) {
+    this.#numbersJobs = numbersJobs
     this.#story = story
     this.#findings = findings
     this.#fail = fail
@@ -141,11 +147,11 @@ export class Activities {
   }
 
   /** A statement of the application has changed rows. */
-  wrote({ text, values }: Statement, isAlone: boolean): void {
+  wrote({ text, values, place }: Statement, isAlone: boolean): void {
+    this.placeOfWrite = place
     this.#findings.did(`${text} ${inspect(values)}`)
     const { part, id } = [...this.#open].at(-1) ?? {}
-    if (isAlone && (part === 'job' || part === 'run'))
-      this.#story.step(this.#kinds.get(id) ?? 'handler', 'a write outside of a step')
+    if (isAlone && (part === 'job' || part === 'run')) this.#story.step(this.#nameOf(id), 'a write outside of a step')
   }
 
   committedAlone(process: Process, statement: Statement): void {
@@ -153,11 +159,11 @@ export class Activities {
     if (attempt === undefined || !this.#findings.isRepeat(attempt, statement.text)) return
     // An event that is no request may write rows for the test.
     if (process.activities === 0 && process.serves?.sender.isRequest !== true) return
-    const cure = 'Send it through the `tx` of a step, a guarded route or a listener, or through a guarded pool.'
+    const cure = 'Send it inside op.transaction, a guarded route or a listener, through its `tx` or a guarded pool.'
     this.#findings.add(`The statement ${quoted(statement)} has changed rows twice. ${cure}`, statement.place)
   }
 
-  /** The call that an entry of `unaccounted` is about. A refund job is listed by a signal that the package has sent. */
+  /** The call that an entry of `unaccounted` is about. */
   placeOfListed(id: string, name: string): string | undefined {
     return (isOfRefundJob(name) ? this.#lastCalls.get(id) : this.#reached.get(`${id} ${name}`)?.place)?.()
   }
@@ -167,14 +173,21 @@ export class Activities {
     this.#openEffects.clear()
   }
 
+  #nameOf(id: string | undefined): string {
+    const kind = this.#kinds.get(id) ?? 'handler'
+    const number = [...this.#kinds].filter(([, one]) => one === kind).findIndex(([one]) => one === id) + 1
+    return this.#numbersJobs && number > 1 ? `${kind} #${number}` : kind
+  }
+
   #ended(part: Part, { event, name, id, reason, waitsFor }: OnceEvent): void {
     const result = event.slice(part.length + 1)
     const word = WORDS[result] ?? result
-    const job = this.#kinds.get(id) ?? 'handler'
+    const job = this.#nameOf(id)
     if (part === 'job') {
       this.attempts += 1
+      if (waitsFor !== undefined) this.placeOfWait = this.place
       if (result === 'rejected') this.rejections += 1
-      if (result === 'rejected' || result === 'succeeded') this.#findings.did(`${job} ${result}`)
+      if (result === 'rejected' || result === 'succeeded') this.#findings.did(`${name} ${result}`)
       this.#story.end(
         job,
         waitsFor === undefined ? [word, reason].filter(Boolean).join(' with ') : `waits: ${waitsFor}`,

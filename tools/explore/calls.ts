@@ -202,8 +202,10 @@ export class Calls {
     // The provider's ids say it best, because a key may travel in any header or in the body.
     const isNew = now.id === undefined ? now.key === undefined || now.key !== before?.key : now.id !== before?.id
     if (!isRepeat || !isNew) return
-    if (effect === undefined)
-      return findings.add(`The provider has carried out ${route} twice. Make that call in op.effect.`, call.place)
+    if (effect === undefined) {
+      const cure = 'Make that call in op.effect. A route or a listener needs a job for it.'
+      return findings.add(`The provider has carried out ${route} twice. ${cure}`, call.place)
+    }
     const cure = "Send the idempotencyKey that `call` gets, or give the effect the provider's real `delivery`."
     findings.add(`The provider has carried out "${effect.name}" twice. ${cure}`, effect.place)
   }

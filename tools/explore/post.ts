@@ -26,12 +26,16 @@ interface Routes {
   listeners?(event: 'request'): RequestListener[]
 }
 
-/** @param sender - Its repeats have the same `Idempotency-Key`. */
-export function postFor(sender: string): Visit['post'] {
+/**
+ * @param sender - Its repeats have the same `Idempotency-Key`.
+ * @param eventIds - Gets the `webhook-id` of each request.
+ */
+export function postFor(sender: string, eventIds: Set<string | null>): Visit['post'] {
   return async (routes, path, body = {}, headers = {}) => {
     const { method, headers: own, body: text } = isSigned(body) ? body : asJson(body, `${sender} ${path}`)
     const init = { method, headers: new Headers(own), body: text }
     for (const [name, value] of Object.entries(headers)) init.headers.set(name, value)
+    eventIds.add(init.headers.get('webhook-id'))
     const response = (routes as Routes | undefined)?.fetch?.(new Request(`http://127.0.0.1${path}`, init))
     if (response !== undefined) return await response
     // The run closes it.

@@ -50,7 +50,7 @@ const DRAIN_MS = 86_400_000
 export class Run {
   readonly story: Story = new Story()
   readonly findings: Findings = new Findings()
-  /** Of the step at the last fault. */
+  /** Of the step at the last fault, the wait for a missing event, or the statement of a repeated one. */
   place: Place = NOWHERE
   readonly choices: Choices
   readonly activities: Activities
@@ -95,7 +95,8 @@ export class Run {
     this.#world = world
     this.choices = new Choices(schedule)
     this.#driver = new Driver(world, async (process) => !(await this.#moment(process)))
-    this.activities = new Activities(this.story, this.findings, (problem) => this.#driver.fail(problem))
+    const fail = (problem: NoVerdict) => this.#driver.fail(problem)
+    this.activities = new Activities(this.story, this.findings, fail, (settings.customers ?? 1) > 1)
     this.calls = new Calls({
       world,
       story: this.story,
@@ -293,7 +294,9 @@ export class Run {
     if (fault === undefined) return false
     const sender = [...this.#starts, ...this.#events].find((one) => one.fault === fault)
     if (sender !== undefined) {
+      const [isRepeat, { placeOfWrite }] = [sender.state === 'done', this.activities]
       if (!(await this.#send(sender, `! ${fault}`))) throw new NotPossible()
+      if (isRepeat && this.activities.placeOfWrite !== placeOfWrite) this.place = this.activities.placeOfWrite
       return true
     }
     const open = this.activities.openEffect
@@ -357,6 +360,7 @@ export class Run {
         this.#offered.add(sender)
         const fault = this.#choose(isOver ? [`never ${name}`] : [`late ${name}`, `never ${name}`])
         if (fault !== undefined) {
+          if (!isOver) this.place = this.activities.placeOfWait
           sender.state = fault.startsWith('late') ? 'late' : 'never'
           this.story.fault(`${name} ${sender.state === 'late' ? 'is late' : 'never comes'}`)
         }

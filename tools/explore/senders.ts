@@ -31,11 +31,12 @@ export class Sender {
   /** The count of jobs' attempts when it was last answered. */
   attempts: number | undefined
   #tries = 0
+  readonly #eventIds = new Set<string | null>()
 
   constructor(event: string, send: Send, state: Sender['state'], customer = 1) {
     this.event = event
     this.name = customer === 1 ? event : `${event} ${customer}`
-    this.send = (app, provider) => send(app, provider, { customer, post: postFor(this.name) })
+    this.send = (app, provider) => send(app, provider, { customer, post: postFor(this.name, this.#eventIds) })
     this.state = state
   }
 
@@ -59,8 +60,10 @@ export class Sender {
     if (ended?.status === 'fulfilled' && !isRefused) {
       this.state = 'done'
       this.#tries = 0
+      // Otherwise the story would read as if the route had let a duplicate through.
+      const note = this.wasAccepted && this.#eventIds.size > 1 ? ', with a new webhook-id' : ''
       this.wasAccepted ||= code < 400
-      return typeof value === 'string' ? value : String(code || '')
+      return typeof value === 'string' ? value : `${code || ''}${note}`
     }
     this.dueAtMs = nowMs + FIRST_RETRY_MS * 2 ** this.#tries
     this.state = ++this.#tries < TRIES_MAX ? 'trying' : 'failed'

@@ -4,9 +4,7 @@
  * @module
  */
 
-import { listedText } from '../../src/admin/inspection/unaccounted-calls.ts'
-import { signalName } from '../../src/contracts/store/rules/wait-names.ts'
-import { UNDONE_CALL, UNUSED_PAYMENT } from '../../src/domain/job/refund-job.ts'
+import { isOfRefundJob, listedText } from '../../src/admin/inspection/unaccounted-calls.ts'
 import type { LiveOnce } from '../../src/once/live-interface.ts'
 import type { ExploredApp, ExploredEnd, ExploreProviders, ListedJob, Settings } from './options.ts'
 import { type Place, placeOfError } from './place.ts'
@@ -119,10 +117,6 @@ async function stuckMessages(admin: LiveOnce<unknown>['admin'], parked: Ended['p
     ...outbox.map(({ topic, reason, lastError }) => ({ kind: `the event ${topic}`, reason: lastError ?? reason })),
     ...inbox.map(({ consumer, reason, lastError }) => ({ kind: consumer, reason: lastError ?? reason })),
   ].map((one) => ({ ...one, state: 'parked' }))
-}
-
-export function isOfRefundJob(listedName: string): boolean {
-  return [UNDONE_CALL, UNUSED_PAYMENT].some((signal) => listedName === signalName(signal))
 }
 
 const nameOf = (kind: string | null) => (kind === null ? 'The operation' : `The job ${kind}`)

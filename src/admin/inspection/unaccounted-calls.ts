@@ -7,8 +7,10 @@
 import type { LeftCause, UnaccountedEffect } from '../../contracts/store/effect/unaccounted-calls.ts'
 import type { LeftOperation, ListedReference } from '../../contracts/store/effect/uncompensated-steps.ts'
 import { keyInPayload } from '../../contracts/store/rules/job-key-in-payload.ts'
+import { signalName } from '../../contracts/store/rules/wait-names.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { CallFacts } from '../../domain/effect/options.ts'
+import { UNDONE_CALL, UNUSED_PAYMENT } from '../../domain/job/refund-job.ts'
 import { leftStepsOf } from '../../domain/operation/optional-store-methods.ts'
 import { isEncrypted } from '../../encryption/text.ts'
 import { decimalOf } from '../minor-unit-conversion.ts'
@@ -27,6 +29,9 @@ export interface ListedCall extends UnaccountedEffect {
 /** The most calls that one act reads. */
 export const LISTED_MAX = 100_000
 
+const LEFT_SIGNAL =
+  'Its job ended before it had acted on this signal or compensated it. The sender relies on the job: if it reported a payment, check for a refund'
+
 export const WHY_LISTED: Readonly<Record<LeftCause | 'extra', string>> = {
   extra:
     'It came in addition to the recorded result, or a proof contradicts that result and may be false. Look up all payments with its key at the provider: there may be more than two, and one may be refunded already. Keep the one that the recorded result names (`show --data`), or after an erasure your own order. Give `account` the version from `show` as `--if-version`, so that it refuses if another one is reported meanwhile',
@@ -42,8 +47,7 @@ export const WHY_LISTED: Readonly<Record<LeftCause | 'extra', string>> = {
   partial: 'Its refunds add up to less than its amount, in its currency. Refund or accept only the rest',
   children:
     'It has started child jobs. Some have succeeded and were not undone, or an operator has ended their parent and they still run. `undo` has skipped those that were erased or gone, and the warning call-unaccounted has their ids. Its timeline has the first ones, and `jobs --kind` lists all',
-  signal:
-    'Its job ended before it had acted on this signal or compensated it. The sender relies on the job: if it reported a payment, check for a refund. With undone-call and unused-payment, the job is a refund job that may not have refunded all of the one payment in its key: look at the provider, and refund only the rest',
+  signal: `${LEFT_SIGNAL}. With undone-call and unused-payment, the job is a refund job that may not have refunded all of the one payment in its key: look at the provider, and refund only the rest`,
 }
 
 /** For example `order.pay, order-7, 42.00 EUR`. */
@@ -53,8 +57,14 @@ export function orderText({ kind, key, facts: { amount, currency = '', reference
 }
 
 export function listedText({ effect, applied, cause }: UnaccountedEffect): string {
-  if (cause === 'signal') return `The signal ${effect.split('#')[0]} was stored. ${WHY_LISTED.signal}`
+  if (cause === 'signal')
+    return `The signal ${effect.split('#')[0]} was stored. ${isOfRefundJob(effect) ? WHY_LISTED.signal : LEFT_SIGNAL}`
   return `The step ${effect} ${applied ? 'took' : 'may have taken'} effect. ${WHY_LISTED[cause ?? 'extra']}`
+}
+
+/** A refund job is listed by the signal with which the package has started it. */
+export function isOfRefundJob(listedName: string): boolean {
+  return [UNDONE_CALL, UNUSED_PAYMENT].some((signal) => listedName === signalName(signal))
 }
 
 export async function listedOf({ jobs }: Store<unknown>, of: ListedReference): Promise<readonly UnaccountedEffect[]> {

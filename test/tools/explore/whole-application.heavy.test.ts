@@ -1,13 +1,15 @@
 /** `explore` with routes, listeners and two customers. */
+import { readFileSync } from 'node:fs'
 import { createServer, type RequestListener } from 'node:http'
 import { createRequire } from 'node:module'
 import express from 'express'
 import Fastify from 'fastify'
 import { Hono } from 'hono'
 import type pg from 'pg'
-import { expect, test, vi } from 'vitest'
-import { idempotency, onceOf } from '../../../src/adapters/frameworks/express/index.ts'
+import { describe, expect, test, vi } from 'vitest'
+import { idempotency, onceOf, webhook } from '../../../src/adapters/frameworks/express/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { standardWebhooks } from '../../../src/adapters/webhooks/index.ts'
 import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { explore } from '../../../tools/explore/explore.ts'
 import type { LiveExploreOptions } from '../../../tools/explore/options.ts'
@@ -104,7 +106,48 @@ test('two customers show a look and a sale in two steps', async () => {
     check: async ({ query }) => (await query('select count from stock'))[0].count === 0,
   })
   expect((await explore(options)).leftOut.join()).toContain('`customers` is 1')
-  expect((await failureOf({ ...options, customers: 2 })).story).toContain('start 2: started')
+  const { story } = await failureOf({ ...options, customers: 2 })
+  expect(story).toEqual(expect.arrayContaining(['start 2: started', expect.stringContaining('order #2: look')]))
+})
+
+describe('a report about an event', () => {
+  const hooks = standardWebhooks({ secrets: `whsec_${Buffer.alloc(32, 1).toString('base64')}` })
+  const lineOf = (place: string | undefined) =>
+    readFileSync(import.meta.filename, 'utf8').split('\n')[Number(place?.split(':').at(-1)) - 1]
+  const paidOrder = (check: typeof soldOnce) =>
+    optionsOf(
+      (once) => {
+        async function handler(op: Op) {
+          await op.waitFor('paid', { timeoutMs: 60_000 })
+          await op.memo('end', () => null)
+        }
+        const order = once.define('order', { key: (id: number) => id, handler })
+        const web = express().all(
+          '/hooks',
+          webhook(once, { from: hooks }, async (_event, { tx }) => {
+            await tx.query(SELL)
+            await order.signal(1, 'paid', null)
+          }),
+        )
+        return { order, web }
+      },
+      {
+        start: ({ order }) => order.add(1),
+        expected: { paid: ({ web }, _, { post }) => post(web, '/hooks', hooks.sign({ type: 'paid' })) },
+        check,
+      },
+    )
+
+  test('that came twice points at its write, and says that its id was new', async () => {
+    const { place, story } = await failureOf(paidOrder(({ faults }) => !faults.includes('twice paid')))
+    expect(lineOf(place)).toContain('tx.query(SELL)')
+    expect(story).toContain('! twice paid: 200, with a new webhook-id')
+  })
+
+  test('that never came points at its wait', async () => {
+    const { place } = await failureOf(paidOrder(({ faults }) => !faults.includes('never paid')))
+    expect(lineOf(place)).toContain('op.waitFor')
+  })
 })
 
 test('`post` reaches each framework, with one key for each body', async () => {
