@@ -200,6 +200,26 @@ export function ofHandler(
   return { tables: TABLES, provider: () => fakeProvider(), app, start, check: () => {}, faultsMax: 1 }
 }
 
+export const strictly = (...given: Parameters<typeof ofHandler>): OneJob & { strict: boolean } => ({
+  ...ofHandler(...given),
+  strict: true,
+})
+
+export const CHARGING: OneJob = ofHandler((op, url) => money(op, 'charge', `${url}/charges`))
+export const chargedOnce: Options['check'] = ({ provider, faults }) =>
+  provider.count() === (faults[0] === 'decline' ? 0 : 1)
+
+export const charge = (op: Op, url: string, request: unknown = null): Promise<unknown> =>
+  op.effect('charge', { request, delivery: 'keyed', call: (_, { idempotencyKey }) => post(url, idempotencyKey) })
+
+/** A handler with a call outside of an effect. */
+export async function searching(op: Op, url: string): Promise<void> {
+  await fetch(`${url}/search`, { method: 'POST' }).catch(() => {})
+  await write(op, 'sell', `insert into seats values ('sold')`)
+}
+
+export const faultsIn = (story: readonly string[]): string => story.filter((line) => line.startsWith('!')).join('\n')
+
 /** The result of an exploration that must fail, with its first failure and the message of its error. */
 export async function failureOf(options: object): Promise<ExploreResult & ExploreFailure & { message: string }> {
   const ended: ExploreResult | Error = await explore(options as Options).catch((error) => error)
