@@ -57,8 +57,11 @@ test.concurrent.for(programs().filter(({ code }) => !needsBroker(code) && !/SQS_
   printsOutput,
 )
 
-/** A test that fails there ends its process with an error. The marketplace takes minutes, so it is in ./explored-market.release.test.ts. */
-const suites = readdirSync('examples/tests').filter((name) => name.endsWith('.test.ts') && name !== 'market.test.ts')
+/** These take a minute or more, so they are in ./explored-booking.release.test.ts and ./explored-market.release.test.ts. */
+const LONG = ['explore.test.ts', 'market.test.ts']
+
+/** A test that fails there ends its process with an error. */
+const suites = readdirSync('examples/tests').filter((name) => name.endsWith('.test.ts') && !LONG.includes(name))
 
 test.concurrent.for(suites)('examples/tests/%s passes', { timeout: 600_000 }, async (name) => {
   await runExample(`examples/tests/${name}`, {}, 540_000)

@@ -61,35 +61,37 @@ test('a deploy that adds a step without a version is found', async () => {
   expect(await problemOf({ ...OPTIONS, next, faultsMax: 1 })).toContain('STEP_CHANGED')
 })
 
-test('without forMs a subscription counts as endless, with that cure', async () => {
-  expect(await problemOf({ ...OPTIONS, forMs: undefined })).toContain('the option forMs')
-})
-
-test('a loop over a list that a deploy changes is found, and one over a memo passes', async () => {
-  const [core, { postgres }] = await Promise.all(['', '/postgres'].map((name) => import(`effectively-once${name}`)))
-  const release =
-    (sellers: string[], hasMemo: boolean) =>
-    ({ pool }: Given) => {
-      const once = core.createOnce({ store: postgres(pool) })
-      const handler = async (op: Shop) => {
-        for (const seller of hasMemo ? await op.memo('sellers', () => sellers) : sellers) {
-          await op.transaction('pay', ({ tx }: Shop) =>
-            tx.query('insert into paid values ($1)', [seller]).then(() => {}),
-          )
-          await op.sleep('rest', DAY_MS)
-        }
-      }
-      return { once, payout: once.define('payout', { key: String, handler }) }
-    }
-  const options = (hasMemo: boolean) => ({
-    tables: 'create table paid (seller text)',
-    app: release(['B'], hasMemo),
-    next: release(['A', 'B'], hasMemo),
-    start: ({ payout }: Shop) => payout.add('march'),
-    check: async ({ query }: ExploredEnd<Shop, FakeProvider>) =>
-      (await query(`select from paid where seller = 'B'`)).length === 1,
-    faultsMax: 1,
+if (sized(false, false, true)) {
+  test('without forMs a subscription counts as endless, with that cure', async () => {
+    expect(await problemOf({ ...OPTIONS, forMs: undefined })).toContain('the option forMs')
   })
-  expect(await problemOf(options(false))).toContain('the next release is deployed')
-  await builtExplore(options(true))
-})
+
+  test('a loop over a list that a deploy changes is found, and one over a memo passes', async () => {
+    const [core, { postgres }] = await Promise.all(['', '/postgres'].map((name) => import(`effectively-once${name}`)))
+    const release =
+      (sellers: string[], hasMemo: boolean) =>
+      ({ pool }: Given) => {
+        const once = core.createOnce({ store: postgres(pool) })
+        const handler = async (op: Shop) => {
+          for (const seller of hasMemo ? await op.memo('sellers', () => sellers) : sellers) {
+            await op.transaction('pay', ({ tx }: Shop) =>
+              tx.query('insert into paid values ($1)', [seller]).then(() => {}),
+            )
+            await op.sleep('rest', DAY_MS)
+          }
+        }
+        return { once, payout: once.define('payout', { key: String, handler }) }
+      }
+    const options = (hasMemo: boolean) => ({
+      tables: 'create table paid (seller text)',
+      app: release(['B'], hasMemo),
+      next: release(['A', 'B'], hasMemo),
+      start: ({ payout }: Shop) => payout.add('march'),
+      check: async ({ query }: ExploredEnd<Shop, FakeProvider>) =>
+        (await query(`select from paid where seller = 'B'`)).length === 1,
+      faultsMax: 1,
+    })
+    expect(await problemOf(options(false))).toContain('the next release is deployed')
+    await builtExplore(options(true))
+  })
+}

@@ -8,10 +8,14 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { freePort } from '../../tools/services/postgres.ts'
 import { eventually } from '../support/eventually.ts'
 import { amqpUrl } from '../support/rabbitmq.ts'
+import { sized } from '../support/sized.ts'
 
 vi.setConfig({ testTimeout: 1_200_000, hookTimeout: 600_000 })
 
-const STARTERS = ['route', 'job', 'events', 'checkout']
+/** The checkout's own test is a long exploration, so only the release run has it. CI has ./explored-checkout.heavy.test.ts. */
+const isRelease = sized(false, false, true)
+const STARTERS = isRelease ? ['checkout'] : ['route', 'job', 'events', 'checkout']
+const TESTED = isRelease ? STARTERS : STARTERS.filter((starter) => starter !== 'checkout')
 const INVOICES = 'invoices: [ { order_id: 1, cents: 4200 } ]\n'
 const root = await mkdtemp(join(tmpdir(), 'starters-'))
 const env = {
@@ -50,49 +54,51 @@ beforeAll(async () => {
 })
 afterAll(() => rm(root, { recursive: true, force: true }))
 
-test.for(STARTERS)('the test of the starter "%s" passes', async (starter) => {
+test.for(TESTED)('the test of the starter "%s" passes', async (starter) => {
   expect((await npm(starter, ['test'])).stdout).toMatch(/pass 1\n. fail 0\n/)
 })
 
-test('the route answers a repeat with the first response, and sends the mail', async () => {
-  const printed = await serve('route')
-  const url = await printed(/(http:\S+\/orders)\n/)
-  const headers = { 'content-type': 'application/json', 'idempotency-key': 'tap-1' }
-  const send = async () => (await fetch(url, { method: 'POST', headers, body: '{"cents":4200}' })).text()
-  const order = await send()
-  expect([JSON.parse(order), await send()]).toEqual([{ id: expect.any(String), cents: 4200 }, order])
-  await printed(/mail for order [0-9a-f-]{36}/)
-})
+if (!isRelease) {
+  test('the route answers a repeat with the first response, and sends the mail', async () => {
+    const printed = await serve('route')
+    const url = await printed(/(http:\S+\/orders)\n/)
+    const headers = { 'content-type': 'application/json', 'idempotency-key': 'tap-1' }
+    const send = async () => (await fetch(url, { method: 'POST', headers, body: '{"cents":4200}' })).text()
+    const order = await send()
+    expect([JSON.parse(order), await send()]).toEqual([{ id: expect.any(String), cents: 4200 }, order])
+    await printed(/mail for order [0-9a-f-]{36}/)
+  })
 
-test('the checkout sells and refunds, and serves the console', async () => {
-  const printed = await serve('checkout')
-  await fetch(await printed(/Pass 3-D Secure: (http:\/\/127\.0\.0\.1\S+)\n/))
-  await printed(/order\.sold.*order\.sold/s)
-  await printed(/refund\.created/)
-  const page = await fetch(await printed(/Console: (\S+)/))
-  expect([page.status, page.headers.get('content-type')]).toEqual([200, expect.stringContaining('text/html')])
-})
+  test('the checkout sells and refunds, and serves the console', async () => {
+    const printed = await serve('checkout')
+    await fetch(await printed(/Pass 3-D Secure: (http:\/\/127\.0\.0\.1\S+)\n/))
+    await printed(/order\.sold.*order\.sold/s)
+    await printed(/refund\.created/)
+    const page = await fetch(await printed(/Console: (\S+)/))
+    expect([page.status, page.headers.get('content-type')]).toEqual([200, expect.stringContaining('text/html')])
+  })
 
-test('the job sends its mail at the first start only', async () => {
-  const { stdout } = await npm('job', ['start'])
-  expect(stdout.match(/^\w+/gm)?.sort()).toEqual(['exists', 'mail', 'started'])
-  expect((await npm('job', ['start'])).stdout).toBe('exists\nexists\n')
-})
+  test('the job sends its mail at the first start only', async () => {
+    const { stdout } = await npm('job', ['start'])
+    expect(stdout.match(/^\w+/gm)?.sort()).toEqual(['exists', 'mail', 'started'])
+    expect((await npm('job', ['start'])).stdout).toBe('exists\nexists\n')
+  })
 
-test('the test of the job fails if Resend gets no key', async () => {
-  const file = join(root, 'job/resend.js')
-  const code = await readFile(file, 'utf8')
-  onTestFinished(() => writeFile(file, code))
-  await writeFile(file, code.replace('send(mail, { idempotencyKey, ', 'send(mail, { '))
-  await expect(npm('job', ['test'])).rejects.toMatchObject({ stdout: expect.stringContaining('without a key') })
-})
+  test('the test of the job fails if Resend gets no key', async () => {
+    const file = join(root, 'job/resend.js')
+    const code = await readFile(file, 'utf8')
+    onTestFinished(() => writeFile(file, code))
+    await writeFile(file, code.replace('send(mail, { idempotencyKey, ', 'send(mail, { '))
+    await expect(npm('job', ['test'])).rejects.toMatchObject({ stdout: expect.stringContaining('without a key') })
+  })
 
-test('without RabbitMQ, a listener writes the invoice, and the starter says so', async () => {
-  const { stdout } = await npm('events', ['start'])
-  expect(stdout).toBe(`AMQP_URL is not set, so a listener takes the place of RabbitMQ.\n${INVOICES}`)
-})
+  test('without RabbitMQ, a listener writes the invoice, and the starter says so', async () => {
+    const { stdout } = await npm('events', ['start'])
+    expect(stdout).toBe(`AMQP_URL is not set, so a listener takes the place of RabbitMQ.\n${INVOICES}`)
+  })
 
-test.skipIf(amqpUrl === null)('with RabbitMQ, a consumer writes the invoice', async () => {
-  const { stdout } = await npm('events', ['start'], { AMQP_URL: amqpUrl })
-  expect(stdout).toBe(`The event goes through RabbitMQ.\n${INVOICES}`)
-})
+  test.skipIf(amqpUrl === null)('with RabbitMQ, a consumer writes the invoice', async () => {
+    const { stdout } = await npm('events', ['start'], { AMQP_URL: amqpUrl })
+    expect(stdout).toBe(`The event goes through RabbitMQ.\n${INVOICES}`)
+  })
+}

@@ -56,6 +56,10 @@ export function kept({ provider }: End): number {
   return provider.effects().reduce((sum, { path }) => sum + (path === '/refunds' ? -1 : 1), 0)
 }
 
+export async function outcome(kind: Shop, payload: unknown): Promise<Shop> {
+  return (await kind.outcomes([kind.job(payload)]))?.[0]
+}
+
 export const EXPLORED: { provider: () => Promise<FakeProvider>; faultsMax: number } = {
   provider: () => builtTesting.fakeProvider(),
   faultsMax: sized(1, 1, 2),
