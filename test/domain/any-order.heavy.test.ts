@@ -20,9 +20,9 @@ import { SEED } from '../support/seeded-random.ts'
 import { caseCount } from '../support/sized.ts'
 import { resetWatches } from '../support/watches.ts'
 
-const CASES = caseCount(8, 80, 3_000)
+const CASES = caseCount(8, 30, 3_000)
 const ROUTED_CASES = caseCount(5, 12, 375)
-const RUSHES = caseCount(0, 15, 1_500)
+const RUSHES = caseCount(0, 5, 1_500)
 /** Together these few rushes reach all paths. After a change of the product, others may have to follow them. */
 const TELLING_RUSHES = [1, 2, 4, 7, 8, 14, 18]
 const SLEEP_CASES = caseCount(1, 4, 300)

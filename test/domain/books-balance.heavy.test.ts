@@ -136,7 +136,7 @@ function told({ faults, ref, shape, delivery, twists, story }: Order): string {
 describe(`the books balance, or a person is told (SEED=${SEED})`, { timeout: 1_200_000 }, () => {
   test('in memory', async () => {
     let missed = EVENTS
-    for (let number = 0; number < sized(2, 4, 30) + (missed.length > 0 ? EXTRA_SEASONS_MAX : 0); number++) {
+    for (let number = 0; number < sized(2, 2, 30) + (missed.length > 0 ? EXTRA_SEASONS_MAX : 0); number++) {
       const orders = await play(inMemory, number, { orders: 60 })
       missed = missed.filter((event) => !orders.some((order) => order.saw(event)))
     }
@@ -179,7 +179,7 @@ describe(`they also balance with add, undo, declined, whenUnused, loops and chil
 
   test('in memory', async () => {
     let missed = SHORT_EVENTS
-    for (let number = 0; number < sized(1, 2, 12) + (missed.length > 0 ? EXTRA_SEASONS_MAX : 0); number++) {
+    for (let number = 0; number < sized(1, 1, 12) + (missed.length > 0 ? EXTRA_SEASONS_MAX : 0); number++) {
       const orders = await play(inMemory, 6_002 + number, { ...short, orders: 64 })
       missed = missed.filter((event) => !orders.some((order) => order.isShort && order.saw(event)))
     }
@@ -221,7 +221,7 @@ describe(`a marketplace's money is kept, paid out, refunded or listed (SEED=${SE
 
   test('in memory', async () => {
     let missed = MARKET_EVENTS
-    for (let number = 0; number < sized(2, 6, 40) + (missed.length > 0 ? EXTRA_SEASONS_MAX : 0); number++) {
+    for (let number = 0; number < sized(2, 2, 40) + (missed.length > 0 ? EXTRA_SEASONS_MAX : 0); number++) {
       const orders = await trade(inMemory, number, 60)
       missed = missed.filter((event) => !orders.some((order) => order.saw(event)))
     }

@@ -7,6 +7,7 @@ import { installOnDemand, ON_DEMAND } from '../../../scripts/on-demand/install.t
 import { createOnce, type Delivery } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { type Call, type Client, type Fault, standIn } from '../../support/client-stand-in.ts'
+import { sized } from '../../support/sized.ts'
 import { SOON } from './failure-setup.ts'
 
 await installOnDemand(ON_DEMAND.clients)
@@ -84,14 +85,17 @@ async function expectRightEnds(client: Client, situations: readonly Situation[])
   expect(ends).toEqual(jobs.map((job) => ({ ...job, ...rightEnd(client, job.delivery, job.situation) })))
 }
 
-test.for(Object.entries(CLIENTS))('every job with %s ends right, and shows no credential', ([, client]) =>
-  expectRightEnds(client, SITUATIONS),
+/** A client's own retries take real seconds, so CI waits only for Stripe's, and the release run for the others. */
+const isRelease = sized(false, false, true)
+const RETRYING = Object.entries(CLIENTS).filter(([name]) => (name !== 'stripe') === isRelease)
+
+test.for(isRelease ? [] : Object.entries(CLIENTS))(
+  'every job with %s ends right, and shows no credential',
+  ([, client]) => expectRightEnds(client, SITUATIONS),
 )
 
 describe('with default retries, a lost response and then a refused connection', () => {
-  test.for(Object.entries(CLIENTS))('leave a call with %s in doubt', ([, client]) =>
-    expectRightEnds(client, ['lost-then-down']),
-  )
+  test.for(RETRYING)('leave a call with %s in doubt', ([, client]) => expectRightEnds(client, ['lost-then-down']))
 })
 
 test('the table of clients shows the keys and the calls of this test', () => {

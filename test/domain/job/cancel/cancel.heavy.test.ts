@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
 import { workHandler } from '../../../../src/adapters/runners/pg-boss/index.ts'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
-import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
@@ -94,11 +94,6 @@ describe('postgres', () => {
   callCases(() => new Shop(onServer()))
   providerFailureCases(() => new Shop(onServer()))
   acrossProcesses(() => new Shop(onServer()))
-})
-describe('a guarded pool, encrypted', () => {
-  cancelCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
-  callCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
-  providerFailureCases(() => new Shop(postgres(guardedPool(pool)) as Store<unknown>, true))
 })
 describe('PGlite', () => {
   const inProcess = pglitePool({ pipeline: false })

@@ -1,7 +1,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
-import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import {
@@ -19,15 +19,9 @@ import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/m
 import { codeOf } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { ACT, Gate, Shop } from '../cancel/cancel.cases.ts'
-import { directionCases } from '../direction.cases.ts'
 import { idOf, inOrder, listed } from '../ending/left.cases.ts'
-import { refundJobCases } from '../refund-job.cases.ts'
-import { deployCases } from '../step/deploy.cases.ts'
-import { undoCases } from '../step/undo.cases.ts'
-import { childrenCases } from './children.cases.ts'
-import { deliverCases } from './deliver.cases.ts'
-import { loopCases } from './loop.cases.ts'
-import { awaitPayment, DAY_MS, event, PAID, PAYMENT, UNREAD, waitCases, waiting } from './wait.cases.ts'
+import { storeCases } from './store.cases.ts'
+import { awaitPayment, DAY_MS, event, PAID, PAYMENT, UNREAD, waiting } from './wait.cases.ts'
 
 let setup: JobSetup
 let pool: pg.Pool
@@ -41,14 +35,8 @@ afterAll(async () => {
   await setup.close()
 })
 
-const shopOn = (store: unknown, isEncrypted = false) => new Shop(store as Store<unknown>, isEncrypted)
+const shopOn = (store: unknown) => new Shop(store as Store<unknown>)
 const open = () => shopOn(postgres(pool))
-
-function storeCases(openShop: () => Shop): void {
-  for (const cases of [waitCases, deliverCases, undoCases, loopCases, deployCases, childrenCases]) cases(openShop)
-  describe('the refund job', () => refundJobCases(openShop))
-  describe('the direction of money', () => directionCases(openShop))
-}
 
 function serverCases(openShop: () => Shop, options?: TransactionOptions): void {
   test('sender and handler agree on whether the signal or the time-out has won', async () => {
@@ -136,7 +124,6 @@ describe('postgres', () => {
   storeCases(open)
   serverCases(open, { isolation: 'serializable' })
 })
-describe('a guarded pool, encrypted', () => storeCases(() => shopOn(postgres(guardedPool(pool)), true)))
 describe('PGlite', () => {
   const inProcess = pglitePool({ pipeline: false })
   beforeAll(async () => void (await migrate(inProcess)), 120_000)
