@@ -5,16 +5,22 @@ import { HEARTBEATS, readSilent } from '../../src/adapters/stores/mongodb/connec
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { loadMongo } from '../support/frozen/mongodb.ts'
 import { advance, openDatabase, sharedMongo, type TestDatabase } from '../support/mongodb.ts'
+import { sized } from '../support/sized.ts'
 import { databaseCases, ownEncryptionCase } from './database.cases.ts'
 import { piecesCase } from './messages.cases.ts'
 import { ACT, AGE_MS, drained, keys, type Loaded, operation, shopOn } from './shop.ts'
 import { takeOverCases } from './take-over.cases.ts'
 
-describe.skipIf(sharedMongo === undefined).each([
+/** CI loads the oldest and the newest database, and the release run those between them. */
+const isRelease = sized(false, false, true)
+const ENDS = [
   { commit: '21815d9', minor: 3 },
-  { commit: '8f26f7a', minor: 4 },
   { commit: 'ef7a131', minor: 5 },
-])('the database of $commit', ({ commit, minor }) => {
+]
+const BETWEEN = [{ commit: '8f26f7a', minor: 4 }]
+const DATABASES = isRelease ? BETWEEN : ENDS
+
+describe.skipIf(sharedMongo === undefined).each(DATABASES)('the database of $commit', ({ commit, minor }) => {
   let database: TestDatabase
   let loaded: Loaded
   let heartbeats: Awaited<ReturnType<typeof readSilent>>
@@ -76,10 +82,12 @@ describe.skipIf(sharedMongo === undefined).each([
   })
 })
 
-describe.skipIf(sharedMongo === undefined)('two processes', () => {
-  takeOverCases(async () => {
-    const database = await openDatabase(sharedMongo)
-    onTestFinished(() => database.close())
-    return { url: database.url, advance: (ms) => advance(database.db, ms) }
+if (!isRelease) {
+  describe.skipIf(sharedMongo === undefined)('two processes', () => {
+    takeOverCases(async () => {
+      const database = await openDatabase(sharedMongo)
+      onTestFinished(() => database.close())
+      return { url: database.url, advance: (ms) => advance(database.db, ms) }
+    })
   })
-})
+}

@@ -19,14 +19,29 @@ import { placesOneOrder } from '../support/http/order-example.ts'
 import { canStartNode } from '../support/rabbitmq.ts'
 import { canStartRedis } from '../support/redis.ts'
 import { startChosenRabbit } from '../support/services/versions.ts'
+import { sized } from '../support/sized.ts'
 
 const hasBrokers = canStartNode && canStartRedis
+
+/** CI runs the oldest and the newest release. The release run has those between them, and the example tests that call `explore`. */
+const BETWEEN = ['45c9c98', '21815d9', '8f26f7a']
+const isRelease = sized(false, false, true)
+const COMMITS = FROZEN.filter((commit) => BETWEEN.includes(commit) === isRelease)
 
 function programsOf(commit: string): readonly string[] {
   const folder = `test/released/${commit}/run`
   return changedIn(folder, 'examples/snippets').filter(
     (name) => !FURTHER_SERVER.test(readFileSync(`${folder}/${name}`, 'utf8')),
   )
+}
+
+function suitesOf(commit: string): readonly string[] {
+  const folder = `test/released/${commit}/projects/tests`
+  if (!existsSync(folder) || changedIn(folder, 'examples/tests').length === 0) return []
+  return readdirSync(folder)
+    .filter((name) => name.endsWith('.suite.ts'))
+    .map((name) => `${folder}/${name}`)
+    .filter((file) => (BETWEEN.includes(commit) || readFileSync(file, 'utf8').includes('explore(')) === isRelease)
 }
 
 // Two programs use the processors while a third one waits.
@@ -44,14 +59,14 @@ async function ownDatabase({ onTestFinished }: TestContext, create = createDatab
 let rabbit: RabbitService | undefined
 beforeAll(async () => {
   if (hasBrokers) rabbit = await startChosenRabbit()
-  const programs = FROZEN.flatMap((commit) => programsOf(commit).map((name) => `${commit}/run/${name}`))
+  const programs = COMMITS.flatMap((commit) => programsOf(commit).map((name) => `${commit}/run/${name}`))
   await rabbit?.addVhosts(
     programs.filter((path) => readFileSync(`test/released/${path}`, 'utf8').includes('AMQP_URL')).map(vhostOf),
   )
 })
 afterAll(() => rabbit?.stop())
 
-describe.each(FROZEN)('programs documented in %s', (commit) => {
+describe.each(COMMITS)('programs documented in %s', (commit) => {
   const folder = `test/released/${commit}`
   let redis: RedisService | undefined
   beforeAll(async () => {
@@ -82,12 +97,6 @@ describe.each(FROZEN)('programs documented in %s', (commit) => {
   const projects = `${folder}/projects`
   if (!existsSync(projects)) return
 
-  const suites = readdirSync(`${projects}/tests`).filter((name) => name.endsWith('.suite.ts'))
-  const hasChanged = changedIn(`${projects}/tests`, 'examples/tests').length > 0
-  test.concurrent.for(hasChanged ? suites : [])('the tests in %s still pass', { timeout: 600_000 }, async (name) => {
-    await runExample(`${projects}/tests/${name}`, {}, 540_000)
-  })
-
   // Later releases have a command for it.
   const hasKillTest = existsSync(`${projects}/existing/kill-test.mjs`)
   test.concurrent.for(hasKillTest ? ['CommonJS'] : [])(
@@ -113,4 +122,8 @@ describe.each(FROZEN)('programs documented in %s', (commit) => {
     const { windows } = await drill(`${projects}/drills/charge.drill.ts`, options)
     expect(windows.find(({ name }) => name === window)).toMatchObject({ status: 'passed', verdict: 'one effect' })
   })
+})
+
+test.concurrent.for(FROZEN.flatMap(suitesOf))('the tests in %s still pass', { timeout: 600_000 }, async (file) => {
+  await runExample(file, {}, 540_000)
 })

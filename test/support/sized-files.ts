@@ -19,6 +19,11 @@ export const THREE_SIZES: readonly string[] = [
   'tools/explore/right-job.heavy',
   'package/explored-manual.heavy',
   'package/explored-subscriptions.heavy',
+  // In the release run these take only the cases that the heavy run leaves out.
+  'domain/effect/real-clients.heavy',
+  'package/starters.heavy',
+  'released/mongodb-database.heavy',
+  'released/programs.heavy',
 ].map((name) => `test/${name}.test.ts`)
 
 /** Test files that `npm test` runs with a sample, and the heavy run with more (./sized.ts). */
@@ -52,6 +57,7 @@ export const FURTHER_STORES: readonly string[] = [
   'admin/timeline/timeline.heavy',
   'domain/job/cancel/cancel.heavy',
   'domain/job/ending/ending.heavy',
+  'domain/job/family/family.heavy',
   'domain/job/limit/limit.heavy',
   'domain/job/run-order/run-order.heavy',
   'domain/job/schema.heavy',
@@ -60,6 +66,7 @@ export const FURTHER_STORES: readonly string[] = [
   'domain/job/step/failures.heavy',
   'domain/job/batch/batch.heavy',
   'domain/job/wait/wait.heavy',
+  'domain/lifecycle/work.heavy',
   'domain/prefetch-on-pools.heavy',
   'domain/standstill/healthy-rows',
   'domain/standstill/list-states',
