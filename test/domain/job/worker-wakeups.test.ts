@@ -205,3 +205,25 @@ test('a run of `latest` that was started during the first one follows it without
   mayEnd = true
   await expect.poll(() => begun, { timeout: 20_000 }).toEqual([1, 2])
 })
+
+test.for([
+  { max: 10, polls: 'leaves out' },
+  { max: 4, polls: 'keeps' },
+])('after a job of its own process, a worker with $max connections $polls its early polls', async ({ max }) => {
+  withoutPolls()
+  const { kind, worker, listen, ran } = open(undefined, max)
+  // A small pool does not listen, so only those polls find the job of another process soon.
+  const isListening = max === 10
+  await (isListening ? listen() : worker.start())
+  await worker.drain()
+  const reset = vi.spyOn(IdlePoll.prototype, 'reset')
+  onTestFinished(() => reset.mockRestore())
+  const hasLeftOut = async () => {
+    await kind.start(job())
+    await ran()
+    await worker.drain()
+    return reset.mock.calls.some(([wasAnnounced]) => wasAnnounced === true)
+  }
+  if (isListening) await eventually('it leaves them out', hasLeftOut)
+  else expect([await hasLeftOut(), await hasLeftOut(), await hasLeftOut()]).toEqual([false, false, false])
+})

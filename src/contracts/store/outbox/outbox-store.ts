@@ -224,6 +224,8 @@ export type BellState = { readonly kind: 'hearing' } | { readonly kind: 'deaf'; 
 
 export interface BellListener {
   close(): Promise<void>
+  /** @internal Whether the rings of other processes arrive at this time. */
+  hears?(): boolean
 }
 
 /** The next steps in a relay's warnings that depend on the store. */

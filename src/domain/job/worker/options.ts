@@ -18,7 +18,7 @@ export interface WorkerOptions<Tx> extends StopOptions {
   /** Jobs that run at the same time. Default 10; 1 to 1_000. */
   readonly concurrency?: number | undefined
   /**
-   * Longest pause between two polls for due jobs, milliseconds. The pause is shorter after the worker has found jobs.
+   * Longest pause between two polls for due jobs, milliseconds. The pause is shorter after a poll has found jobs.
    * Default 1_000; 10 to 60_000.
    */
   readonly pollMs?: number | undefined

@@ -20,6 +20,9 @@ const REFUSED_STATES: readonly unknown[] = ['25006', 'EO005', '42501']
 
 /** The table and the count of direct statements at the last check that found the transaction writable. */
 const cleared = /* @__PURE__ */ new WeakMap<HandledTransaction, string>()
+/** The count of direct statements before the last joined call that the server has not refused. So its role can read our records. */
+const readable = /* @__PURE__ */ new WeakMap<HandledTransaction, number>()
+const LOOKUP = '/* effectively-once:operation.lookup_in '
 
 /**
  * Whether a cursor is open, or a statement on `tx` has set a role or a mode that forbids writes to `table`. The server is asked
@@ -83,8 +86,14 @@ async function send(
     if (goesThroughPool(transaction)) {
       return await joinedClient(tx).query(settings.prepare ? statement : owned(withoutName(statement)))
     }
-    const answer = transaction.inSavepoint(statement, isRefusal)
-    if (answer !== undefined) return await answer
+    const { directStatements } = transaction
+    if (readable.get(transaction) === directStatements && statement.text.startsWith(LOOKUP))
+      return await joinedClient(tx).query(statement)
+    const answer = await transaction.inSavepoint(statement, isRefusal)
+    if (answer !== undefined) {
+      readable.set(transaction, directStatements)
+      return answer
+    }
   } catch (error) {
     if (classify(error) !== 'statement') throw isRefusal(error) && transaction.isUsedDirectly ? blocked() : error
     settings.prepare = false

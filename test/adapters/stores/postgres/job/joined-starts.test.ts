@@ -66,6 +66,37 @@ test.for([{}, { limit: { perScope: 1 }, scope: () => 'ann' }])(
   },
 )
 
+test('an add that finds its job takes two round trips, and each further one takes one', async () => {
+  const { mail, inWork, trips, startAll } = await open()
+  const existing = orders(21)
+  await startAll(existing)
+  const tripsOf = (count: number) => async () => {
+    let counted = 0
+    await inWork(async (tx) => {
+      await tx.query('select 1')
+      counted = await trips(async () => {
+        for (const one of existing.slice(0, count)) expect(await mail.add(one, LATER)).toBe('exists')
+      })
+    })
+    return counted
+  }
+  expect([await least(tripsOf(1)), await least(tripsOf(21))]).toEqual([2, 22])
+})
+
+test('an add after one that found its job survives a role without rights', async () => {
+  const { mail, inWork, count } = await open()
+  const [existing, fresh] = [order(), order()]
+  await mail.add(existing, LATER)
+  await inWork(async (tx) => {
+    await tx.query('select 1')
+    await mail.add(existing, LATER)
+    await tx.query(STRANGER)
+    expect([await mail.add(existing, LATER), await mail.add(fresh, LATER)]).toEqual(['exists', 'started'])
+    await tx.query('reset role')
+  })
+  expect(await count()).toBe(2)
+})
+
 test.for(['latest', 'signal', 'cancel'] as const)('%s takes one round trip after a statement on tx', async (name) => {
   const { mail, inWork, trips } = await open()
   const calls = {
