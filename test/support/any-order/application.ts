@@ -41,6 +41,7 @@ export interface World {
 export interface Part {
   start(): Promise<unknown>
   stop(): Promise<unknown>
+  isRunningJob?(): boolean
 }
 
 export const QUEUE = 'billing'
@@ -80,12 +81,15 @@ export class Application {
     const { consumer, competing, listeners, jobs, relay, burstMax, routes, steps } = this.#world.played
     const remote = () => ({ ...remoteBroker(this.#world.broker, this.#life, this.#world.history), burstMax })
     const broker = routes ? routeByTopic({ mail: remote() }, remote()) : remote()
-    const parts = [listeners === undefined ? this.#once.relay({ ...relay, broker }) : this.#listeners(broker)]
+    const parts: Part[] = [listeners === undefined ? this.#once.relay({ ...relay, broker }) : this.#listeners(broker)]
     if (consumer !== undefined && (isFirst || competing)) parts.push(...this.#readers(consumer))
     const hasStamps = steps.some((step) => step.act === 'send' && step.stamps !== undefined)
     const kinds = [this.#kind, this.#trip, ...(hasStamps ? this.#stamps.kinds : [])]
-    if (jobs !== undefined)
-      parts.push(this.#once.worker({ kinds, concurrency: jobs.concurrency, stopTimeoutMs: jobs.stopTimeoutMs }))
+    if (jobs !== undefined) {
+      const worker = this.#once.worker({ kinds, concurrency: jobs.concurrency, stopTimeoutMs: jobs.stopTimeoutMs })
+      const isRunningJob = () => worker.health().running > 0
+      parts.push({ start: () => worker.start(), stop: () => worker.stop(), isRunningJob })
+    }
     return parts
   }
 
