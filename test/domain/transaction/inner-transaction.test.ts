@@ -182,6 +182,31 @@ describe('I6: a savepoint', () => {
     await expect(run(() => store('ada', (client) => undo(client, () => event('bad'))))).rejects.toMatchObject(IN_DOUBT)
   })
 
+  test('fails the work if a branch adds its event after a statement that was under way at the rollback', async () => {
+    const outlive = (client: pg.PoolClient) =>
+      undo(client, async () => void client.query("insert into customers values ('bad')").then(() => event('bad')))
+    await expect(run(({ tx }) => outlive(tx))).rejects.toMatchObject(IN_DOUBT)
+    await expect(run(() => store('ada', outlive))).rejects.toMatchObject(IN_DOUBT)
+    expect(await stored()).toEqual({ rows: [], events: [] })
+  })
+
+  test('keeps the event of the catch block if such a branch adds none', async () => {
+    await run(async ({ tx }) => {
+      await undo(tx, async () => void tx.query("insert into customers values ('bad')"))
+      await event('caught')
+    })
+    expect(await stored()).toEqual({ rows: [], events: ['caught'] })
+  })
+
+  test('keeps an event beside a rollback that no statement precedes', async () => {
+    await run(async ({ tx }) => {
+      await tx.query('savepoint part')
+      await tx.query("insert into customers values ('bad')")
+      await Promise.all([tx.query('rollback to part'), event('beside')])
+    })
+    expect(await stored()).toEqual({ rows: [], events: ['beside'] })
+  })
+
   test('leaves the events before and after it', async () => {
     await run(async ({ tx }) => {
       await event('before')

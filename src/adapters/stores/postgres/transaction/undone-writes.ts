@@ -7,6 +7,7 @@
 
 import type { WorkInTransaction } from '../../../../domain/transaction/current-work.ts'
 import { InnerTransaction } from '../../../../domain/transaction/inner-transaction.ts'
+import { observed } from '../../../../shared/unawaited.ts'
 import { inCode } from './strip-literals.ts'
 import { type SavepointAct, savepointAct } from './transaction-control.ts'
 import { mayWrite } from './write-detection.ts'
@@ -36,6 +37,9 @@ export class UndoneWrites {
   /** The innermost last. */
   readonly #savepoints: Savepoint[] = []
   #writes = 0
+  /** Counts the statements of `followAnswer` that have no answer yet. */
+  #underWay = 0
+  #lastRolledBack: InnerTransaction | undefined
 
   /** Call it for each text of the application that has succeeded. */
   follow(text: string, work: WorkInTransaction | undefined): void {
@@ -44,9 +48,20 @@ export class UndoneWrites {
     if (text === '') this.#writes += 1
   }
 
-  /** The same for a text on `tx` that may set a savepoint, and is on its way. */
+  /** The same for a text on `tx` that uses no savepoint, and is on its way. Returns the answer for the application. */
+  followAnswer<T>(text: string, work: WorkInTransaction | undefined, answer: Promise<T>): Promise<T> {
+    this.#underWay += 1
+    return observed(answer, (error) => {
+      this.#underWay -= 1
+      if (error === null) this.follow(text, work)
+    })
+  }
+
+  /** The same for a text on `tx` that may set or end a savepoint, and is on its way. */
   followSent(text: string, work: WorkInTransaction | undefined, answer: unknown): void {
+    this.#lastRolledBack = undefined
     this.follow(text, work)
+    if (this.#underWay > 0 && answer instanceof Promise) this.#dropMessagesUntil(answer)
     const savepoint = this.#savepoints.at(-1)
     if (savepoint === undefined || !statementsIn(text).some(setsSavepoint)) return
     const answered = () => void (savepoint.callsBefore = work?.joined?.calls ?? 0)
@@ -60,6 +75,13 @@ export class UndoneWrites {
     if (call > (this.#savepoints.at(-1)?.callsBefore ?? 0)) return false
     for (const around of this.#savepoints) if (call > around.callsBefore) around.hasOvertakenCall = true
     return true
+  }
+
+  /** The rollback also undoes the statements before it that are under way. Their branches go on first, and the `catch` block after it. */
+  #dropMessagesUntil(rollback: Promise<unknown>): void {
+    const inner = this.#lastRolledBack
+    const drop = () => inner?.dropMessages()
+    rollback.then(drop, drop)
   }
 
   #follow(text: string, work: WorkInTransaction | undefined): void {
@@ -77,6 +99,7 @@ export class UndoneWrites {
     if (at >= 0) this.#savepoints.length = kind === 'rollback' ? at + 1 : at
     this.hasMissedCall ||= kind === 'rollback' && found?.hasOvertakenCall === true
     if (kind !== 'rollback' || name.startsWith(OWN)) return false
+    this.#lastRolledBack = found?.inner
     found?.inner.dropMessages()
     return this.#writes > (found?.writes ?? 0)
   }
