@@ -41,8 +41,7 @@ declare const source: import('effectively-once').Source, handle: () => void`,
 import { unprocessable } from 'effectively-once'
 declare const registry: { typeOf(schemaId: number): Promise<{ fromBuffer(bytes: Buffer): unknown }> }`,
   'docs/reference/effects.md': `
-declare const createCharge: (request: object) => Promise<{ id: string; status: string }>
-declare const key: Uint8Array, handler: ${HANDLER}`,
+declare const createCharge: (request: object) => Promise<{ id: string; status: string }>`,
   'docs/reference/http.md': `
 import { HttpException } from '@nestjs/common'
 import { idempotency } from 'effectively-once/express'
@@ -98,9 +97,6 @@ declare const sendInvoice: ${HANDLER}, checkOut: ${HANDLER}
 type User = { id: number; company: string }
 declare const user: User, sendMail: (user: User) => Promise<void>, handler: ${HANDLER}
 const report = once.define('report.make', { key: ({ month }: { month: string; rows: number }) => month, handler })`,
-  'docs/reference/jobs.md': `
-declare const tx: pg.PoolClient, id: number
-const index = once.define('index', { handler: async (_op, _payload: { id: number }) => {} })`,
   'docs/integrations/rabbitmq.md': `
 import amqp from 'amqplib'
 declare const urls: string[]`,

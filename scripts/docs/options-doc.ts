@@ -278,6 +278,11 @@ function lineOf(docstring: string): string {
     .trim()
 }
 
+/** An editor shows a docstring alone, but the page says once that names have the unit. */
+function withoutUnit(name: string, text: string): string {
+  return /Ms$|[bB]ytesMax$/.test(name) ? text.replace(/, (?:milliseconds|bytes)(?=[.;:])/, '') : text
+}
+
 const DEFAULT = /(?:^|(?<=\. ))Default:? (?<value>.+?(?:\. [\d,]+ to .+?)?)\.(?= |$)/
 const NAMED = /(`[^`]+`) \(default\)/
 
@@ -291,7 +296,7 @@ function optionRows([file, name, table]: NonNullable<Section['options']>, only: 
     const docstring = ts.displayPartsToString(option.getDocumentationComment(checker))
     const missing = table === undefined ? '' : missingFacts(table, option.name, docstring).join('; ')
     if (missing !== '') throw new Error(`${file}: the docstring of ${name}.${option.name} needs: ${missing}`)
-    const text = lineOf(docstring)
+    const text = withoutUnit(option.name, lineOf(docstring))
     if (text === '') throw new Error(`${file}: ${name}.${option.name} has no docstring`)
     const isOptional = (option.flags & ts.SymbolFlags.Optional) !== 0
     const value = DEFAULT.exec(text)?.groups?.['value'] ?? NAMED.exec(text)?.[1] ?? (isOptional ? '' : 'required')

@@ -75,8 +75,8 @@ test("reference/effects.md: the shop's own key charges once", async () => {
 })
 
 test('service.md: an order is placed and paid once', async () => {
-  const define = block('docs/start/service.md', 'const payment = once.define', 'payment', 'const worker')
-  const route = block('docs/start/service.md', "app.post('/orders'", 'kinds: [payment]', 'const port')
+  const define = block('docs/guides/effects.md', 'const payment = once.define', 'payment')
+  const route = block('docs/start/service.md', "app.post('/orders'", 'kinds: [payment]')
   await builtExplore({
     ...EXPLORED,
     tables: ORDERS,

@@ -1,4 +1,4 @@
-/** The pages that a claim in turns reads. The release run has the million jobs that docs/reference/jobs.md names. */
+/** The pages that a claim in turns reads. The release run has the million jobs that bench/README.md names. */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { statements } from '../../../../../src/adapters/stores/postgres/job/claims.sql.ts'
 import * as controls from '../../../../../src/adapters/stores/postgres/job/controls.sql.ts'
