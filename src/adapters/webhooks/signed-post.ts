@@ -65,7 +65,8 @@ export function signedPost<Event>(
   }
   checkUrl(String(url))
   refuseUnknownOptions('signedPost', options, ['id', 'type', 'headers', 'publicOnly', 'fetch'])
-  const { publicOnly, fetch: ownFetch } = options
+  // A `null`, as from a configuration, must not switch the check off.
+  const [publicOnly, ownFetch] = [options.publicOnly ?? undefined, options.fetch ?? undefined]
   if (typeof (publicOnly ?? false) !== 'boolean') throw new TypeError('signedPost: publicOnly takes true or false')
   if (typeof (ownFetch ?? fetch) !== 'function') throw new TypeError('signedPost: fetch takes a function')
   const target = new URL(url)

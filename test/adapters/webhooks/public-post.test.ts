@@ -43,8 +43,14 @@ test.for(['127.0.0.1', 'localhost', '2130706433', '0x7f.1', '[::ffff:127.0.0.1]'
     const { state, receiver, warnings } = await postTwice('production', { publicOnly: true }, host)
     expect([state, receiver.connections]).toEqual(['parked', 0])
     expect(warnings.map(({ message }) => message).join()).toContain('PRIVATE_ADDRESS')
+    expect(warnings.map(({ message }) => message).join()).not.toContain('may have taken effect')
   },
 )
+
+test('a fetch that is null does not switch publicOnly off', async () => {
+  const { state, receiver } = await postTwice('production', { publicOnly: true, fetch: null as never })
+  expect([state, receiver.connections]).toEqual(['parked', 0])
+})
 
 test.for<[string, SignedPostOptions]>([
   ['test', { publicOnly: true }],
@@ -63,11 +69,14 @@ test("the application's own fetch sends the post, and nothing is checked", async
   expect(own).toHaveBeenCalledTimes(2)
 })
 
-test('in production without an option, the posts arrive and cause one warning', async () => {
-  const { state, warnings } = await postTwice('production', {})
-  await eventually('it warns', () => warnings.length > 0)
-  expect([state, warnings.map(({ code }) => code)]).toEqual(['succeeded', ['post-to-private-address']])
-})
+test.for([{}, { publicOnly: null as never }])(
+  'in production with %j, the posts arrive and warn once',
+  async (options) => {
+    const { state, warnings } = await postTwice('production', options)
+    await eventually('it warns', () => warnings.length > 0)
+    expect([state, warnings.map(({ code }) => code)]).toEqual(['succeeded', ['post-to-private-address']])
+  },
+)
 
 function postAllowed(port: number, signal = new AbortController().signal) {
   const post = { method: 'POST', headers: { 'webhook-id': 'e-1' }, body: 'größer', signal }

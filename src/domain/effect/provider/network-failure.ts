@@ -13,8 +13,9 @@ import { chainOf, isError, member, textAt } from './error-members.ts'
 /** Stands for the code of a failed connection whose client has dropped the cause. */
 export const NO_RESPONSE = 'NO_RESPONSE'
 
-/** Codes of Node.js and undici that arise before anything of the request is sent, whatever the system call. */
+/** Codes of Node.js, undici and `signedPost` that arise before anything of the request is sent, whatever the system call. */
 const NOT_SENT: ReadonlySet<string> = new Set([
+  'PRIVATE_ADDRESS',
   'ECONNREFUSED',
   'ENOTFOUND',
   'EAI_AGAIN',
