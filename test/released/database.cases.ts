@@ -6,6 +6,7 @@ import { createOnce, found, type Once, type Op, type SchedulerEvent } from '../.
 import { memoryBroker } from '../../tools/testing/index.ts'
 import { controlCases } from './controls.cases.ts'
 import { endingCases, openCallCases } from './endings.cases.ts'
+import { familyAndMoneyCases } from './family-and-money.cases.ts'
 import { jobCases } from './jobs.cases.ts'
 import { longLivedCases } from './long-lived.cases.ts'
 import { detailsCase, messageCases } from './messages.cases.ts'
@@ -301,6 +302,9 @@ export function databaseCases(minor: number, loaded: () => Loaded): void {
   if (minor >= 4) casesSince040(loaded)
   describe.each(minor >= 5 ? ['', '-sealed'] : [])('long-lived work%s', (suffix) => {
     longLivedCases(() => loaded()[suffix === '' ? 'once' : 'sealed'], suffix)
+  })
+  describe.each(minor >= 6 ? ['', '-sealed'] : [])('families, money and doubt%s', (suffix) => {
+    familyAndMoneyCases(() => loaded()[suffix === '' ? 'once' : 'sealed'], suffix)
   })
   // They stand last, because they expect that the other cases have accounted for their calls.
   operatorCases(loaded, `0.${minor}.0`)

@@ -12,7 +12,7 @@ import { shippedMigrations } from '../../src/adapters/stores/postgres/schema/sch
 import { createOnce } from '../../src/index.ts'
 import { createDatabase, type Database } from '../support/database.ts'
 import { databaseCases, ownEncryptionCase } from './database.cases.ts'
-import { AGE_MS, type Loaded, shopOn } from './shop.ts'
+import { ACT, AGE_MS, type Loaded, shopOn } from './shop.ts'
 
 const STATES_SINCE_040 = [
   ['each format of waits and signals', "step having array_agg(result_version::int) @> '{2003, 2004, 3003, 3004}'"],
@@ -33,12 +33,21 @@ const STATES_SINCE_050 = [
   ['the hold of a scope', "control where part = 'scope'"],
 ]
 
+const STATES_SINCE_060 = [
+  ['a job in doubt after a restore', "step where name = '#restored' and result_version = 2006"],
+  ['a message in doubt after a restore', 'doubt'],
+  ['a child with its parent', 'operation where parent_start_ms is not null'],
+  ['the causes of a job', 'operation where causes is not null'],
+  ['the claim of a payment', "operation where scope like '%effectively-once:refund%'"],
+]
+
 describe.each([
   { commit: '5e9edd9', minor: 1, newestFile: 11 },
   { commit: '45c9c98', minor: 2, newestFile: 23 },
   { commit: '21815d9', minor: 3, newestFile: 35 },
   { commit: '8f26f7a', minor: 4, newestFile: 51 },
   { commit: 'ef7a131', minor: 5, newestFile: 55 },
+  { commit: '3ea1344', minor: 6, newestFile: 57 },
 ])('the database of $commit', ({ commit, minor, newestFile }) => {
   const rows = readFileSync(`test/released/${commit}/data/rows.sql`, 'utf8')
   const isFirstRelease = minor === 1
@@ -83,6 +92,7 @@ describe.each([
       ['a message without a handler', "inbox_waiting where due_at < 'epoch'"],
       ...(minor >= 4 ? STATES_SINCE_040 : []),
       ...(minor >= 5 ? STATES_SINCE_050 : []),
+      ...(minor >= 6 ? STATES_SINCE_060 : []),
     ])('it has %s', async ([, from]) => {
       expect((await pool.query(`select from effectively_once.${from}`)).rowCount).toBeGreaterThan(0)
     })
@@ -125,5 +135,16 @@ describe.each([
     await once.stop()
     expect((await pool.query('table inserted')).rows).toEqual(kept)
     expect((await pool.query('table effectively_once.outbox_kept')).rows).toEqual([])
+  })
+
+  if (minor < 6) return
+
+  test('lost commits are listed until a person accepts them', async () => {
+    const { admin } = loaded.once
+    const losses = async () => (await admin.standstills()).findings?.filter(({ state }) => state === 'commits-lost')
+    const loss = { from: '2027-01-04T09:30:00.000Z', to: '2027-01-04T09:31:00.000Z' }
+    expect(await losses()).toMatchObject([{ loss }])
+    expect(await admin.accountFor({ lostUntil: loss.to }, ACT)).toBe('accounted')
+    expect(await losses()).toEqual([])
   })
 })

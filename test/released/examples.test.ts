@@ -9,6 +9,7 @@ test.for([
   { commit: '21815d9', count: 119, digest: 'd6d3958f49c3bf02' },
   { commit: '8f26f7a', count: 133, digest: '196cfdbfe441f608' },
   { commit: 'ef7a131', count: 164, digest: '6b773fe23ea940f4' },
+  { commit: '3ea1344', count: 170, digest: '5ae26dfe1cc694fd' },
 ])('the examples of $commit keep their paths and bytes', ({ commit, count, digest }, context) => {
   context.skip(!hasHistory(), NEEDS_HISTORY)
   const files = [...examplesAt(commit)].sort(([a], [b]) => (a < b ? -1 : 1))

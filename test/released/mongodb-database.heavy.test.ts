@@ -15,9 +15,12 @@ import { takeOverCases } from './take-over.cases.ts'
 const isRelease = sized(false, false, true)
 const ENDS = [
   { commit: '21815d9', minor: 3 },
+  { commit: '3ea1344', minor: 6 },
+]
+const BETWEEN = [
+  { commit: '8f26f7a', minor: 4 },
   { commit: 'ef7a131', minor: 5 },
 ]
-const BETWEEN = [{ commit: '8f26f7a', minor: 4 }]
 const DATABASES = isRelease ? BETWEEN : ENDS
 
 describe.skipIf(sharedMongo === undefined).each(DATABASES)('the database of $commit', ({ commit, minor }) => {

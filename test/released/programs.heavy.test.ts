@@ -24,7 +24,7 @@ import { sized } from '../support/sized.ts'
 const hasBrokers = canStartNode && canStartRedis
 
 /** CI runs the oldest and the newest release. The release run has those between them, and the example tests that call `explore`. */
-const BETWEEN = ['45c9c98', '21815d9', '8f26f7a']
+const BETWEEN = ['45c9c98', '21815d9', '8f26f7a', 'ef7a131']
 const isRelease = sized(false, false, true)
 const COMMITS = FROZEN.filter((commit) => BETWEEN.includes(commit) === isRelease)
 

@@ -12,8 +12,8 @@ import type { createOnce } from '../../src/index.ts'
 const run = promisify(execFile)
 const CACHE = resolve('.tmp/released')
 
-/** Releases 0.1.0 to 0.5.0. bf01064 follows the release 45c9c98, and is the first commit with the version 0.2.0. */
-export const COMMITS = ['5e9edd9', '45c9c98', 'bf01064', '21815d9', '8f26f7a', 'ef7a131'] as const
+/** Releases 0.1.0 to 0.6.0. bf01064 follows the release 45c9c98, and is the first commit with the version 0.2.0. */
+export const COMMITS = ['5e9edd9', '45c9c98', 'bf01064', '21815d9', '8f26f7a', 'ef7a131', '3ea1344'] as const
 
 export type Commit = (typeof COMMITS)[number]
 

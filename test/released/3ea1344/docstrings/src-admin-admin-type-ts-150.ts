@@ -1,0 +1,11 @@
+
+import pg from 'pg'
+import { createOnce } from 'effectively-once'
+import { postgres } from 'effectively-once/postgres'
+declare const connectionString: string
+const pool = new pg.Pool({ connectionString })
+const once = createOnce({ store: postgres(pool) })
+declare const id: string
+const { hits } = await once.admin.find({ scope: 'acme', key: 'order-4' })
+
+export {}

@@ -1,0 +1,11 @@
+
+import pg from 'pg'
+import { createOnce } from 'effectively-once'
+import { postgres } from 'effectively-once/postgres'
+declare const connectionString: string
+const pool = new pg.Pool({ connectionString })
+const once = createOnce({ store: postgres(pool) })
+declare const id: string
+await once.admin.undo({ resolve: { id, effect: 'charge' } }, { actor: 'ann', reason: 'wrong order' })
+
+export {}

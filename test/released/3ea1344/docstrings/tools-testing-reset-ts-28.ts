@@ -1,0 +1,11 @@
+
+import pg from 'pg'
+import { createOnce } from 'effectively-once'
+import { postgres } from 'effectively-once/postgres'
+declare const connectionString: string
+const pool = new pg.Pool({ connectionString })
+const once = createOnce({ store: postgres(pool) })
+import { resetData } from 'effectively-once/testing'
+await resetData(once)
+
+export {}

@@ -1,0 +1,19 @@
+
+import pg from 'pg'
+import { createOnce } from 'effectively-once'
+import { postgres } from 'effectively-once/postgres'
+declare const connectionString: string
+const pool = new pg.Pool({ connectionString })
+const once = createOnce({ store: postgres(pool) })
+import { type KeyedKind, type LiveOp, type RefundKind, rejected, type SignalName } from 'effectively-once'
+declare const DAY: number, key: string, op: LiveOp<unknown>, expense: KeyedKind<unknown, null, null>
+declare const refund: RefundKind, ship: () => Promise<void>, recall: () => Promise<void>
+declare const trialEndsAt: string, reminder: KeyedKind<unknown, { expense: string; days: number }, null>
+{
+const APPROVED: SignalName<{ by: string }> = 'approved' // types the value on both sides
+
+const approved = await op.waitFor(APPROVED, { timeoutMs: 7 * DAY }) // in the handler
+const answer = await expense.signal(key, APPROVED, { by: 'ann' }) // anywhere else
+}
+
+export {}

@@ -1,0 +1,14 @@
+
+import pg from 'pg'
+import { createOnce } from 'effectively-once'
+import { postgres } from 'effectively-once/postgres'
+declare const connectionString: string
+const pool = new pg.Pool({ connectionString })
+const once = createOnce({ store: postgres(pool) })
+import { openTelemetry } from 'effectively-once/otel'
+import * as api from '@opentelemetry/api'
+{
+openTelemetry(once, api)
+}
+
+export {}

@@ -1,0 +1,12 @@
+
+import pg from 'pg'
+import { createOnce } from 'effectively-once'
+import { postgres } from 'effectively-once/postgres'
+declare const connectionString: string
+const pool = new pg.Pool({ connectionString })
+const once = createOnce({ store: postgres(pool) })
+{
+once.subscribe(({ event, name, count = 1 }) => console.log(event, name, count))
+}
+
+export {}
