@@ -58,6 +58,9 @@ export const PROOFS: readonly Proof[] = [
   { script: 'drill:zoo', flags: '--untimed', folder: 'scripts/drill-zoo/', areas: ['drill'] },
 ]
 
+/** No code imports such a file, so its mend repeats only that file. */
+const TEST_FILE = /^test\/.*\.test\.ts$/
+
 const REPORTERS = ['--reporter=minimal', '--reporter=./scripts/ci/record-reporter.ts']
 
 export function stepsOf(selection: Selection): readonly Step[] {
@@ -112,7 +115,8 @@ function testFile(file: string, ...folders: readonly string[]): Unit {
 
 /** @param starts - Beginnings of further paths on which it depends. */
 function unit(name: string, areas: readonly string[], starts: readonly string[]): Unit {
-  return { name, dependsOn: (path) => areas.includes(areaOf(path)) || starts.some((start) => path.startsWith(start)) }
+  const isInput = (path: string) => areas.includes(areaOf(path)) || starts.some((start) => path.startsWith(start))
+  return { name, dependsOn: (path) => (TEST_FILE.test(path) ? path === name : isInput(path)) }
 }
 
 const npm = (script: string, ...args: readonly string[]) => ['npm', 'run', '--silent', script, '--', ...args]

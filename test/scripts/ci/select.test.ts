@@ -35,6 +35,8 @@ test.for([
   ['src/kafka/a.ts', ['soak --broker kafka --kills 100', 'mutants']],
   ['scripts/windows/main.ts', ['windows', 'drill:zoo --untimed']],
   ['examples/starters/checkout/shop.ts', ['release tests']],
+  [LONGEST, ['release tests']],
+  ['test/adapters/stores/mongodb/atlas.release.test.ts', []],
   ['CHANGELOG.md', []],
 ] as const)('a change of %s repeats %j', ([path, repeated]) => {
   const all = steps({ areas: AREAS.filter((area) => area !== 'versions') })

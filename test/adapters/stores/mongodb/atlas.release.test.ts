@@ -66,7 +66,9 @@ describe.skipIf(installedServer('mongodb') === undefined)("Atlas's defaults", ()
       { scope: 'shop', messages: { header: 'customer', value: 'c-42' } },
       { actor: 'bob', reason: 'ticket 7' },
     )
-    for (const check of (await store.checks?.()) ?? []) expect(await check.run(), check.name).toEqual([])
+    // MongoDB has no report of lost commits, with any client.
+    const checks = (await store.checks?.())?.filter(({ name }) => name !== 'report of lost commits')
+    for (const check of checks ?? []) expect(await check.run(), check.name).toEqual([])
     await (await store.contents?.())?.audit({
       act: 'message.read',
       subjects: ['m-1'],
