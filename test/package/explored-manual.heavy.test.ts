@@ -1,7 +1,7 @@
 /** `explore` on each block of the manual that moves money. The code is taken from its page. */
 import { once as event } from 'node:events'
 import { readFileSync } from 'node:fs'
-import type express from 'express'
+import express from 'express'
 import { expect, test, vi } from 'vitest'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import type { FakeProvider } from '../../tools/testing/index.ts'
@@ -76,11 +76,14 @@ test("reference/effects.md: the shop's own key charges once", async () => {
 
 test('service.md: an order is placed and paid once', async () => {
   const define = block('docs/guides/effects.md', 'const payment = once.define', 'payment')
-  const route = block('docs/start/service.md', "app.post('/orders'", 'kinds: [payment]')
+  const route = block('docs/start/service.md', "app.post('/orders'", 'app, kinds: [payment]')
   await builtExplore({
     ...EXPLORED,
     tables: ORDERS,
-    app: async (given: Given) => await route(await define(usual(given))),
+    async app(given: Given) {
+      const { app: _, ...others } = await define(usual(given))
+      return await route({ ...others, express })
+    },
     start: (shop: Shop) => send(shop, '/orders'),
     check: async (end: End) => (
       await paidFor('orders where charge is not null')(end), (await end.query('select from orders')).length === 1
