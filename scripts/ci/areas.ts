@@ -18,12 +18,15 @@ const BY_PATH: Readonly<Record<string, RegExp>> = {
   messages: /\/(brokers|inbox|listener|outbox|relay)\//,
 }
 const OTHERS = 'core'
+/** A frozen release has files with the names of all areas, and changes none of them. */
+const FROZEN = /^test\/released\/[0-9a-f]{7}\//
 
 /** `versions` has no files of its own: it runs other tests again. */
 export const AREAS: readonly string[] = [...Object.keys(BY_PATH), OTHERS, 'versions']
 
 /** @param paths - From the root of the repository. A mutant has two: its source and its test. */
 export function areaOf(...paths: readonly string[]): string {
+  if (paths.some((path) => FROZEN.test(path))) return 'upgrades'
   return Object.entries(BY_PATH).find(([, pattern]) => paths.some((path) => pattern.test(path)))?.[0] ?? OTHERS
 }
 

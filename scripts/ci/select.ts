@@ -60,6 +60,7 @@ export const PROOFS: readonly Proof[] = [
 
 /** No code imports such a file, so its mend repeats only that file. */
 const TEST_FILE = /^test\/.*\.test\.ts$/
+const RELEASED = 'test/released/'
 
 const REPORTERS = ['--reporter=minimal', '--reporter=./scripts/ci/record-reporter.ts']
 
@@ -110,7 +111,12 @@ function mutants({ areas, mutants: due }: Selection): Step {
 /** A test also depends on the pages and examples that it names, which are in other areas. */
 function testFile(file: string, ...folders: readonly string[]): Unit {
   const text = textOf(file)
-  return unit(file, areasOfTest(file, text), [...folders, ...(text.match(/\b(docs|examples)\/[\w/-]+/g) ?? [])])
+  const frozen = file.startsWith(RELEASED) ? [RELEASED] : []
+  return unit(file, areasOfTest(file, text), [
+    ...folders,
+    ...frozen,
+    ...(text.match(/\b(docs|examples)\/[\w/-]+/g) ?? []),
+  ])
 }
 
 /** @param starts - Beginnings of further paths on which it depends. */

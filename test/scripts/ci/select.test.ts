@@ -37,12 +37,18 @@ test.for([
   ['examples/starters/checkout/shop.ts', ['release tests']],
   [LONGEST, ['release tests']],
   ['test/adapters/stores/mongodb/atlas.release.test.ts', []],
+  ['test/released/3ea1344/data/mongodb.jsonl', []],
   ['CHANGELOG.md', []],
 ] as const)('a change of %s repeats %j', ([path, repeated]) => {
   const all = steps({ areas: AREAS.filter((area) => area !== 'versions') })
   expect(all.filter(({ units }) => units.some((unit) => unit.dependsOn(path))).map(({ name }) => name)).toEqual(
     repeated,
   )
+})
+
+test('a frozen release repeats the tests of releases in every area', () => {
+  const [step] = steps({ releaseTests: ['test/released/mongodb-hot-document.release.test.ts'] })
+  expect(step?.units.map((unit) => unit.dependsOn('test/released/3ea1344/data/rows.sql'))).toEqual([true])
 })
 
 test('the folder of each command exists', () => {
