@@ -483,6 +483,8 @@ export class Run {
     }
     const { name, rejections = Number.POSITIVE_INFINITY, place = NOWHERE } = this.#unheard ?? {}
     if (faults.length > 0 || this.activities.rejections <= rejections) return
+    // The verdict gives the error of an event that keeps failing, which says more.
+    if (this.#events.some(({ state }) => state === 'failed')) return
     const problem = `Without any fault, "${name}" wakes no job, which then times out and is rejected.`
     throw new NoVerdict(`${problem} Check the type of the event, and the key and name of its signal.`, {
       place: place(),

@@ -33,11 +33,12 @@ async function startProviders(): Promise<Providers> {
 export type Shop = any
 export type End = ExploredEnd<Shop, Providers>
 
-const OPENED = "select result from effectively_once.step where name = 'open'"
+// Of every step, because a test renames them.
+const STORED = 'select result from effectively_once.step'
 
 /** A customer can only get the secret of a payment whose id the shop has stored. */
-const payable = ({ intents }: StandIn, opened: unknown) =>
-  intents.filter(({ id, status }) => status === 'requires_payment_method' && JSON.stringify(opened).includes(id))
+const payable = ({ intents }: StandIn, stored: unknown) =>
+  intents.filter(({ id, status }) => status === 'requires_payment_method' && JSON.stringify(stored).includes(id))
 
 export const checkoutOptions = (
   openShop: (settings: object) => Promise<Shop>,
@@ -57,7 +58,7 @@ export const checkoutOptions = (
   possible: { cancel: ({ checkout }: Shop) => checkout.cancel(ORDER.key) },
   expected: {
     async pays({ pool }: Shop, { stripe }: Providers) {
-      const [intent] = payable(stripe, (await pool.query(OPENED)).rows)
+      const [intent] = payable(stripe, (await pool.query(STORED)).rows)
       return intent !== undefined && stripe.decide(Object.assign(intent, { status: 'processing' }), true)
     },
     webhook({ app, from }: Shop, { stripe }: Providers) {
@@ -71,7 +72,7 @@ export const checkoutOptions = (
 export async function checkMoney({ query, provider: { stripe } }: End): Promise<boolean> {
   const [{ state = 'not made' } = {}] = await query('select state from orders')
   const count = (status: string) => stripe.intents.filter((intent) => intent.status === status).length
-  const [kept, open] = [count('succeeded') - stripe.refunds.length, payable(stripe, await query(OPENED)).length]
+  const [kept, open] = [count('succeeded') - stripe.refunds.length, payable(stripe, await query(STORED)).length]
   if (state !== 'held' && open === 0 && kept === Number(state === 'sold')) return state === 'sold'
   throw new Error(`the order is ${state}, ${kept} payments are kept, and ${open} are open`)
 }
