@@ -13,13 +13,13 @@ import { finisherOf } from '../../operation/unfinished-request-data.ts'
 import { callHandler } from '../checked-payload.ts'
 import { decryptedPayload } from '../encrypted.ts'
 import { finishingWork, type Work } from '../finish/work.ts'
-import { type DefinedKind, type KindHandler } from '../kind.ts'
+import type { DefinedKind, KindHandler } from '../kind.ts'
 import type { LeaseSettings } from '../options.ts'
 import { runClaimed } from '../owner/attempt.ts'
 import type { Attempted } from '../owner/claimed.ts'
 import { awaitTurn, keyIdOfRun, takeTurn } from '../run-order.ts'
 import { jobOf } from '../stored-job.ts'
-import { type SlotHooks } from './running.ts'
+import type { SlotHooks } from './running.ts'
 
 export interface AttemptHost<Tx> {
   readonly engine: Engine<Tx>
