@@ -6,8 +6,8 @@ const MANY = 'test/domain/job/start-many.test.ts'
 export const startMutants: readonly Mutant[] = [
   ...inFile('src/domain/job/start-many.ts', {
     'start-many-outlives-its-work': [
-      'if (!this.#work.open) throw',
-      'if (this.#work === null) throw',
+      'if (this.#work !== undefined) {',
+      'if (this.#work?.open === true) {',
       MANY,
       'a call that outlives its failed work stores no job by itself',
     ],

@@ -97,5 +97,6 @@ test('a call that outlives its failed work stores no job by itself', async () =>
   }
   await expect(failing).rejects.toBe(FAILED)
   await expect(starting).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
+  await expect(starting).rejects.toThrow('The transaction ended before startMany did')
   expect(await payments()).toEqual([])
 })
