@@ -41,6 +41,12 @@ const STATES_SINCE_060 = [
   ['the claim of a payment', "operation where scope like '%effectively-once:refund%'"],
 ]
 
+/** This time is a number, so `pg_temp.at` has not moved it with the parent's row. The millisecond makes up for the dump's rounding. */
+function movedParentStarts(writtenAt: Date): string {
+  const moved = `pg_temp.at(parent_start_ms + 1 - ${writtenAt.getTime()})`
+  return `update effectively_once.operation set parent_start_ms = ceil(extract(epoch from ${moved}) * 1000) where parent_start_ms is not null;`
+}
+
 describe.each([
   { commit: '5e9edd9', minor: 1, newestFile: 11 },
   { commit: '45c9c98', minor: 2, newestFile: 23 },
@@ -50,6 +56,7 @@ describe.each([
   { commit: '3ea1344', minor: 6, newestFile: 57 },
 ])('the database of $commit', ({ commit, minor, newestFile }) => {
   const rows = readFileSync(`test/released/${commit}/data/rows.sql`, 'utf8')
+  const writtenAt = new Date(/Written at (\S+)\./.exec(rows)?.[1] ?? '')
   const isFirstRelease = minor === 1
   let database: Database
   let pool: pg.Pool
@@ -65,8 +72,9 @@ describe.each([
       set local session_replication_role = replica;
       truncate effectively_once.migration, effectively_once.outbox_lane${isFirstRelease ? '' : ', effectively_once.secret'};
       create function pg_temp.at(ms bigint) returns timestamptz return now() + (ms - ${AGE_MS}) * interval '1 millisecond';
-      ${rows}`)
-    loaded = shopOn(() => postgres(pool), new Date(/Written at (\S+)\./.exec(rows)?.[1] ?? ''))
+      ${rows}
+      ${minor >= 6 ? movedParentStarts(writtenAt) : ''}`)
+    loaded = shopOn(() => postgres(pool), writtenAt)
     expect(await loaded.once.migrate()).toMatchObject({ before: newestFile })
   })
   afterAll(async () => {

@@ -22,6 +22,7 @@ const BETWEEN = [
   { commit: 'ef7a131', minor: 5 },
 ]
 const DATABASES = isRelease ? BETWEEN : ENDS
+const PARENT_START = 'job.family.parentStartMs'
 
 describe.skipIf(sharedMongo === undefined).each(DATABASES)('the database of $commit', ({ commit, minor }) => {
   let database: TestDatabase
@@ -34,7 +35,12 @@ describe.skipIf(sharedMongo === undefined).each(DATABASES)('the database of $com
     database = await openDatabase(sharedMongo)
     const { db } = database
     const writtenAt = await loadMongo(db, readFileSync(`test/released/${commit}/data/mongodb.jsonl`, 'utf8'))
-    await advance(db, writtenAt.getTime() + AGE_MS - Date.now())
+    const advancedMs = writtenAt.getTime() + AGE_MS - Date.now()
+    await advance(db, advancedMs)
+    // This time is a number, which `advance` does not find. A parent that began after it would count as another run.
+    await db
+      .collection('effectively_once.operation')
+      .updateMany({ [PARENT_START]: { $type: 'number' } }, { $inc: { [PARENT_START]: -advancedMs } })
     // `advance` leaves heartbeats alone. They get half of the age, because the raised limit lasts only twelve minutes.
     const laterMs = Date.now() - writtenAt.getTime() - AGE_MS / 2
     for (const time of ['at', 'until']) {
