@@ -1,5 +1,5 @@
 /** `once.inbox`: a consumer for a host that delivers the messages. */
-import { createHook } from 'node:async_hooks'
+import { AsyncLocalStorage, createHook } from 'node:async_hooks'
 import { randomBytes } from 'node:crypto'
 import pg from 'pg'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
@@ -207,20 +207,25 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
       const inbox = make({ whenFailed: 'store', handleBatch }, { onEvent: undefined, quiet: true })
       await inbox.drain()
       failing.add('b')
-      const timers: { _destroyed?: boolean }[] = []
+      const timers: { timer: { _destroyed?: boolean }; stack: string }[] = []
+      // Other test files run in this process too, and their consumers may still set timers.
+      const ours = new AsyncLocalStorage<true>()
       const hook = createHook({
-        init(_id, type, _trigger, resource) {
+        init(_id, type, _trigger, timer) {
           // The summary of repeated warnings only prints, and holds no process.
-          const stack = /Timeout|Immediate/.test(type) ? String(new Error('here').stack) : ''
-          if (/domain.inbox/.test(stack) && !stack.includes('warning-throttle.ts')) timers.push(resource)
+          const stack = /Timeout|Immediate/.test(type) && ours.getStore() ? String(new Error('here').stack) : ''
+          if (/domain.inbox/.test(stack) && !stack.includes('warning-throttle.ts')) timers.push({ timer, stack })
         },
       }).enable()
-      await inbox.receiveAll([paid('a'), paid('b'), paid(''), paid('c', { deliveryCount: 1 })])
-      await scene.inbox.hasten('billing')
-      await inbox.drain()
+      await ours.run(true, async () => {
+        await inbox.receiveAll([paid('a'), paid('b'), paid(''), paid('c', { deliveryCount: 1 })])
+        await scene.inbox.hasten('billing')
+        await inbox.drain()
+      })
       hook.disable()
+      ours.disable()
       expect(timers.length).toBeGreaterThan(0)
-      expect(timers.filter((timer) => timer._destroyed !== true).length).toBe(0)
+      expect(timers.filter(({ timer }) => timer._destroyed !== true).map(({ stack }) => stack)).toEqual([])
     })
   }
 
