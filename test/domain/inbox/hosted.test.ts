@@ -204,12 +204,14 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
   // A pool of pg has a timer for each idle connection.
   if (name === 'memory') {
     test('no timer outlives a call', async () => {
-      const inbox = make({ whenFailed: 'store', handleBatch }, { onEvent: undefined, quiet: true })
-      await inbox.drain()
-      failing.add('b')
-      const timers: { timer: { _destroyed?: boolean }; stack: string }[] = []
       // Other test files run in this process too, and their consumers may still set timers.
       const ours = new AsyncLocalStorage<true>()
+      const inbox = ours.run(true, () =>
+        make({ whenFailed: 'store', handleBatch }, { onEvent: undefined, quiet: true }),
+      )
+      await ours.run(true, () => inbox.drain())
+      failing.add('b')
+      const timers: { timer: { _destroyed?: boolean }; stack: string }[] = []
       const hook = createHook({
         init(_id, type, _trigger, timer) {
           // The summary of repeated warnings only prints, and holds no process.
