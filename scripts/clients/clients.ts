@@ -106,7 +106,7 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
     takesKeys: false,
     reply: replies(400, {}, () => ({ errors: [{ message: 'No', field: null }] })),
     connect({ url }) {
-      const sendgrid = new (Reflect.get(sendgridMail, 'MailService'))() as typeof sendgridMail
+      const sendgrid: typeof sendgridMail = new (Reflect.get(sendgridMail, 'MailService'))()
       sendgrid.setApiKey(`SG.${SECRET}`)
       Reflect.get(sendgrid, 'client').setDefaultRequest('baseUrl', url.origin)
       return (mail) => sendgrid.send(mail)
