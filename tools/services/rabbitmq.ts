@@ -16,9 +16,9 @@ import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { bounded, pause } from '../../src/shared/waiting.ts'
 import { freePort } from './postgres.ts'
-import { type NodePorts, reservePorts } from './rabbitmq-ports.ts'
 import { findRabbit, pathFor, type RabbitSearch, startScriptOf } from './rabbitmq-search.ts'
 import { answerTo } from './readiness.ts'
+import { type NodePorts, reservePorts } from './reserved-ports.ts'
 import { watchFolder } from './watchdog.ts'
 
 const run = promisify(execFile)

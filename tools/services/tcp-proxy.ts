@@ -7,10 +7,10 @@
  * @module
  */
 
-import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
-import { type AddressInfo, connect, createServer } from 'node:net'
+import { connect, createServer } from 'node:net'
 import { bounded } from '../../src/shared/waiting.ts'
+import { reserveProxyPort } from './reserved-ports.ts'
 import { TAIL_CHARS, type TcpLink, tcpLink } from './tcp-link.ts'
 
 /** Bytes that the client must send: text (upper and lower case are equal) or a function that gets each packet. */
@@ -70,8 +70,6 @@ export interface TcpProxyOptions {
 
 /** Longest wait for connections to be gone when a proxy is closed, milliseconds. */
 const CLOSE_BOUND_MS = 2_000
-/** Below the ports that the system hands out. Any new connection could take one of those while the proxy refuses. */
-const PORTS = { min: 12_000, max: 20_000 }
 
 /** Starts a proxy on a free port of 127.0.0.1. */
 export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
@@ -90,12 +88,12 @@ export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
     links.add(link)
     void link.closed.then(() => links.delete(link))
   })
-  const listen = async (port: number): Promise<void> => {
+  const { port, release: releasePort } = await reserveProxyPort()
+  const listen = async (): Promise<void> => {
     server.listen(port, '127.0.0.1')
     await once(server, 'listening')
   }
-  await listen(randomInt(PORTS.min, PORTS.max)).catch(() => listen(0))
-  const { port } = server.address() as AddressInfo
+  await listen()
 
   const arm = (bytes: ClientBytes, act: (link: TcpLink, packet: Buffer, met: () => void) => void): ArmedFault => {
     const matches = matcher(bytes)
@@ -132,7 +130,7 @@ export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
     },
     async pass() {
       rules.clear()
-      if (!server.listening) await listen(port)
+      if (!server.listening) await listen()
     },
     swallow(after, { cut = true } = {}) {
       return arm(after, (link, packet, met) => {
@@ -184,6 +182,7 @@ export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
     async close() {
       rules.clear()
       if (server.listening) server.close()
+      releasePort()
       for (const link of links) link.reset()
       await Promise.all([...links].map((link) => bounded(link.closed, CLOSE_BOUND_MS)))
     },

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { folderOf } from '../../../scripts/servers/programs.ts'
 import { pause } from '../../../src/shared/waiting.ts'
-import { type NodePorts, reservePorts } from '../../../tools/services/rabbitmq-ports.ts'
 import { answerTo } from '../../../tools/services/readiness.ts'
+import { type NodePorts, reservePorts } from '../../../tools/services/reserved-ports.ts'
 import { watchFolder } from '../../../tools/services/watchdog.ts'
 
 /** The SASL listener takes this login by PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512. */

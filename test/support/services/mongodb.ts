@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Document, MongoClient } from 'mongodb'
 import { folderOf } from '../../../scripts/servers/programs.ts'
-import { type NodePorts, reservePorts } from '../../../tools/services/rabbitmq-ports.ts'
+import { type NodePorts, reservePorts } from '../../../tools/services/reserved-ports.ts'
 import { watchFolder } from '../../../tools/services/watchdog.ts'
 
 /** `one` and `three` are replica sets. `sharded` is mongos with two shards. `standalone` has no transactions. */

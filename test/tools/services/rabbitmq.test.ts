@@ -3,8 +3,8 @@ import { mkdir, mkdtemp, realpath, rm, symlink, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { reservePorts } from '../../../tools/services/rabbitmq-ports.ts'
 import { findRabbit, pathFor } from '../../../tools/services/rabbitmq-search.ts'
+import { reservePorts } from '../../../tools/services/reserved-ports.ts'
 
 test('nodes that choose their ports at the same time get different ones, although none listens yet', async () => {
   const nodes = await Promise.all([reservePorts(7), reservePorts(7), reservePorts(7)])

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import pg from 'pg'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { type TcpProxy, tcpProxy } from '../../../tools/services/tcp-proxy.ts'
 import { createDatabase } from '../../support/database.ts'
 
@@ -178,5 +178,17 @@ describe('tcp proxy', () => {
     const next = await connected()
     await next.query('insert into t values (2)')
     await Promise.all([client.end(), next.end()])
+  })
+
+  test('a proxy that refuses keeps its port, however many others start', async () => {
+    const proxies: TcpProxy[] = []
+    onTestFinished(async () => void (await Promise.all(proxies.map((each) => each.close()))))
+    // By chance alone, five pairs of so many would share a port.
+    for (let count = 0; count < 300; count += 1) {
+      proxies.push(await tcpProxy({ target: { port: proxy.port } }))
+      proxies.at(-1)?.refuse()
+    }
+
+    expect(new Set(proxies.map(({ port }) => port)).size).toBe(proxies.length)
   })
 })
