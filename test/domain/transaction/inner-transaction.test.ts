@@ -1,11 +1,12 @@
 /** Events that are added while a transaction or savepoint of the application is open. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
-import { afterAll, beforeEach, describe, expect, test } from 'vitest'
+import { afterAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { guardedPool, madeOrExisting, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, currentOutbox, type LiveWorkContext, outside, rejected } from '../../../src/index.ts'
 import { sceneOn } from '../../adapters/stores/postgres-js/scene.ts'
 import { migratedDatabase } from '../../support/database.ts'
+import { eventually } from '../../support/eventually.ts'
 import { DRIVERS } from '../../support/postgres-js.ts'
 
 const database = await migratedDatabase()
@@ -182,9 +183,9 @@ describe('I6: a savepoint', () => {
     await expect(run(() => store('ada', (client) => undo(client, () => event('bad'))))).rejects.toMatchObject(IN_DOUBT)
   })
 
-  test('fails the work if a branch adds its event after a statement that was under way at the rollback', async () => {
+  test('fails the work if a branch adds its event after a read that was under way at the rollback', async () => {
     const outlive = (client: pg.PoolClient) =>
-      undo(client, async () => void client.query("insert into customers values ('bad')").then(() => event('bad')))
+      undo(client, async () => void client.query('select').then(() => event('bad')))
     await expect(run(({ tx }) => outlive(tx))).rejects.toMatchObject(IN_DOUBT)
     await expect(run(() => store('ada', outlive))).rejects.toMatchObject(IN_DOUBT)
     expect(await stored()).toEqual({ rows: [], events: [] })
@@ -224,6 +225,69 @@ describe('I6: a savepoint', () => {
       }
     })
     expect(await stored()).toEqual({ rows: ['ada'], events: ['first'] })
+  })
+})
+
+describe('I6: a statement that is under way at a rollback', () => {
+  const UNDONE = { code: 'NOT_A_TRANSACTION', message: expect.stringContaining('was under way') }
+  const INSERT = "insert into customers values ('bad')"
+  type Use = (client: pg.PoolClient) => Promise<void>
+  const onClient = async (use: Use) => {
+    const client = await pool.connect()
+    await use(client).finally(() => client.release())
+  }
+
+  describe.for<[string, string, string, (tx: pg.PoolClient, use: Use) => Promise<void>]>([
+    ['of a transaction', 'begin', 'rollback', (_, use) => onClient(use)],
+    ['to a savepoint on tx', 'savepoint part', 'rollback to part', (tx, use) => use(tx)],
+    ['to a savepoint on a client', 'savepoint part', 'rollback to part', (_, use) => store('ada', use)],
+  ])('%s', ([, begin, rollback, on]) => {
+    async function endOf(before: string, underWay: string): Promise<unknown> {
+      let end: unknown
+      const use: Use = async (client) => {
+        await client.query(begin)
+        await client.query(before)
+        const branch = client.query(underWay).then(
+          ({ command }) => command,
+          (error: unknown) => error,
+        )
+        await client.query(rollback)
+        end = await branch
+      }
+      await run(({ tx }) => on(tx, use).then(() => event('caught')))
+      const { rows, events } = await stored()
+      expect([rows.includes('bad'), events]).toEqual([false, ['caught']])
+      return end
+    }
+
+    test('fails if it writes, and the work goes on', async () => {
+      expect(await endOf('select', INSERT)).toMatchObject(UNDONE)
+    })
+
+    test('fails if an earlier write is undone', async () => {
+      expect(await endOf(INSERT, 'select')).toMatchObject(UNDONE)
+    })
+
+    test('returns its result if nothing was written', async () => {
+      expect(await endOf('select', 'select')).toBe('SELECT')
+    })
+  })
+
+  test('fails also on the pool, if the savepoint is on tx', async () => {
+    const holder = await pool.connect()
+    onTestFinished(() => holder.release(true))
+    await holder.query('select pg_advisory_lock(87)')
+    const waiting = 'select from pg_stat_activity where pg_backend_pid() = any(pg_blocking_pids(pid))'
+    await run(async ({ tx }) => {
+      await tx.query('savepoint part')
+      const branch = pool.query("insert into customers select 'bad' from pg_advisory_xact_lock(87)")
+      const isWaiting = async () => (await holder.query(waiting)).rowCount === 1
+      await eventually('the branch waits', isWaiting)
+      await Promise.all([tx.query('rollback to part'), holder.query('select pg_advisory_unlock(87)')])
+      await expect(branch).rejects.toMatchObject(UNDONE)
+      await pool.query("insert into customers values ('ada')")
+    })
+    expect((await stored()).rows).toEqual(['ada'])
   })
 })
 

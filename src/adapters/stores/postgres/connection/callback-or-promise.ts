@@ -4,7 +4,7 @@
  * @module
  */
 
-import { soon } from '../../../../shared/fake-timer-safe-waits.ts'
+import { nextTurn, soon } from '../../../../shared/fake-timer-safe-waits.ts'
 import { handled } from '../../../../shared/unawaited.ts'
 
 type Callback = (error: unknown, ...answer: unknown[]) => void
@@ -31,6 +31,12 @@ export function answered<T>(
     (error: unknown) => soon(callback.bind(undefined, error)),
   )
   return undefined
+}
+
+/** Resolves when the code that `answered` has just given a result has gone on. A callback gets that result only in the first turn. */
+export async function afterCallbacks(): Promise<void> {
+  await nextTurn()
+  await nextTurn()
 }
 
 function withoutCallback(args: readonly unknown[]): {

@@ -15,6 +15,7 @@
 import type { InnerTransaction } from '../../../../domain/transaction/inner-transaction.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { after, nextTurn } from '../../../../shared/fake-timer-safe-waits.ts'
+import { afterCallbacks } from '../connection/callback-or-promise.ts'
 import type { WriteDetector } from '../transaction/write-detection.ts'
 
 /** How long an owner must be silent to let in a caller that came after its BEGIN, and so was probably called by it. */
@@ -110,9 +111,7 @@ export class ConnectionMutex {
         })
       }
       seen = this.#count
-      // Twice, because a callback gets its result in the first one (../connection/callback-or-promise.ts).
-      await nextTurn()
-      await nextTurn()
+      await afterCallbacks()
     }
   }
 

@@ -14,6 +14,7 @@ import type { PgClient, PgResult, PgStatement } from '../connection/driver-types
 import { owned } from '../connection/type-parsers.ts'
 import { inlined } from '../connection/wire/inline-values.ts'
 import { isConnectionLoss } from '../transaction/failure.ts'
+import type { UndoneWrites } from '../transaction/undone-writes.ts'
 import type { HandledTransaction } from '../transaction/user-handle.ts'
 import { WriteDetector } from '../transaction/write-detection.ts'
 import type { Session } from './client-settings.ts'
@@ -197,6 +198,10 @@ export class SharedTransaction {
   succeeded(text: string, open: NestedTransaction | undefined): void {
     open?.written.note(text)
     this.#transaction.undone.follow(text, this.#work)
+  }
+
+  get undone(): UndoneWrites {
+    return this.#transaction.undone
   }
 
   /** Runs the deferred triggers of a statement outside the application's transactions. Undefined if none is due. */

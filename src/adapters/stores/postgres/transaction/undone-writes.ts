@@ -2,11 +2,14 @@
  * Undone writes: tells the work when the application rolls back to a savepoint after a write. A redirect that is thrown afterwards may
  * have caused that rollback, and would then report a false success. The messages since that savepoint go with it.
  *
+ * A statement that is under way at such a rollback fails. Its branch of `Promise.all` would otherwise go on as if the writes were there.
+ *
  * @module
  */
 
 import type { WorkInTransaction } from '../../../../domain/transaction/current-work.ts'
 import { InnerTransaction } from '../../../../domain/transaction/inner-transaction.ts'
+import { OnceError } from '../../../../shared/errors.ts'
 import { observed } from '../../../../shared/unawaited.ts'
 import { inCode } from './strip-literals.ts'
 import { type SavepointAct, savepointAct } from './transaction-control.ts'
@@ -29,6 +32,8 @@ interface Savepoint {
   callsBefore: number
   /** A call inside it was postponed because of a later savepoint, so its rollback would not undo that call. */
   hasOvertakenCall?: true
+  /** The count of `#rollbacks` when the last one to this savepoint was sent. */
+  rolledBackAt?: number
 }
 
 export class UndoneWrites {
@@ -39,7 +44,9 @@ export class UndoneWrites {
   #writes = 0
   /** Counts the statements of `followAnswer` that have no answer yet. */
   #underWay = 0
-  #lastRolledBack: InnerTransaction | undefined
+  /** Counts the rollbacks to a savepoint that were sent on `tx`. */
+  #rollbacks = 0
+  #lastRolledBack: Savepoint | undefined
 
   /** Call it for each text of the application that has succeeded. */
   follow(text: string, work: WorkInTransaction | undefined): void {
@@ -51,17 +58,38 @@ export class UndoneWrites {
   /** The same for a text on `tx` that uses no savepoint, and is on its way. Returns the answer for the application. */
   followAnswer<T>(text: string, work: WorkInTransaction | undefined, answer: Promise<T>): Promise<T> {
     this.#underWay += 1
-    return observed(answer, (error) => {
+    const isUndone = this.watch()
+    const followed = observed(answer, (error) => {
       this.#underWay -= 1
       if (error === null) this.follow(text, work)
     })
+    if (isUndone === undefined) return followed
+    const checked = followed.then((result) => (isUndone() ? Promise.reject(undoneStatement()) : result))
+    return observed(checked, () => {})
+  }
+
+  /**
+   * Call it when a statement is sent, and the result after `follow`: it says whether a rollback on `tx` has undone writes meanwhile.
+   * Undefined outside all savepoints.
+   */
+  watch(): (() => boolean) | undefined {
+    if (this.#savepoints.length === 0) return undefined
+    const around = [...this.#savepoints]
+    const sentAt = this.#rollbacks
+    return () => around.some(({ rolledBackAt = 0, writes }) => rolledBackAt > sentAt && this.#writes > writes)
+  }
+
+  /** Whether a rollback to this savepoint would undo a write. */
+  hasWritesSince(name: string): boolean {
+    const found = this.#savepoints.findLast((savepoint) => savepoint.name === name)
+    return found !== undefined && this.#writes > found.writes
   }
 
   /** The same for a text on `tx` that may set or end a savepoint, and is on its way. */
   followSent(text: string, work: WorkInTransaction | undefined, answer: unknown): void {
     this.#lastRolledBack = undefined
     this.follow(text, work)
-    if (this.#underWay > 0 && answer instanceof Promise) this.#dropMessagesUntil(answer)
+    this.#noteRollback(answer)
     const savepoint = this.#savepoints.at(-1)
     if (savepoint === undefined || !statementsIn(text).some(setsSavepoint)) return
     const answered = () => void (savepoint.callsBefore = work?.joined?.calls ?? 0)
@@ -78,10 +106,13 @@ export class UndoneWrites {
   }
 
   /** The rollback also undoes the statements before it that are under way. Their branches go on first, and the `catch` block after it. */
-  #dropMessagesUntil(rollback: Promise<unknown>): void {
-    const inner = this.#lastRolledBack
-    const drop = () => inner?.dropMessages()
-    rollback.then(drop, drop)
+  #noteRollback(answer: unknown): void {
+    const savepoint = this.#lastRolledBack
+    if (savepoint === undefined) return
+    this.#rollbacks += 1
+    savepoint.rolledBackAt = this.#rollbacks
+    const drop = () => savepoint.inner.dropMessages()
+    if (this.#underWay > 0 && answer instanceof Promise) answer.then(drop, drop)
   }
 
   #follow(text: string, work: WorkInTransaction | undefined): void {
@@ -99,10 +130,20 @@ export class UndoneWrites {
     if (at >= 0) this.#savepoints.length = kind === 'rollback' ? at + 1 : at
     this.hasMissedCall ||= kind === 'rollback' && found?.hasOvertakenCall === true
     if (kind !== 'rollback' || name.startsWith(OWN)) return false
-    this.#lastRolledBack = found?.inner
+    this.#lastRolledBack = found
     found?.inner.dropMessages()
     return this.#writes > (found?.writes ?? 0)
   }
+}
+
+export function undoneStatement(): OnceError {
+  return new OnceError(
+    'NOT_A_TRANSACTION',
+    'A statement was under way when its transaction or savepoint was rolled back',
+    {
+      hint: 'Before a rollback, wait for all branches with Promise.allSettled().',
+    },
+  )
 }
 
 function setsSavepoint(statement: string): boolean {

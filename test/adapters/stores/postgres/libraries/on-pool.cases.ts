@@ -39,6 +39,16 @@ export function onPoolCases(library: Library): void {
     expect(rows.map(({ topic }) => topic)).toEqual(['after', 'first', 'second'])
   })
 
+  test('I6: an event that follows its own commit stays, although the next transaction rolls back', async () => {
+    const place = async (topic: string) => {
+      await library.transaction((tx) => library.insert(topic, tx))
+      await currentOutbox().add({ topic, payload: null })
+    }
+    await run(() => Promise.all([place('first'), undone('undone'), place('second'), undone('again')]))
+    const { rows } = await observer.query('select topic from effectively_once.outbox order by topic')
+    expect(rows.map(({ topic }) => topic)).toEqual(['first', 'second'])
+  })
+
   test.for(['event', 'row'])('I6: a branch whose statement is under way at the rollback leaves no %s', async (next) => {
     const holder = await observer.connect()
     onTestFinished(() => holder.release(true))
