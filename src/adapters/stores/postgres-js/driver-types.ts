@@ -105,7 +105,6 @@ export interface Version {
   build(query: Query, sql: Sql): Built
   /** Makes one of our statements, whose values are all of the type `UNKNOWN`. */
   own(on: Sql, text: string, values: readonly unknown[], isPrepared: boolean): Query
-  end(sql: Sql, args: readonly unknown[]): Promise<void>
 }
 
 /**

@@ -141,7 +141,6 @@ export class SqlWrapper implements Source, Viewer {
           hint: 'Use lo_from_bytea, lo_put and lo_get in queries, or run it with outside().',
         })
       },
-      end: (...args: unknown[]) => version.end(sql, args),
     }
   }
 }

@@ -15,6 +15,7 @@ export interface Connection {
   /** Falsy if the next query must wait until `reserved` is called. */
   execute: (query: Query) => unknown
   terminate(): void
+  end: () => unknown
   /** Called when all queries are answered. Without it, the connection then returns to the pool. */
   reserved: ((() => void) & { readonly release: true }) | null
   onclose: ((error: Error) => void) | null
@@ -23,6 +24,8 @@ export interface Connection {
   session?: Wait | undefined
   /** Set by `watch`: all its queries are answered. */
   isIdle?: boolean
+  /** Set by `watch`: the pool's queue of closed connections, once this one has been in it. */
+  closedQueue?: object
 }
 
 /** The option `onoffer` of a query. A watched connection calls it, and does not send the query. */
@@ -36,7 +39,7 @@ export function watch(sql: Sql, connection: Connection): void {
   const watched = watchedOf(sql)
   if (watched.has(connection.id)) return
   watched.set(connection.id, connection)
-  const { execute } = connection
+  const { execute, end } = connection
   let { reserved } = connection
   connection.isIdle = false
   // The driver reads it when all queries are answered, and has no other sign of that.
@@ -55,6 +58,13 @@ export function watch(sql: Sql, connection: Connection): void {
     if (!query.cancelled) connection.isIdle = false
     return execute(query)
   }
+  // `sql.end()` would wait for the answer to a query that was in flight when its connection closed.
+  connection.end = () => {
+    const isClosed = connection.queue === connection.closedQueue
+    const ending = end()
+    if (isClosed) connection.terminate()
+    return ending
+  }
 }
 
 export function sessions(sql: Sql): (Wait | undefined)[] {
@@ -72,7 +82,8 @@ function watchedOf(sql: Sql): Map<number, Connection> {
   options.onclose = (id) => {
     const connection = watched.get(id)
     connection?.onclose?.(driverError('CONNECTION_CLOSED', 'The connection was closed'))
-    if (connection !== undefined) Object.assign(connection, { onclose: null, session: undefined })
+    if (connection !== undefined)
+      Object.assign(connection, { onclose: null, session: undefined, closedQueue: connection.queue })
     if (ofUser) ofUser.call(options, id)
   }
   watchedOnes.set(sql, watched)

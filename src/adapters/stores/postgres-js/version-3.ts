@@ -6,7 +6,6 @@
  * @module
  */
 
-import { soon } from '../../../shared/fake-timer-safe-waits.ts'
 import { sqlState } from '../postgres/connection/classify.ts'
 import { memberOf } from '../postgres/connection/read-property.ts'
 import { isConnectionLoss } from '../postgres/transaction/failure.ts'
@@ -56,9 +55,6 @@ const NEVER_AGAIN: PropertyDescriptorMap = {
   },
 }
 
-/** Connections that closed while we held them, each with the pool's queue of closed connections. */
-const closedOnes = new WeakMap<Sql, Map<Connection, object>>()
-
 /** The pool's queue of idle connections, once we have taken one from it. */
 const idleOnes = new WeakMap<Sql, Connection['queue']>()
 
@@ -81,13 +77,6 @@ export const version3: Version = {
     // BEGIN and COMMIT must not fail because a pooler has lost their names.
     const query = on.unsafe(AT_ONCE.get(text) ?? text, typed, { prepare: isPrepared, simple: values.length === 0 })
     return Object.defineProperties(query, OWN)
-  },
-  /** The driver would wait for the answer to a query that was in flight when its connection closed. */
-  end(sql, args) {
-    const closed = [...(closedOnes.get(sql) ?? [])].filter(([connection, queue]) => connection.queue === queue)
-    const ending = sql.end(...args)
-    for (const [connection] of closed) soon(() => connection.terminate())
-    return ending
   },
 }
 
@@ -172,7 +161,6 @@ class Link3 implements Link {
     }
     connection.reserved = Object.assign(ready, { release: true } as const)
     connection.onclose = (error) => {
-      closedOnes.set(sql, (closedOnes.get(sql) ?? new Map<Connection, object>()).set(connection, connection.queue))
       this.#lose(error)
       // Otherwise unanswered queries would get the answers of the next session, and a pending `sql.end()` would wait forever.
       connection.terminate()

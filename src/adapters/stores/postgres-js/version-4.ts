@@ -65,7 +65,6 @@ export const version4: Version = {
     const typed = values.map((value) => on.typed(value, UNKNOWN))
     return on.unsafe(text, typed, { prepare: isPrepared, simple: !isPrepared && values.length === 0 })
   },
-  end: (sql, args) => sql.end(...args),
 }
 
 class Link4 implements Link {

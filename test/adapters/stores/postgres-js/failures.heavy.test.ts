@@ -247,8 +247,8 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
     expect(await names()).toEqual(['before', 'next'])
   })
 
-  test('sql.end() does not wait for a query whose connection was cut', async () => {
-    const { sql, once, proxy, closed } = await open({ max: 2 })
+  test("the driver's own sql.end() does not wait for a query whose connection was cut", async () => {
+    const { sql, plain, once, proxy, closed } = await open({ max: 2 })
     const work = async () => {
       const fault = proxy.swallow('never answered')
       await sql`select 'never answered'`.catch(() => {})
@@ -257,6 +257,7 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
     }
     await expect(once.transaction(operation(), work, { attemptsMax: 1 })).rejects.toThrow()
     await closed()
+    await plain.end()
   })
 
   test('a work commits if sql.end() is called during it, and a later call names the cause', async () => {
