@@ -80,7 +80,7 @@ app.post('/orders/:id/pay', idempotency(once, { scope: () => 'shop' }), async (r
     where id = $1 and declined returning id as "orderId", cents, attempt`
   const [order] = (await tx.query<Payment>(next, [req.params.id])).rows
   if (order) await payment.add({ ...order, card })
-  res.sendStatus(order ? 202 : 409) // 409: it is paid, or an attempt has not ended
+  res.sendStatus(order ? 202 : 409) // 409: the last attempt was not declined
 })
 // #endregion
 
