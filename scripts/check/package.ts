@@ -121,9 +121,8 @@ function checkTypes(consumer: string): void {
     writeFileSync(join(consumer, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }))
     const isNode10 = moduleResolution === 'node10'
     // TypeScript 7 has no node10 any more, and 6 warns of its end.
-    const patient = isNode10 ? ['--ignoreDeprecations', '6.0'] : []
-    run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer, ...patient])
-    if (!isNode10) run(resolve('node_modules/typescript-7/bin/tsc'), ['-p', consumer])
+    if (isNode10) run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer, '--ignoreDeprecations', '6.0'])
+    else run(resolve('node_modules/typescript-7/bin/tsc'), ['-p', consumer])
     if (inCi) run(OLDEST_COMPILER, ['-p', consumer])
   }
   const others = inCi

@@ -4,8 +4,9 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { writeDocstringExamples } from './docstrings.ts'
-import { exampleFiles, typeErrors, writeExamples } from './examples.ts'
+import { exampleFiles, writeExamples } from './examples.ts'
 import { withExtracts } from './extracts.ts'
+import { typeErrors } from './type-errors.ts'
 
 const stale = exampleFiles().filter((path) => {
   const page = readFileSync(path, 'utf8')

@@ -7,7 +7,6 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import ts from 'typescript'
 import { surrounded } from './fragments.ts'
 import { fencesOf } from './markdown.ts'
 
@@ -50,39 +49,4 @@ export function writeExamples(folder: string): readonly (Example & { readonly fi
       return { ...example, file }
     }),
   )
-}
-
-/** How TypeScript finds packages: as Node.js does, and as bundlers do. */
-const RESOLUTIONS = {
-  nodenext: { module: ts.ModuleKind.NodeNext },
-  bundler: { module: ts.ModuleKind.Preserve, moduleResolution: ts.ModuleResolutionKind.Bundler },
-}
-
-/** Type errors of the modules under strict settings, for Node.js and for a bundler, as `name: message`. */
-export function typeErrors(examples: readonly { readonly name: string; readonly file: string }[]): readonly string[] {
-  return Object.entries(RESOLUTIONS).flatMap(([resolution, options]) => {
-    const program = ts.createProgram(
-      examples.map(({ file }) => file),
-      {
-        ...options,
-        target: ts.ScriptTarget.ES2023,
-        lib: ['lib.es2023.d.ts'],
-        types: ['node'],
-        strict: true,
-        noUncheckedIndexedAccess: true,
-        exactOptionalPropertyTypes: true,
-        experimentalDecorators: true,
-        noEmit: true,
-        skipLibCheck: false,
-      },
-    )
-    const names = new Map(examples.map(({ file, name }) => [file, name]))
-    return ts.getPreEmitDiagnostics(program).map(({ file, start = 0, messageText }) => {
-      const message = ts.flattenDiagnosticMessageText(messageText, '\n')
-      if (file === undefined) return message
-      const { line } = file.getLineAndCharacterOfPosition(start)
-      const at = file.text.split('\n')[line]?.trim() ?? ''
-      return `${names.get(file.fileName) ?? file.fileName} (${resolution}): ${message}\n    ${at}`
-    })
-  })
 }

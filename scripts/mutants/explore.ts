@@ -1,7 +1,7 @@
 /** Mutants of `explore`: each would let it pass a job that it has not tried. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const MISTAKES = 'test/tools/explore/mistakes.heavy.test.ts'
+const MISTAKES = 'test/tools/explore/mistakes.release.test.ts'
 const NO_PASS = 'test/tools/explore/no-pass.heavy.test.ts'
 
 export const exploreMutants: readonly Mutant[] = [

@@ -19,6 +19,7 @@ import { placesOfDeath, type Step, type StepName, stepsIn } from '../support/cra
 import { migratedDatabase } from '../support/database.ts'
 import { programOf } from '../support/processes/program.ts'
 import { amqpUrl, connect, eventually, uniqueName } from '../support/rabbitmq.ts'
+import { firstInCi } from '../support/sized.ts'
 
 const SCRIPT = await programOf('inbox-consumer.ts')
 
@@ -210,33 +211,36 @@ async function dieAt(at: StepName, one: Case): Promise<void> {
 
 const CASES: readonly (readonly [shape: Shape, pool: string, deliveries: string, one: Case])[] = [
   ['each', 'pipelined', 'first', { shape: 'each', pipeline: '1', redelivered: false }],
+  ['ordered batch', 'unmodified', 'first', { shape: 'ordered batch', pipeline: '0', redelivered: false }],
   ['batch', 'pipelined', 'first', { shape: 'batch', pipeline: '1', redelivered: false }],
   ['ordered', 'unmodified', 'first', { shape: 'ordered', pipeline: '0', redelivered: false }],
-  ['ordered batch', 'unmodified', 'first', { shape: 'ordered batch', pipeline: '0', redelivered: false }],
   ['ordered', 'pipelined', 'repeated', { shape: 'ordered', pipeline: '1', redelivered: true }],
 ]
 
-describe.skipIf(amqpUrl === null).each(CASES)('%s, %s pool, %s deliveries', (_shape, _pool, _deliveries, one) => {
-  test('I8, I9, SC43, SC44, R48: dying before each statement and acknowledgement loses and repeats nothing', {
-    timeout: 300_000,
-  }, async () => {
-    const steps = await trace(one)
-    const names = new Set(steps.map(({ step }) => step))
-    for (const name of ['commit', 'basic.ack', 'insert into projection']) expect(names).toContain(name)
-    const todo = placesOfDeath(steps).filter(({ step }) => step.includes(ONLY))
-    const deaths = todo.length
-    const failed: string[] = []
-    const line = async (): Promise<void> => {
-      for (let at = todo.shift(); at !== undefined; at = todo.shift()) {
-        try {
-          await dieAt(at, one)
-        } catch (error) {
-          failed.push(`${at.step} ${at.nth}: ${String(error)}`)
+describe.skipIf(amqpUrl === null).each(firstInCi(2, CASES))(
+  '%s, %s pool, %s deliveries',
+  (_shape, _pool, _deliveries, one) => {
+    test('I8, I9, SC43, SC44, R48: dying before each statement and acknowledgement loses and repeats nothing', {
+      timeout: 300_000,
+    }, async () => {
+      const steps = await trace(one)
+      const names = new Set(steps.map(({ step }) => step))
+      for (const name of ['commit', 'basic.ack', 'insert into projection']) expect(names).toContain(name)
+      const todo = placesOfDeath(steps).filter(({ step }) => step.includes(ONLY))
+      const deaths = todo.length
+      const failed: string[] = []
+      const line = async (): Promise<void> => {
+        for (let at = todo.shift(); at !== undefined; at = todo.shift()) {
+          try {
+            await dieAt(at, one)
+          } catch (error) {
+            failed.push(`${at.step} ${at.nth}: ${String(error)}`)
+          }
         }
       }
-    }
-    await Promise.all(Array.from({ length: LINES }, line))
-    expect(failed).toEqual([])
-    console.log(`${deaths} deaths: ${one.shape}, ${[...names].join(', ')}`)
-  })
-})
+      await Promise.all(Array.from({ length: LINES }, line))
+      expect(failed).toEqual([])
+      console.log(`${deaths} deaths: ${one.shape}, ${[...names].join(', ')}`)
+    })
+  },
+)

@@ -17,6 +17,7 @@ import { COUNTERS, type Writing, write } from '../support/crash/writers.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { programOf } from '../support/processes/program.ts'
 import { SEED, seededRandom } from '../support/seeded-random.ts'
+import { sized } from '../support/sized.ts'
 
 const RELAY = await programOf('outbox-relay.ts')
 const WRITERS = await programOf('outbox-writers.ts')
@@ -191,28 +192,30 @@ test('control: the same oracle catches a relay that reads on from the last seq',
   expect(verdict.skipped.length + verdict.outOfOrder.length).toBeGreaterThan(0)
 })
 
-test('control: the same oracle catches a relay that orders by transaction id', { timeout: 120_000 }, async () => {
-  // The id of a subtransaction would do as well: it too is taken before the turn at the key.
-  const verdict = await wrongRelay(
-    () => `select seq, payload from ${SCHEMA}.outbox order by xmin::text::bigint, seq limit 1000`,
-    { ...CONTROL, url: database.url, seed: SEED },
-  )
-  expect(verdict.outOfOrder.length).toBeGreaterThan(0)
-})
+if (sized(false, false, true)) {
+  test('control: the same oracle catches a relay that orders by transaction id', { timeout: 120_000 }, async () => {
+    // The id of a subtransaction would do as well: it too is taken before the turn at the key.
+    const verdict = await wrongRelay(
+      () => `select seq, payload from ${SCHEMA}.outbox order by xmin::text::bigint, seq limit 1000`,
+      { ...CONTROL, url: database.url, seed: SEED },
+    )
+    expect(verdict.outOfOrder.length).toBeGreaterThan(0)
+  })
 
-test('control: the oracle has nothing against the same loop when it reads the lowest seq first', {
-  timeout: 120_000,
-}, async () => {
-  const verdict = await wrongRelay(() => `select seq, payload from ${SCHEMA}.outbox order by seq limit 1000`, {
-    ...CONTROL,
-    url: database.url,
-    seed: SEED,
+  test('control: the oracle has nothing against the same loop when it reads the lowest seq first', {
+    timeout: 120_000,
+  }, async () => {
+    const verdict = await wrongRelay(() => `select seq, payload from ${SCHEMA}.outbox order by seq limit 1000`, {
+      ...CONTROL,
+      url: database.url,
+      seed: SEED,
+    })
+    expect({ ...verdict, duplicates: 0 }).toEqual({
+      skipped: [],
+      invented: [],
+      outOfOrder: [],
+      duplicates: 0,
+      unexplained: [],
+    })
   })
-  expect({ ...verdict, duplicates: 0 }).toEqual({
-    skipped: [],
-    invented: [],
-    outOfOrder: [],
-    duplicates: 0,
-    unexplained: [],
-  })
-})
+}

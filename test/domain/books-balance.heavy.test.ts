@@ -144,7 +144,7 @@ describe(`the books balance, or a person is told (SEED=${SEED})`, { timeout: 1_2
   })
 
   test('on PostgreSQL', async () => {
-    await balances(await onPostgres(), 1_003, sized(1, 3, 10))
+    await balances(await onPostgres(), 1_003, sized(1, 1, 10))
   })
 
   if (sized(false, true)) {

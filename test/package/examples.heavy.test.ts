@@ -57,8 +57,8 @@ test.concurrent.for(programs().filter(({ code }) => !needsBroker(code) && !/SQS_
   printsOutput,
 )
 
-/** These take a minute or more, so they are in ./explored-booking.release.test.ts and ./explored-market.release.test.ts. */
-const LONG = ['explore.test.ts', 'market.test.ts']
+/** These are long explorations, so the release run has them, in ./explored-booking, ./explored-market and ./explored-subscriptions. */
+const LONG = ['explore.test.ts', 'market.test.ts', 'subscriptions.test.ts']
 
 /** A test that fails there ends its process with an error. */
 const suites = readdirSync('examples/tests').filter((name) => name.endsWith('.test.ts') && !LONG.includes(name))

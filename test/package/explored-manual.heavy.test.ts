@@ -21,6 +21,7 @@ import {
   usual,
   withRefund,
 } from '../support/scenes/manual-blocks.ts'
+import { firstInCi, sized } from '../support/sized.ts'
 
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
@@ -146,7 +147,7 @@ test('runners.md: a charge without a key is made at most once, or listed as unkn
   })
 })
 
-test.for(['free', 'taken'])('compensation.md: the card, the ledger and a %s seat agree', async (seat) => {
+test.for(firstInCi(1, ['free', 'taken']))('compensation.md: the card, the ledger and a %s seat agree', async (seat) => {
   const open = block('docs/guides/compensation.md', 'async function book(', 'booking')
   await builtExplore({
     ...EXPLORED,
@@ -177,22 +178,24 @@ test('ledger.md: a wallet pays once for a purchase, and is never overdrawn', asy
   })
 })
 
-test('waits.md: a payment ends with a shipment or a refund', async () => {
-  const define = block('docs/guides/waits.md', 'const checkout', 'checkout, onPaid')
-  const ship = async ({ tx }: Shop) => (await tx.query('insert into orders default values')).rowCount
-  const recall = ({ tx }: Shop) => tx.query('delete from orders')
-  await builtExplore({
-    ...EXPLORED,
-    tables: ORDERS,
-    app: async (given: Given) => define({ ...(await withRefund(given)), DAY: 86_400_000, ship, recall }),
-    start: ({ checkout }: Shop) => checkout.add(ORDER.key),
-    possible: { cancel: ({ checkout }: Shop) => checkout.cancel(ORDER.key) },
-    expected: {
-      async paid({ createCharge, onPaid }: Shop) {
-        const { id } = await createCharge({ amount: 4200 }, { idempotencyKey: 'customer' })
-        await onPaid(ORDER.key, id)
+if (sized(false, false, true)) {
+  test('waits.md: a payment ends with a shipment or a refund', async () => {
+    const define = block('docs/guides/waits.md', 'const checkout', 'checkout, onPaid')
+    const ship = async ({ tx }: Shop) => (await tx.query('insert into orders default values')).rowCount
+    const recall = ({ tx }: Shop) => tx.query('delete from orders')
+    await builtExplore({
+      ...EXPLORED,
+      tables: ORDERS,
+      app: async (given: Given) => define({ ...(await withRefund(given)), DAY: 86_400_000, ship, recall }),
+      start: ({ checkout }: Shop) => checkout.add(ORDER.key),
+      possible: { cancel: ({ checkout }: Shop) => checkout.cancel(ORDER.key) },
+      expected: {
+        async paid({ createCharge, onPaid }: Shop) {
+          const { id } = await createCharge({ amount: 4200 }, { idempotencyKey: 'customer' })
+          await onPaid(ORDER.key, id)
+        },
       },
-    },
-    check: async (end: End) => kept(end) === (await end.query('select from orders')).length,
+      check: async (end: End) => kept(end) === (await end.query('select from orders')).length,
+    })
   })
-})
+}

@@ -5,8 +5,9 @@ import type pg from 'pg'
 import { afterAll, expect, test, vi } from 'vitest'
 import type { ExploredEnd, FakeProvider } from '../../tools/testing/index.ts'
 import { builtExplore, builtTesting, problemOf } from '../support/built-explore.ts'
+import { runExample } from '../support/example.ts'
 import type { Shop } from '../support/scenes/explored-checkout.ts'
-import { sized } from '../support/sized.ts'
+import { firstInCi, sized } from '../support/sized.ts'
 
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
@@ -49,10 +50,12 @@ const OPTIONS = {
   faultsMax: sized(1, 1, 2),
 }
 
-test.for([
-  ['a version', 'version: 2, handler: added, earlier: { 1: bill }'],
+const DEPLOYS = [
   ['a list', 'version: 2, handler: added, earlier: { 1: [added, bill] }'],
-] as const)('a deploy that adds a step charges once, with %s', async ([name, options]) => {
+  ['a version', 'version: 2, handler: added, earlier: { 1: bill }'],
+] as const
+
+test.for(firstInCi(1, DEPLOYS))('a deploy that adds a step charges once, with %s', async ([name, options]) => {
   await builtExplore({ ...OPTIONS, next: await nextWith(name.slice(2), options) })
 })
 
@@ -62,6 +65,10 @@ test('a deploy that adds a step without a version is found', async () => {
 })
 
 if (sized(false, false, true)) {
+  test('examples/tests/subscriptions.test.ts passes', async () => {
+    await expect(runExample('examples/tests/subscriptions.test.ts', {}, 1_100_000)).resolves.toBeDefined()
+  })
+
   test('without forMs a subscription counts as endless, with that cure', async () => {
     expect(await problemOf({ ...OPTIONS, forMs: undefined })).toContain('the option forMs')
   })

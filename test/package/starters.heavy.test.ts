@@ -12,10 +12,10 @@ import { sized } from '../support/sized.ts'
 
 vi.setConfig({ testTimeout: 1_200_000, hookTimeout: 600_000 })
 
-/** The checkout's own test is a long exploration, so only the release run has it. CI has ./explored-checkout.heavy.test.ts. */
+/** The starters' own tests are explorations, so CI runs only the route's. It also has ./explored-checkout.heavy.test.ts. */
 const isRelease = sized(false, false, true)
-const STARTERS = isRelease ? ['checkout'] : ['route', 'job', 'events', 'checkout']
-const TESTED = isRelease ? STARTERS : STARTERS.filter((starter) => starter !== 'checkout')
+const STARTERS = isRelease ? ['job', 'events', 'checkout'] : ['route', 'job', 'events', 'checkout']
+const TESTED = isRelease ? STARTERS : ['route']
 const INVOICES = 'invoices: [ { order_id: 1, cents: 4200 } ]\n'
 const root = await mkdtemp(join(tmpdir(), 'starters-'))
 const env = {
@@ -58,7 +58,15 @@ test.for(TESTED)('the test of the starter "%s" passes', async (starter) => {
   expect((await npm(starter, ['test'])).stdout).toMatch(/pass 1\n. fail 0\n/)
 })
 
-if (!isRelease) {
+if (isRelease) {
+  test('the test of the job fails if Resend gets no key', async () => {
+    const file = join(root, 'job/resend.js')
+    const code = await readFile(file, 'utf8')
+    onTestFinished(() => writeFile(file, code))
+    await writeFile(file, code.replace('send(mail, { idempotencyKey, ', 'send(mail, { '))
+    await expect(npm('job', ['test'])).rejects.toMatchObject({ stdout: expect.stringContaining('without a key') })
+  })
+} else {
   test('the route answers a repeat with the first response, and sends the mail', async () => {
     const printed = await serve('route')
     const url = await printed(/(http:\S+\/orders)\n/)
@@ -82,14 +90,6 @@ if (!isRelease) {
     const { stdout } = await npm('job', ['start'])
     expect(stdout.match(/^\w+/gm)?.sort()).toEqual(['exists', 'mail', 'started'])
     expect((await npm('job', ['start'])).stdout).toBe('exists\nexists\n')
-  })
-
-  test('the test of the job fails if Resend gets no key', async () => {
-    const file = join(root, 'job/resend.js')
-    const code = await readFile(file, 'utf8')
-    onTestFinished(() => writeFile(file, code))
-    await writeFile(file, code.replace('send(mail, { idempotencyKey, ', 'send(mail, { '))
-    await expect(npm('job', ['test'])).rejects.toMatchObject({ stdout: expect.stringContaining('without a key') })
   })
 
   test('without RabbitMQ, a listener writes the invoice, and the starter says so', async () => {

@@ -11,6 +11,7 @@ import { runMigrations } from '../../src/adapters/stores/postgres/schema/migrate
 import { shippedMigrations } from '../../src/adapters/stores/postgres/schema/schema.ts'
 import { createOnce } from '../../src/index.ts'
 import { createDatabase, type Database } from '../support/database.ts'
+import { firstInCi } from '../support/sized.ts'
 import { databaseCases, ownEncryptionCase } from './database.cases.ts'
 import { ACT, AGE_MS, type Loaded, shopOn } from './shop.ts'
 
@@ -47,14 +48,17 @@ function movedParentStarts(writtenAt: Date): string {
   return `update effectively_once.operation set parent_start_ms = ceil(extract(epoch from ${moved}) * 1000) where parent_start_ms is not null;`
 }
 
-describe.each([
+/** The first one passes through every migration. */
+const RELEASES = [
   { commit: '5e9edd9', minor: 1, newestFile: 11 },
+  { commit: 'ef7a131', minor: 5, newestFile: 55 },
+  { commit: '3ea1344', minor: 6, newestFile: 57 },
   { commit: '45c9c98', minor: 2, newestFile: 23 },
   { commit: '21815d9', minor: 3, newestFile: 35 },
   { commit: '8f26f7a', minor: 4, newestFile: 51 },
-  { commit: 'ef7a131', minor: 5, newestFile: 55 },
-  { commit: '3ea1344', minor: 6, newestFile: 57 },
-])('the database of $commit', ({ commit, minor, newestFile }) => {
+]
+
+describe.each(firstInCi(3, RELEASES))('the database of $commit', ({ commit, minor, newestFile }) => {
   const rows = readFileSync(`test/released/${commit}/data/rows.sql`, 'utf8')
   const writtenAt = new Date(/Written at (\S+)\./.exec(rows)?.[1] ?? '')
   const isFirstRelease = minor === 1

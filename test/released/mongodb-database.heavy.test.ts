@@ -11,17 +11,15 @@ import { piecesCase } from './messages.cases.ts'
 import { ACT, AGE_MS, drained, keys, type Loaded, operation, shopOn } from './shop.ts'
 import { takeOverCases } from './take-over.cases.ts'
 
-/** CI loads the oldest and the newest database, and the release run those between them. */
+/** CI loads the newest database, and the release run the older ones. */
 const isRelease = sized(false, false, true)
-const ENDS = [
+const NEWEST = [{ commit: '3ea1344', minor: 6 }]
+const OLDER = [
   { commit: '21815d9', minor: 3 },
-  { commit: '3ea1344', minor: 6 },
-]
-const BETWEEN = [
   { commit: '8f26f7a', minor: 4 },
   { commit: 'ef7a131', minor: 5 },
 ]
-const DATABASES = isRelease ? BETWEEN : ENDS
+const DATABASES = isRelease ? OLDER : NEWEST
 const PARENT_START = 'job.family.parentStartMs'
 
 describe.skipIf(sharedMongo === undefined).each(DATABASES)('the database of $commit', ({ commit, minor }) => {

@@ -19,6 +19,13 @@ export const THREE_SIZES: readonly string[] = [
   'tools/explore/right-job.heavy',
   'package/explored-manual.heavy',
   'package/explored-subscriptions.heavy',
+  'adapters/stores/postgres/libraries/applications/killed.heavy',
+  'crash/inbox-kill.heavy',
+  'crash/relay.heavy',
+  'domain/job/kill.heavy',
+  'domain/job/kill-pairs.heavy',
+  'released/databases.heavy',
+  'tools/conformance/pglite.heavy',
   // In the release run these take only the cases that the heavy run leaves out.
   'domain/effect/real-clients.heavy',
   'package/starters.heavy',

@@ -13,3 +13,8 @@ export function sized<T>(sample: T, more: T, most: T = more): T {
 export function caseCount(sample: number, more: number, most: number): number {
   return sized(sample, more, process.env['SEEDED_CASES'] === 'all' ? most : Math.max(more, Math.ceil(most / 4)))
 }
+
+/** The variants of one claim: CI takes the first `count`, and mutants and the release run take all. */
+export function firstInCi<T>(count: number, variants: readonly T[]): readonly T[] {
+  return sized(variants, variants.slice(0, count), variants)
+}

@@ -26,7 +26,7 @@ const PROXIES: Range = { firstPort: 12_000, blocks: 4_000, blockPorts: 2 }
 
 export interface ReservedPort {
   readonly port: number
-  release(): void
+  readonly release: () => void
 }
 
 export interface NodePorts extends ReservedPort {

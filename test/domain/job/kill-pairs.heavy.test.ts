@@ -14,6 +14,7 @@ import type { DeathAt } from '../../support/crash/steps.ts'
 import { type Charge, SCOPE } from '../../support/scenes/charge.ts'
 import { type JobSetup, openJobs } from '../../support/scenes/jobs.ts'
 import { seededRandom } from '../../support/seeded-random.ts'
+import { firstInCi } from '../../support/sized.ts'
 import { endLease } from '../../support/tables.ts'
 import { boundaries, DELIVERIES, expectPromised, inPairs, nameOf } from './boundaries.ts'
 import { startJobChild } from './child.ts'
@@ -79,34 +80,37 @@ function pairsFrom(all: readonly DeathAt[], count: number, seed: string): readon
   return drawn
 }
 
-describe.concurrent.each(DELIVERIES)('%s', (delivery: Delivery) => {
-  let all: readonly DeathAt[]
-  beforeAll(async () => {
-    all = await boundaries(setup, delivery)
-  })
+describe.concurrent.each(process.env['KILL_PAIRS'] === undefined ? firstInCi(2, DELIVERIES) : DELIVERIES)(
+  '%s',
+  (delivery: Delivery) => {
+    let all: readonly DeathAt[]
+    beforeAll(async () => {
+      all = await boundaries(setup, delivery)
+    })
 
-  test.each(FAULTS)(
-    'SC48, R48, I10, I11, I12: the owner and its successor die at any two boundaries, provider: $name',
-    async ({ name, kind, between }) => {
-      const pairs = pairsFrom(all, pairsOf(name), `${SEED} ${delivery} ${name}`)
-      await inPairs(pairs, async ([first, second]) => {
-        const told = `seed ${SEED}: ${nameOf(first)}, then ${nameOf(second)}`
-        const reference = randomUUID()
-        const charge: Charge = { reference, delivery, timeoutMs: 1_000 }
-        if (kind !== undefined) setup.provider.fault({ kind, reference })
-        await dies(charge, first)
-        await endLease(setup.admin, identify(SCOPE, reference).id, 1)
-        await between?.(charge)
-        await dies(charge, second)
-        await endLease(setup.admin, identify(SCOPE, reference).id, 2)
-        setup.provider.release({ reference })
-        await expectPromised(setup, charge, told)
-      })
-      expect(pairs.length).toBeGreaterThan(0)
-    },
-    ALL ? 86_400_000 : 300_000,
-  )
-})
+    test.each(FAULTS)(
+      'SC48, R48, I10, I11, I12: the owner and its successor die at any two boundaries, provider: $name',
+      async ({ name, kind, between }) => {
+        const pairs = pairsFrom(all, pairsOf(name), `${SEED} ${delivery} ${name}`)
+        await inPairs(pairs, async ([first, second]) => {
+          const told = `seed ${SEED}: ${nameOf(first)}, then ${nameOf(second)}`
+          const reference = randomUUID()
+          const charge: Charge = { reference, delivery, timeoutMs: 1_000 }
+          if (kind !== undefined) setup.provider.fault({ kind, reference })
+          await dies(charge, first)
+          await endLease(setup.admin, identify(SCOPE, reference).id, 1)
+          await between?.(charge)
+          await dies(charge, second)
+          await endLease(setup.admin, identify(SCOPE, reference).id, 2)
+          setup.provider.release({ reference })
+          await expectPromised(setup, charge, told)
+        })
+        expect(pairs.length).toBeGreaterThan(0)
+      },
+      ALL ? 86_400_000 : 300_000,
+    )
+  },
+)
 
 /** A resumed operation skips its finished steps, so it may come to its end before that boundary. */
 async function dies(charge: Charge, at: DeathAt): Promise<void> {

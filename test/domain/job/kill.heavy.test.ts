@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { Delivery, Worker } from '../../../src/index.ts'
 import { defineCharge } from '../../support/scenes/charge.ts'
 import { type JobSetup, openJobs } from '../../support/scenes/jobs.ts'
+import { firstInCi } from '../../support/sized.ts'
 import { boundaries, DELIVERIES, inPairs, nameOf } from './boundaries.ts'
 import { diesAt, isReplacedAt } from './dying.ts'
 
@@ -22,7 +23,7 @@ afterAll(async () => {
 })
 
 // These stand first: the deaths below run while the server waits for an owner that is stopped inside a transaction.
-test.concurrent.each<Delivery>(DELIVERIES)(
+test.concurrent.each<Delivery>(firstInCi(1, DELIVERIES))(
   'SC7, SC47, B21, T12, I5: %s: stopped beyond its lease at each boundary, it is replaced and changes nothing',
   async (delivery) => {
     const stops = (await boundaries(setup, delivery)).filter(

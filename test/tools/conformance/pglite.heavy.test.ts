@@ -1,6 +1,7 @@
 /** An embedded database runs one transaction at a time. The cases that hold two must be refused, and all others must pass. */
 import { describe, expect, test } from 'vitest'
 import { emptyPglitePool, pgliteHarness } from '../../support/harnesses/pglite.ts'
+import { sized } from '../../support/sized.ts'
 import { runConformance } from './run.ts'
 import { pinnedSkips } from './skips.ts'
 import { storeCases } from './store-cases.ts'
@@ -13,16 +14,18 @@ const REFUSALS: Readonly<Record<string, RegExp>> = {
 }
 
 const refused = pinnedSkips(['pglite-refused'])
+/** PostgreSQL runs the same statements, so CI takes every third case. */
+const cases = storeCases.filter((_, at) => at % sized(1, 3, 1) === 0)
 
 // These wait long for their turn, so that a busy machine causes no refusal.
 runConformance(
-  storeCases.filter(({ name }) => !refused.has(name)),
+  cases.filter(({ name }) => !refused.has(name)),
   { pglite: pgliteHarness(emptyPglitePool({ pipeline: false, waitMs: 30_000 })) },
 )
 
 describe('pglite', () => {
   const harness = pgliteHarness(emptyPglitePool({ pipeline: false }))
-  for (const one of storeCases.filter(({ name }) => refused.has(name))) {
+  for (const one of cases.filter(({ name }) => refused.has(name))) {
     test(`refuses "${one.name}"`, async () => {
       const end = await one.run(harness).then(() => 'no refusal', messagesOf)
       expect(end).toMatch(REFUSALS[String(refused.get(one.name))] ?? 'a known reason')

@@ -10,6 +10,7 @@ import {
   money,
   type Options,
   ofHandler,
+  openShop,
   post,
   waited,
   write,
@@ -134,4 +135,44 @@ test('a rollback shows a former release that goes wrong on the new tables', asyn
   expect(faultsIn(failure.story)).toMatch(
     /is deployed.*\n! the deploy is rolled back.*\n! the next release is deployed again$/,
   )
+})
+
+test('a refused refund passes only if it is listed for a person', async () => {
+  const late = { possible: {}, faultsMax: 2 }
+  const failure = await failureOf({ ...waited('a swallowed refusal of the refund'), ...late })
+  expect(faultsIn(failure.story)).toBe('! paid is late\n! "refund" is refused with a 400')
+  const { leftOut } = await explore({ ...waited(), possible: {}, only: failure.only })
+  expect(leftOut).toContain('the books after the provider has refused "refund", which is listed for a person')
+})
+
+test('`decline` gives the response, so a decline inside a 200 shows a handler that ignores it', async () => {
+  const failure = await failureOf({
+    ...booked(),
+    possible: {},
+    faultsMax: 1,
+    decline: { status: 200, body: { paid: false } },
+  })
+  expect([failure.problem, faultsIn(failure.story)]).toEqual([
+    expect.stringContaining('0 kept, seat sold'),
+    '! "charge" is declined with a 200',
+  ])
+})
+
+test('a crash inside an outside event shows a webhook that notes its id in a transaction of its own', async () => {
+  const options = waited()
+  const failure = await failureOf({
+    ...options,
+    app: ({ pool, provider }: Parameters<typeof options.app>[0]) => {
+      const shop = openShop(pool, provider.url)
+      const onPaid = async () => {
+        const { replayed } = await shop.once.transaction({ scope: 'events', key: 'event-7', payload: null }, () => null)
+        return replayed || (await shop.onPaid())
+      }
+      return { ...shop, onPaid }
+    },
+    possible: {},
+    faultsMax: 1,
+  })
+  expect(failure.problem).toContain('1 kept, seat none')
+  expect(failure.story.join('\n')).toContain('paid\n! the process crashes')
 })

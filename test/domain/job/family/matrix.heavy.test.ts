@@ -6,6 +6,7 @@ import type { Store } from '../../../../src/contracts/store/store.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { migratedDatabase } from '../../../support/database.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
+import { sized } from '../../../support/sized.ts'
 import { matrixCases } from './matrix.cases.ts'
 
 describe('postgres', () => {
@@ -19,13 +20,15 @@ describe('postgres', () => {
   matrixCases(() => [open(), open()])
 })
 
-describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
-  let database: TestDatabase
-  const open = () => mongodb(database.db, { answerTimeoutMs: 60_000 }) as Store<unknown>
-  beforeAll(async () => {
-    database = await openDatabase(sharedMongo)
-    await createOnce({ store: open() }).migrate()
+if (sized(true, false, true)) {
+  describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
+    let database: TestDatabase
+    const open = () => mongodb(database.db, { answerTimeoutMs: 60_000 }) as Store<unknown>
+    beforeAll(async () => {
+      database = await openDatabase(sharedMongo)
+      await createOnce({ store: open() }).migrate()
+    })
+    afterAll(() => database.close())
+    matrixCases(() => [open(), open()], ['claimAlong', 'settleAhead'])
   })
-  afterAll(() => database.close())
-  matrixCases(() => [open(), open()], ['claimAlong', 'settleAhead'])
-})
+}

@@ -8,6 +8,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { command } from '../../../../../support/built.ts'
 import { migratedDatabase } from '../../../../../support/database.ts'
 import { send } from '../../../../../support/http/client.ts'
+import { firstInCi } from '../../../../../support/sized.ts'
 
 const SERVER = fileURLToPath(new URL('server.mjs', import.meta.url))
 const ARTICLES = ['pen', 'ink']
@@ -53,7 +54,7 @@ async function stored(): Promise<unknown> {
 
 const orders = (n: number) => ({ visits: n, orders: n, whole: n, sold: n * ARTICLES.length })
 
-test.each(['pg', 'drizzle', 'kysely', 'knex', 'typeorm', 'sequelize', 'mikro-orm', 'prisma'])(
+test.each(firstInCi(3, ['pg', 'drizzle', 'prisma', 'kysely', 'knex', 'typeorm', 'sequelize', 'mikro-orm']))(
   '%s: killed before the answer nothing of an order is there; sent again it is placed once, and so are many at once',
   async (library) => {
     const post = (port: number, key: string) =>
