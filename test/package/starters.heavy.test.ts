@@ -14,7 +14,7 @@ vi.setConfig({ testTimeout: 1_200_000, hookTimeout: 600_000 })
 
 /** The starters' own tests are explorations, so CI runs only the route's. It also has ./explored-checkout.heavy.test.ts. */
 const isRelease = sized(false, false, true)
-const STARTERS = isRelease ? ['job', 'events', 'checkout'] : ['route', 'job', 'events', 'checkout']
+const STARTERS = isRelease ? ['job', 'events', 'checkout'] : ['route', 'job', 'events']
 const TESTED = isRelease ? STARTERS : ['route']
 const INVOICES = 'invoices: [ { order_id: 1, cents: 4200 } ]\n'
 const root = await mkdtemp(join(tmpdir(), 'starters-'))
@@ -59,6 +59,15 @@ test.for(TESTED)('the test of the starter "%s" passes', async (starter) => {
 })
 
 if (isRelease) {
+  test('the checkout sells and refunds, and serves the console', async () => {
+    const printed = await serve('checkout')
+    await fetch(await printed(/Pass 3-D Secure: (http:\/\/127\.0\.0\.1\S+)\n/))
+    await printed(/order\.sold.*order\.sold/s)
+    await printed(/refund\.created/)
+    const page = await fetch(await printed(/Console: (\S+)/))
+    expect([page.status, page.headers.get('content-type')]).toEqual([200, expect.stringContaining('text/html')])
+  })
+
   test('the test of the job fails if Resend gets no key', async () => {
     const file = join(root, 'job/resend.js')
     const code = await readFile(file, 'utf8')
@@ -75,15 +84,6 @@ if (isRelease) {
     const order = await send()
     expect([JSON.parse(order), await send()]).toEqual([{ id: expect.any(String), cents: 4200 }, order])
     await printed(/mail for order [0-9a-f-]{36}/)
-  })
-
-  test('the checkout sells and refunds, and serves the console', async () => {
-    const printed = await serve('checkout')
-    await fetch(await printed(/Pass 3-D Secure: (http:\/\/127\.0\.0\.1\S+)\n/))
-    await printed(/order\.sold.*order\.sold/s)
-    await printed(/refund\.created/)
-    const page = await fetch(await printed(/Console: (\S+)/))
-    expect([page.status, page.headers.get('content-type')]).toEqual([200, expect.stringContaining('text/html')])
   })
 
   test('the job sends its mail at the first start only', async () => {

@@ -140,9 +140,7 @@ export function undoneStatement(): OnceError {
   return new OnceError(
     'NOT_A_TRANSACTION',
     'A statement was under way when its transaction or savepoint was rolled back',
-    {
-      hint: 'Before a rollback, wait for all branches with Promise.allSettled().',
-    },
+    { hint: 'Before a rollback, wait for all branches with Promise.allSettled().' },
   )
 }
 
