@@ -26,7 +26,7 @@ const steps: readonly Step[] = [
   { name: 'build', command: 'npm run build --silent' },
   { name: 'install', command: 'tsx scripts/on-demand/main.ts', isOnDemand: true },
   { name: 'package', command: 'tsx scripts/check/package.ts', after: ['build', 'install'] },
-  { name: 'modules', command: 'tsx scripts/check/module-systems.ts', after: ['build', 'install'] },
+  { name: 'modules', command: 'tsx scripts/check/module-systems.ts', after: ['build'] },
   // The examples get their types from dist/.
   { name: 'lint', command: 'oxlint --type-aware --deny-warnings', after: ['build', 'install'] },
   { name: 'types', command: `${TSC} -p tsconfig.json` },

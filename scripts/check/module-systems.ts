@@ -3,10 +3,10 @@
  * loads it, as ES module and as CommonJS. Needs a build; starts a private PostgreSQL.
  *
  * The package is installed in module-systems/.tmp as it would be published. Jest, webpack, rollup and NestJS 10 are found
- * one folder above, and everything else in the node_modules of this repository. Those four run in CI only. NestJS has an
+ * one folder above, and everything else in the node_modules of this repository. NestJS has an
  * application of its own (module-systems/nestjs.spec.ts).
  *
- * `--git` installs the last commit from its git URL instead. A release test passes it.
+ * `--others` runs those four instead, and `--git` installs the last commit from its git URL. Release tests pass these.
  */
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -215,9 +215,9 @@ async function complaintOf({ commands }: Tool, env: NodeJS.ProcessEnv): Promise<
 
 async function chosenTools(): Promise<readonly Tool[]> {
   if (process.argv.includes('--git')) return [FROM_GIT]
-  if (process.env['CI'] !== 'true') return TOOLS
+  if (!process.argv.includes('--others')) return TOOLS
   await installOnDemand(ON_DEMAND.modules)
-  return [...TOOLS, ...FETCHED_TOOLS]
+  return FETCHED_TOOLS
 }
 
 const tools = await chosenTools()

@@ -62,7 +62,7 @@ const shop = useShop()
 let count = 0
 
 test('T7: after a complete erasure nothing is left, the other customer has everything, and no retry runs', async () => {
-  await checkAll(placeOf, caseCount(6, 10, 300))
+  await checkAll(placeOf, caseCount(6, 6, 300))
 }, 1_200_000)
 
 test('T7: the steps for an unmatched job with a listed call lead to its removal', async () => {

@@ -14,6 +14,7 @@ import { memory } from '../../tools/memory/store/index.ts'
 import { tcpProxy } from '../../tools/services/tcp-proxy.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { listening } from '../support/http/console.ts'
+import { sized } from '../support/sized.ts'
 import { button, isInstalled, link, shows, visits, WAIT } from './visit.ts'
 
 const PAGES = ['Search', 'Jobs', 'Operations', 'Messages', 'System', 'Statement', 'Audit', 'Attention']
@@ -231,124 +232,130 @@ describe.skipIf(!isInstalled)('the mounted console', { timeout: 300_000 }, () =>
     await shows(user.main, 'What happened')
   })
 
-  test('keeps its last answer while the database is away, and recovers without a reload', async () => {
-    const { url, quarantine, network } = await onPostgres()
-    await quarantine(['m-1'])
-    const user = await visit(`${url}/#/messages?waiting=false`)
-    await shows(user.main, 'm-1')
-    network.refuse()
-    network.cut()
-    await shows(user.main, 'You see the last answer', 'm-1')
-    await button(user.main, 'Discard…').click()
-    await user.dialog.getByRole('alert').waitFor()
-    await network.pass()
-    await user.confirm('Discard')
-    await shows(user.dialog, 'Done')
-    await user.close()
-    await shows(user.main, 'None left')
-    await expect.poll(() => user.main.getByRole('alert').count(), WAIT).toBe(0)
-  })
-
-  test('works by keyboard behind a proxy that takes a prefix off', async () => {
-    const { url, startJob, actors } = await onPostgres()
-    await startJob()
-    const proxy = await listening((incoming, response) => {
-      const { method, headers, url: path = '' } = incoming
-      if (!path.startsWith('/tools/once')) return void response.writeHead(404).end()
-      const sent = request(url + path.replace(/^\/tools\/once\/?/, '/'), { method, headers }, (answer) =>
-        answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)),
-      )
-      incoming.pipe(sent.on('error', () => response.destroy()))
+  if (sized(false, false, true)) {
+    test('keeps its last answer while the database is away, and recovers without a reload', async () => {
+      const { url, quarantine, network } = await onPostgres()
+      await quarantine(['m-1'])
+      const user = await visit(`${url}/#/messages?waiting=false`)
+      await shows(user.main, 'm-1')
+      network.refuse()
+      network.cut()
+      await shows(user.main, 'You see the last answer', 'm-1')
+      await button(user.main, 'Discard…').click()
+      await user.dialog.getByRole('alert').waitFor()
+      await network.pass()
+      await user.confirm('Discard')
+      await shows(user.dialog, 'Done')
+      await user.close()
+      await shows(user.main, 'None left')
+      await expect.poll(() => user.main.getByRole('alert').count(), WAIT).toBe(0)
     })
-    const user = await visit(`${proxy}/tools/once`)
-    const { keyboard } = user.page
-    const focused = user.page.locator(':focus')
-    async function tabTo(name: string): Promise<void> {
-      await expect.poll(() => keyboard.press('Tab').then(() => focused.allInnerTexts()), WAIT).toEqual([name])
+
+    test('keeps scroll position and input while it polls and after Back, and opens a new page at its top', async () => {
+      const { url, quarantine } = await onPostgres()
+      await quarantine(Array.from({ length: 20 }, (_, index) => `m-${index}`))
+      const user = await visit(`${url}/#/messages?waiting=false`)
+      const { page } = user
+      const scrolled = () => page.evaluate<number>('scrollY')
+      // So wide that no cell wraps: else a new row changes the height of the others, and the browser moves with them.
+      await page.setViewportSize({ width: 1_920, height: 300 })
+      await page.getByRole('searchbox').fill('half a wo')
+      await button(user.row('m-15'), 'Discard…').click()
+      await user.dialog.getByLabel('Reason').fill('half a rea')
+      const before = await scrolled()
+      await quarantine(['m-new'])
+      await shows(user.main, 'm-new')
+      const typed = [await page.locator('[type=search]').inputValue(), await page.locator(':focus').inputValue()]
+      expect([before > 300, await scrolled(), ...typed]).toEqual([true, before, 'half a wo', 'half a rea'])
+      await user.close()
+      for (const _ of ['first read', 'kept answer']) {
+        await link(user.main, 'm-15').click()
+        await shows(user.main, 'What happened')
+        expect(await scrolled()).toBe(0)
+        await page.goBack()
+        await shows(user.main, 'm-new')
+        await expect.poll(scrolled, WAIT).toBe(before)
+      }
+    })
+
+    test('works by keyboard behind a proxy that takes a prefix off', async () => {
+      const { url, startJob, actors } = await onPostgres()
+      await startJob()
+      const proxy = await listening((incoming, response) => {
+        const { method, headers, url: path = '' } = incoming
+        if (!path.startsWith('/tools/once')) return void response.writeHead(404).end()
+        const sent = request(url + path.replace(/^\/tools\/once\/?/, '/'), { method, headers }, (answer) =>
+          answer.pipe(response.writeHead(answer.statusCode ?? 502, answer.headers)),
+        )
+        incoming.pipe(sent.on('error', () => response.destroy()))
+      })
+      const user = await visit(`${proxy}/tools/once`)
+      const { keyboard } = user.page
+      const focused = user.page.locator(':focus')
+      async function tabTo(name: string): Promise<void> {
+        await expect.poll(() => keyboard.press('Tab').then(() => focused.allInnerTexts()), WAIT).toEqual([name])
+        await keyboard.press('Enter')
+      }
+      await shows(user.main, 'Checked at')
+      await keyboard.press('Control+k')
+      await keyboard.type('acme mail-1\n')
+      await shows(user.main, 'Matches')
+      await tabTo('mail')
+      await shows(user.main, 'What happened')
+      await tabTo('Abort…')
+      await shows(user.dialog, 'Dry run')
+      await keyboard.press('Escape')
+      await shows(focused, /^Abort…$/)
       await keyboard.press('Enter')
-    }
-    await shows(user.main, 'Checked at')
-    await keyboard.press('Control+k')
-    await keyboard.type('acme mail-1\n')
-    await shows(user.main, 'Matches')
-    await tabTo('mail')
-    await shows(user.main, 'What happened')
-    await tabTo('Abort…')
-    await shows(user.dialog, 'Dry run')
-    await keyboard.press('Escape')
-    await shows(focused, /^Abort…$/)
-    await keyboard.press('Enter')
-    await shows(user.dialog, 'Dry run')
-    const reopened = `(async (closing) => {
+      await shows(user.dialog, 'Dry run')
+      const reopened = `(async (closing) => {
       const told = new Promise((resolve) => closing.addEventListener('close', resolve))
       closing.querySelector('.close').click()
       await null
       document.activeElement.click()
       await told
     })(document.querySelector('dialog'))`
-    await user.page.evaluate(reopened)
-    await shows(user.dialog, 'Dry run')
-    await keyboard.type('no mouse\n')
-    await shows(user.dialog, 'Done')
-    expect(await actors('cancel')).toEqual(['ann'])
-  })
+      await user.page.evaluate(reopened)
+      await shows(user.dialog, 'Dry run')
+      await keyboard.type('no mouse\n')
+      await shows(user.dialog, 'Done')
+      expect(await actors('cancel')).toEqual(['ann'])
+    })
 
-  test('keeps scroll position and input while it polls and after Back, and opens a new page at its top', async () => {
-    const { url, quarantine } = await onPostgres()
-    await quarantine(Array.from({ length: 20 }, (_, index) => `m-${index}`))
-    const user = await visit(`${url}/#/messages?waiting=false`)
-    const { page } = user
-    const scrolled = () => page.evaluate<number>('scrollY')
-    // So wide that no cell wraps: else a new row changes the height of the others, and the browser moves with them.
-    await page.setViewportSize({ width: 1_920, height: 300 })
-    await page.getByRole('searchbox').fill('half a wo')
-    await button(user.row('m-15'), 'Discard…').click()
-    await user.dialog.getByLabel('Reason').fill('half a rea')
-    const before = await scrolled()
-    await quarantine(['m-new'])
-    await shows(user.main, 'm-new')
-    const typed = [await page.locator('[type=search]').inputValue(), await page.locator(':focus').inputValue()]
-    expect([before > 300, await scrolled(), ...typed]).toEqual([true, before, 'half a wo', 'half a rea'])
-    await user.close()
-    for (const _ of ['first read', 'kept answer']) {
-      await link(user.main, 'm-15').click()
-      await shows(user.main, 'What happened')
-      expect(await scrolled()).toBe(0)
-      await page.goBack()
-      await shows(user.main, 'm-new')
-      await expect.poll(scrolled, WAIT).toBe(before)
-    }
-  })
+    test('shows what the memory store lacks as absent, and not as an error', async () => {
+      const { url, quarantine } = await mount(memory())
+      await quarantine(['m-1'])
+      const user = await visit(url)
+      const alerts = () => user.main.getByRole('alert').allInnerTexts()
+      for (const name of PAGES) {
+        await user.go(name)
+        expect(await alerts(), name).toEqual([])
+        if (name === 'Search' || name === 'Statement') await user.isAccessible()
+      }
+      await user.go('Statement')
+      const file = {
+        name: 'a.csv',
+        mimeType: 'text/csv',
+        buffer: Buffer.from('id,created\nch_1,2026-03-01T10:00:00Z\n'),
+      }
+      await user.main.getByLabel('choose a file').setInputFiles(file)
+      await user.main.getByLabel('Effect').fill('charge')
+      await button(user.main, 'Compare').click()
+      await shows(user.main, 'This store cannot list the calls')
+      expect(await alerts()).toEqual([])
+      await user.search('acme order-1')
+      await shows(user.main, 'Nothing found')
+      await user.page.goto(`${url}/#/timeline?messageId=m-1`)
+      await shows(user.main, 'quarantine')
+      expect(await alerts()).toEqual([])
+    })
 
-  test("shows times in the reader's zone, with UTC on hover", async () => {
-    const { url, quarantine, pool } = await onPostgres()
-    await quarantine(['m-1'])
-    await pool.query(`update effectively_once.inbox_quarantine set quarantined_at = '2026-03-01T20:15:30Z'`)
-    const user = await visit(`${url}/#/messages?waiting=false`)
-    await shows(user.row('m-1').getByTitle('2026-03-01 20:15:30.000 UTC'), 'Mar 2, 05:15:30')
-  })
-
-  test('shows what the memory store lacks as absent, and not as an error', async () => {
-    const { url, quarantine } = await mount(memory())
-    await quarantine(['m-1'])
-    const user = await visit(url)
-    const alerts = () => user.main.getByRole('alert').allInnerTexts()
-    for (const name of PAGES) {
-      await user.go(name)
-      expect(await alerts(), name).toEqual([])
-      if (name === 'Search' || name === 'Statement') await user.isAccessible()
-    }
-    await user.go('Statement')
-    const file = { name: 'a.csv', mimeType: 'text/csv', buffer: Buffer.from('id,created\nch_1,2026-03-01T10:00:00Z\n') }
-    await user.main.getByLabel('choose a file').setInputFiles(file)
-    await user.main.getByLabel('Effect').fill('charge')
-    await button(user.main, 'Compare').click()
-    await shows(user.main, 'This store cannot list the calls')
-    expect(await alerts()).toEqual([])
-    await user.search('acme order-1')
-    await shows(user.main, 'Nothing found')
-    await user.page.goto(`${url}/#/timeline?messageId=m-1`)
-    await shows(user.main, 'quarantine')
-    expect(await alerts()).toEqual([])
-  })
+    test("shows times in the reader's zone, with UTC on hover", async () => {
+      const { url, quarantine, pool } = await onPostgres()
+      await quarantine(['m-1'])
+      await pool.query(`update effectively_once.inbox_quarantine set quarantined_at = '2026-03-01T20:15:30Z'`)
+      const user = await visit(`${url}/#/messages?waiting=false`)
+      await shows(user.row('m-1').getByTitle('2026-03-01 20:15:30.000 UTC'), 'Mar 2, 05:15:30')
+    })
+  }
 })

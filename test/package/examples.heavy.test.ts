@@ -9,6 +9,7 @@ import { sharedKafka } from '../support/kafka.ts'
 import { openDatabase, sharedMongo } from '../support/mongodb.ts'
 import { amqpUrl } from '../support/rabbitmq.ts'
 import { canStartRedis } from '../support/redis.ts'
+import { everyNthInCi } from '../support/sized.ts'
 
 // One program uses the processor while the other one waits.
 vi.setConfig({ maxConcurrency: 2 })
@@ -52,10 +53,8 @@ test.skipIf(sharedMongo === undefined).for(programs().filter(({ code }) => code.
   },
 )
 // The tests of SQS run its program, on their server.
-test.concurrent.for(programs().filter(({ code }) => !needsBroker(code) && !/SQS_ENDPOINT|MONGODB_URL/.test(code)))(
-  CLAIM,
-  printsOutput,
-)
+const others = programs().filter(({ code }) => !needsBroker(code) && !/SQS_ENDPOINT|MONGODB_URL/.test(code))
+test.concurrent.for(everyNthInCi(3, others))(CLAIM, printsOutput)
 
 /** These are long explorations, so the release run has them, in ./explored-booking, ./explored-market and ./explored-subscriptions. */
 const LONG = ['explore.test.ts', 'market.test.ts', 'subscriptions.test.ts']

@@ -104,49 +104,6 @@ test('finish.md: a route charges while the customer waits', async () => {
   })
 })
 
-test('finish.md: a job finishes the request of a customer who does not ask again after the charge', async () => {
-  const open = block('docs/guides/finish.md', 'const checkout = once.define', 'kinds: [checkout]', 'const worker')
-  await builtExplore({
-    ...EXPLORED,
-    tables: ORDERS,
-    app(given: Given) {
-      const names = usual(given)
-      const checkOut = async (op: Shop) => {
-        await op.effect('charge', {
-          request: { amount: 4200 },
-          call: names.createCharge,
-          delivery: 'keyed',
-          provider: 'stripeV1',
-        })
-        return await op.transaction(
-          'order',
-          async ({ tx }: Shop) => (await tx.query('insert into orders default values')).rowCount,
-        )
-      }
-      return open({ ...names, checkOut })
-    },
-    start: (shop: Shop, provider: FakeProvider) => (provider.count() > 0 ? null : send(shop, '/checkout')),
-    check: async (end: End) => kept(end) === (await end.query('select from orders')).length,
-  })
-})
-
-test('runners.md: a charge without a key is made at most once, or listed as unknown', async () => {
-  const { code = '' } = fencesOf(readFileSync('docs/integrations/runners.md', 'utf8'))[0] ?? {}
-  const wrap = new AsyncFunction('processor', 'once', 'scope', 'key', 'call', `return ${code}`)
-  await builtExplore({
-    ...EXPLORED,
-    app: usual,
-    async start({ once, createCharge }: Shop) {
-      const process = await wrap(ofBullmq.processor, once, 'charges', () => 'order-7', createCharge)
-      return await process({ id: '1', name: 'pay', data: { amount: 4200 }, opts: {} })
-    },
-    check({ listed, provider }: End) {
-      for (const job of listed) if (job.state === 'unknown') job.accept()
-      return provider.count() <= 1
-    },
-  })
-})
-
 test.for(firstInCi(1, ['free', 'taken']))('compensation.md: the card, the ledger and a %s seat agree', async (seat) => {
   const open = block('docs/guides/compensation.md', 'async function book(', 'booking')
   await builtExplore({
@@ -164,21 +121,64 @@ test.for(firstInCi(1, ['free', 'taken']))('compensation.md: the card, the ledger
   })
 })
 
-test('ledger.md: a wallet pays once for a purchase, and is never overdrawn', async () => {
-  const open = block('docs/guides/ledger.md', "books.hold('customer:8')", 'buy')
-  await builtExplore({
-    app: ({ pool }: Given) =>
-      open({ once: core.createOnce({ store: postgres(pool) }), ledger: ofLedger.createLedger(pool) }),
-    async start({ ledger, buy }: Shop) {
-      await ledger.post({ id: 'gift-8', movements: ofLedger.transfer('gifts', 'customer:8', 500n, 'EUR') })
-      await buy('first')
-    },
-    possible: { again: ({ buy }: Shop) => buy('first'), other: ({ buy }: Shop) => buy('second') },
-    check: async ({ app }: End) => (await app.ledger.balance('customer:8', 'EUR')) === 100n,
-  })
-})
-
 if (sized(false, false, true)) {
+  test('ledger.md: a wallet pays once for a purchase, and is never overdrawn', async () => {
+    const open = block('docs/guides/ledger.md', "books.hold('customer:8')", 'buy')
+    await builtExplore({
+      app: ({ pool }: Given) =>
+        open({ once: core.createOnce({ store: postgres(pool) }), ledger: ofLedger.createLedger(pool) }),
+      async start({ ledger, buy }: Shop) {
+        await ledger.post({ id: 'gift-8', movements: ofLedger.transfer('gifts', 'customer:8', 500n, 'EUR') })
+        await buy('first')
+      },
+      possible: { again: ({ buy }: Shop) => buy('first'), other: ({ buy }: Shop) => buy('second') },
+      check: async ({ app }: End) => (await app.ledger.balance('customer:8', 'EUR')) === 100n,
+    })
+  })
+
+  test('runners.md: a charge without a key is made at most once, or listed as unknown', async () => {
+    const { code = '' } = fencesOf(readFileSync('docs/integrations/runners.md', 'utf8'))[0] ?? {}
+    const wrap = new AsyncFunction('processor', 'once', 'scope', 'key', 'call', `return ${code}`)
+    await builtExplore({
+      ...EXPLORED,
+      app: usual,
+      async start({ once, createCharge }: Shop) {
+        const process = await wrap(ofBullmq.processor, once, 'charges', () => 'order-7', createCharge)
+        return await process({ id: '1', name: 'pay', data: { amount: 4200 }, opts: {} })
+      },
+      check({ listed, provider }: End) {
+        for (const job of listed) if (job.state === 'unknown') job.accept()
+        return provider.count() <= 1
+      },
+    })
+  })
+
+  test('finish.md: a job finishes the request of a customer who does not ask again after the charge', async () => {
+    const open = block('docs/guides/finish.md', 'const checkout = once.define', 'kinds: [checkout]', 'const worker')
+    await builtExplore({
+      ...EXPLORED,
+      tables: ORDERS,
+      app(given: Given) {
+        const names = usual(given)
+        const checkOut = async (op: Shop) => {
+          await op.effect('charge', {
+            request: { amount: 4200 },
+            call: names.createCharge,
+            delivery: 'keyed',
+            provider: 'stripeV1',
+          })
+          return await op.transaction(
+            'order',
+            async ({ tx }: Shop) => (await tx.query('insert into orders default values')).rowCount,
+          )
+        }
+        return open({ ...names, checkOut })
+      },
+      start: (shop: Shop, provider: FakeProvider) => (provider.count() > 0 ? null : send(shop, '/checkout')),
+      check: async (end: End) => kept(end) === (await end.query('select from orders')).length,
+    })
+  })
+
   test('waits.md: a payment ends with a shipment or a refund', async () => {
     const define = block('docs/guides/waits.md', 'const checkout', 'checkout, onPaid')
     const ship = async ({ tx }: Shop) => (await tx.query('insert into orders default values')).rowCount

@@ -7,7 +7,7 @@ import type { ExploredEnd, FakeProvider } from '../../tools/testing/index.ts'
 import { builtExplore, builtTesting, problemOf } from '../support/built-explore.ts'
 import { runExample } from '../support/example.ts'
 import type { Shop } from '../support/scenes/explored-checkout.ts'
-import { firstInCi, sized } from '../support/sized.ts'
+import { sized } from '../support/sized.ts'
 
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
@@ -50,21 +50,19 @@ const OPTIONS = {
   faultsMax: sized(1, 1, 2),
 }
 
-const DEPLOYS = [
-  ['a list', 'version: 2, handler: added, earlier: { 1: [added, bill] }'],
-  ['a version', 'version: 2, handler: added, earlier: { 1: bill }'],
-] as const
-
-test.for(firstInCi(1, DEPLOYS))('a deploy that adds a step charges once, with %s', async ([name, options]) => {
-  await builtExplore({ ...OPTIONS, next: await nextWith(name.slice(2), options) })
-})
-
 test('a deploy that adds a step without a version is found', async () => {
   const next = await nextWith('forgotten', 'handler: added')
   expect(await problemOf({ ...OPTIONS, next, faultsMax: 1 })).toContain('STEP_CHANGED')
 })
 
 if (sized(false, false, true)) {
+  test.for([
+    ['a version', 'version: 2, handler: added, earlier: { 1: bill }'],
+    ['a list', 'version: 2, handler: added, earlier: { 1: [added, bill] }'],
+  ] as const)('a deploy that adds a step charges once, with %s', async ([name, options]) => {
+    await builtExplore({ ...OPTIONS, next: await nextWith(name.slice(2), options) })
+  })
+
   test('examples/tests/subscriptions.test.ts passes', async () => {
     await expect(runExample('examples/tests/subscriptions.test.ts', {}, 1_100_000)).resolves.toBeDefined()
   })

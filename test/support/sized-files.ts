@@ -26,6 +26,10 @@ export const THREE_SIZES: readonly string[] = [
   'domain/job/kill-pairs.heavy',
   'released/databases.heavy',
   'tools/conformance/pglite.heavy',
+  'console/mounted.heavy',
+  'package/examples.heavy',
+  'tools/explore/applications.heavy',
+  'tools/explore/findings.heavy',
   // In the release run these take only the cases that the heavy run leaves out.
   'domain/effect/real-clients.heavy',
   'package/starters.heavy',

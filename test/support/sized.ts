@@ -18,3 +18,8 @@ export function caseCount(sample: number, more: number, most: number): number {
 export function firstInCi<T>(count: number, variants: readonly T[]): readonly T[] {
   return sized(variants, variants.slice(0, count), variants)
 }
+
+/** The same for a long list of cases, of which CI takes every `nth`. */
+export function everyNthInCi<T>(nth: number, cases: readonly T[]): readonly T[] {
+  return cases.filter((_, at) => at % sized(1, nth, 1) === 0)
+}

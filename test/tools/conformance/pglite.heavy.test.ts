@@ -1,7 +1,7 @@
 /** An embedded database runs one transaction at a time. The cases that hold two must be refused, and all others must pass. */
 import { describe, expect, test } from 'vitest'
 import { emptyPglitePool, pgliteHarness } from '../../support/harnesses/pglite.ts'
-import { sized } from '../../support/sized.ts'
+import { everyNthInCi } from '../../support/sized.ts'
 import { runConformance } from './run.ts'
 import { pinnedSkips } from './skips.ts'
 import { storeCases } from './store-cases.ts'
@@ -15,7 +15,7 @@ const REFUSALS: Readonly<Record<string, RegExp>> = {
 
 const refused = pinnedSkips(['pglite-refused'])
 /** PostgreSQL runs the same statements, so CI takes every third case. */
-const cases = storeCases.filter((_, at) => at % sized(1, 3, 1) === 0)
+const cases = everyNthInCi(3, storeCases)
 
 // These wait long for their turn, so that a busy machine causes no refusal.
 runConformance(

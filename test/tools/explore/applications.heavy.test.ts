@@ -5,36 +5,11 @@ import { json } from 'node:stream/consumers'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { explore } from '../../../tools/explore/explore.ts'
 import { fakeProvider } from '../../../tools/testing/provider/index.ts'
+import { sized } from '../../support/sized.ts'
 import { CHARGING, chargedOnce, failureOf, money, type Options, ofHandler, write } from './shop.ts'
 
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
-
-test.for([true, false])('a call through node:http gets every fault; with its key: %s', async (sendsKey) => {
-  const call = (url: string, key: string) =>
-    new Promise((fulfil, reject) => {
-      const sent = request(url, { method: 'POST', headers: sendsKey ? { 'idempotency-key': key } : {} }, (response) => {
-        const { statusCode: status, headers } = response
-        const end = (body: unknown) =>
-          status === 200 ? fulfil(body) : reject(Object.assign(new Error(), { status, headers }))
-        json(response).then(end, reject)
-      })
-      sent.on('error', reject).end('{"amount":4200}')
-    })
-  const options = ofHandler((op, url) =>
-    op.effect('charge', {
-      request: null,
-      delivery: 'keyed',
-      provider: 'stripeV1',
-      call: (_request, { idempotencyKey }) => call(url, idempotencyKey),
-    }),
-  )
-  const faults = new Set<string>()
-  const check: Options['check'] = (end) => faults.add(end.faults.join()) && chargedOnce(end)
-  if (sendsKey) await explore({ ...options, check } as unknown as Options)
-  else expect((await failureOf({ ...options, check })).story.join()).toContain('"charge" is sent again, without a key')
-  expect([...faults].sort()).toEqual(['', 'crash', 'decline', 'lose', 'reset', 'throttle'])
-})
 
 test('the application, its database and its provider have the same clock, which jumps', async () => {
   const DAYS_MS = 40 * 86_400_000
@@ -66,27 +41,6 @@ const globals = () =>
     return [...names, ...timers].map((name) => Object.getOwnPropertyDescriptor(holder, name))
   })
 
-test('it restores every global after a pass, a failure, an error and an abort, also if they run at once', async () => {
-  const before = globals()
-  const stop = new AbortController()
-  const providers: string[] = []
-  const provider = () => fakeProvider().then((one) => (providers.push(one.url), one))
-  const ends = await Promise.allSettled([
-    explore({ ...CHARGING, provider, only: 'no fault' }),
-    explore({ ...CHARGING, provider, only: 'no fault', check: () => false }),
-    explore({ ...CHARGING, provider, tables: 'create nonsense' }),
-    explore({ ...CHARGING, provider, signal: stop.signal, check: () => stop.abort(new RangeError()) }),
-  ])
-  expect(ends.map((end) => (end.status === 'rejected' ? end.reason.name : 'passed'))).toEqual([
-    'passed',
-    'ExploreFailed',
-    'error',
-    'RangeError',
-  ])
-  expect(globals()).toEqual(before)
-  for (const url of providers) await expect(fetch(url)).rejects.toThrow('fetch failed')
-})
-
 test('it runs under the fake timers of a test, and leaves them in place', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'setImmediate', 'Date'] })
   onTestFinished(() => void vi.useRealTimers())
@@ -94,3 +48,57 @@ test('it runs under the fake timers of a test, and leaves them in place', async 
   await explore({ ...CHARGING, check: chargedOnce } as unknown as Options)
   expect(globals()).toEqual(before)
 })
+
+if (sized(false, false, true)) {
+  test('it restores every global after a pass, a failure, an error and an abort, also if they run at once', async () => {
+    const before = globals()
+    const stop = new AbortController()
+    const providers: string[] = []
+    const provider = () => fakeProvider().then((one) => (providers.push(one.url), one))
+    const ends = await Promise.allSettled([
+      explore({ ...CHARGING, provider, only: 'no fault' }),
+      explore({ ...CHARGING, provider, only: 'no fault', check: () => false }),
+      explore({ ...CHARGING, provider, tables: 'create nonsense' }),
+      explore({ ...CHARGING, provider, signal: stop.signal, check: () => stop.abort(new RangeError()) }),
+    ])
+    expect(ends.map((end) => (end.status === 'rejected' ? end.reason.name : 'passed'))).toEqual([
+      'passed',
+      'ExploreFailed',
+      'error',
+      'RangeError',
+    ])
+    expect(globals()).toEqual(before)
+    for (const url of providers) await expect(fetch(url)).rejects.toThrow('fetch failed')
+  })
+
+  test.for([true, false])('a call through node:http gets every fault; with its key: %s', async (sendsKey) => {
+    const call = (url: string, key: string) =>
+      new Promise((fulfil, reject) => {
+        const sent = request(
+          url,
+          { method: 'POST', headers: sendsKey ? { 'idempotency-key': key } : {} },
+          (response) => {
+            const { statusCode: status, headers } = response
+            const end = (body: unknown) =>
+              status === 200 ? fulfil(body) : reject(Object.assign(new Error(), { status, headers }))
+            json(response).then(end, reject)
+          },
+        )
+        sent.on('error', reject).end('{"amount":4200}')
+      })
+    const options = ofHandler((op, url) =>
+      op.effect('charge', {
+        request: null,
+        delivery: 'keyed',
+        provider: 'stripeV1',
+        call: (_request, { idempotencyKey }) => call(url, idempotencyKey),
+      }),
+    )
+    const faults = new Set<string>()
+    const check: Options['check'] = (end) => faults.add(end.faults.join()) && chargedOnce(end)
+    if (sendsKey) await explore({ ...options, check } as unknown as Options)
+    else
+      expect((await failureOf({ ...options, check })).story.join()).toContain('"charge" is sent again, without a key')
+    expect([...faults].sort()).toEqual(['', 'crash', 'decline', 'lose', 'reset', 'throttle'])
+  })
+}

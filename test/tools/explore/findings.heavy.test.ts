@@ -2,6 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { explore } from '../../../tools/explore/explore.ts'
 import type { LiveExploredEnd } from '../../../tools/explore/options.ts'
+import { sized } from '../../support/sized.ts'
 import { charge, money, ORDER, ofHandler, searching, strictly, write } from './shop.ts'
 
 // An exploration is many runs.
@@ -14,34 +15,38 @@ test('without `strict` a finding is only in the result, and with it `check` can 
   expect((await explore({ ...strictly(searching), check })).findings).toEqual([])
 })
 
-test('a right job passes each fault of `strict`', async () => {
-  const faults = new Set<string>()
-  const { leftOut } = await explore({
-    ...strictly(async (op, url) => {
-      await money(op, 'charge', url)
-      await write(op, 'sell', `insert into seats values ('sold')`)
-    }),
-    async check(end) {
-      faults.add(end.faults.join())
-      const sold = (await end.query('select from seats')).length
-      expect([sold, end.provider.count()]).toEqual(end.faults[0] === 'decline' ? [0, 0] : [1, 1])
-    },
+if (sized(false, false, true)) {
+  test('a right job passes each fault of `strict`', async () => {
+    const faults = new Set<string>()
+    const { leftOut } = await explore({
+      ...strictly(async (op, url) => {
+        await money(op, 'charge', url)
+        await write(op, 'sell', `insert into seats values ('sold')`)
+      }),
+      async check(end) {
+        faults.add(end.faults.join())
+        const sold = (await end.query('select from seats')).length
+        expect([sold, end.provider.count()]).toEqual(end.faults[0] === 'decline' ? [0, 0] : [1, 1])
+      },
+    })
+    const ofCalls = ['status 401', 'status 409', 'status 503', 'status 503 after', 'time out']
+    expect([...faults]).toEqual(expect.arrayContaining([...ofCalls, 'transaction conflict', 'lose commit']))
+    expect(leftOut).toContain(
+      'the books after the provider has stored a 500 for "charge", which is listed for a person',
+    )
   })
-  const ofCalls = ['status 401', 'status 409', 'status 503', 'status 503 after', 'time out']
-  expect([...faults]).toEqual(expect.arrayContaining([...ofCalls, 'transaction conflict', 'lose commit']))
-  expect(leftOut).toContain('the books after the provider has stored a 500 for "charge", which is listed for a person')
-})
 
-test.for([true, false])('a payment that is processing and fails; the job waits for it: %s', async (waits) => {
-  const options = strictly(async (op, url) => {
-    const { status } = (await charge(op, `${url}/charges`)) as { status: string }
-    const settled = waits && status === 'processing' ? await op.waitFor('settled', { timeoutMs: 60_000 }) : undefined
-    if (settled === undefined || (!settled.timedOut && settled.value === 'succeeded'))
-      await write(op, 'sell', `insert into seats values ('sold')`)
+  test.for([true, false])('a payment that is processing and fails; the job waits for it: %s', async (waits) => {
+    const options = strictly(async (op, url) => {
+      const { status } = (await charge(op, `${url}/charges`)) as { status: string }
+      const settled = waits && status === 'processing' ? await op.waitFor('settled', { timeoutMs: 60_000 }) : undefined
+      if (settled === undefined || (!settled.timedOut && settled.value === 'succeeded'))
+        await write(op, 'sell', `insert into seats values ('sold')`)
+    })
+    type App = { readonly kind: ReturnType<typeof options.app>['kind'] }
+    const settle = ({ kind }: App, _: unknown, { status }: { status: string }) => kind.signal(ORDER, 'settled', status)
+    const all = { ...options, strict: false, processing: { '/charges': settle } }
+    const problems = (await explore(all)).findings?.map(({ problem }) => problem)
+    expect(problems).toEqual(waits ? [] : [expect.stringContaining('A payment has failed')])
   })
-  type App = { readonly kind: ReturnType<typeof options.app>['kind'] }
-  const settle = ({ kind }: App, _: unknown, { status }: { status: string }) => kind.signal(ORDER, 'settled', status)
-  const all = { ...options, strict: false, processing: { '/charges': settle } }
-  const problems = (await explore(all)).findings?.map(({ problem }) => problem)
-  expect(problems).toEqual(waits ? [] : [expect.stringContaining('A payment has failed')])
-})
+}
