@@ -121,12 +121,13 @@ function checkTypes(consumer: string): void {
     writeFileSync(join(consumer, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }))
     const isNode10 = moduleResolution === 'node10'
     // TypeScript 7 has no node10 any more, and 6 warns of its end.
-    if (isNode10) run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer, '--ignoreDeprecations', '6.0'])
-    else run(resolve('node_modules/typescript-7/bin/tsc'), ['-p', consumer])
-    if (inCi && (isNode10 || module === 'nodenext')) run(OLDEST_COMPILER, ['-p', consumer])
+    const patient = isNode10 ? ['--ignoreDeprecations', '6.0'] : []
+    run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer, ...patient])
+    if (!isNode10) run(resolve('node_modules/typescript-7/bin/tsc'), ['-p', consumer])
+    if (inCi) run(OLDEST_COMPILER, ['-p', consumer])
   }
   const others = inCi
-    ? `; for nodenext and commonjs also with TypeScript ${run(OLDEST_COMPILER, ['--version']).replace('Version', '').trim()}`
+    ? `, also with TypeScript ${run(OLDEST_COMPILER, ['--version']).replace('Version', '').trim()}`
     : ''
   console.log(`the types of every entry point compile for nodenext, node16, commonjs and bundlers${others}`)
 }
