@@ -6,9 +6,11 @@ import { postgres } from 'effectively-once/postgres'
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool), errorDetails: true, quiet: true })
 await once.migrate()
+await pool.query('create table if not exists rests (payment text primary key, cents int not null)')
 
 type Order = { id: string; seller: string; cents: number }
 type Direction = CallFacts['direction']
+type Tx = Awaited<ReturnType<typeof pool.connect>>
 
 // In place of your provider and your table of returns.
 const payments = new Map<string, { id: string; amount: number; of: string }>()
@@ -44,7 +46,7 @@ const move = (direction: Direction, path: string, amount: number, of: string) =>
   }) as const
 
 async function giveBack(
-  op: LiveOp<unknown>,
+  op: LiveOp<Tx>,
   direction: 'in' | 'refund',
   payment: string,
   most = Infinity,
@@ -55,7 +57,17 @@ async function giveBack(
     delivery: 'at-least-once',
     call: restOf,
   })
-  if (rest > 0) await op.effect(name, move(direction, `/${name}s`, Math.min(rest, most), payment))
+  const part = await op.transaction(`reserve-${name}`, async ({ tx }) => {
+    const { rows } = await tx.query<{ cents: number }>(
+      `insert into rests values ($1, $2)
+       on conflict (payment) do update set cents = least(rests.cents, $2) returning cents`,
+      [payment, rest],
+    )
+    const cents = Math.min(rows[0]?.cents ?? 0, most)
+    await tx.query('update rests set cents = cents - $2 where payment = $1', [payment, cents])
+    return cents
+  })
+  if (part > 0) await op.effect(name, move(direction, `/${name}s`, part, payment))
 }
 
 const refund = once.defineRefund('charge.refund', {

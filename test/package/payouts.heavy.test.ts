@@ -1,0 +1,170 @@
+/** The recipe of the guide on payouts, taken from its page, with a provider that would return more than was paid. */
+import pg from 'pg'
+import { expect, onTestFinished, test } from 'vitest'
+import { Order } from '../support/books/order.ts'
+import { ACT } from '../support/books/world.ts'
+import { migratedDatabase } from '../support/database.ts'
+import type { Shop } from '../support/scenes/explored-checkout.ts'
+import { block, core, postgres } from '../support/scenes/manual-blocks.ts'
+import { SEED } from '../support/seeded-random.ts'
+import { advance } from '../support/tables.ts'
+
+const PAGE = 'docs/guides/payouts.md'
+const PRICE = 10_000
+const SHARE = 9_000
+const ROUNDS = [0, 1, 2]
+
+interface Line {
+  readonly id: string
+  readonly amount: number
+  readonly of: string
+}
+
+type Fault = 'no funds' | 'lost answer' | undefined
+
+/** The id of a return is its order, a label and its amount. Each order has a seller of its own name. */
+async function marketplace(faultOf: (path: string, order: string) => Fault) {
+  const database = await migratedDatabase()
+  const pool = new pg.Pool({ connectionString: database.url })
+  await pool.query('create table rests (payment text primary key, cents int not null)')
+  const once: Shop = core.createOnce({ store: postgres(pool), quiet: true })
+  onTestFinished(async () => {
+    await once.close()
+    await pool.end()
+    await database.drop()
+  })
+
+  const record = new Map<string, Line>()
+  const post = (path: string, request: Omit<Line, 'id'>, key: string) => {
+    const known = record.get(key)
+    if (known !== undefined) return known
+    const fault = faultOf(path, request.of.split('/').at(-1) as string)
+    if (fault === 'no funds') return Response.json({}, { status: 402 })
+    record.set(key, { id: `${path}/${request.of}`, ...request })
+    if (fault === 'lost answer') throw Object.assign(new Error('timed out'), { code: 'ETIMEDOUT' })
+    return record.get(key)
+  }
+  const restOf = (payment: string) =>
+    [...record.values()].reduce(
+      (sum, { id, of, amount }) => sum + (id === payment ? amount : of === payment ? -amount : 0),
+      0,
+    )
+  const returnOf = (id: string) => {
+    const [order, , cents] = id.split(' ')
+    return { charge: `/charges/${order}`, transfer: `/transfers/${order}`, cents: Number(cents) }
+  }
+  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, post, restOf, returnOf })
+  const { sale, partReturn } = await block(PAGE, 'const partReturn =', 'partReturn')(selling)
+  const worker = await once.work()
+
+  const open = (...states: string[]): Promise<{ id: string; kind: string }[]> =>
+    once.admin.unfinished({ states, limit: 1_000 })
+  return {
+    once,
+    sale,
+    partReturn,
+    open,
+    sell: (order: string) => sale.add({ id: order, seller: order, cents: PRICE }),
+    restsOf: (order: string) => [restOf(`/charges/${order}`), restOf(`/transfers/${order}`)],
+    refundByHand: (order: string, amount: number) => post('/refunds', { amount, of: `/charges/${order}` }, 'by hand'),
+    async work() {
+      await worker.drain()
+      await advance(pool, 600_000)
+      await worker.drain()
+    },
+    async redrive() {
+      for (const { id } of await open('parked')) await once.admin.redrive({ id }, ACT)
+    },
+  }
+}
+
+test('a parked return that is redriven after the cancel of its sale reverses no more than was transferred', async () => {
+  let hasFunds = false
+  const market = await marketplace((path) => (path === '/reversals' && !hasFunds ? 'no funds' : undefined))
+  await market.sell('a')
+  await market.work()
+  await market.partReturn.add({ id: 'a first 3000' })
+  await market.work()
+  expect(market.restsOf('a')).toEqual([7_000, SHARE])
+
+  hasFunds = true
+  await market.sale.cancel('a')
+  await market.work()
+  expect(market.restsOf('a')).toEqual([0, 2_700])
+  await market.redrive()
+  await market.work()
+  expect([market.restsOf('a'), await market.open('parked')]).toEqual([[0, 0], []])
+})
+
+test.for([3_000, PRICE])(
+  'if an operator cancels a parked return of %i, the cancelled sale lists the charge',
+  async (cents) => {
+    let hasFunds = false
+    const market = await marketplace((path) => (path === '/refunds' && !hasFunds ? 'no funds' : undefined))
+    await market.sell('a')
+    await market.work()
+    await market.partReturn.add({ id: `a first ${cents}` })
+    await market.work()
+
+    hasFunds = true
+    await market.partReturn.cancel(`a first ${cents}`)
+    await market.sale.cancel('a')
+    await market.work()
+    expect(market.restsOf('a')).toEqual([cents, 0])
+    expect(await market.once.admin.unaccounted()).toMatchObject([{ kind: 'charge.refund' }])
+  },
+)
+
+test("a cancel leaves out a refund from the provider's dashboard", async () => {
+  const market = await marketplace(() => undefined)
+  await market.sell('a')
+  await market.work()
+  await market.partReturn.add({ id: 'a first 3000' })
+  await market.work()
+  market.refundByHand('a', 500)
+  await market.sale.cancel('a')
+  await market.work()
+  expect(market.restsOf('a')).toEqual([0, 0])
+})
+
+test(`returns, cancels and redrives in any order return exactly what is owed (SEED=${SEED})`, async () => {
+  const orders = Array.from({ length: 24 }, (_, at) => new Order(SEED, `order-${at}`, 'saga'))
+  let isCalm = true
+  const market = await marketplace((path, ref) => {
+    const order = orders.find((one) => one.ref === ref) as Order
+    return isCalm
+      ? undefined
+      : order.pick(`${path} ${order.count(path)}`, ['no funds', 'lost answer', undefined] as const)
+  })
+  const returnedIn = (order: Order, round: number) => order.pick(`returns in ${round}`, [[], [2_000], [1_000, 4_000]])
+  const cancelRound = (order: Order) => order.pick('cancels in', [...ROUNDS, undefined])
+  for (const { ref } of orders) await market.sell(ref)
+  await market.work()
+
+  isCalm = false
+  for (const round of ROUNDS) {
+    for (const order of orders) {
+      for (const cents of returnedIn(order, round))
+        await market.partReturn.add({ id: `${order.ref} ${round} ${cents}` })
+      if (cancelRound(order) === round) await market.sale.cancel(order.ref)
+    }
+    await market.work()
+    if (round === 1) await market.redrive()
+  }
+  expect(await market.open('parked')).not.toEqual([])
+  isCalm = true
+  const refundJobs = async () =>
+    (await market.open('processing', 'unknown', 'parked')).filter(({ kind }) => kind !== 'market.sale')
+  for (let round = 0; round < 10 && (await refundJobs()).length > 0; round++) {
+    await market.redrive()
+    await market.work()
+  }
+
+  const owed = orders.map((order) => {
+    const returned = ROUNDS.flatMap((round) => returnedIn(order, round)).reduce((sum, cents) => sum + cents, 0)
+    const kept = cancelRound(order) === undefined ? Math.max(0, PRICE - returned) : 0
+    return [kept, (kept * SHARE) / PRICE]
+  })
+  expect(orders.map(({ ref }) => market.restsOf(ref))).toEqual(owed)
+  expect(await refundJobs()).toEqual([])
+})
