@@ -6,6 +6,9 @@ import { postgres } from 'effectively-once/postgres'
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool), errorDetails: true, quiet: true })
 await once.migrate()
+await pool.query(
+  'create table if not exists sales (id text primary key, charge text, transfer text)',
+)
 await pool.query('create table if not exists rests (payment text primary key, cents int not null)')
 
 type Order = { id: string; seller: string; cents: number }
@@ -27,11 +30,11 @@ const restOf = (payment: string) =>
     (rest, { id, of, amount }) => rest + (id === payment ? amount : of === payment ? -amount : 0),
     0,
   )
-const returnOf = (_id: string) => ({
-  charge: '/charges/order-7',
-  transfer: '/transfers/ann',
-  cents: 1000,
-})
+async function returnOf(_id: string) {
+  const { rows } = await pool.query<{ charge: string; transfer: string }>('select * from sales')
+  if (rows[0] === undefined) throw new Error('the sale is not booked yet')
+  return { ...rows[0], cents: 1000 }
+}
 
 // #region payout
 const move = (direction: Direction, path: string, amount: number, of: string) =>
@@ -81,22 +84,39 @@ const sale = once.define('market.sale', {
   key: (order: Order) => order.id,
   whenRefused: 'park',
   async handler(op, { id, seller, cents }) {
-    await op.effect('charge', { ...move('in', '/charges', cents, id), undo: refund })
+    const charge = await op.effect('charge', { ...move('in', '/charges', cents, id), undo: refund })
     const share = Math.round(cents * 0.9) // the rest is your fee
-    await op.effect('transfer', { ...move('out', '/transfers', share, seller), undo: reversal })
+    const transfer = await op.effect('transfer', {
+      ...move('out', '/transfers', share, seller),
+      undo: reversal,
+    })
+    await op.transaction('book', async ({ tx }) => {
+      await tx.query('insert into sales values ($1, $2, $3)', [id, charge.id, transfer.id])
+    })
     await op.sleep('returns', 14 * 86_400_000) // until then, a cancel undoes both
   },
 })
 // #endregion
 
 // #region return
-const partReturn = once.defineRefund('market.return', {
+const partRefund = once.defineRefund('return.refund', {
   async handler(op, { id }) {
-    const { charge, transfer, cents } = await op.memo('return', () => returnOf(id))
+    const { charge, cents } = await op.memo('return', () => returnOf(id))
     await giveBack(op, 'refund', charge, cents)
+  },
+})
+const partReversal = once.defineRefund('return.reverse', {
+  async handler(op, { id }) {
+    const { transfer, cents } = await op.memo('return', () => returnOf(id))
     await giveBack(op, 'in', transfer, Math.round(cents * 0.9))
   },
 })
+
+const startReturn = (id: string) =>
+  once.transaction({ scope: 'returns', key: id, payload: null }, async () => {
+    await partRefund.add({ id })
+    await partReversal.add({ id })
+  })
 // #endregion
 
 const worker = await once.work()
@@ -111,7 +131,7 @@ async function report(what: string) {
 
 await sale.add({ id: 'order-7', seller: 'ann', cents: 4200 })
 await report('sold')
-await partReturn.add({ id: 'return-1' })
+await startReturn('return-1')
 const parked = await report('returned')
 sellerHasFunds = true
 for (const { id } of parked)

@@ -26,6 +26,7 @@ type Fault = 'no funds' | 'lost answer' | undefined
 async function marketplace(faultOf: (path: string, order: string) => Fault) {
   const database = await migratedDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
+  await pool.query('create table sales (id text primary key, charge text, transfer text)')
   await pool.query('create table rests (payment text primary key, cents int not null)')
   const once: Shop = core.createOnce({ store: postgres(pool), quiet: true })
   onTestFinished(async () => {
@@ -49,28 +50,34 @@ async function marketplace(faultOf: (path: string, order: string) => Fault) {
       (sum, { id, of, amount }) => sum + (id === payment ? amount : of === payment ? -amount : 0),
       0,
     )
-  const returnOf = (id: string) => {
+  const returnOf = async (id: string) => {
     const [order, , cents] = id.split(' ')
-    return { charge: `/charges/${order}`, transfer: `/transfers/${order}`, cents: Number(cents) }
+    const [sold] = (await pool.query('select charge, transfer from sales where id = $1', [order])).rows
+    if (sold === undefined) throw new Error('the sale is not booked yet')
+    return { ...sold, cents: Number(cents) }
   }
   const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, post, restOf, returnOf })
-  const { sale, partReturn } = await block(PAGE, 'const partReturn =', 'partReturn')(selling)
-  const worker = await once.work()
+  const { sale, partRefund, startReturn } = await block(PAGE, 'const startReturn =', 'partRefund, startReturn')(selling)
 
   const open = (...states: string[]): Promise<{ id: string; kind: string }[]> =>
     once.admin.unfinished({ states, limit: 1_000 })
   return {
     once,
     sale,
-    partReturn,
+    partRefund,
+    startReturn,
     open,
     sell: (order: string) => sale.add({ id: order, seller: order, cents: PRICE }),
     restsOf: (order: string) => [restOf(`/charges/${order}`), restOf(`/transfers/${order}`)],
     refundByHand: (order: string, amount: number) => post('/refunds', { amount, of: `/charges/${order}` }, 'by hand'),
     async work() {
-      await worker.drain()
-      await advance(pool, 600_000)
-      await worker.drain()
+      // The second turn makes the retries. Moving the clock under a worker could deadlock.
+      for (const ms of [600_000, 0]) {
+        const worker = await once.work()
+        await worker.drain()
+        await worker.stop()
+        await advance(pool, ms)
+      }
     },
     async redrive() {
       for (const { id } of await open('parked')) await once.admin.redrive({ id }, ACT)
@@ -83,7 +90,7 @@ test('a parked return that is redriven after the cancel of its sale reverses no 
   const market = await marketplace((path) => (path === '/reversals' && !hasFunds ? 'no funds' : undefined))
   await market.sell('a')
   await market.work()
-  await market.partReturn.add({ id: 'a first 3000' })
+  await market.startReturn('a first 3000')
   await market.work()
   expect(market.restsOf('a')).toEqual([7_000, SHARE])
 
@@ -103,15 +110,15 @@ test.for([3_000, PRICE])(
     const market = await marketplace((path) => (path === '/refunds' && !hasFunds ? 'no funds' : undefined))
     await market.sell('a')
     await market.work()
-    await market.partReturn.add({ id: `a first ${cents}` })
+    await market.startReturn(`a first ${cents}`)
     await market.work()
 
     hasFunds = true
-    await market.partReturn.cancel(`a first ${cents}`)
+    await market.partRefund.cancel(`a first ${cents}`)
     await market.sale.cancel('a')
     await market.work()
     expect(market.restsOf('a')).toEqual([cents, 0])
-    expect(await market.once.admin.unaccounted()).toMatchObject([{ kind: 'charge.refund' }])
+    expect(await market.once.admin.unaccounted()).toContainEqual(expect.objectContaining({ kind: 'charge.refund' }))
   },
 )
 
@@ -119,12 +126,41 @@ test("a cancel leaves out a refund from the provider's dashboard", async () => {
   const market = await marketplace(() => undefined)
   await market.sell('a')
   await market.work()
-  await market.partReturn.add({ id: 'a first 3000' })
+  await market.startReturn('a first 3000')
   await market.work()
   market.refundByHand('a', 500)
   await market.sale.cancel('a')
   await market.work()
   expect(market.restsOf('a')).toEqual([0, 0])
+})
+
+test('a return whose refund is settled by hand still reverses the share of the seller', async () => {
+  let hasFunds = false
+  const market = await marketplace((path) => (path === '/refunds' && !hasFunds ? 'no funds' : undefined))
+  await market.sell('a')
+  await market.work()
+  await market.startReturn('a first 3000')
+  await market.work()
+
+  hasFunds = true
+  market.refundByHand('a', 3_000)
+  await market.partRefund.cancel('a first 3000')
+  await market.work()
+  expect([market.restsOf('a'), await market.open('parked')]).toEqual([[7_000, 6_300], []])
+})
+
+test('a return during a parked transfer is made after the redrive', async () => {
+  let hasFunds = false
+  const market = await marketplace((path) => (path === '/transfers' && !hasFunds ? 'no funds' : undefined))
+  await market.sell('a')
+  await market.work()
+  await market.startReturn('a first 3000')
+  await market.work()
+
+  hasFunds = true
+  await market.redrive()
+  await market.work()
+  expect([market.restsOf('a'), await market.open('parked')]).toEqual([[7_000, 6_300], []])
 })
 
 test(`returns, cancels and redrives in any order return exactly what is owed (SEED=${SEED})`, async () => {
@@ -144,8 +180,7 @@ test(`returns, cancels and redrives in any order return exactly what is owed (SE
   isCalm = false
   for (const round of ROUNDS) {
     for (const order of orders) {
-      for (const cents of returnedIn(order, round))
-        await market.partReturn.add({ id: `${order.ref} ${round} ${cents}` })
+      for (const cents of returnedIn(order, round)) await market.startReturn(`${order.ref} ${round} ${cents}`)
       if (cancelRound(order) === round) await market.sale.cancel(order.ref)
     }
     await market.work()
