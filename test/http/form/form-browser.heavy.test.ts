@@ -61,7 +61,8 @@ describe.skipIf(!canStartChromium)('a form in Chromium', () => {
   }
 
   const CLICK = "document.querySelector('button').click()"
-  /** An evaluation fails if the page is replaced meanwhile. */
+  /** An evaluation fails if the page is replaced meanwhile. The next `shows` checks that the code has run. */
+  const leave = (page: Page, code: string) => page.evaluate(code).catch(() => undefined)
   const shows = (page: Page, text: string, expression = 'document.body.innerText') =>
     eventually(`the page shows ${text}`, async () =>
       String(await page.evaluate(`document.readyState === 'complete' && ${expression}`).catch(() => '')).includes(text),
@@ -74,18 +75,18 @@ describe.skipIf(!canStartChromium)('a form in Chromium', () => {
       const url = `http://127.0.0.1:${shop.port}/new`
       try {
         const page = await browser.open(url)
-        await page.evaluate(`${CLICK}; void fetch('/running').then(() => ${CLICK})`)
+        await leave(page, `${CLICK}; void fetch('/running').then(() => ${CLICK})`)
         await shows(page, 'Receipt 1 paid=42')
-        await page.evaluate('window.isOld = true; location.reload()')
+        await leave(page, 'window.isOld = true; location.reload()')
         await shows(page, 'Receipt 1', '!window.isOld && document.body.innerText')
         expect(shop.seen).toMatchObject({ posts: 2, runs: 1 })
 
-        await page.evaluate('history.back()')
+        await leave(page, 'history.back()')
         await shows(page, 'Pay')
-        await page.evaluate(`document.forms[0].amount.value = '99'; ${CLICK}`)
+        await leave(page, `document.forms[0].amount.value = '99'; ${CLICK}`)
         await shows(page, 'This form was sent before')
         expect(await opened.count(shop.seen.name)).toBe(1)
-        await page.evaluate(CLICK)
+        await leave(page, CLICK)
         await shows(page, 'Receipt 2 paid=99')
         expect(await opened.count(shop.seen.name)).toBe(2)
       } finally {
