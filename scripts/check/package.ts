@@ -1,6 +1,8 @@
 /**
- * Package check, on the tarball that would be published: its contents, publint, attw, and an installation into an empty
+ * Package check, on the tarball that would be published: its contents, publint, and an installation into an empty
  * folder where every entry point is imported and type-checked and the command runs. Needs a build; needs no network.
+ *
+ * A release test gives `--all`, which adds attw and tries each compiler in each resolution.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -82,7 +84,8 @@ function deadLinks(files: readonly string[]): readonly string[] {
 
 /** It runs in CI only, so that the check needs no network elsewhere. */
 const OLDEST_COMPILER = resolve(ON_DEMAND.modules, 'node_modules/typescript/bin/tsc')
-const inCi = process.env['CI'] === 'true'
+const isAll = process.argv.includes('--all')
+const inCi = isAll || process.env['CI'] === 'true'
 
 /** With `declaration`, the compiler must be able to name these types through an entry point. */
 const INFERRED = `
@@ -122,9 +125,9 @@ function checkTypes(consumer: string): void {
     const isNode10 = moduleResolution === 'node10'
     // TypeScript 7 has no node10 any more, and 6 warns of its end.
     const patient = isNode10 ? ['--ignoreDeprecations', '6.0'] : []
-    run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer, ...patient])
+    if (isAll || isNode10) run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer, ...patient])
     if (!isNode10) run(resolve('node_modules/typescript-7/bin/tsc'), ['-p', consumer])
-    if (inCi) run(OLDEST_COMPILER, ['-p', consumer])
+    if (isAll || (inCi && moduleResolution === 'nodenext')) run(OLDEST_COMPILER, ['-p', consumer])
   }
   const others = inCi
     ? `, also with TypeScript ${run(OLDEST_COMPILER, ['--version']).replace('Version', '').trim()}`
@@ -148,9 +151,12 @@ try {
   const tarball = pack('.', folder)
   checkContents(tarball)
   run(bin('publint'), ['run', tarball, '--strict'])
-  // TypeScript cannot resolve YAML.
-  run(bin('attw'), [tarball, '--format', 'ascii', '--exclude-entrypoints', './docs/openapi.yaml'])
-  console.log('publint and attw have no complaint')
+  console.log('publint has no complaint')
+  if (isAll) {
+    // TypeScript cannot resolve YAML.
+    run(bin('attw'), [tarball, '--format', 'ascii', '--exclude-entrypoints', './docs/openapi.yaml'])
+    console.log('attw has no complaint')
+  }
 
   const consumer = join(folder, 'consumer')
   mkdirSync(consumer)

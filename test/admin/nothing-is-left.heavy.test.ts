@@ -18,7 +18,7 @@ import { holdClock } from '../support/held-clock.ts'
 import { keyOf } from '../support/scenes/card.ts'
 import { ACT, useShop } from '../support/scenes/encrypted-shop.ts'
 import { fc } from '../support/seeded-fast-check.ts'
-import { caseCount, sized } from '../support/sized.ts'
+import { caseCount, firstInCi, sized } from '../support/sized.ts'
 import { advance, empty } from '../support/tables.ts'
 import { Customer } from './customer.ts'
 import { ENCODINGS, FEATURES, JOB_CONTROLS, keyFor, type Stored, WAITS } from './features.ts'
@@ -93,7 +93,7 @@ const CONTROLS: Case = {
   cancels: true,
 }
 
-test.for([{}, { isEncrypted: false }, { cancels: false, redrives: true }])(
+test.for(firstInCi(1, [{}, { isEncrypted: false }, { cancels: false, redrives: true }]))(
   'T7: nothing is left of cancels, compensations, startMany and sleeping rows: %j',
   async (more) => {
     const drawn = { ...CONTROLS, ...more }
@@ -115,7 +115,7 @@ test('T7: a cancelled run can be ended and erased although a proof of its call i
   await check(drawn, await placeOf(drawn), () => {})
 })
 
-test.for([true, false])(
+test.for(firstInCi(1, [true, false]))(
   'T7: nothing is left of checked proofs, facts and repeats (encrypted: %s)',
   async (isEncrypted) => {
     const features = Object.keys(FEATURES).filter((name) => /^proof |repeats|filter/.test(name))
@@ -124,7 +124,7 @@ test.for([true, false])(
   },
 )
 
-test.for([{}, { isEncrypted: false }, { isEncrypted: false, redrives: true }])(
+test.for(firstInCi(1, [{}, { isEncrypted: false }, { isEncrypted: false, redrives: true }]))(
   'T7: nothing is left of compressed requests, other charsets and exact integers: %j',
   async (more) => {
     const drawn = { ...CONTROLS, features: Object.keys(ENCODINGS), cancels: false, ...more }
@@ -140,7 +140,7 @@ test.for([{}, { isEncrypted: false }, { isEncrypted: false, redrives: true }])(
   },
 )
 
-test.for([{ isInMemory: true }, {}, { isEncrypted: false, cancels: false, redrives: true }])(
+test.for(firstInCi(2, [{ isInMemory: true }, {}, { isEncrypted: false, cancels: false, redrives: true }]))(
   'T7: nothing is left of waits, signals, batches, children and paused work: %j',
   async (more) => {
     const drawn = { ...CONTROLS, features: Object.keys(WAITS), ...more }
@@ -183,7 +183,7 @@ if (sized(false, true)) {
     },
   )
 
-  test.for(['3', '4'] as const)(
+  test.for(firstInCi(1, ['3', '4'] as const))(
     'T7: nothing is left after an erasure through postgres.js %s, with transforms and own types',
     { timeout: 1_200_000 },
     async (major) => {

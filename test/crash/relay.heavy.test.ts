@@ -184,15 +184,15 @@ async function wrongRelay(read: (last: string) => string, writing: Writing): Pro
 
 const CONTROL = { writers: 12, keys: 25, forMs: 1_000, commitsMin: 2_000 }
 
-test('control: the same oracle catches a relay that reads on from the last seq', { timeout: 120_000 }, async () => {
-  const verdict = await wrongRelay(
-    (last) => `select seq, payload from ${SCHEMA}.outbox where seq > ${last} order by seq limit 1000`,
-    { ...CONTROL, url: database.url, seed: SEED },
-  )
-  expect(verdict.skipped.length + verdict.outOfOrder.length).toBeGreaterThan(0)
-})
-
 if (sized(false, false, true)) {
+  test('control: the same oracle catches a relay that reads on from the last seq', { timeout: 120_000 }, async () => {
+    const verdict = await wrongRelay(
+      (last) => `select seq, payload from ${SCHEMA}.outbox where seq > ${last} order by seq limit 1000`,
+      { ...CONTROL, url: database.url, seed: SEED },
+    )
+    expect(verdict.skipped.length + verdict.outOfOrder.length).toBeGreaterThan(0)
+  })
+
   test('control: the same oracle catches a relay that orders by transaction id', { timeout: 120_000 }, async () => {
     // The id of a subtransaction would do as well: it too is taken before the turn at the key.
     const verdict = await wrongRelay(

@@ -54,7 +54,7 @@ test.skipIf(sharedMongo === undefined).for(programs().filter(({ code }) => code.
 )
 // The tests of SQS run its program, on their server.
 const others = programs().filter(({ code }) => !needsBroker(code) && !/SQS_ENDPOINT|MONGODB_URL/.test(code))
-test.concurrent.for(everyNthInCi(3, others))(CLAIM, printsOutput)
+test.concurrent.for(everyNthInCi(5, others))(CLAIM, printsOutput)
 
 /** These are long explorations, so the release run has them, in ./explored-booking, ./explored-market and ./explored-subscriptions. */
 const LONG = ['explore.test.ts', 'market.test.ts', 'subscriptions.test.ts']

@@ -2,16 +2,21 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { withCompiled } from '../support/compiled-example.ts'
+import { firstInCi } from '../support/sized.ts'
 import { expressWithout, FOLDER, killTest, PASSED } from './kill-test.ts'
 
-test.each(['express-pg/server.cjs', 'express-drizzle/server.ts', 'nestjs-prisma/main.ts', 'nestjs-typeorm/main.ts'])(
-  '%s passes the kill test, and has one whole order',
-  async (file) => {
-    const { printed, rows } = await withCompiled(`${FOLDER}/${file}`, killTest)
-    expect(printed).toBe(PASSED)
-    expect(rows).toEqual([{ items: 2 }])
-  },
-)
+const APPLICATIONS = [
+  'express-pg/server.cjs',
+  'nestjs-prisma/main.ts',
+  'express-drizzle/server.ts',
+  'nestjs-typeorm/main.ts',
+]
+
+test.each(firstInCi(2, APPLICATIONS))('%s passes the kill test, and has one whole order', async (file) => {
+  const { printed, rows } = await withCompiled(`${FOLDER}/${file}`, killTest)
+  expect(printed).toBe(PASSED)
+  expect(rows).toEqual([{ items: 2 }])
+})
 
 test('the kill test names the tables that a plain pool writes to', async () => {
   await expect(killTest(expressWithout('db.cjs', /guardedPool(?=\()/))).rejects.toThrow(

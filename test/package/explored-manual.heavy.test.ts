@@ -49,32 +49,6 @@ const paidFor = (rows: string) => async (end: End) => {
 const ORDERS =
   'create table orders (id serial primary key, cents int, charge text, attempt int default 1, declined bool)'
 
-test('effects.md: an invoice is charged and booked once', async () => {
-  const open = block('docs/reference/effects.md', 'function pay(', 'pay')
-  await builtExplore({
-    ...EXPLORED,
-    tables: 'create table invoices (id text, charge text)',
-    app: (given: Given) => open(usual(given)),
-    start: ({ pay }: Shop) => pay('invoice-7', 4200),
-    check: paidFor('invoices'),
-  })
-})
-
-test("reference/effects.md: the shop's own key charges once", async () => {
-  const { code } =
-    fencesOf(readFileSync('docs/reference/effects.md', 'utf8')).find((one) => one.code.includes('key: `invoice:')) ?? {}
-  const charge = new AsyncFunction('op', 'invoice', 'createCharge', `${code}`)
-  await builtExplore({
-    ...EXPLORED,
-    app: usual,
-    start: ({ once, post }: Shop) =>
-      once.run({ ...ORDER, payload: null }, (op: unknown) =>
-        charge(op, { id: 7, cents: 4200 }, (request: object, key: string) => post('/charges', request, key)),
-      ),
-    check: (end: End) => kept(end) === (end.faults.includes('decline') ? 0 : 1),
-  })
-})
-
 test('service.md: an order is placed and paid once', async () => {
   const define = block('docs/guides/effects.md', 'const payment = once.define', 'payment')
   const route = block('docs/start/service.md', "app.post('/orders'", 'app, kinds: [payment]')
@@ -89,18 +63,6 @@ test('service.md: an order is placed and paid once', async () => {
     check: async (end: End) => (
       await paidFor('orders where charge is not null')(end), (await end.query('select from orders')).length === 1
     ),
-  })
-})
-
-test('finish.md: a route charges while the customer waits', async () => {
-  const open = block('docs/guides/finish.md', "app.post('/orders'", '')
-  const app = (given: Given) => open(usual(given))
-  await builtExplore({
-    ...EXPLORED,
-    tables: ORDERS,
-    app,
-    start: (shop: Shop) => send(shop, '/orders'),
-    check: paidFor('orders'),
   })
 })
 
@@ -122,6 +84,45 @@ test.for(firstInCi(1, ['free', 'taken']))('compensation.md: the card, the ledger
 })
 
 if (sized(false, false, true)) {
+  test('effects.md: an invoice is charged and booked once', async () => {
+    const open = block('docs/reference/effects.md', 'function pay(', 'pay')
+    await builtExplore({
+      ...EXPLORED,
+      tables: 'create table invoices (id text, charge text)',
+      app: (given: Given) => open(usual(given)),
+      start: ({ pay }: Shop) => pay('invoice-7', 4200),
+      check: paidFor('invoices'),
+    })
+  })
+
+  test("reference/effects.md: the shop's own key charges once", async () => {
+    const { code } =
+      fencesOf(readFileSync('docs/reference/effects.md', 'utf8')).find((one) => one.code.includes('key: `invoice:')) ??
+      {}
+    const charge = new AsyncFunction('op', 'invoice', 'createCharge', `${code}`)
+    await builtExplore({
+      ...EXPLORED,
+      app: usual,
+      start: ({ once, post }: Shop) =>
+        once.run({ ...ORDER, payload: null }, (op: unknown) =>
+          charge(op, { id: 7, cents: 4200 }, (request: object, key: string) => post('/charges', request, key)),
+        ),
+      check: (end: End) => kept(end) === (end.faults.includes('decline') ? 0 : 1),
+    })
+  })
+
+  test('finish.md: a route charges while the customer waits', async () => {
+    const open = block('docs/guides/finish.md', "app.post('/orders'", '')
+    const app = (given: Given) => open(usual(given))
+    await builtExplore({
+      ...EXPLORED,
+      tables: ORDERS,
+      app,
+      start: (shop: Shop) => send(shop, '/orders'),
+      check: paidFor('orders'),
+    })
+  })
+
   test('ledger.md: a wallet pays once for a purchase, and is never overdrawn', async () => {
     const open = block('docs/guides/ledger.md', "books.hold('customer:8')", 'buy')
     await builtExplore({

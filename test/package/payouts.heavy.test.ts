@@ -7,6 +7,7 @@ import { migratedDatabase } from '../support/database.ts'
 import type { Shop } from '../support/scenes/explored-checkout.ts'
 import { block, core, postgres } from '../support/scenes/manual-blocks.ts'
 import { SEED } from '../support/seeded-random.ts'
+import { sized } from '../support/sized.ts'
 import { advance } from '../support/tables.ts'
 
 const PAGE = 'docs/guides/payouts.md'
@@ -164,7 +165,7 @@ test('a return during a parked transfer is made after the redrive', async () => 
 })
 
 test(`returns, cancels and redrives in any order return exactly what is owed (SEED=${SEED})`, async () => {
-  const orders = Array.from({ length: 24 }, (_, at) => new Order(SEED, `order-${at}`, 'saga'))
+  const orders = Array.from({ length: sized(24, 10, 100) }, (_, at) => new Order(SEED, `order-${at}`, 'saga'))
   let isCalm = true
   const market = await marketplace((path, ref) => {
     const order = orders.find((one) => one.ref === ref) as Order

@@ -12,10 +12,9 @@ import { sized } from '../support/sized.ts'
 
 vi.setConfig({ testTimeout: 1_200_000, hookTimeout: 600_000 })
 
-/** The starters' own tests are explorations, so CI runs only the route's. It also has ./explored-checkout.heavy.test.ts. */
+/** CI has the route's starter, and the release run the others. CI also has ./explored-checkout.heavy.test.ts. */
 const isRelease = sized(false, false, true)
-const STARTERS = isRelease ? ['job', 'events', 'checkout'] : ['route', 'job', 'events']
-const TESTED = isRelease ? STARTERS : ['route']
+const STARTERS = isRelease ? ['job', 'events', 'checkout'] : ['route']
 const INVOICES = 'invoices: [ { order_id: 1, cents: 4200 } ]\n'
 const root = await mkdtemp(join(tmpdir(), 'starters-'))
 const env = {
@@ -54,7 +53,7 @@ beforeAll(async () => {
 })
 afterAll(() => rm(root, { recursive: true, force: true }))
 
-test.for(TESTED)('the test of the starter "%s" passes', async (starter) => {
+test.for(STARTERS)('the test of the starter "%s" passes', async (starter) => {
   expect((await npm(starter, ['test'])).stdout).toMatch(/pass 1\n. fail 0\n/)
 })
 
@@ -75,16 +74,6 @@ if (isRelease) {
     await writeFile(file, code.replace('send(mail, { idempotencyKey, ', 'send(mail, { '))
     await expect(npm('job', ['test'])).rejects.toMatchObject({ stdout: expect.stringContaining('without a key') })
   })
-} else {
-  test('the route answers a repeat with the first response, and sends the mail', async () => {
-    const printed = await serve('route')
-    const url = await printed(/(http:\S+\/orders)\n/)
-    const headers = { 'content-type': 'application/json', 'idempotency-key': 'tap-1' }
-    const send = async () => (await fetch(url, { method: 'POST', headers, body: '{"cents":4200}' })).text()
-    const order = await send()
-    expect([JSON.parse(order), await send()]).toEqual([{ id: expect.any(String), cents: 4200 }, order])
-    await printed(/mail for order [0-9a-f-]{36}/)
-  })
 
   test('the job sends its mail at the first start only', async () => {
     const { stdout } = await npm('job', ['start'])
@@ -100,5 +89,15 @@ if (isRelease) {
   test.skipIf(amqpUrl === null)('with RabbitMQ, a consumer writes the invoice', async () => {
     const { stdout } = await npm('events', ['start'], { AMQP_URL: amqpUrl })
     expect(stdout).toBe(`The event goes through RabbitMQ.\n${INVOICES}`)
+  })
+} else {
+  test('the route answers a repeat with the first response, and sends the mail', async () => {
+    const printed = await serve('route')
+    const url = await printed(/(http:\S+\/orders)\n/)
+    const headers = { 'content-type': 'application/json', 'idempotency-key': 'tap-1' }
+    const send = async () => (await fetch(url, { method: 'POST', headers, body: '{"cents":4200}' })).text()
+    const order = await send()
+    expect([JSON.parse(order), await send()]).toEqual([{ id: expect.any(String), cents: 4200 }, order])
+    await printed(/mail for order [0-9a-f-]{36}/)
   })
 }

@@ -11,7 +11,7 @@ import { piecesCase } from './messages.cases.ts'
 import { ACT, AGE_MS, drained, keys, type Loaded, operation, shopOn } from './shop.ts'
 import { takeOverCases } from './take-over.cases.ts'
 
-/** CI loads the newest database, and the release run the older ones. */
+/** CI loads the newest database. The release run has the older ones, and the worker of 0.3.0. */
 const isRelease = sized(false, false, true)
 const NEWEST = [{ commit: '3ea1344', minor: 6 }]
 const OLDER = [
@@ -89,7 +89,7 @@ describe.skipIf(sharedMongo === undefined).each(DATABASES)('the database of $com
   })
 })
 
-if (!isRelease) {
+if (isRelease) {
   describe.skipIf(sharedMongo === undefined)('two processes', () => {
     takeOverCases(async () => {
       const database = await openDatabase(sharedMongo)

@@ -1,6 +1,7 @@
 /** The option `declined`. The cases hold on every store. */
 import { expect, test, vi } from 'vitest'
 import { type EffectOptions, found, type LiveOp, notApplied, stillUnknown } from '../../../src/index.ts'
+import { sized } from '../../support/sized.ts'
 import { ACT, CANCELLED, DOWN, down, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
 import { answer, keyOf, listed, SOON, stateOf, WAITS } from './failure-setup.ts'
 
@@ -21,14 +22,27 @@ const charge = (op: LiveOp<unknown>, options: Options, name = 'charge') =>
     ...options,
   })
 
+function orderIn(shop: Shop, options: Options, after: (op: LiveOp<unknown>) => unknown = () => 'booked') {
+  const kind = shop.define((op) => charge(op, options).then(() => after(op)), SOON)
+  const run = () => kind.run(shop.job, WAITS)
+  const end = async () => [await run(), (await shop.steps())[0]?.state, await listed(shop)]
+  return { shop, kind, run, end }
+}
+
+/** A job builds on a person's proof after 30 seconds. Without `advance` the test waits for that. */
+export function personsProofCase(open: () => Shop, advance: (ms: number) => void = () => {}): void {
+  test('a decline from reconcile agrees with the "not applied" of a person', async () => {
+    const reconcile = vi.fn(() => found(FAILED)).mockReturnValueOnce(stillUnknown())
+    const { shop, run, end } = orderIn(open(), { delivery: 'reconciled', call: lost, reconcile, settleAfterMs: 0 })
+    await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, checkEvidence: true })
+    advance(30_000)
+    expect(await end()).toMatchObject([DECLINED, 'refused', []])
+  })
+}
+
 export function declinedCases(open: () => Shop): void {
-  function order(options: Options, after = (_op: LiveOp<unknown>): unknown => 'booked') {
-    const shop = open()
-    const kind = shop.define((op) => charge(op, options).then(() => after(op)), SOON)
-    const run = () => kind.run(shop.job, WAITS)
-    const end = async () => [await run(), (await shop.steps())[0]?.state, await listed(shop)]
-    return { shop, kind, run, end }
-  }
+  const order = (options: Options, after?: (op: LiveOp<unknown>) => unknown) => orderIn(open(), options, after)
 
   test('metrics get a decline as a refused call', async () => {
     const { shop, run } = order({})
@@ -60,13 +74,7 @@ export function declinedCases(open: () => Shop): void {
     expect(await end()).toMatchObject([DECLINED, 'refused', []])
   })
 
-  test('a decline from reconcile agrees with the "not applied" of a person', async () => {
-    const reconcile = vi.fn(() => found(FAILED)).mockReturnValueOnce(stillUnknown())
-    const { shop, run, end } = order({ delivery: 'reconciled', call: lost, reconcile, settleAfterMs: 0 })
-    await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
-    await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, checkEvidence: true })
-    expect(await end()).toMatchObject([DECLINED, 'refused', []])
-  })
+  if (sized(false, false, true)) personsProofCase(open)
 
   test('a decline that earlier code has stored as a result throws, and is not listed', async () => {
     const declined = vi.fn<NonNullable<Options['declined']>>(() => false)

@@ -8,6 +8,7 @@ import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { keyOf as secretOf } from '../../support/scenes/card.ts'
 import { ACT, Gate, Shop } from '../job/cancel/cancel.cases.ts'
+import { personsProofCase } from './declined.cases.ts'
 import { keyOf, listed } from './failure-setup.ts'
 import { providerFailureCases } from './provider-failures.cases.ts'
 import { lateRepeat } from './two-results.cases.ts'
@@ -17,7 +18,14 @@ const inMemory = () => memory() as Store<unknown>
 const failedFetch = (code: string) => new TypeError('fetch failed', { cause: { code } })
 const answer = (status: number) => new Response('{}', { status }) as never
 
-describe('memory', () => providerFailureCases(() => new Shop(inMemory())))
+describe('memory', () => {
+  providerFailureCases(() => new Shop(inMemory()))
+  const store = memory()
+  personsProofCase(
+    () => new Shop(store),
+    (ms) => store.database.advance(ms),
+  )
+})
 
 test.for(['keyed', 'at-most-once'] as const)(
   'I11: a late %s response is listed if the proof has a newer encryption key',

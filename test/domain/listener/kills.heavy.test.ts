@@ -14,6 +14,7 @@ import { eventually } from '../../support/eventually.ts'
 import { programOf } from '../../support/processes/program.ts'
 import { quickPglite } from '../../support/quick-pglite.ts'
 import { openShop, place, TABLES } from '../../support/scenes/listener-shop.ts'
+import { firstInCi, sized } from '../../support/sized.ts'
 import { advance } from '../../support/tables.ts'
 
 const STEP = Number(process.env['KILL_STEP'] ?? 7)
@@ -76,11 +77,13 @@ test(
   },
 )
 
-test.for([
-  ['handle', 70],
-  ['handle', 1],
-  ['handleBatch', 70],
-] as const)(
+test.for(
+  firstInCi(1, [
+    ['handle', 70],
+    ['handle', 1],
+    ['handleBatch', 70],
+  ] as const),
+)(
   'I15: with %s, an event that kills its process is the only one that uses up attempts (%d keys)',
   LONG,
   async ([kind, keys]) => {
@@ -119,13 +122,15 @@ test.for([
   },
 )
 
-test('listeners on the embedded database continue after a kill inside a handler', LONG, async () => {
-  const folder = await mkdtemp(join(tmpdir(), 'effectively-once-listeners-'))
-  onTestFinished(() => rm(folder, { recursive: true, force: true }))
-  const data = join(folder, 'data')
-  const { args, env } = await quickPglite('migrated')
-  expect(await isKilled([...args, await programOf('listeners-pglite.ts'), data], env)).toBe(true)
-  const pool = pglite(data, { quiet: true }) as unknown as pg.Pool
-  await expectEachOnce(pool, [1, 2, 3])
-  await pool.end()
-})
+if (sized(true, false, true)) {
+  test('listeners on the embedded database continue after a kill inside a handler', LONG, async () => {
+    const folder = await mkdtemp(join(tmpdir(), 'effectively-once-listeners-'))
+    onTestFinished(() => rm(folder, { recursive: true, force: true }))
+    const data = join(folder, 'data')
+    const { args, env } = await quickPglite('migrated')
+    expect(await isKilled([...args, await programOf('listeners-pglite.ts'), data], env)).toBe(true)
+    const pool = pglite(data, { quiet: true }) as unknown as pg.Pool
+    await expectEachOnce(pool, [1, 2, 3])
+    await pool.end()
+  })
+}

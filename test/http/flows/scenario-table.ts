@@ -21,7 +21,8 @@ export interface ScenarioTable {
   readonly gates: readonly World<unknown>['gate'][]
 }
 
-export function registerTable(table: ScenarioTable, part: Part): void {
+/** @param nth - Each adapter takes every nth case, and begins at another one than its neighbour. */
+export function registerTable(table: ScenarioTable, part: Part, nth = 1): void {
   for (const [store, harness] of Object.entries(STORES)) {
     // The stores share nothing, so one works while the other waits. The cases of one store share its clock.
     describe.concurrent(`${table.name} on ${store}`, () => {
@@ -40,8 +41,10 @@ export function registerTable(table: ScenarioTable, part: Part): void {
       for (const gate of table.gates) {
         const isQuick = (one: Scenario, adapter: Adapter): boolean =>
           gate === undefined && (adapter === ADAPTERS[0] || (store === 'memory' && table.ofFrameworks.includes(one)))
-        for (const adapter of ADAPTERS) {
-          const cases = table.cases.filter((one) => isQuick(one, adapter) === (part === 'quick'))
+        for (const [first, adapter] of ADAPTERS.entries()) {
+          const cases = table.cases.filter(
+            (one, at) => isQuick(one, adapter) === (part === 'quick') && (at + first) % nth === 0,
+          )
           if (cases.length === 0) continue
           describe.sequential(gate === undefined ? adapter.name : `${adapter.name}, gate: ${gate}`, () => {
             for (const one of cases)

@@ -14,8 +14,8 @@ const REFUSALS: Readonly<Record<string, RegExp>> = {
 }
 
 const refused = pinnedSkips(['pglite-refused'])
-/** PostgreSQL runs the same statements, so CI takes every third case. */
-const cases = everyNthInCi(3, storeCases)
+/** PostgreSQL runs the same statements, so CI takes every sixth case. */
+const cases = everyNthInCi(6, storeCases)
 
 // These wait long for their turn, so that a busy machine causes no refusal.
 runConformance(

@@ -9,7 +9,7 @@ import { progressCases } from '../../../tools/conformance/store/progress.cases.t
 import { retentionCases } from '../../../tools/conformance/store/retention.cases.ts'
 import { postgresJsHarness } from '../../support/harnesses/postgres-js.ts'
 import { DRIVERS, unusual } from '../../support/postgres-js.ts'
-import { sized } from '../../support/sized.ts'
+import { everyNthInCi, sized } from '../../support/sized.ts'
 import { runConformance } from './run.ts'
 
 const suites = [
@@ -24,7 +24,7 @@ const suites = [
 ]
 const cases = sized(
   [operationCases, inboxCases, outboxCases, jobCases].flatMap((suite) => suite.slice(0, 1)),
-  suites.flat(),
+  everyNthInCi(2, suites.flat()),
 )
 const usual = {
   'postgres.js 3, camelCase and own types': postgresJsHarness(DRIVERS[3], unusual(DRIVERS[3])),

@@ -3,8 +3,9 @@
  *
  * Every cell is a test, unless its row says why the way is exempt from that guard. A new guard needs a check for both tables.
  */
+
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { sized } from '../../../support/sized.ts'
+import { everyNthInCi, sized } from '../../../support/sized.ts'
 import { ACT } from '../cancel/cancel.cases.ts'
 import { afterRetention } from './family.cases.ts'
 import { type Guard, type Row, type Scene, SECRET } from './matrix-scene.ts'
@@ -182,7 +183,7 @@ function cells<Way extends Row>(
   guards: readonly Guard[],
   check: (guard: Guard, way: Way) => Promise<void>,
 ): void {
-  describe.each(ways)(`${table}: %s`, (_name, way) => {
+  describe.each(everyNthInCi(2, ways))(`${table}: %s`, (_name, way) => {
     test.each(guards.filter((guard) => way.exempt?.[guard] === undefined))('obeys %s', (guard) => check(guard, way))
   })
 }

@@ -7,7 +7,6 @@ import type { ExploredEnd, FakeProvider } from '../../tools/testing/index.ts'
 import { builtExplore, builtTesting, problemOf } from '../support/built-explore.ts'
 import { runExample } from '../support/example.ts'
 import type { Shop } from '../support/scenes/explored-checkout.ts'
-import { sized } from '../support/sized.ts'
 
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
@@ -47,7 +46,7 @@ const OPTIONS = {
     expect(booked).toHaveLength(1)
   },
   forMs: 30 * DAY_MS,
-  faultsMax: sized(1, 1, 2),
+  faultsMax: 2,
 }
 
 test('a deploy that adds a step without a version is found', async () => {
@@ -55,48 +54,46 @@ test('a deploy that adds a step without a version is found', async () => {
   expect(await problemOf({ ...OPTIONS, next, faultsMax: 1 })).toContain('STEP_CHANGED')
 })
 
-if (sized(false, false, true)) {
-  test.for([
-    ['a version', 'version: 2, handler: added, earlier: { 1: bill }'],
-    ['a list', 'version: 2, handler: added, earlier: { 1: [added, bill] }'],
-  ] as const)('a deploy that adds a step charges once, with %s', async ([name, options]) => {
-    await builtExplore({ ...OPTIONS, next: await nextWith(name.slice(2), options) })
-  })
+test.for([
+  ['a version', 'version: 2, handler: added, earlier: { 1: bill }'],
+  ['a list', 'version: 2, handler: added, earlier: { 1: [added, bill] }'],
+] as const)('a deploy that adds a step charges once, with %s', async ([name, options]) => {
+  await builtExplore({ ...OPTIONS, next: await nextWith(name.slice(2), options) })
+})
 
-  test('examples/tests/subscriptions.test.ts passes', async () => {
-    await expect(runExample('examples/tests/subscriptions.test.ts', {}, 1_100_000)).resolves.toBeDefined()
-  })
+test('examples/tests/subscriptions.test.ts passes', async () => {
+  await expect(runExample('examples/tests/subscriptions.test.ts', {}, 1_100_000)).resolves.toBeDefined()
+})
 
-  test('without forMs a subscription counts as endless, with that cure', async () => {
-    expect(await problemOf({ ...OPTIONS, forMs: undefined })).toContain('the option forMs')
-  })
+test('without forMs a subscription counts as endless, with that cure', async () => {
+  expect(await problemOf({ ...OPTIONS, forMs: undefined })).toContain('the option forMs')
+})
 
-  test('a loop over a list that a deploy changes is found, and one over a memo passes', async () => {
-    const [core, { postgres }] = await Promise.all(['', '/postgres'].map((name) => import(`effectively-once${name}`)))
-    const release =
-      (sellers: string[], hasMemo: boolean) =>
-      ({ pool }: Given) => {
-        const once = core.createOnce({ store: postgres(pool) })
-        const handler = async (op: Shop) => {
-          for (const seller of hasMemo ? await op.memo('sellers', () => sellers) : sellers) {
-            await op.transaction('pay', ({ tx }: Shop) =>
-              tx.query('insert into paid values ($1)', [seller]).then(() => {}),
-            )
-            await op.sleep('rest', DAY_MS)
-          }
+test('a loop over a list that a deploy changes is found, and one over a memo passes', async () => {
+  const [core, { postgres }] = await Promise.all(['', '/postgres'].map((name) => import(`effectively-once${name}`)))
+  const release =
+    (sellers: string[], hasMemo: boolean) =>
+    ({ pool }: Given) => {
+      const once = core.createOnce({ store: postgres(pool) })
+      const handler = async (op: Shop) => {
+        for (const seller of hasMemo ? await op.memo('sellers', () => sellers) : sellers) {
+          await op.transaction('pay', ({ tx }: Shop) =>
+            tx.query('insert into paid values ($1)', [seller]).then(() => {}),
+          )
+          await op.sleep('rest', DAY_MS)
         }
-        return { once, payout: once.define('payout', { key: String, handler }) }
       }
-    const options = (hasMemo: boolean) => ({
-      tables: 'create table paid (seller text)',
-      app: release(['B'], hasMemo),
-      next: release(['A', 'B'], hasMemo),
-      start: ({ payout }: Shop) => payout.add('march'),
-      check: async ({ query }: ExploredEnd<Shop, FakeProvider>) =>
-        (await query(`select from paid where seller = 'B'`)).length === 1,
-      faultsMax: 1,
-    })
-    expect(await problemOf(options(false))).toContain('the next release is deployed')
-    await builtExplore(options(true))
+      return { once, payout: once.define('payout', { key: String, handler }) }
+    }
+  const options = (hasMemo: boolean) => ({
+    tables: 'create table paid (seller text)',
+    app: release(['B'], hasMemo),
+    next: release(['A', 'B'], hasMemo),
+    start: ({ payout }: Shop) => payout.add('march'),
+    check: async ({ query }: ExploredEnd<Shop, FakeProvider>) =>
+      (await query(`select from paid where seller = 'B'`)).length === 1,
+    faultsMax: 1,
   })
-}
+  expect(await problemOf(options(false))).toContain('the next release is deployed')
+  await builtExplore(options(true))
+})
