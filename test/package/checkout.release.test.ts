@@ -16,7 +16,9 @@ test.for(['sold', 'refunded'])(
     const file = `examples/drills/checkout/${end}.drill.ts`
     const result = await (isAll ? drill(file, { databaseUrl: '' }) : drillDistinct(file))
     const windows = result.windows.filter(({ leftOut }) => !leftOut)
-    expect(failed({ ...result, windows }).filter((window) => !MISSED_RENEWAL.test(window))).toEqual([])
+    const wrong = failed({ ...result, windows }).filter((window) => !MISSED_RENEWAL.test(window))
+    // The record of `check:release` keeps only the message.
+    expect(wrong, wrong.join('; ')).toEqual([])
     expect(result.endedEarly).toBeUndefined()
     // Fewer mean that changes are no longer seen, so that different windows count as equal.
     expect(result.run).toBeGreaterThan(100)
