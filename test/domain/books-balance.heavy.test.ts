@@ -17,7 +17,7 @@ import { SEED } from '../support/seeded-random.ts'
 import { sized } from '../support/sized.ts'
 import { meaningless, misleading } from '../support/step-names.ts'
 
-/** The seasons in memory go on until each of these has happened; in CI, only those of the marketplace do. */
+/** The seasons in memory go on until each of these has happened. */
 const EVENTS = [
   'crash',
   'cancel during a call',
@@ -135,7 +135,7 @@ function told({ faults, ref, shape, delivery, twists, story }: Order): string {
 
 describe(`the books balance, or a person is told (SEED=${SEED})`, { timeout: 1_200_000 }, () => {
   test('in memory', async () => {
-    let missed = sized(EVENTS, [], EVENTS)
+    let missed = EVENTS
     for (let number = 0; number < sized(2, 2, 30) + (missed.length > 0 ? EXTRA_SEASONS_MAX : 0); number++) {
       const orders = await play(inMemory, number, { orders: 60 })
       missed = missed.filter((event) => !orders.some((order) => order.saw(event)))
@@ -178,7 +178,7 @@ describe(`they also balance with add, undo, declined, whenUnused, loops and chil
   const short = { isShort: true, orders: sized(16, 16, 48) }
 
   test('in memory', async () => {
-    let missed = sized(SHORT_EVENTS, [], SHORT_EVENTS)
+    let missed = SHORT_EVENTS
     for (let number = 0; number < sized(1, 1, 12) + (missed.length > 0 ? EXTRA_SEASONS_MAX : 0); number++) {
       const orders = await play(inMemory, 6_002 + number, { ...short, orders: 64 })
       missed = missed.filter((event) => !orders.some((order) => order.isShort && order.saw(event)))
