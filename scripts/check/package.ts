@@ -82,10 +82,10 @@ function deadLinks(files: readonly string[]): readonly string[] {
     )
 }
 
-/** It runs in CI only, so that the check needs no network elsewhere. */
+/** It runs only in CI and with `--all`, so that the check needs no network elsewhere. */
 const OLDEST_COMPILER = resolve(ON_DEMAND.modules, 'node_modules/typescript/bin/tsc')
 const isAll = process.argv.includes('--all')
-const inCi = isAll || process.env['CI'] === 'true'
+const usesOldest = isAll || process.env['CI'] === 'true'
 
 /** With `declaration`, the compiler must be able to name these types through an entry point. */
 const INFERRED = `
@@ -127,9 +127,9 @@ function checkTypes(consumer: string): void {
     const patient = isNode10 ? ['--ignoreDeprecations', '6.0'] : []
     if (isAll || isNode10) run(resolve('node_modules/typescript/bin/tsc'), ['-p', consumer, ...patient])
     if (!isNode10) run(resolve('node_modules/typescript-7/bin/tsc'), ['-p', consumer])
-    if (isAll || (inCi && moduleResolution === 'nodenext')) run(OLDEST_COMPILER, ['-p', consumer])
+    if (isAll || (usesOldest && moduleResolution === 'nodenext')) run(OLDEST_COMPILER, ['-p', consumer])
   }
-  const others = inCi
+  const others = usesOldest
     ? `, also with TypeScript ${run(OLDEST_COMPILER, ['--version']).replace('Version', '').trim()}`
     : ''
   console.log(`the types of every entry point compile for nodenext, node16, commonjs and bundlers${others}`)
@@ -145,7 +145,7 @@ const { fetch } = operatorConsole(once, { authorize: () => ({ name: 'check', rol
 const script = await (await fetch(new Request('http://127.0.0.1:1/?file=console.js'))).text()
 if (!script.includes('contains preact')) throw new Error(script)`
 
-if (inCi) await installOnDemand(ON_DEMAND.modules)
+if (usesOldest) await installOnDemand(ON_DEMAND.modules)
 const folder = mkdtempSync(join(tmpdir(), 'effectively-once-package-'))
 try {
   const tarball = pack('.', folder)

@@ -2,8 +2,8 @@
  * The matrix: each way to start a job (./ways-to-start.ts) and to run one (./ways-to-run.ts), against each guard.
  *
  * Every cell is a test, unless its row says why the way is exempt from that guard. A new guard needs a check for both tables.
+ * On PostgreSQL, CI takes every second row.
  */
-
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { everyNthInCi, sized } from '../../../support/sized.ts'
 import { ACT } from '../cancel/cancel.cases.ts'
