@@ -15,7 +15,7 @@ import { sameBoundary } from '../../tools/drill/run/boundary.ts'
 import { campaign, NO_FAULT } from '../../tools/drill/run/campaign.ts'
 import { ResultCollector } from '../../tools/drill/run/collect-results.ts'
 import { execute, PLAIN, plainRun } from '../../tools/drill/run/execute.ts'
-import { type FoundWindow, windowsOf } from '../../tools/drill/run/find-windows.ts'
+import { dependsOnTiming, type FoundWindow, windowsOf } from '../../tools/drill/run/find-windows.ts'
 import { openResources, type Resources } from '../../tools/drill/run/resources.ts'
 
 /** Windows that are equal to a chosen one are `leftOut` in the result. */
@@ -62,11 +62,11 @@ async function momentsOf(resources: Resources): Promise<readonly Moment[]> {
   return observation?.moments ?? []
 }
 
-/** One of each group of equal windows. A window whose place is not among the moments is equal to no other. */
+/** One of each group of equal windows. A window that a run may lack, or whose place is not among the moments, is equal to no other. */
 export function distinct(found: readonly FoundWindow[], moments: readonly Moment[]): readonly FoundWindow[] {
   const chosen = new Map<string, FoundWindow>()
   for (const one of found) {
-    const state = stateAt(one, moments) ?? one.name
+    const state = (dependsOnTiming(one.window) ? undefined : stateAt(one, moments)) ?? one.name
     const isLater = one.window.fault !== 'kill' && one.window.at?.side === 'before'
     if (isLater || !chosen.has(state)) chosen.set(state, one)
   }

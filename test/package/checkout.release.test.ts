@@ -4,9 +4,6 @@ import { drill } from '../../tools/drill/drill.ts'
 import { failed } from '../tools/drill/verdicts.ts'
 import { drillDistinct } from './checkout-windows.ts'
 
-/** A timer sends the renewals of a lease, so a slow first run has some that a later run lacks. */
-const MISSED_RENEWAL = /job_renew.*: not reached$/
-
 const isAll = process.env['CHECKOUT_WINDOWS'] === 'all'
 
 test.for(['sold', 'refunded'])(
@@ -16,7 +13,7 @@ test.for(['sold', 'refunded'])(
     const file = `examples/drills/checkout/${end}.drill.ts`
     const result = await (isAll ? drill(file, { databaseUrl: '' }) : drillDistinct(file))
     const windows = result.windows.filter(({ leftOut }) => !leftOut)
-    const wrong = failed({ ...result, windows }).filter((window) => !MISSED_RENEWAL.test(window))
+    const wrong = failed({ ...result, windows })
     // The record of `check:release` keeps only the message.
     expect(wrong, wrong.join('; ')).toEqual([])
     expect(result.endedEarly).toBeUndefined()

@@ -128,6 +128,13 @@ test.concurrent('R48: an exchange that no further run has is no window, and rais
   expect(result.passed).toBe(true)
 })
 
+test.concurrent('the renewal of a lease that no further run has is no window, and raises no alarm', async () => {
+  const result = await run(handler('slow-at-first'), ['reset before'])
+  expect(labels(result)).toEqual(expect.arrayContaining(['select effectively_once.job_renew', 'select job.held']))
+  expect(result.windows.filter(({ status }) => status === 'not reached')).toEqual([])
+  expect(result.passed).toBe(true)
+})
+
 test.concurrent('T15: no protocol reaches another machine, and the error of `start` shows what the handler printed', async () => {
   await expect(run(handler('guarded-protocols'), [])).rejects.toThrow(
     /did not start: Error: no server[\s\S]*The handler printed:(\n {2}the drill refuses a connection to .*){6}\n {2}0 connections$/,

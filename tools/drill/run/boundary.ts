@@ -8,6 +8,7 @@ import type { Answer, Step } from '../wire/codec.ts'
 import { EXCHANGE } from '../wire/exchanges.ts'
 import type { Facts } from '../wire/facts.ts'
 import { MYSQL } from '../wire/mysql.ts'
+import { LEASE_CHECK } from '../wire/statement.ts'
 
 /** The n-th step of this kind and label that one process takes. */
 export interface BoundaryName {
@@ -49,6 +50,10 @@ export interface Trace {
 /** Whether the step belongs to an unknown protocol. It may be a ping, which another run does not have. */
 export const isExchange = ({ kind, label }: Pick<Boundary, 'kind' | 'label'>): boolean =>
   kind === 'socket' && label === EXCHANGE
+
+/** Whether the step renews or checks a job's lease. A timer sends it, so a faster run does not have it. */
+export const isRenewal = ({ kind, label }: Pick<Boundary, 'kind' | 'label'>): boolean =>
+  kind === 'sql' && (label === LEASE_CHECK || /^select \S+\.job_renew$/.test(label))
 
 /** A statement for MySQL as a step of the kind `sql`, for the rules that hold for every database. Others stay unchanged. */
 export function asStatement<T extends Pick<Boundary, 'kind' | 'label'>>(step: T): T {

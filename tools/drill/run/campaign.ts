@@ -9,7 +9,7 @@ import { DrillRefused } from '../safety-checks.ts'
 import type { ResultCollector } from './collect-results.ts'
 import { commonWindows } from './common-windows.ts'
 import { execute, PLAIN, type RunResult } from './execute.ts'
-import { deliveryWindows, type FoundWindow, isAtExchange, pairsOf, windowsOf } from './find-windows.ts'
+import { deliveryWindows, dependsOnTiming, type FoundWindow, pairsOf, windowsOf } from './find-windows.ts'
 import { isGood } from './judge.ts'
 import { notTried } from './not-tried.ts'
 import { inPool } from './pool.ts'
@@ -118,8 +118,8 @@ async function runAll(
     }
     open -= 1
     if (run === undefined) return
-    // An exchange that no further run has was a ping.
-    if (!run.reached && isAtExchange(next.window) && isGood(run.verdict)) return collector.remove(next)
+    // A step that no further run has was a ping or a renewal, and no part of the handler's work.
+    if (!run.reached && dependsOnTiming(next.window) && isGood(run.verdict)) return collector.remove(next)
     const own = resultOf(next, run)
     const equals = chosen.filter(({ equalTo }) => equalTo === next.name)
     collector.add([own, ...equals.map((equal) => ({ ...own, ...equal, run: undefined }))])

@@ -13,7 +13,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { RequestDelivery } from '../file/format.ts'
 import { type Drill, isRequest } from '../file/validate.ts'
 import type { Side } from '../process/link.ts'
-import { asStatement, type Boundary, isExchange, type Trace } from './boundary.ts'
+import { asStatement, type Boundary, isExchange, isRenewal, type Trace } from './boundary.ts'
 import { type Placed, withoutEmptyPolls } from './polls.ts'
 import { type BoundaryFault, type Fault, type Injection, type Window, windowName } from './window.ts'
 
@@ -95,9 +95,9 @@ export function pairsOf(drill: Drill, first: Window, traces: readonly Trace[]): 
   )
 }
 
-/** Whether a fault of a window is at a step of an unknown protocol. */
-export function isAtExchange({ at, second }: Window): boolean {
-  return [at, second?.at].some((place) => place !== undefined && isExchange(place))
+/** Whether a fault of a window is at a step that another run may lack: a renewal, or an exchange, which may be a ping. */
+export function dependsOnTiming({ at, second }: Window): boolean {
+  return [at, second?.at].some((place) => place !== undefined && (isExchange(place) || isRenewal(place)))
 }
 
 function withEquals(found: readonly { window: Window; state: string | undefined }[]): readonly FoundWindow[] {
@@ -105,8 +105,8 @@ function withEquals(found: readonly { window: Window; state: string | undefined 
   return found.map(({ window, state }) => {
     const name = windowName(window)
     const equalTo = state === undefined ? undefined : first.get(state)
-    // A run may lack an exchange, so no other window relies on its verdict.
-    if (state !== undefined && equalTo === undefined && !isAtExchange(window)) first.set(state, name)
+    // No window relies on the verdict of one that a run may lack.
+    if (state !== undefined && equalTo === undefined && !dependsOnTiming(window)) first.set(state, name)
     return equalTo === undefined ? { window, name } : { window, name, equalTo }
   })
 }

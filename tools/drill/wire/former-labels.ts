@@ -7,7 +7,7 @@
  * @module
  */
 
-import { labelOfParts, ownName, statementLabel } from './statement.ts'
+import { LEASE_CHECK, labelOfParts, ownName, statementLabel } from './statement.ts'
 
 const PREFIX = 'effectively-once:'
 
@@ -46,7 +46,8 @@ export function formerLabels(text: string): readonly string[] {
 
 function formerOwnLabels(text: string): readonly string[] {
   const name = ownName(text)
-  if (name?.startsWith(PREFIX) !== true) return []
+  // The lease check shared its label with other statements, and a token means one of those.
+  if (name?.startsWith(PREFIX) !== true || statementLabel(text) === LEASE_CHECK) return []
   // Earlier releases ignored the name in the comment.
   const unnamed = statementLabel(text.replace(name, ''))
   const former = FORMER_TEXTS.get(name.slice(PREFIX.length)) ?? []

@@ -11,6 +11,9 @@ const NUMBERED_SAVEPOINT = /^savepoint (?:[\da-f]{8}-[\w-]+|trx\d+)$/
 const CODE_BLOCK = /^\s*(?:do|create (?:or replace )?function\b[^$]*)\s*\$\w*\$/i
 const WRITE = /(?<!\bfor (?:no key )?)\b(insert into|delete from|update|merge into)(?: only)? ([\w$.]+)/
 
+/** The label of the statement that follows the renewal of a locked lease. */
+export const LEASE_CHECK = 'select job.held'
+
 /** The statement without its values: `insert into orders`, `select from users for update`, `COMMIT`. */
 export function statementLabel(text: string): string {
   const label = labelOfParts(text).replace(NUMBERED_SAVEPOINT, 'savepoint')
@@ -58,6 +61,8 @@ function oneLabel(statement: string, ours: string | undefined): string {
   }
   // Their first table would make them look like reads.
   if (ours === 'job.enqueue_new' || ours === 'job.enqueue_list') return `select ${ours}`
+  // A timer sends it, so under the label of other statements it would change their numbers from run to run.
+  if (ours === 'job.held') return LEASE_CHECK
   const writes = WRITE.exec(lower)
   if (writes !== null && !/^select\b/.test(lower)) return `${writes[1]} ${writes[2]}`
   const from = /^(?:select|with)\b[\s\S]*?\bfrom ([\w$.]+)/.exec(lower.replaceAll(NO_TABLE, ''))
