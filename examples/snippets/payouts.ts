@@ -25,11 +25,14 @@ function post(path: string, request: { amount: number; of: string }, idempotency
   payments.set(idempotencyKey, payment)
   return payment
 }
-const restOf = (payment: string) =>
-  [...payments.values()].reduce(
-    (rest, { id, of, amount }) => rest + (id === payment ? amount : of === payment ? -amount : 0),
-    0,
-  )
+const restOf = async (payment: string, exceptKey?: string) =>
+  [...payments]
+    .filter(([key]) => key !== exceptKey)
+    .reduce(
+      (rest, [, { id, of, amount }]) =>
+        rest + (id === payment ? amount : of === payment ? -amount : 0),
+      0,
+    )
 async function returnOf(_id: string) {
   const { rows } = await pool.query<{ charge: string; transfer: string }>('select * from sales')
   if (rows[0] === undefined) throw new Error('the sale is not booked yet')
@@ -58,7 +61,7 @@ async function giveBack(
   const rest = await op.effect(`rest-for-${name}`, {
     request: payment,
     delivery: 'at-least-once',
-    call: restOf,
+    call: () => restOf(payment),
   })
   const part = await op.transaction(`reserve-${name}`, async ({ tx }) => {
     const { rows } = await tx.query<{ cents: number }>(
@@ -70,7 +73,20 @@ async function giveBack(
     await tx.query('update rests set cents = cents - $2 where payment = $1', [payment, cents])
     return cents
   })
-  if (part > 0) await op.effect(name, move(direction, `/${name}s`, part, payment))
+  if (part <= 0) return
+  await op.effect(name, {
+    ...move(direction, `/${name}s`, part, payment),
+    async call(request, { idempotencyKey }) {
+      // A redrive may come days after the reservation.
+      const left = (await restOf(payment, idempotencyKey)) - part
+      const { rowCount } = await pool.query(
+        'select from rests where payment = $1 and cents <= $2',
+        [payment, left],
+      )
+      if (rowCount === 0) return Response.json({ code: 'returned_by_hand' }, { status: 422 })
+      return post(`/${name}s`, request, idempotencyKey)
+    },
+  })
 }
 
 const refund = once.defineRefund('charge.refund', {
@@ -124,7 +140,7 @@ async function report(what: string) {
   await worker.drain()
   const parked = await once.admin.unfinished({ states: ['parked'] })
   console.log(
-    `${what}: paid ${restOf('/charges/order-7')}, passed on ${restOf('/transfers/ann')}, parked ${parked.length}`,
+    `${what}: paid ${await restOf('/charges/order-7')}, passed on ${await restOf('/transfers/ann')}, parked ${parked.length}`,
   )
   return parked
 }

@@ -46,21 +46,20 @@ async function marketplace(faultOf: (path: string, order: string) => Fault) {
     if (fault === 'lost answer') throw Object.assign(new Error('timed out'), { code: 'ETIMEDOUT' })
     return record.get(key)
   }
-  const restOf = (payment: string) =>
-    [...record.values()].reduce(
-      (sum, { id, of, amount }) => sum + (id === payment ? amount : of === payment ? -amount : 0),
-      0,
-    )
+  const restOf = (payment: string, exceptKey?: string) =>
+    [...record]
+      .filter(([key]) => key !== exceptKey)
+      .reduce((sum, [, { id, of, amount }]) => sum + (id === payment ? amount : of === payment ? -amount : 0), 0)
   const returnOf = async (id: string) => {
     const [order, , cents] = id.split(' ')
     const [sold] = (await pool.query('select charge, transfer from sales where id = $1', [order])).rows
     if (sold === undefined) throw new Error('the sale is not booked yet')
     return { ...sold, cents: Number(cents) }
   }
-  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, post, restOf, returnOf })
+  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, pool, post, restOf, returnOf })
   const { sale, partRefund, startReturn } = await block(PAGE, 'const startReturn =', 'partRefund, startReturn')(selling)
 
-  const open = (...states: string[]): Promise<{ id: string; kind: string }[]> =>
+  const open = (...states: string[]): Promise<{ id: string; kind: string; key: string; reason: string }[]> =>
     once.admin.unfinished({ states, limit: 1_000 })
   return {
     once,
@@ -70,7 +69,8 @@ async function marketplace(faultOf: (path: string, order: string) => Fault) {
     open,
     sell: (order: string) => sale.add({ id: order, seller: order, cents: PRICE }),
     restsOf: (order: string) => [restOf(`/charges/${order}`), restOf(`/transfers/${order}`)],
-    refundByHand: (order: string, amount: number) => post('/refunds', { amount, of: `/charges/${order}` }, 'by hand'),
+    refundByHand: (order: string, amount: number) =>
+      record.set(`by hand ${record.size}`, { id: 'by hand', amount, of: `/charges/${order}` }),
     async work() {
       // The second turn makes the retries. Moving the clock under a worker could deadlock.
       for (const ms of [600_000, 0]) {
@@ -150,6 +150,27 @@ test('a return whose refund is settled by hand still reverses the share of the s
   expect([market.restsOf('a'), await market.open('parked')]).toEqual([[7_000, 6_300], []])
 })
 
+test.for([
+  { what: 'return', byHand: 3_000 },
+  { what: 'cancel', byHand: 2_000 },
+])('a parked $what is not sent after a refund by hand, and its reason says so', async ({ what, byHand }) => {
+  let hasFunds = false
+  const market = await marketplace((path) => (path === '/refunds' && !hasFunds ? 'no funds' : undefined))
+  await market.sell('a')
+  await market.work()
+  await (what === 'return' ? market.startReturn('a first 3000') : market.sale.cancel('a'))
+  await market.work()
+
+  hasFunds = true
+  market.refundByHand('a', byHand)
+  await market.redrive()
+  await market.work()
+  expect(market.restsOf('a')[0]).toBe(PRICE - byHand)
+  expect((await market.open('parked')).map(({ reason }) => reason)).toEqual([
+    expect.stringContaining('returned_by_hand'),
+  ])
+})
+
 test('a return during a parked transfer is made after the redrive', async () => {
   let hasFunds = false
   const market = await marketplace((path) => (path === '/transfers' && !hasFunds ? 'no funds' : undefined))
@@ -203,4 +224,41 @@ test(`returns, cancels and redrives in any order return exactly what is owed (SE
   })
   expect(orders.map(({ ref }) => market.restsOf(ref))).toEqual(owed)
   expect(await refundJobs()).toEqual([])
+})
+
+test(`refunds by hand between returns, cancels and redrives never add up to more than was paid (SEED=${SEED})`, async () => {
+  const orders = Array.from({ length: sized(24, 10, 100) }, (_, at) => new Order(SEED, `order-${at}`, 'saga'))
+  let isCalm = true
+  const market = await marketplace((path, ref) => {
+    const order = orders.find((one) => one.ref === ref) as Order
+    return isCalm
+      ? undefined
+      : order.pick(`${path} ${order.count(path)}`, ['no funds', 'lost answer', undefined] as const)
+  })
+  for (const { ref } of orders) await market.sell(ref)
+  await market.work()
+
+  isCalm = false
+  for (const round of ROUNDS) {
+    for (const order of orders) {
+      const byHand = Math.min(order.pick(`by hand in ${round}`, [0, 1_500]), market.restsOf(order.ref)[0] as number)
+      market.refundByHand(order.ref, byHand)
+      if (order.pick('cancels in', ROUNDS) === round) await market.sale.cancel(order.ref)
+      else await market.startReturn(`${order.ref} ${round} 4000`)
+    }
+    await market.redrive()
+    await market.work()
+  }
+  isCalm = true
+  for (const _ of ROUNDS) {
+    await market.redrive()
+    await market.work()
+  }
+
+  const left = await market.open('processing', 'unknown', 'parked')
+  const unsettled = orders.filter(({ ref }) => market.restsOf(ref)[0] !== 0)
+  expect(unsettled.filter(({ ref }) => (market.restsOf(ref)[0] as number) < 0)).toEqual([])
+  // Money that is still owed waits for a person.
+  expect(unsettled.filter(({ ref }) => !left.some(({ key }) => key.split(/[ /]/).includes(ref)))).toEqual([])
+  expect(left.map(({ reason }) => reason)).toContainEqual(expect.stringContaining('returned_by_hand'))
 })
