@@ -25,14 +25,12 @@ function post(path: string, request: { amount: number; of: string }, idempotency
   payments.set(idempotencyKey, payment)
   return payment
 }
-const restOf = async (payment: string, exceptKey?: string) =>
-  [...payments]
-    .filter(([key]) => key !== exceptKey)
-    .reduce(
-      (rest, [, { id, of, amount }]) =>
-        rest + (id === payment ? amount : of === payment ? -amount : 0),
-      0,
-    )
+const restOf = async (payment: string) =>
+  [...payments.values()].reduce(
+    (rest, { id, of, amount }) => rest + (id === payment ? amount : of === payment ? -amount : 0),
+    0,
+  )
+const byHandOf = async (_payment: string) => 0
 async function returnOf(_id: string) {
   const { rows } = await pool.query<{ charge: string; transfer: string }>('select * from sales')
   if (rows[0] === undefined) throw new Error('the sale is not booked yet')
@@ -58,10 +56,10 @@ async function giveBack(
   most = Infinity,
 ) {
   const name = direction === 'in' ? 'reversal' : 'refund'
-  const rest = await op.effect(`rest-for-${name}`, {
+  const { byHand, rest } = await op.effect(`rest-for-${name}`, {
     request: payment,
     delivery: 'at-least-once',
-    call: () => restOf(payment),
+    call: async () => ({ byHand: await byHandOf(payment), rest: await restOf(payment) }),
   })
   const part = await op.transaction(`reserve-${name}`, async ({ tx }) => {
     const { rows } = await tx.query<{ cents: number }>(
@@ -76,16 +74,10 @@ async function giveBack(
   if (part <= 0) return
   await op.effect(name, {
     ...move(direction, `/${name}s`, part, payment),
-    async call(request, { idempotencyKey }) {
-      // A redrive may come days after the reservation.
-      const left = (await restOf(payment, idempotencyKey)) - part
-      const { rowCount } = await pool.query(
-        'select from rests where payment = $1 and cents <= $2',
-        [payment, left],
-      )
-      if (rowCount === 0) return Response.json({ code: 'returned_by_hand' }, { status: 422 })
-      return post(`/${name}s`, request, idempotencyKey)
-    },
+    call: async (request, { idempotencyKey }) =>
+      (await byHandOf(payment)) > byHand
+        ? Response.json({ code: 'returned_by_hand' }, { status: 422 })
+        : post(`/${name}s`, request, idempotencyKey),
   })
 }
 

@@ -46,17 +46,20 @@ async function marketplace(faultOf: (path: string, order: string) => Fault) {
     if (fault === 'lost answer') throw Object.assign(new Error('timed out'), { code: 'ETIMEDOUT' })
     return record.get(key)
   }
-  const restOf = (payment: string, exceptKey?: string) =>
-    [...record]
-      .filter(([key]) => key !== exceptKey)
-      .reduce((sum, [, { id, of, amount }]) => sum + (id === payment ? amount : of === payment ? -amount : 0), 0)
+  const restOf = (payment: string) =>
+    [...record.values()].reduce(
+      (sum, { id, of, amount }) => sum + (id === payment ? amount : of === payment ? -amount : 0),
+      0,
+    )
+  const byHandOf = (payment: string) =>
+    [...record.values()].reduce((sum, { id, of, amount }) => sum + (id === 'by hand' && of === payment ? amount : 0), 0)
   const returnOf = async (id: string) => {
     const [order, , cents] = id.split(' ')
     const [sold] = (await pool.query('select charge, transfer from sales where id = $1', [order])).rows
     if (sold === undefined) throw new Error('the sale is not booked yet')
     return { ...sold, cents: Number(cents) }
   }
-  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, pool, post, restOf, returnOf })
+  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, post, restOf, byHandOf, returnOf })
   const { sale, partRefund, startReturn } = await block(PAGE, 'const startReturn =', 'partRefund, startReturn')(selling)
 
   const open = (...states: string[]): Promise<{ id: string; kind: string; key: string; reason: string }[]> =>
@@ -170,6 +173,26 @@ test.for([
     expect.stringContaining('returned_by_hand'),
   ])
 })
+
+test.for(['a second 1000', 'cancel'])(
+  'after a refund by hand, neither a parked return nor "%s" beside it is sent',
+  async (other) => {
+    let hasFunds = false
+    const market = await marketplace((path) => (path === '/refunds' && !hasFunds ? 'no funds' : undefined))
+    await market.sell('a')
+    await market.work()
+    await market.startReturn('a first 500')
+    await market.work()
+    await (other === 'cancel' ? market.sale.cancel('a') : market.startReturn(other))
+    await market.work()
+
+    hasFunds = true
+    market.refundByHand('a', 500)
+    await market.redrive()
+    await market.work()
+    expect([market.restsOf('a')[0], (await market.open('parked')).length]).toEqual([9_500, 2])
+  },
+)
 
 test('a return during a parked transfer is made after the redrive', async () => {
   let hasFunds = false
