@@ -146,10 +146,22 @@ export class Operator {
     for (const call of calls) {
       const order = await this.#lookAt(call)
       order.note(inBulk ? 'bulk account' : 'account', `${call.effect}, ${call.cause}`)
-      if (!inBulk) await this.#admin.accountFor({ providerKey: call.providerKey }, ACT)
+      if (!inBulk) await this.#accountForOne(order, call)
     }
     if (!inBulk) return
     for (const effect of new Set(calls.map((call) => call.effect))) await this.#admin.accountForAll({ effect }, BULK)
+  }
+
+  /** No order is charged twice, but beside an older worker the package cannot always tell. It then asks for a version. */
+  async #accountForOne(order: Order, { providerKey }: ListedCall): Promise<void> {
+    try {
+      await this.#admin.accountFor({ providerKey }, ACT)
+    } catch (error) {
+      const ifVersion = /pass (\w+) as ifVersion/.exec(String(error))?.[1]
+      if (ifVersion === undefined) throw error
+      if (this.#world.plan.beside === undefined) order.faults.add('false alarm: several results')
+      order.note('account with its version', await this.#admin.accountFor({ providerKey }, { ...ACT, ifVersion }))
+    }
   }
 
   async #lookAt(call: ListedCall): Promise<Order> {
