@@ -177,7 +177,8 @@ test('jobs that come one by one take one claim each', async () => {
   await worker.drain()
   const claims = vi.spyOn(store.jobs, 'claimDue')
   for (let count = 1; count <= 10; count++) {
-    await kind.start(job())
+    // The id of one key in 16 looks like that of a later run, and costs a second claim. Random keys would have any number of them.
+    await kind.start({ ...job(), key: `mail-${count}` })
     await eventually('the job has ended', () => completed === count && worker.health().running === 0)
   }
   expect(claims.mock.calls.length).toBeLessThanOrEqual(12)
