@@ -30,7 +30,7 @@ const restOf = async (payment: string) =>
     (rest, { id, of, amount }) => rest + (id === payment ? amount : of === payment ? -amount : 0),
     0,
   )
-const byHandOf = async (_payment: string) => 0
+const hasReturnByHand = async (_payment: string) => false
 async function returnOf(_id: string) {
   const { rows } = await pool.query<{ charge: string; transfer: string }>('select * from sales')
   if (rows[0] === undefined) throw new Error('the sale is not booked yet')
@@ -56,10 +56,10 @@ async function giveBack(
   most = Infinity,
 ) {
   const name = direction === 'in' ? 'reversal' : 'refund'
-  const { byHand, rest } = await op.effect(`rest-for-${name}`, {
+  const rest = await op.effect(`rest-for-${name}`, {
     request: payment,
     delivery: 'at-least-once',
-    call: async () => ({ byHand: await byHandOf(payment), rest: await restOf(payment) }),
+    call: restOf,
   })
   const part = await op.transaction(`reserve-${name}`, async ({ tx }) => {
     const { rows } = await tx.query<{ cents: number }>(
@@ -75,7 +75,7 @@ async function giveBack(
   await op.effect(name, {
     ...move(direction, `/${name}s`, part, payment),
     call: async (request, { idempotencyKey }) =>
-      (await byHandOf(payment)) > byHand
+      (await hasReturnByHand(payment))
         ? Response.json({ code: 'returned_by_hand' }, { status: 422 })
         : post(`/${name}s`, request, idempotencyKey),
   })

@@ -51,15 +51,15 @@ async function marketplace(faultOf: (path: string, order: string) => Fault) {
       (sum, { id, of, amount }) => sum + (id === payment ? amount : of === payment ? -amount : 0),
       0,
     )
-  const byHandOf = (payment: string) =>
-    [...record.values()].reduce((sum, { id, of, amount }) => sum + (id === 'by hand' && of === payment ? amount : 0), 0)
+  const hasReturnByHand = (payment: string) =>
+    [...record.values()].some(({ id, of, amount }) => id === 'by hand' && of === payment && amount > 0)
   const returnOf = async (id: string) => {
     const [order, , cents] = id.split(' ')
     const [sold] = (await pool.query('select charge, transfer from sales where id = $1', [order])).rows
     if (sold === undefined) throw new Error('the sale is not booked yet')
     return { ...sold, cents: Number(cents) }
   }
-  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, post, restOf, byHandOf, returnOf })
+  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, post, restOf, hasReturnByHand, returnOf })
   const { sale, partRefund, startReturn } = await block(PAGE, 'const startReturn =', 'partRefund, startReturn')(selling)
 
   const open = (...states: string[]): Promise<{ id: string; kind: string; key: string; reason: string }[]> =>
@@ -126,7 +126,7 @@ test.for([3_000, PRICE])(
   },
 )
 
-test("a cancel leaves out a refund from the provider's dashboard", async () => {
+test("after a refund in the provider's dashboard, a cancel reverses the transfer and parks its refund", async () => {
   const market = await marketplace(() => undefined)
   await market.sell('a')
   await market.work()
@@ -135,7 +135,26 @@ test("a cancel leaves out a refund from the provider's dashboard", async () => {
   market.refundByHand('a', 500)
   await market.sale.cancel('a')
   await market.work()
-  expect(market.restsOf('a')).toEqual([0, 0])
+  expect(market.restsOf('a')).toEqual([6_500, 0])
+  expect(await market.open('parked')).toMatchObject([
+    { kind: 'charge.refund', reason: expect.stringContaining('returned_by_hand') },
+  ])
+})
+
+test('a return that is paid by hand before its job has reserved anything is not paid again', async () => {
+  let hasFunds = false
+  const market = await marketplace((path) => (path === '/transfers' && !hasFunds ? 'no funds' : undefined))
+  await market.sell('a')
+  await market.work()
+  await market.startReturn('a first 3000')
+  await market.work()
+
+  hasFunds = true
+  market.refundByHand('a', 3_000)
+  await market.redrive()
+  await market.work()
+  expect(market.restsOf('a')).toEqual([7_000, 6_300])
+  expect(await market.open('parked')).toMatchObject([{ kind: 'return.refund' }])
 })
 
 test('a return whose refund is settled by hand still reverses the share of the seller', async () => {
