@@ -106,14 +106,18 @@ describe('on a guarded pool', () => {
 
   test('failing queries at the same time undo no job', async () => {
     const { once, pay, job, payments } = shopOn(store)
-    await once.transaction(fresh(), async () => {
-      let isStarted = false
-      const starting = pay.start(job('a')).finally(() => (isStarted = true))
-      do await pool.query('select 1 / 0').catch(() => {})
-      while (!isStarted)
-      return await starting
-    })
-    expect(await payments()).toEqual(['a'])
+    // A single start may slip between two queries.
+    const keys = [...'abcdefghijklmnopqrst']
+    for (const key of keys) {
+      await once.transaction(fresh(), async () => {
+        let isStarted = false
+        const starting = pay.start(job(key)).finally(() => (isStarted = true))
+        do await pool.query('select 1 / 0').catch(() => {})
+        while (!isStarted)
+        return await starting
+      })
+    }
+    expect(await payments()).toEqual(keys)
   })
 
   test('a start that follows a query which is not awaited commits with the work', async () => {
