@@ -107,7 +107,7 @@ describe('on a guarded pool', () => {
   test('failing queries at the same time undo no job', async () => {
     const { once, pay, job, payments } = shopOn(store)
     // A single start may slip between two queries.
-    const keys = [...'abcdefghijklmnopqrst']
+    const keys = Array.from({ length: 20 }, (_, at) => `order-${10 + at}`)
     for (const key of keys) {
       await once.transaction(fresh(), async () => {
         let isStarted = false
