@@ -157,15 +157,23 @@ test('a return that is paid by hand before its job has reserved anything is not 
   expect(await market.open('parked')).toMatchObject([{ kind: 'return.refund' }])
 })
 
-test('a return whose refund is settled by hand still reverses the share of the seller', async () => {
+/** Sells order `a`, and makes these returns or its cancel while the provider refuses refunds. Then it has funds again. */
+async function withParkedRefunds(...acts: string[]) {
   let hasFunds = false
   const market = await marketplace((path) => (path === '/refunds' && !hasFunds ? 'no funds' : undefined))
   await market.sell('a')
   await market.work()
-  await market.startReturn('a first 3000')
-  await market.work()
-
+  for (const act of acts) {
+    await (act === 'cancel' ? market.sale.cancel('a') : market.startReturn(act))
+    await market.work()
+  }
+  expect(await market.open('parked')).toHaveLength(acts.length)
   hasFunds = true
+  return market
+}
+
+test('a return whose refund is settled by hand still reverses the share of the seller', async () => {
+  const market = await withParkedRefunds('a first 3000')
   market.refundByHand('a', 3_000)
   await market.partRefund.cancel('a first 3000')
   await market.work()
@@ -173,45 +181,20 @@ test('a return whose refund is settled by hand still reverses the share of the s
 })
 
 test.for([
-  { what: 'return', byHand: 3_000 },
-  { what: 'cancel', byHand: 2_000 },
-])('a parked $what is not sent after a refund by hand, and its reason says so', async ({ what, byHand }) => {
-  let hasFunds = false
-  const market = await marketplace((path) => (path === '/refunds' && !hasFunds ? 'no funds' : undefined))
-  await market.sell('a')
-  await market.work()
-  await (what === 'return' ? market.startReturn('a first 3000') : market.sale.cancel('a'))
-  await market.work()
-
-  hasFunds = true
+  { acts: ['a first 3000'], byHand: 3_000 },
+  { acts: ['cancel'], byHand: 2_000 },
+  { acts: ['a first 500', 'a second 1000'], byHand: 500 },
+  { acts: ['a first 500', 'cancel'], byHand: 500 },
+])('after a refund by hand, no parked refund of $acts is sent, and each reason says so', async ({ acts, byHand }) => {
+  const market = await withParkedRefunds(...acts)
   market.refundByHand('a', byHand)
   await market.redrive()
   await market.work()
   expect(market.restsOf('a')[0]).toBe(PRICE - byHand)
-  expect((await market.open('parked')).map(({ reason }) => reason)).toEqual([
-    expect.stringContaining('returned_by_hand'),
-  ])
+  expect((await market.open('parked')).map(({ reason }) => reason)).toEqual(
+    acts.map(() => expect.stringContaining('returned_by_hand')),
+  )
 })
-
-test.for(['a second 1000', 'cancel'])(
-  'after a refund by hand, neither a parked return nor "%s" beside it is sent',
-  async (other) => {
-    let hasFunds = false
-    const market = await marketplace((path) => (path === '/refunds' && !hasFunds ? 'no funds' : undefined))
-    await market.sell('a')
-    await market.work()
-    await market.startReturn('a first 500')
-    await market.work()
-    await (other === 'cancel' ? market.sale.cancel('a') : market.startReturn(other))
-    await market.work()
-
-    hasFunds = true
-    market.refundByHand('a', 500)
-    await market.redrive()
-    await market.work()
-    expect([market.restsOf('a')[0], (await market.open('parked')).length]).toEqual([9_500, 2])
-  },
-)
 
 test('a return during a parked transfer is made after the redrive', async () => {
   let hasFunds = false
