@@ -20,7 +20,7 @@ create table :schema.step (
   result text,
   -- Fence of the owner that wrote it last.
   fence bigint not null,
-  created_at timestamptz not null default clock_timestamp(),
+  created_at timestamptz not null default clock_timestamp() + '00:00:00.000001'::interval,
   -- From here on effects only. The request is sent as it stands here on every attempt (I10).
   delivery text,
   request text,

@@ -52,4 +52,4 @@ select job.id, job.scope, job.kind, job.state = 'succeeded' as "hasSucceeded", /
 from :schema.operation job
 where job.id = any(:ids::uuid[]) and exists (
   select from :schema.unaccounted
-  where operation_id = job.id and found_at > job.created_at and accounted_at is null and cause is not null);
+  where operation_id = job.id and found_at >= job.created_at and accounted_at is null and cause is not null);
