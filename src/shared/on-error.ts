@@ -81,11 +81,14 @@ export class ErrorChannel {
   failed(code: string, facts: WarningFacts, request?: unknown): void {
     if (!this.isHeard) return
     const error = originalOf(facts.error)
-    const passed = this.#passedLike(error)
-    if (request !== undefined && passed.get(error) === request) return
-    if (this.#values.size >= VALUES_MAX) this.#values.clear()
-    passed.set(error, request)
+    if (request !== undefined && this.#passedLike(error).get(error) === request) return
+    this.#remember(error, request)
     this.#pass(code, error, facts)
+  }
+
+  /** For an error that is another party's fault. Its warning would otherwise pass it. */
+  withhold(error: unknown): void {
+    if (this.isHeard) this.#remember(originalOf(error))
   }
 
   /** For an error that is also thrown to the caller. If `onError` is that caller, passing it on would never end. */
@@ -104,6 +107,11 @@ export class ErrorChannel {
   /** A broker's client may quote its credentials, so adapters report only text. The warning then stands for the error. */
   said(code: string, message: string): void {
     if (this.isHeard && OF_BROKERS.includes(code)) this.#pass(code, new Error(message), {})
+  }
+
+  #remember(error: unknown, request?: unknown): void {
+    if (this.#values.size >= VALUES_MAX) this.#values.clear()
+    this.#passedLike(error).set(error, request)
   }
 
   #passedLike(error: unknown): Pick<Map<unknown, unknown>, 'get' | 'has' | 'set'> {

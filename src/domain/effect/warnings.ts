@@ -40,7 +40,8 @@ const failing = new WeakMap<Reporter, Map<string, string>>()
 
 export function reportFailure(caller: Caller, effect: Effect, call: CallFailure, isDecline: boolean): void {
   const { failure, error, receivers } = call
-  if (failure.kind !== 'applied' && !isDecline && receivers !== 'one') {
+  if (receivers === 'one') caller.reporter.events.errors.withhold(error)
+  else if (failure.kind !== 'applied' && !isDecline) {
     const passedAs = failure.kind === 'refused' ? 'effect-refused' : 'provider-failed'
     caller.reporter.events.errors.failed(passedAs, factsOf(caller, effect, error))
   }

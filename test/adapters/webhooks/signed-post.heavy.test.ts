@@ -47,7 +47,9 @@ async function open(
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const warnings: string[] = []
   const onEvent = ({ message }: { message: string }) => warnings.push(message)
-  const once = (db ? db.once({}, {}, { onEvent }) : createOnce({ store: memory(), onEvent })) as LiveOnce<unknown>
+  const errors: unknown[] = []
+  const callbacks = { onEvent, onError: (error: unknown) => errors.push(error) }
+  const once = (db ? db.once({}, {}, callbacks) : createOnce({ store: memory(), ...callbacks })) as LiveOnce<unknown>
   const notice = once.define('notice', {
     limit,
     backoff: { minMs: 3_600_000, maxMs: 3_600_000 },
@@ -68,7 +70,7 @@ async function open(
   const jobs = () => once.admin.unfinished({ states: ['processing'] })
   const fails = () => eventually('the post has failed', async () => (await jobs()).some(({ failures }) => failures > 0))
   await start(JOB.key)
-  return { once, fails, receiver, warnings, start, reaches }
+  return { once, fails, receiver, warnings, errors, start, reaches }
 }
 
 test.for([301, 302, 303, 307, 308, 400, 401, 402, 404, 409, 410, 422, 429, 500, 503])(
@@ -87,14 +89,15 @@ test.for([301, 302, 303, 307, 308, 400, 401, 402, 404, 409, 410, 422, 429, 500, 
 test.for<[string, Answer]>([
   ['HTTP 402', (response) => response.writeHead(402).end()],
   ['UND_ERR_SOCKET', (response) => response.destroy()],
-])('a lasting %s is reported and parks the job, and a redrive keeps the id', async ([cause, answer]) => {
+])('a lasting %s parks the job with a warning but no onError, and a redrive keeps the id', async ([cause, answer]) => {
   const db = await openOrdersDatabase()
   onTestFinished(() => db.close())
-  const { once, receiver, warnings, fails, reaches } = await open(answer, standard, {}, db)
+  const { once, receiver, warnings, errors, fails, reaches } = await open(answer, standard, {}, db)
   await fails()
   await advance(db.admin, 13 * 3_600_000)
   await reaches('parked')
   expect(warnings.join()).toContain(cause)
+  expect(errors).toEqual([])
   receiver.answer = accept
   await once.admin.redrive(JOB, { actor: 'ann', reason: 'mended' })
   await reaches('succeeded')
@@ -123,7 +126,12 @@ test('with perScope it holds back its own scope, for five minutes at most', asyn
 
 test('a 401 blames its receiver, until five receivers fail without a success between', async () => {
   const warnings: string[] = []
-  const once = createOnce({ store: memory(), onEvent: ({ message }) => warnings.push(message) })
+  const passed: string[] = []
+  const once = createOnce({
+    store: memory(),
+    onEvent: ({ message }) => warnings.push(message),
+    onError: (_error, { code }) => passed.push(code),
+  })
   onTestFinished(() => once.close())
   const post = async (status: number) => {
     const server = createServer((_request, response) => response.writeHead(status).end())
@@ -135,7 +143,9 @@ test('a 401 blames its receiver, until five receivers fail without a success bet
   }
   for (const status of [401, 401, 401, 401, 204, 401, 401, 401, 401]) await post(status)
   expect(warnings).toEqual([expect.stringContaining("The receiver's owner has to mend that")])
+  expect(passed).toEqual([])
   await post(401)
+  expect(passed).toEqual(['provider-failed'])
   expect(warnings.at(-1)).toContain('check your network and your signer')
 })
 
