@@ -49,6 +49,11 @@ const move = (direction: Direction, path: string, amount: number, of: string) =>
     ) => post(path, request, idempotencyKey),
   }) as const
 
+const refusalOf = async (payment: string) =>
+  (await hasReturnByHand(payment))
+    ? Response.json({ code: 'returned_by_hand' }, { status: 422 })
+    : null
+
 async function giveBack(
   op: LiveOp<Tx>,
   direction: 'in' | 'refund',
@@ -71,13 +76,16 @@ async function giveBack(
     await tx.query('update rests set cents = cents - $2 where payment = $1', [payment, cents])
     return cents
   })
-  if (part <= 0) return
-  await op.effect(name, {
-    ...move(direction, `/${name}s`, part, payment),
-    call: async (request, { idempotencyKey }) =>
-      (await hasReturnByHand(payment))
-        ? Response.json({ code: 'returned_by_hand' }, { status: 422 })
-        : post(`/${name}s`, request, idempotencyKey),
+  if (part > 0)
+    await op.effect(name, {
+      ...move(direction, `/${name}s`, part, payment),
+      call: async (request, { idempotencyKey }) =>
+        (await refusalOf(payment)) ?? post(`/${name}s`, request, idempotencyKey),
+    })
+  await op.effect(`check-${name}`, {
+    request: payment,
+    delivery: 'at-least-once',
+    call: refusalOf,
   })
 }
 

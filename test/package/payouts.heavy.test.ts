@@ -157,6 +157,35 @@ test('a return that is paid by hand before its job has reserved anything is not 
   expect(await market.open('parked')).toMatchObject([{ kind: 'return.refund' }])
 })
 
+test('a return by hand that is also booked does not end a later return unpaid', async () => {
+  const market = await marketplace(() => undefined)
+  await market.sell('a')
+  await market.work()
+  market.refundByHand('a', 5_000)
+  await market.startReturn('a first 5000')
+  await market.work()
+  await market.partRefund.cancel('a first 5000')
+  await market.startReturn('a second 5000')
+  await market.work()
+  expect(market.restsOf('a')).toEqual([5_000, 0])
+  expect(await market.open('parked')).toMatchObject([{ kind: 'return.refund', key: 'a second 5000' }])
+})
+
+test('a refund by hand during the call of a job parks that job, and its cancel sends nothing', async () => {
+  const market = await marketplace((path) => void (path === '/refunds' && market.refundByHand('a', 3_000)))
+  await market.sell('a')
+  await market.work()
+  await market.startReturn('a first 3000')
+  await market.work()
+  expect(await market.open('parked')).toMatchObject([
+    { kind: 'return.refund', reason: expect.stringContaining('returned_by_hand') },
+  ])
+
+  await market.partRefund.cancel('a first 3000')
+  await market.work()
+  expect([market.restsOf('a'), await market.open('parked')]).toEqual([[4_000, 6_300], []])
+})
+
 /** Sells order `a`, and makes these returns or its cancel while the provider refuses refunds. Then it has funds again. */
 async function withParkedRefunds(...acts: string[]) {
   let hasFunds = false
