@@ -64,7 +64,7 @@ async function giveBack(
   const rest = await op.effect(`rest-for-${name}`, {
     request: payment,
     delivery: 'at-least-once',
-    call: restOf,
+    call: (of) => restOf(of).then(async (cents) => (await refusalOf(of)) ?? cents),
   })
   const part = await op.transaction(`reserve-${name}`, async ({ tx }) => {
     const { rows } = await tx.query<{ cents: number }>(

@@ -59,7 +59,8 @@ async function marketplace(faultOf: (path: string, order: string) => Fault) {
     if (sold === undefined) throw new Error('the sale is not booked yet')
     return { ...sold, cents: Number(cents) }
   }
-  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, post, restOf, hasReturnByHand, returnOf })
+  const uses = { once, post, restOf: async (payment: string) => restOf(payment), hasReturnByHand, returnOf }
+  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')(uses)
   const { sale, partRefund, startReturn } = await block(PAGE, 'const startReturn =', 'partRefund, startReturn')(selling)
 
   const open = (...states: string[]): Promise<{ id: string; kind: string; key: string; reason: string }[]> =>
@@ -74,6 +75,9 @@ async function marketplace(faultOf: (path: string, order: string) => Fault) {
     restsOf: (order: string) => [restOf(`/charges/${order}`), restOf(`/transfers/${order}`)],
     refundByHand: (order: string, amount: number) =>
       record.set(`by hand ${record.size}`, { id: 'by hand', amount, of: `/charges/${order}` }),
+    failRefundsByHand() {
+      for (const [key, { id }] of record) if (id === 'by hand') record.delete(key)
+    },
     async work() {
       // The second turn makes the retries. Moving the clock under a worker could deadlock.
       for (const ms of [600_000, 0]) {
@@ -169,6 +173,19 @@ test('a return by hand that is also booked does not end a later return unpaid', 
   await market.work()
   expect(market.restsOf('a')).toEqual([5_000, 0])
   expect(await market.open('parked')).toMatchObject([{ kind: 'return.refund', key: 'a second 5000' }])
+})
+
+test('after a refund by hand has failed, a redrive pays the return that it had stopped', async () => {
+  const market = await marketplace(() => undefined)
+  await market.sell('a')
+  await market.work()
+  market.refundByHand('a', PRICE)
+  await market.startReturn('a first 3000')
+  await market.work()
+  market.failRefundsByHand()
+  await market.redrive()
+  await market.work()
+  expect([market.restsOf('a'), await market.open('parked')]).toEqual([[7_000, 6_300], []])
 })
 
 test('a refund by hand during the call of a job parks that job, and its cancel sends nothing', async () => {
