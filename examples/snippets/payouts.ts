@@ -64,7 +64,10 @@ async function giveBack(
   const rest = await op.effect(`rest-for-${name}`, {
     request: payment,
     delivery: 'at-least-once',
-    call: (of) => restOf(of).then(async (cents) => (await refusalOf(of)) ?? cents),
+    async call(of) {
+      const cents = await restOf(of)
+      return (await refusalOf(of)) ?? cents
+    },
   })
   const part = await op.transaction(`reserve-${name}`, async ({ tx }) => {
     const { rows } = await tx.query<{ cents: number }>(

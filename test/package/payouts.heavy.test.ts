@@ -59,8 +59,7 @@ async function marketplace(faultOf: (path: string, order: string) => Fault) {
     if (sold === undefined) throw new Error('the sale is not booked yet')
     return { ...sold, cents: Number(cents) }
   }
-  const uses = { once, post, restOf: async (payment: string) => restOf(payment), hasReturnByHand, returnOf }
-  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')(uses)
+  const selling = await block(PAGE, 'const sale =', 'sale, giveBack')({ once, post, restOf, hasReturnByHand, returnOf })
   const { sale, partRefund, startReturn } = await block(PAGE, 'const startReturn =', 'partRefund, startReturn')(selling)
 
   const open = (...states: string[]): Promise<{ id: string; kind: string; key: string; reason: string }[]> =>
@@ -188,7 +187,7 @@ test('after a refund by hand has failed, a redrive pays the return that it had s
   expect([market.restsOf('a'), await market.open('parked')]).toEqual([[7_000, 6_300], []])
 })
 
-test('a refund by hand during the call of a job parks that job, and its cancel sends nothing', async () => {
+test('a refund by hand during the call of a job parks that job, and its cancel lists the second refund', async () => {
   const market = await marketplace((path) => void (path === '/refunds' && market.refundByHand('a', 3_000)))
   await market.sell('a')
   await market.work()
@@ -201,6 +200,7 @@ test('a refund by hand during the call of a job parks that job, and its cancel s
   await market.partRefund.cancel('a first 3000')
   await market.work()
   expect([market.restsOf('a'), await market.open('parked')]).toEqual([[4_000, 6_300], []])
+  expect(await market.once.admin.unaccounted()).toMatchObject([{ effect: 'refund', applied: true }])
 })
 
 /** Sells order `a`, and makes these returns or its cancel while the provider refuses refunds. Then it has funds again. */
