@@ -25,7 +25,7 @@ test.each([
     'connectionLost',
   ],
   [error('MongoServerError', 10334), 'tooLarge', 'other'],
-  [error('MongoServerError', 50), 'other', 'other'],
+  [error('MongoServerError', 50), 'expired', 'other'],
   [error('PaymentError', 112), 'other', 'other'],
   [new Error('wrapped', { cause: error('MongoServerError', 112) }), 'other', 'retry'],
   [undefined, 'other', 'other'],

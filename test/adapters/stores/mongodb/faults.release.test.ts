@@ -5,6 +5,7 @@ import { MongoClient } from 'mongodb'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { type TcpProxy, tcpProxy } from '../../../../tools/services/tcp-proxy.ts'
 import { failCommand } from '../../../support/mongodb.ts'
+import { outboxOn } from '../../../support/scenes/mongodb-outbox.ts'
 import { mongoShop, ORDER, onceOn, placeOrder, type Shop, type ShopTx } from '../../../support/scenes/mongodb-shop.ts'
 import { installedServer } from '../../../support/services/installed.ts'
 import { type MongoDeployment, startMongo } from '../../../support/services/mongodb.ts'
@@ -72,6 +73,23 @@ describe.skipIf(installedServer('mongodb') === undefined)('faults of MongoDB', (
       db.collection('orders').insertOne({}, { session: tx.session }).then(String, String),
     )
     expect(await orders()).toBe(1)
+  })
+
+  test("the server's time limit makes a call of the store unavailable, and stays the driver's error in a work", async () => {
+    const { db, once } = await mongoShop(server.url)
+    const expire = (collection: string) =>
+      failCommand(db, 'alwaysOn', {
+        failCommands: ['find', 'aggregate'],
+        namespace: `${db.databaseName}.${collection}`,
+        errorCode: 50,
+      })
+    const { messages, pendingIds } = outboxOn(db)
+    onTestFinished(await expire(messages.collectionName))
+    await expect(pendingIds()).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE', cause: { code: 50 } })
+
+    await expire('orders')
+    const reading = once.transaction(ORDER, ({ tx }) => tx.collection('orders').findOne().then(String))
+    await expect(reading).rejects.toMatchObject({ name: 'MongoServerError', code: 50 })
   })
 
   test('the retry of a killed process gets its key, and writes once', async () => {

@@ -8,6 +8,7 @@ import type { WorkFailure } from '../../../../contracts/store/operation/operatio
 
 /**
  * - `connection`: no answer, no primary, or no confirmation by a majority. A write outside a transaction is undecided.
+ * - `expired`: the call has used up its `maxTimeMS`. A write outside a transaction is undecided.
  * - `conflict`: another transaction has written the document. Ours was rolled back, and a fresh one may succeed.
  * - `aborted`: the server had rolled the transaction back before: after an error, its time limit or a fail-over.
  * - `duplicate`: a unique index refused the write. This rolls a transaction back too.
@@ -18,6 +19,7 @@ import type { WorkFailure } from '../../../../contracts/store/operation/operatio
  */
 export type ErrorKind =
   | 'connection'
+  | 'expired'
   | 'conflict'
   | 'aborted'
   | 'duplicate'
@@ -32,6 +34,7 @@ const BY_CODE: Readonly<Record<number, ErrorKind>> = {
   7: 'connection', // HostNotFound
   13: 'privilege', // Unauthorized
   18: 'privilege', // AuthenticationFailed
+  50: 'expired', // MaxTimeMSExpired
   64: 'connection', // WriteConcernFailed
   89: 'connection', // NetworkTimeout
   91: 'connection', // ShutdownInProgress

@@ -17,6 +17,7 @@ const GRANT =
 export function toOnceError(error: unknown, doing: string, database: string): unknown {
   switch (classify(error)) {
     case 'connection':
+    case 'expired':
       return unavailable(`No answer from ${placeOf(database)} while ${doing}: ${nameOf(error)}`, error)
     case 'aborted':
       return unavailable(

@@ -11,14 +11,14 @@ import type { PartAct } from '../../../../contracts/store/admin-act.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
-import { codeOf, isDriverError } from '../connection/classify.ts'
+import { classify, isDriverError } from '../connection/classify.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver-types.ts'
 import { OPERATION_FORMAT } from '../operation/documents.ts'
 import { JOBS, STEPS } from './documents.ts'
 import { type ReadJob, type ReadOperation, versionOf } from './rows.ts'
-import { isLocked, TIME_EXPIRED } from './write-lock-probe.ts'
+import { isLocked } from './write-lock-probe.ts'
 
 /** `locked`: an open transaction has the document. */
 export type Written = 'written' | 'refused' | 'locked' | 'unresolved'
@@ -127,7 +127,7 @@ export class JobRecords {
 
 /** Swallows the error of a call that has used up its `maxTimeMS`. */
 export function unlessExpired(error: unknown): undefined {
-  if (codeOf(isOnceError(error) ? error.cause : error) !== TIME_EXPIRED) throw error
+  if (classify(isOnceError(error) ? error.cause : error) !== 'expired') throw error
 }
 
 /** If the driver's own repeat finds no server, it throws the error of the first send. */

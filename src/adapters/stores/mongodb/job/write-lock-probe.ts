@@ -15,7 +15,6 @@ import type { Document } from '../driver-types.ts'
 import type { CollectionDeclaration } from '../schema/collection-declaration.ts'
 import { JOBS } from './documents.ts'
 
-export const TIME_EXPIRED = 50
 const TYPE_MISMATCH = 14
 
 /** A transaction that is committing on several shards makes even a transaction wait. */
@@ -55,7 +54,7 @@ function probe(
       return 'free'
     } catch (error) {
       if (classify(error) === 'conflict') return 'locked'
-      if (codeOf(error) === TIME_EXPIRED) return 'slow'
+      if (classify(error) === 'expired') return 'slow'
       if (codeOf(error) === TYPE_MISMATCH) return 'free'
       throw error
     } finally {

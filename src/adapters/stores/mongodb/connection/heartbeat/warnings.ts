@@ -6,10 +6,8 @@
 
 import { isOnceError } from '../../../../../shared/errors.ts'
 import type { Reporter } from '../../../../../shared/reporter.ts'
-import { classify, codeOf, nameOf } from '../classify.ts'
+import { classify, nameOf } from '../classify.ts'
 import { describeSilent, HEARTBEATS, type Silent } from './documents.ts'
-
-const TIME_EXPIRED = 50
 
 export const DEAD_CONSEQUENCE = 'Writers of its documents wait until MongoDB ends it, by default after 60 to 90 s.'
 export const DEAD_CURE =
@@ -41,5 +39,5 @@ export function warnOfFailure(reporter: Reporter | undefined, error: unknown): v
 /** Other parts report an outage. A duplicate key means that a later beat came first. */
 export function mayPass(error: unknown): boolean {
   const kind = classify(error)
-  return isOnceError(error) || codeOf(error) === TIME_EXPIRED || kind === 'connection' || kind === 'duplicate'
+  return isOnceError(error) || kind === 'expired' || kind === 'connection' || kind === 'duplicate'
 }
