@@ -54,7 +54,6 @@ export const NEEDS_PERSON: readonly string[] = [
   'consumer-dead-letter',
   'consumer-quarantined',
   'database-copied',
-  'effect-denied',
   'effect-unknown',
   'expired-kept',
   'finish-given-up',

@@ -36,7 +36,6 @@ export type WarningCode =
   | 'document-busy'
   | 'double-submit-unprotected'
   | 'dropped-with-refusal'
-  | 'effect-denied'
   | 'effect-in-doubt'
   | 'effect-key-changed'
   | 'effect-key-unused'

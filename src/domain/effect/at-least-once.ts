@@ -6,15 +6,13 @@
  */
 
 import type { NewStep } from '../../contracts/store/job/job-store.ts'
-import { REFUSED_RESULT } from '../../contracts/store/rules/effect-resolution.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { attemptCall } from './call-with-timeout.ts'
 import type { Refusing } from './declined-result.ts'
 import { pauseOf, shareRetryAfter } from './pause-and-limit.ts'
 import type { AnswerKind } from './provider/index.ts'
-import { EffectRefused, RefusedResult } from './refused-error.ts'
-import { returnedRefusalOf } from './refused-result.ts'
-import { type Result as GivenResult, lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
+import { EffectRefused } from './refused-error.ts'
+import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 import { RetryPolicy } from './retry-policy.ts'
 import type { EffectSettings } from './settings.ts'
 import { type EffectPort, readAgain, writeStep } from './step-writes.ts'
@@ -44,16 +42,12 @@ export async function repeatEffect<Request, Result>(
     const effect = { delivery, request, requestHash, providerKey, ...settings.stored }
     const step = { name, position, type: 'effect', effect } as const
     /** @returns whether it is this answer that is stored. */
-    const store = async (answer: Pick<NewStep, 'state' | 'result' | 'resultVersion' | 'effect'>): Promise<boolean> =>
+    const store = async (answer: Pick<NewStep, 'state' | 'result' | 'resultVersion'>): Promise<boolean> =>
       (await writeStep(port, { ...step, ...answer })) === 'stored'
-    const refuse = async (failure: Refusing, returned?: GivenResult): Promise<unknown> => {
+    const refuse = async (failure: Refusing): Promise<unknown> => {
       const { refusal, result } = refusalOf(failure, resultBytesMax)
-      if (returned === undefined) {
-        if (await store({ state: 'refused', result, resultVersion: OUTCOME_VERSION }))
-          throw new EffectRefused(name, refusal)
-      } else if (await store({ state: 'done', ...returned.stored, effect: { ...effect, evidence: REFUSED_RESULT } })) {
-        throw new RefusedResult(returned.give())
-      }
+      if (await store({ state: 'refused', result, resultVersion: OUTCOME_VERSION }))
+        throw new EffectRefused(name, refusal)
       return storedAnswer(await readAgain(port, name))
     }
     retryPolicy.count()
@@ -70,8 +64,6 @@ export async function repeatEffect<Request, Result>(
       return lacksResult(first) ? result.give() : storedAnswer(first)
     }
     const { failure } = answer
-    const returned = await returnedRefusalOf(port, settings, answer, true)
-    if (returned !== undefined) return await refuse(returned.failure, returned.result)
     if (failure.kind === 'refused') return await refuse(failure)
     // Repeats are allowed, and a spoiled key can never succeed. An earlier owner may have used it for another request,
     // since nothing was stored. A key that was applied is kept, because the provider drops its repeats.

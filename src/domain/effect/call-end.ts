@@ -7,7 +7,7 @@
 import { causeOf } from '../../shared/error-text.ts'
 import { refuseFailed } from './fetch-response.ts'
 import type { CallContext } from './options.ts'
-import { type CallFailure, isDenied } from './outage.ts'
+import type { CallFailure } from './outage.ts'
 import { afterEarlierRequests } from './provider/earlier-requests.ts'
 import { type Classified, classifyFailure, isAnswerKind, readBodyOf } from './provider/index.ts'
 import { noteReceiverFailure } from './receivers.ts'
@@ -27,8 +27,6 @@ export interface SuccessfulCall {
 
 export interface FailedCall extends CallFailure {
   readonly kind: 'failed'
-  /** Set if the call has returned a refusal, a 401 or a 403. Handlers branch on these, so it can become the step's result. */
-  readonly returned?: { readonly value: unknown }
 }
 
 const CONFLICT = 409
@@ -87,11 +85,7 @@ export class Call<Request, Result> {
     // Without a key, a 409 cannot mean that the key is in use.
     const isConflict = byProfile.kind === 'inProgress' && byProfile.status === CONFLICT && !hasKey
     const call = this.failed(error, isBareRefusal || isConflict ? { ...byProfile, kind: 'refused' } : byProfile)
-    const { kind } = call.failure
-    if (kind === 'applied') return { kind: 'result', value }
-    // If `classify` calls a 401 transient, it asks for the retry.
-    const isFinal = kind === 'refused' || (call.failure === byProfile && kind === 'transient' && isDenied(byProfile))
-    return isFinal ? { ...call, returned: { value } } : call
+    return call.failure.kind === 'applied' ? { kind: 'result', value } : call
   }
 
   #askClassify(error: unknown): Classified['kind'] | undefined {

@@ -29,7 +29,7 @@ export class EffectRefused extends Error {
   }
 }
 
-/** Leaves an effect whose call has returned its refusal (./refused-result.ts). The handler gets only `value`. */
+/** Release 0.6.0 stored a returned refusal as the result. The handler has built on it, so a replay gives it `value` again. */
 export class RefusedResult extends Error {
   readonly value: unknown
 

@@ -8,12 +8,12 @@
  */
 
 import { providerIdIn } from '../../contracts/store/rules/call-hashes.ts'
-import { isRefusedResult, REFUSED_RESULT } from '../../contracts/store/rules/effect-resolution.ts'
+import { isRefusedResult } from '../../contracts/store/rules/effect-resolution.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import type { CallState } from './call-state.ts'
 import { certainDeclineOf, type Refusing } from './declined-result.ts'
 import { EffectRefused, RefusedResult } from './refused-error.ts'
-import { type Result as GivenResult, lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
+import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 import type { EffectSettings } from './settings.ts'
 import {
   changeEffect,
@@ -112,18 +112,13 @@ export class Answers<Request, Result> {
    * Returns only if another call's result, or a proof that stays, is stored.
    *
    * @param failure - Absent if the owner gives the call up. That is no answer of the provider, and replaces no proof.
-   * @param returned - The result, if the call has returned its refusal.
    * @throws {EffectRefused} {RefusedResult}
    */
-  async refuse(known: CallState, failure?: Refusing, returned?: GivenResult): Promise<unknown> {
+  async refuse(known: CallState, failure?: Refusing): Promise<unknown> {
     const { providerKey } = known
     const { refusal, result } = refusalOf(failure ?? GIVEN_UP, this.#port.resultBytesMax)
-    const change =
-      returned === undefined
-        ? ({ to: 'refused', result, resultVersion: OUTCOME_VERSION } as const)
-        : ({ to: 'done', ...returned.stored, evidence: REFUSED_RESULT } as const)
-    if ((await changeEffect(this.#port, this.#name, change)) !== 'decided')
-      throw returned === undefined ? new EffectRefused(this.#name, refusal) : new RefusedResult(returned.give())
+    const change = { to: 'refused', result, resultVersion: OUTCOME_VERSION } as const
+    if ((await changeEffect(this.#port, this.#name, change)) !== 'decided') throw new EffectRefused(this.#name, refusal)
     await submitProof(this.#port, this.#name, providerKey, { state: 'notApplied' })
     const first = await readAgain(this.#port, this.#name)
     const isProven = first.state === 'done' && !isRefusedResult(first.effect)

@@ -80,27 +80,6 @@ function cureOf({ failure, error, receivers }: CallFailure): string {
   return codes.length > 0 ? 'Check the address of the provider, and that it is up' : 'Check the code of call'
 }
 
-/** @param isStored - False if an earlier attempt keeps the call in doubt. */
-export function reportReturnedRefusal(
-  caller: Caller,
-  effect: Effect,
-  { failure, error }: CallFailure,
-  isStored: boolean,
-  kind?: string,
-): void {
-  const cause = `The call of ${named(caller, effect)}${kind === undefined ? '' : ` in a job "${kind}"`} returned an error: ${failureText(effect.profile, error)}`
-  const end = isStored
-    ? 'It is the result of the step, and the call is not retried'
-    : 'An earlier attempt may have taken effect, so the call stays in doubt'
-  const next = isDenied(failure)
-    ? 'This needs a person: correct the API key or its permissions, and check what was not done. To have such a call retried, throw the error in call'
-    : 'Check it in the handler, or throw it in call to reject the operation'
-  const [message, facts] = [`${cause}. ${end}. ${next}`, { ...factsOf(caller, effect, error), kind }]
-  // The job may succeed without its effect, and no list shows it. A stored result is not called again, so this is one line for each step.
-  if (isStored && isDenied(failure)) caller.reporter.each('effect-denied', message, facts)
-  else caller.reporter.failed('effect-refused', message, `${kind} ${effect.name} returned ${failure.status}`, facts)
-}
-
 export function reportKeyUnused(caller: Caller, effect: Effect, kind = ''): void {
   const cause = `The call of ${named(caller, effect)} is 'keyed', but has not read idempotencyKey, so a lost response can make it happen twice`
   const next =
