@@ -27,7 +27,8 @@ export interface Effect {
   /** Its provider stores an error of its own for the key, as version 1 of Stripe's API does. */
   readonly storesErrors: boolean
   calls: number
-  movement?: Parameters<NonNullable<Span['moves']>>[0]
+  /** By its `facts.direction`, a debt remains if the provider refuses it. */
+  isOwed: boolean
 }
 
 interface Activity {
@@ -55,8 +56,6 @@ export class Activities {
   /** Of the step at which a job has last begun to wait. */
   placeOfWait: Place = NOWHERE
   placeOfWrite: Place = NOWHERE
-  /** The names of the effects that have an amount and no direction. */
-  readonly undeclared: Set<string> = new Set()
   readonly #story: Story
   readonly #findings: Findings
   readonly #fail: (problem: NoVerdict) => void
@@ -107,7 +106,7 @@ export class Activities {
         const [operationId, number] = [facts?.id ?? '', ++this.#count]
         const { step, ...reached } = this.#reached.get(`${operationId} ${name}`) ?? NOT_REACHED
         const attempt = { owner: step, number: String(number) }
-        const effect: Effect = { ...reached, operationId, name, attempt, calls: 0 }
+        const effect: Effect = { ...reached, operationId, name, attempt, calls: 0, isOwed: false }
         if (part === 'job') this.#kinds.set(facts?.id, name)
         if (part === 'effect') this.#openEffects.add(effect)
         const activity = { part, name, id: facts?.id, process, number }
@@ -120,10 +119,7 @@ export class Activities {
           this.#openEffects.delete(effect)
           if (process.isAlive) this.#ended(part, event)
         }
-        const moves: Span['moves'] = (movement) => {
-          effect.movement = movement
-          if (movement.isMoney && !movement.isDeclared) this.undeclared.add(name)
-        }
+        const moves: Span['moves'] = ({ isOwed }) => void (effect.isOwed = isOwed)
         return { run: (work) => withTimers(true, work), end, moves }
       },
     }

@@ -4,7 +4,6 @@
  * @module
  */
 
-import { namesUndoing } from '../../src/domain/effect/guess-from-names.ts'
 import type { Effect } from './activities.ts'
 import type { World } from './driver.ts'
 import type { Attempt, Findings } from './findings.ts'
@@ -135,7 +134,7 @@ export class Calls {
     if (typeof known === 'object')
       return [{ ...known, headers: { ...known.headers, 'idempotent-replayed': 'true' } }, false]
     if (fault === 'decline') {
-      const refusal = await this.#decline(call, effect, name)
+      const refusal = await this.#decline(effect, name)
       // The receiver of a webhook stores no refusal, and its sender is right to try again.
       this.#requests.set(request, call.isWebhook ? 'sent' : refusal)
       return [refusal, false]
@@ -217,14 +216,10 @@ export class Calls {
     return json(answer.status, { ...payment, status: 'processing' })
   }
 
-  async #decline(call: Call, effect: Effect | undefined, name: string): Promise<Answer> {
+  async #decline(effect: Effect | undefined, name: string): Promise<Answer> {
     const { story, world, settings } = this.#host
     const { decline = DECLINED } = settings
-    const { isOwed = false, isDeclared = false } = effect?.movement ?? {}
-    const undoes =
-      isOwed ||
-      (!isDeclared && namesUndoing(call.path)) ||
-      (effect !== undefined && (await world.database.isCompensating(effect.operationId)))
+    const undoes = effect !== undefined && (effect.isOwed || (await world.database.isCompensating(effect.operationId)))
     if (undoes) this.beyondRepair = `has refused ${name}`
     const answer = undoes ? NOT_UNDONE : json(decline.status, decline.body)
     story.fault(`${name} is ${undoes ? 'refused' : 'declined'} with a ${answer.status}`)

@@ -152,8 +152,6 @@ class Exploration {
     this.#calls += run.calls.count
     for (const name of run.accepted) this.#accepted.add(name)
     for (const text of run.leftOut) this.#leftOut.add(text)
-    for (const name of run.activities.undeclared)
-      this.#leftOut.add(`which way "${name}" moves money, because it has facts.amount and no facts.direction`)
     if (problem === undefined && !run.activities.hasRunHandler && schedule.faults.length === 0) {
       problem = new NoVerdict('`start` has run no job and no handler.')
     }

@@ -33,7 +33,6 @@ vi.setConfig({ testTimeout: 1_200_000 })
 test.for([
   ['out', '/pay', /^the books after the provider has refused "step"/],
   ['in', '/refunds', /^pairs of faults/],
-  [undefined, '/pay', /^which way "step" moves money/],
 ] as const)('the result says what follows from the direction %s', async ([direction, path, first]) => {
   const facts = { amount: 4200, currency: 'EUR', direction }
   const options = ofHandler((op, url) =>
