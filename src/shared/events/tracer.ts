@@ -19,6 +19,8 @@ export interface Tracer {
   carrier(): TraceHeaders | undefined
   /** A handler has come to a step, also to a stored one. The handler's line is still on the stack. */
   reaches?(operationId: string, name: string, call?: ReachedCall): void
+  /** The package has seen a mistake in the program. Events do not have its message. */
+  warned?(code: string, message: string): void
 }
 
 export interface ReachedCall {
