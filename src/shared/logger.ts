@@ -68,7 +68,6 @@ export const NEEDS_PERSON: readonly string[] = [
   'no-listener',
   'no-queue',
   'not-captured',
-  'provider-key-shared',
   'queue-shared',
   'records-skipped',
   'relay-quarantined',

@@ -29,12 +29,8 @@ export async function rerunNamed(
   const own = await rerun(acting.store, entry, runId, act)
   const isBarred = own === 'halfDone' || own === 'erased' || own === 'outdated'
   const answer = isBarred ? 'notFound' : own
-  if (act.onNotice === undefined && act.dryRun !== true) {
-    const job = `The refused job ${entry.id}`
-    if (isBarred) acting.reporter.failed('act-refused', `${job} was not redriven. ${NOT_RERUN[own]}`, own)
-    if (own === 'redriven')
-      acting.reporter.failed('refused-job-redriven', `${job} runs again as ${runId}. ${MAY_HAVE_PAID}`, entry.kind)
-  }
+  if (isBarred && act.onNotice === undefined && act.dryRun !== true)
+    acting.reporter.failed('act-refused', `The refused job ${entry.id} was not redriven. ${NOT_RERUN[own]}`, own)
   await explain(acting, act, { answer }, async () => {
     if (isBarred) return [NOT_RERUN[own]]
     if (own !== 'redriven') return [notRedriven(own, entry.id, [])]

@@ -98,9 +98,6 @@ async function resolveEffect<Tx>(
   if (isWebhook && answer === 'resolved' && proof.state === 'done') await unpark(engine, effect, act)
   // A webhook has no reader for this answer.
   if (answer === 'unaccounted' && act.onNotice === undefined) engine.reporter.failed('call-unaccounted', EXTRA_CALL)
-  if (answer === 'ambiguous' && act.onNotice === undefined) {
-    engine.reporter.failed('provider-key-shared', `once.admin.resolve: ${REFUSED.ambiguous}`)
-  }
   await explain(engine, act, { answer }, async () => {
     if (effect === undefined || answer === 'openCall') return [REFUSED.notFound]
     if (answer === 'againstEvidence') return lines

@@ -8,6 +8,15 @@ import type { Schedule, Tick } from './cron-ticks.ts'
 
 export type CatchUp = 'all' | 'last' | 'none'
 
+export interface CatchUpPolicy {
+  readonly catchUp: CatchUp
+  readonly catchUpMaxMs: number | undefined
+}
+
+/** How far the latest tick may lie back, at most and by default. */
+export const BACK_MAX_MS = 2_592_000_000
+/** The default for the other ticks of `all`, of which a month can hold millions. */
+const ALL_BACK_MS = 86_400_000
 /** Later than this a tick counts as missed. */
 export const LATE_MS = 60_000
 /** Ticks of one transaction. */
@@ -24,12 +33,13 @@ export function dueTicks(
   schedule: Pick<Schedule, 'between'>,
   last: Date,
   now: Date,
-  policy: { readonly catchUp: CatchUp; readonly catchUpMaxMs: number },
+  { catchUp, catchUpMaxMs }: CatchUpPolicy,
   waitedMs = 0,
 ): readonly Tick[] {
-  const backMs = waitedMs + (policy.catchUp === 'none' ? LATE_MS : policy.catchUpMaxMs)
-  const from = new Date(Math.max(last.getTime(), now.getTime() - backMs))
-  return policy.catchUp === 'last' ? lastTick(schedule, from, now) : schedule.between(from, now, TICKS_MAX)
+  const from = (backMs: number) => new Date(Math.max(last.getTime(), now.getTime() - waitedMs - backMs))
+  if (catchUp === 'none') return schedule.between(from(LATE_MS), now, TICKS_MAX)
+  const ticks = catchUp === 'all' ? schedule.between(from(catchUpMaxMs ?? ALL_BACK_MS), now, TICKS_MAX) : []
+  return ticks.length > 0 ? ticks : lastTick(schedule, from(catchUpMaxMs ?? BACK_MAX_MS), now)
 }
 
 /**

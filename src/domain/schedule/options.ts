@@ -7,7 +7,7 @@
 import { AS_GIVEN, CALLBACK, choice, integer, OptionTable } from '../../shared/option-table.ts'
 import type { Kind } from '../job/kind.ts'
 import type { ScopeInput } from '../operation/identity.ts'
-import type { CatchUp } from './catch-up.ts'
+import { BACK_MAX_MS, type CatchUp } from './catch-up.ts'
 import type { Tick } from './cron-ticks.ts'
 import type { SchedulerEvent } from './events.ts'
 import type { Overlap } from './overlap.ts'
@@ -37,7 +37,10 @@ export interface SchedulerOptions<Tx, Payload> {
    * `last` or `none`.
    */
   readonly overlap?: Overlap | undefined
-  /** How far back to look for missed ticks, milliseconds. Default 86_400_000; 60_000 to 30 days. */
+  /**
+   * How far back to look for missed ticks, milliseconds. Default 30 days for the latest tick, and one day for the others of `all`;
+   * 60_000 to 30 days.
+   */
   readonly catchUpMaxMs?: number | undefined
   /**
    * Longest pause between two checks for due ticks, milliseconds. Many schedules together check about ten times a second.
@@ -50,7 +53,7 @@ export interface SchedulerOptions<Tx, Payload> {
 
 export const SCHEDULER_OPTIONS: OptionTable<
   SchedulerOptions<unknown, unknown>,
-  'cron' | 'everyMs' | 'timeZone' | 'scope' | 'onEvent'
+  'cron' | 'everyMs' | 'timeZone' | 'scope' | 'catchUpMaxMs' | 'onEvent'
 > = /* @__PURE__ */ new OptionTable(() => ({
   cron: AS_GIVEN,
   everyMs: AS_GIVEN,
@@ -60,7 +63,7 @@ export const SCHEDULER_OPTIONS: OptionTable<
   scope: AS_GIVEN,
   catchUp: choice(['all', 'last', 'none'], 'last'),
   overlap: choice(['beside', 'skip', 'replace'], 'beside'),
-  catchUpMaxMs: integer(60_000, 2_592_000_000, 86_400_000),
+  catchUpMaxMs: integer(60_000, BACK_MAX_MS, undefined),
   pollMs: integer(10, 3_600_000, 30_000),
   onEvent: CALLBACK,
 }))

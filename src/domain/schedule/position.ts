@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type CatchUp, dueTicks, LATE_MS } from './catch-up.ts'
+import { type CatchUpPolicy, dueTicks, LATE_MS } from './catch-up.ts'
 import type { Schedule } from './cron-ticks.ts'
 import { scheduleOf, type Times } from './timing-options.ts'
 
@@ -36,7 +36,7 @@ export function continuesAfter(
   schedule: Schedule,
   { at, started, times }: Position,
   now: Date,
-  policy: { readonly catchUp: CatchUp; readonly catchUpMaxMs: number },
+  policy: CatchUpPolicy,
 ): Date {
   if (at >= now) return at
   // After its first tick, an earlier release has always stored the instant of a tick.

@@ -27,10 +27,12 @@ export function rerunCases(open: () => Desk): void {
   test('redrives at the same time start one run', async () => {
     const desk = open()
     const kind = await desk.refused()
-    const answers = await Promise.all([1, 2, 3].map(() => desk.once.admin.redrive({ id: desk.id }, ACT)))
+    const notices: string[] = []
+    const act = { ...ACT, onNotice: ({ message }: { message: string }) => void notices.push(message) }
+    const answers = await Promise.all([1, 2, 3].map(() => desk.once.admin.redrive({ id: desk.id }, act)))
     await desk.redrive(kind)
     expect([answers.filter((answer) => answer === 'redriven').length, desk.done]).toEqual([1, ['charge']])
-    expect(desk.warnings).toContainEqual(expect.objectContaining({ code: 'refused-job-redriven' }))
+    expect(notices).toContainEqual(expect.stringContaining('paid'))
   })
 
   test('a refusal that the caller of run has received is not listed', async () => {

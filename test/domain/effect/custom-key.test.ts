@@ -153,7 +153,7 @@ describe.each(Object.entries(stores()))('%s', (_name, harness) => {
     const other = { ...OPERATION, scope: 'other tenant' }
     for (const operation of [OPERATION, other]) await expect(pay({}, operation)).rejects.toThrow()
     expect(await once.admin.resolve({ providerKey: KEY }, found('ch_0'), ACT)).toBe('ambiguous')
-    expect(warnings).toContain('provider-key-shared')
+    expect(warnings).toContain('act-refused')
     expect(await once.admin.resolve({ ...OPERATION, effect: 'charge' }, found('ch_0'), ACT)).toBe('resolved')
     await expect(once.admin.undo({ resolve: { providerKey: KEY } }, ACT)).rejects.toThrow('several calls have this')
     expect([await pay(), await pay({}, other)]).toMatchObject([{ value: 'ch_0' }, { value: 'ch_1' }])

@@ -1,4 +1,4 @@
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { STEPS_MAX } from '../../../src/domain/job/step/history.ts'
 import { createOnce, type LiveOp } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
@@ -122,13 +122,5 @@ describe('stranded jobs', () => {
     const { store, stranded } = await afterRollback()
     await writeRow(store, { parts: ['bill', 'kept'].map((name) => ({ part: 'worker', name, counts: {} })) })
     expect(await stranded()).toEqual(['delayed 1', 'renamed 1'])
-  })
-
-  test('are named by a cancel that misses them, but a job of a living kind with that key is not', async () => {
-    const shop = new Shop((await afterRollback()).store)
-    for (const name of ['bill', 'delayed', 'kept']) shop.once.define(name, { handler: () => name })
-    await shop.once.define('successor', { key: String, handler: rest }).cancel('a')
-    await vi.waitFor(() => expect(codesOf(shop)).toEqual(['job-of-other-kind']), 60_000)
-    expect(shop.warnings[0]?.message).toContain('"renamed"')
   })
 })

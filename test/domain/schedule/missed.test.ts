@@ -45,6 +45,27 @@ test.for<[string, Options, string[]]>([
   expect((await runAt(store, '2026-03-10T12:30Z', options)).told).toEqual([])
 })
 
+test.for<[string, Partial<Options>, string[]]>([
+  ['runs by default', {}, ['ticked 01T03:00']],
+  ['runs with catchUp all', { catchUp: 'all' }, ['ticked 01T03:00']],
+  ['is left out after catchUpMaxMs', { catchUpMaxMs: 86_400_000 }, ['late 1 01T03:00 01T03:00']],
+  ['is left out with catchUp none', { catchUp: 'none' }, ['late 1 01T03:00 01T03:00']],
+])('a monthly tick that is three weeks late %s', async ([, policy, expected]) => {
+  const options = { cron: '0 3 1 * *', ...policy }
+  const store = storeAt('2026-07-31T12:00Z')
+  await runAt(store, '2026-07-31T12:00Z', options)
+  expect((await runAt(store, '2026-08-22T08:00Z', options)).told).toEqual(expected)
+  expect((await runAt(store, '2026-08-22T09:00Z', options)).told).toEqual([])
+})
+
+test('by default, catchUp all starts the ticks of only the last day', async () => {
+  const options = { cron: '0 */12 * * *', catchUp: 'all' } as const
+  const store = storeAt('2026-03-01T01:00Z')
+  await runAt(store, '2026-03-01T01:00Z', options)
+  const { told } = await runAt(store, '2026-03-10T13:00Z', options)
+  expect(told).toEqual(['ticked 10T00:00', 'ticked 10T12:00', 'late 17 01T12:00 09T12:00'])
+})
+
 test('overlap skip names each tick that it leaves out', async () => {
   const options = { everyMs: 30_000, catchUp: 'none', overlap: 'skip' } as const
   const store = storeAt('2026-03-10T09:00Z')

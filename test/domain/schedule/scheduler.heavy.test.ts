@@ -311,7 +311,7 @@ test.concurrent('SC52, SC47, I5: with overlap replace the older run is ended: it
   await eventually('it was replaced', () => n.told('replaced').length === 1)
   const [first, second] = [n.ran[0] as string, n.told('replaced')[0]?.tick.at.toISOString()]
   expect(n.told('replaced')[0]?.earlier).toBe('ended')
-  expect(n.warned).toContain('tick-replaced')
+  expect(n.warned).toContain('tick-skipped')
   await eventually('the next has run', () => new Set(n.ran).size >= 2)
   go.open()
   await done.opened

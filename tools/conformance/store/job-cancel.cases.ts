@@ -86,9 +86,8 @@ export const jobCancelCases: readonly StoreCase[] = [
       const lease = await bench.claim(held)
       for (const { id } of [waiting, held]) {
         assert.equal(await cancel(id, { act: ACT, dryRun: true }), 'cancelled')
-        assert.equal(await cancel(id, { kind: 'another' }), 'notFound')
         assert.equal(await outcome(id), undefined)
-        assert.equal(await cancel(id, { act: ACT, kind: KIND.kind }), 'cancelled')
+        assert.equal(await cancel(id, { act: ACT, onlyJobs: true }), 'cancelled')
         assert.equal(await cancel(id, { act: ACT }), 'cancelled')
         assert.equal(await outcome(id), CANCELLED)
         assert.deepEqual(await bench.happened(id), ['cancelled'])
@@ -164,6 +163,8 @@ export const jobCancelCases: readonly StoreCase[] = [
     for (const kind of [KIND.kind, null]) {
       const lease = await bench.claimWithEffect({}, jobOf({ kind }))
       await bench.jobs.release(lease, releaseOf({ state: 'parked', dueInMs: null, failed: true }))
+      const ofJob = await bench.cancel(lease.id, { onlyJobs: true, dryRun: true })
+      assert.equal(ofJob, kind === null ? 'notFound' : 'cancelling')
       assert.equal(await bench.cancel(lease.id), kind === null ? 'needsRetry' : 'cancelling')
       const { state, failures, reason, dueInMs } = await bench.find(lease.id)
       assert.deepEqual([state, failures, reason, dueInMs], ['processing', 0, null, kind === null ? null : 0])

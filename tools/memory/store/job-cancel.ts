@@ -35,7 +35,7 @@ export class MemoryJobCancelling {
     const answers = ids.map((id) => this.#answer(id, cancel))
     // A job that this same transaction has started exists only after the commit.
     const own = tx === undefined ? undefined : operations.jobsOf(tx).get(cancel.id)
-    if (own !== undefined && own.kind === (cancel.kind ?? own.kind)) answers.push('cancelled')
+    if (own !== undefined && (own.kind !== null || cancel.onlyJobs !== true)) answers.push('cancelled')
     if (cancel.dryRun !== true) {
       if (tx === undefined) this.#apply(ids, cancel)
       else this.#atCommit(tx, ids, cancel)
@@ -68,11 +68,11 @@ export class MemoryJobCancelling {
     return [...new Set([this.#newest(id), ...runs])]
   }
 
-  #answer(id: string, { kind, withholds, dryRun }: Cancel): CancelAnswer {
+  #answer(id: string, { onlyJobs, withholds, dryRun }: Cancel): CancelAnswer {
     const { records } = this.#table
     const job = records.job(id)
-    if (records.refused.has(id) && job?.kind === (kind ?? job?.kind)) return 'decided'
-    if (!records.has(id) || (kind !== undefined && job?.kind !== kind)) return 'notFound'
+    if (records.refused.has(id)) return 'decided'
+    if (!records.has(id) || (onlyJobs === true && typeof job?.kind !== 'string')) return 'notFound'
     const finished = records.finished(id)
     if (job === undefined || finished !== undefined) {
       return isCancelled(job) && finished?.state === 'rejected' && records.isFinal(id) ? 'cancelled' : 'decided'

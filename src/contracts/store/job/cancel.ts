@@ -14,8 +14,8 @@ export interface Cancel {
   readonly id: string
   /** Also the unfinished runs that `latest` has stored for the key with this id. */
   readonly withRuns: boolean
-  /** If set, operations of other kinds are `notFound`. */
-  readonly kind?: string | undefined
+  /** An operation without a kind is `notFound`. */
+  readonly onlyJobs?: boolean | undefined
   /** For an operation without steps. Every changed operation gets its `token`. */
   readonly outcome: Omit<NewRecord, 'id' | 'scope' | 'fingerprint'>
   /** If set, each change is audited. */

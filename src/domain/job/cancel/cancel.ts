@@ -29,7 +29,7 @@ export function cancelOfJob(kind: string, retentionMs: number, job: JobName): Ca
   refuseUnknownOptions(`${kind}.cancel`, job, ['scope', 'key', 'payload', 'madeAt'])
   const { id } = identify(job.scope, job.key)
   refuseOwnClaim(id)
-  return { id, withRuns: true, kind, outcome: outcomeOfCancelledJob(retentionMs) }
+  return { id, withRuns: true, onlyJobs: true, outcome: outcomeOfCancelledJob(retentionMs) }
 }
 
 /** After the commit of a joined cancel. */
@@ -41,7 +41,7 @@ export function cancelCommitted<Tx>({ store, reporter }: Engine<Tx>, { id }: Can
 export async function cancelAlone<Tx>(engine: Engine<Tx>, cancel: Cancel): Promise<CancelAnswer> {
   const answer = await send(engine, cancel)
   if (!isAccepted(answer) || cancel.dryRun === true) return answer
-  if (cancel.kind !== undefined) noteCancel(engine.reporter, cancel.id)
+  if (cancel.onlyJobs === true) noteCancel(engine.reporter, cancel.id)
   await checkLeasesOf(engine.store.jobs, cancel.id)
   return answer
 }

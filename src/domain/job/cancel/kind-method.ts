@@ -8,7 +8,6 @@ import type { Cancel, CancelAnswer } from '../../../contracts/store/job/cancel.t
 import type { Engine } from '../../operation/engine.ts'
 import { joinedOf, workInTransaction } from '../../transaction/current-work.ts'
 import type { JobReference, Naming } from '../naming.ts'
-import { reportOtherKind } from '../other-kind.ts'
 import { cancelAlone, cancelCommitted, cancelJoined, cancelOfJob } from './cancel.ts'
 
 /** A job always has a worker. */
@@ -30,13 +29,9 @@ export function cancelJob<Tx>(
     workers.notify()
   }
   const call = async (turn?: Promise<unknown>) => {
-    const name = naming.ofReference(job)
-    cancel = cancelOfJob(kind, retentionMs, name)
+    cancel = cancelOfJob(kind, retentionMs, naming.ofReference(job))
     await turn
-    const answer = await (work ? cancelJoined(engine, cancel, work) : cancelAlone(engine, cancel))
-    const report = answer === 'notFound' ? reportOtherKind(engine, kind, name) : undefined
-    if (work === undefined) await report
-    return answer as JobAnswer
+    return (await (work ? cancelJoined(engine, cancel, work) : cancelAlone(engine, cancel))) as JobAnswer
   }
   if (work === undefined) return call().finally(() => workers.notify())
   const isMade = (answer: JobAnswer) => answer.startsWith('cancel')

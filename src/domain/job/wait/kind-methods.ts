@@ -48,13 +48,11 @@ export interface Receiving<Tx> {
   readonly ring: KeyRing | undefined
   readonly naming: Naming
   readonly refunds: LeaseSettings['refunds']
-  /** Gets a job that was not found (../other-kind.ts). */
-  readonly onMiss: (job: JobName) => Promise<void>
 }
 
 /** @param isPayment - For ./deliver.ts. */
 export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Signals<Tx, JobReference> {
-  const { engine, wake, kind, ring, naming, refunds, onMiss } = receiving
+  const { engine, wake, kind, ring, naming, refunds } = receiving
   const afterCommit = () => wake.notify(kind)
   const sendingOf = (reference: JobReference, name: string, value: unknown): Sending => {
     if (!isPayment && refunds?.has(name) === true)
@@ -65,10 +63,6 @@ export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Sign
     refuseOwnClaim(id)
     return { id, kind, name, ring, isPayment, text: encodeSignal(value) }
   }
-  const inTransaction = (answer: SignalAnswer, job: JobReference) => {
-    if (answer === 'notFound') void onMiss(naming.ofReference(job))
-    return answer
-  }
   return {
     signal(job, name, value) {
       const around = workInTransaction()
@@ -76,10 +70,9 @@ export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Sign
       const call = async (turn?: Promise<unknown>) => {
         const sending = sendingOf(job, name, value)
         await turn
-        if (work !== undefined) return inTransaction(await sendJoined(engine, sending, work), job)
+        if (work !== undefined) return await sendJoined(engine, sending, work)
         const answer = await send(engine, sending)
         if (isStored(answer)) afterCommit()
-        if (answer === 'notFound') await onMiss(naming.ofReference(job))
         return answer
       }
       const change = { subject: `The signal to job "${kind}"`, isMade: isStored, afterCommit }
@@ -90,7 +83,7 @@ export function signalsOf<Tx>(receiving: Receiving<Tx>, isPayment = false): Sign
       const sending = sendingOf(job, name, value)
       const write = (savepointToken?: unknown) => send(engine, { ...sending, savepointToken }, tx)
       const answer = await withSavepointToken(engine.store, tx, write)
-      if (!isStored(answer)) return inTransaction(answer, job)
+      if (!isStored(answer)) return answer
       const work = workInTransaction()
       if (work?.open === true) joinedOf(work).afterCommit.push(afterCommit)
       else wake.notifySoon(kind)

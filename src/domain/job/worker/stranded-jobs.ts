@@ -45,15 +45,6 @@ export async function strandedFindings(store: Store<unknown>, running: readonly 
     }))
 }
 
-/** The kinds that have jobs, and no worker in any version. */
-export async function kindsWithoutWorker(store: Store<unknown>): Promise<string[]> {
-  const queues = (await (await store.jobPages?.())?.queues())?.queues ?? []
-  const running = await processes(store, ALL_RUNNING)
-  const kinds = new Set(queues.map(({ kind }) => controlName(kind)))
-  const timed = await timedWorkersIn(store)
-  return [...kinds].filter((kind) => !hasKind(timed.kinds, kind) && !running.some((row) => hasWorker(row, kind)))
-}
-
 /** One for each defined kind and version that `isLacking` selects, if it has jobs for later. */
 export async function laterJobs(store: Store<unknown>, isLacking: (queue: JobQueue) => boolean): Promise<Stranded[]> {
   const pages = await store.jobPages?.()

@@ -1,5 +1,5 @@
 /** A deploy meets jobs that wait. The cases hold on every store. */
-import { expect, test, vi } from 'vitest'
+import { expect, test } from 'vitest'
 import { type LiveOp, providers } from '../../../../src/index.ts'
 import { ACT, down, type Shop } from '../cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY } from '../ending/left.cases.ts'
@@ -150,19 +150,18 @@ export function deployCases(open: () => Shop): void {
     expect(shop.warnings).toContainEqual(expect.objectContaining({ code: 'job-stranded', message: named }))
   })
 
-  test.for([
-    ['start', { exactScope: 'shop' }],
-    ['add', {}],
-  ] as const)('a cancel and a signal that miss a renamed job of %s warn', async ([, naming]) => {
-    for (const act of ['cancel', 'signal']) {
-      const shop = open()
-      const { key } = shop.name
-      const define = (name: string) => shop.once.define(`${name}-${key}`, { key: () => key, handler: rest, ...naming })
-      const [former, renamed] = [define('former'), define('renamed')]
-      await former.add(null, { delayMs: 3_600_000 })
-      expect(await (act === 'cancel' ? renamed.cancel(key) : renamed.signal(key, 'paid', 1))).toBe('notFound')
-      await vi.waitFor(() => expect(shop.warnings.map(({ code }) => code)).toContain('job-of-other-kind'), 60_000)
-    }
+  test('a cancel reaches the job with its scope and key, whatever its kind, but no operation of a caller', async () => {
+    const shop = open()
+    const { scope, key } = shop.name
+    const define = (name: string) =>
+      shop.once.define(`${name}-${key}`, { key: String, exactScope: scope, handler: rest })
+    const [usual, urgent] = [define('usual'), define('urgent')]
+    await urgent.add(key, { delayMs: 3_600_000 })
+    expect([await usual.cancel(key), await stateOf(shop)]).toEqual(['cancelled', expect.stringMatching(/^rejected/)])
+    const ofCaller = { scope, key: `other-${key}`, payload: null }
+    await expect(shop.once.run(ofCaller, down)).rejects.toThrow()
+    expect(await usual.cancel(ofCaller.key)).toBe('notFound')
+    expect(await shop.once.run(ofCaller, () => 'done')).toMatchObject({ value: 'done' })
   })
 
   test('a call keeps a result above outcomeBytesMax over a wait', async () => {

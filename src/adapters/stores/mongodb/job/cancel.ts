@@ -36,7 +36,7 @@ export async function cancelIn(records: JobRecords, session: MongoSession, cance
   if (named.some((found) => found._id === cancel.id && hasChanged(found, cancel.act))) return 'busy'
   for (const found of named) {
     const { kind, refused, rerun } = found.job ?? {}
-    if (cancel.kind !== undefined && kind !== cancel.kind) continue
+    if (cancel.onlyJobs === true && typeof kind !== 'string') continue
     if (rerun !== undefined) {
       const act = cancel.act && { ...cancel.act, ifVersion: undefined }
       answers.push(await cancelIn(records, session, { ...cancel, id: rerun, withRuns: false, act }))

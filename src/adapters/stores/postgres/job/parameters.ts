@@ -156,7 +156,7 @@ export type CancelValues = Omit<Parameters<QueueStatements['cancel']>[0], 'trans
 export function cancelValues({
   id,
   withRuns,
-  kind,
+  onlyJobs = false,
   outcome,
   act,
   dryRun = false,
@@ -171,7 +171,7 @@ export function cancelValues({
     withRuns,
     firstRun,
     lastRun,
-    kind: kind ?? null,
+    onlyJobs,
     response,
     responseMs,
     dryRun,

@@ -112,7 +112,8 @@ where :transactionId::xid8 is null or pg_catalog.pg_current_xact_id_if_assigned(
 -- Returns the answers for the newest run and the unfinished ones before it. They are locked in the order of their ids.
 select case when :waits::boolean and :schema.job_is_ahead(:id::uuid) then 'ahead' else (
   select pg_catalog.string_agg(:schema.effect_withhold(run.id, :schema.job_cancel(
-    run.id, :kind::text, :token::uuid, :outcomeVersion::integer, :outcome::text, :retentionMs::bigint, :response::bytea,
+    run.id, case when :onlyJobs::boolean then coalesce((select kind from :schema.operation where id = run.id), '') end,
+    :token::uuid, :outcomeVersion::integer, :outcome::text, :retentionMs::bigint, :response::bytea,
     :responseMs::bigint, :dryRun::boolean, :actor::text, :reason::text
   ), :withholds::boolean, :dryRun::boolean, :actor::text, :reason::text), ',')
   from (
