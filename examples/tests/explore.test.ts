@@ -17,7 +17,6 @@ test('a seat is sold and paid, or free and refunded', async ({ signal }) => {
       const [{ state } = { state: 'free' }] = await query('select state from seats')
       assert.ok(state === ['free', 'sold'][paid], `${paid} paid, and the seat is ${state}`)
     },
-    strict: true,
     signal,
   })
 })

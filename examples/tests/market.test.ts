@@ -25,7 +25,6 @@ test('the last lamp is sold at most once, and paid for', async () => {
       const sold = (await query('select from sales')).length
       assert.deepEqual([calls('/charges') - calls('/refunds'), calls('/transfers'), sold <= 1], [sold, sold, true])
     },
-    strict: true,
     faultsMax: 1,
   })
   // #endregion

@@ -22,6 +22,14 @@ export const exploreMutants: readonly Mutant[] = [
       'a refused refund passes only if it is listed',
     ],
   }),
+  ...inFile('tools/explore/failing-statements.ts', {
+    'explore-fails-no-statement': [
+      '!fails(last.text)',
+      'true',
+      'test/tools/explore/statements.heavy.test.ts',
+      'each statement fails in one schedule',
+    ],
+  }),
   ...inFile('tools/explore/process.ts', {
     'explore-spares-events': ["this.runs === 'event' || ", '', MISTAKES, 'a crash inside an outside event'],
   }),

@@ -1,4 +1,4 @@
-/** The testing guide's booking, with `strict` and pairs of faults. */
+/** The testing guide's booking, with pairs of faults. */
 import { expect, test } from 'vitest'
 import { runExample } from '../support/example.ts'
 

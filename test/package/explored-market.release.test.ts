@@ -1,4 +1,4 @@
-/** The testing guide's marketplace, with `strict`, two customers, a listener and a payment that is processing. */
+/** The testing guide's marketplace, with two customers, a listener and a payment that is processing. */
 import { expect, test } from 'vitest'
 import { runExample } from '../support/example.ts'
 

@@ -102,6 +102,9 @@ export class Activities {
         this.#reached.set(`${id} ${name}`, { step, place, ...how })
         this.#findings.requested(step, name, request, place)
       },
+      warned: (code, message) => {
+        if (code === 'error-class-lost') this.#findings.add(`${message}.`, this.place)
+      },
       start: (part, name, facts) => {
         const [operationId, number] = [facts?.id ?? '', ++this.#count]
         const { step, ...reached } = this.#reached.get(`${operationId} ${name}`) ?? NOT_REACHED
@@ -140,6 +143,10 @@ export class Activities {
     const { sender, number } = process.serves ?? {}
     const owner = own === undefined ? sender?.name : `${own.name} ${own.id}`
     return owner === undefined ? undefined : { owner, number: `${own?.number} ${number} ${this.brokenTransactions}` }
+  }
+
+  isInStep(process: Process): boolean {
+    return [...this.#open].some((one) => one.process === process && one.part === 'step')
   }
 
   /** A statement of the application has changed rows. */

@@ -167,7 +167,7 @@ export class Calls {
   }
 
   #faultsOf({ key, path }: Call, isWrite: boolean, isNew: boolean, effect: Effect | undefined): string[] {
-    const { strict = false, processing = {} } = this.#host.settings
+    const { strict, processing = {} } = this.#host.settings
     const isPayment = isWrite && isNew && Object.hasOwn(processing, path)
     const applies = {
       reset: true,

@@ -34,8 +34,9 @@ const turns = /* @__PURE__ */ processWide('explorations', () => ({ last: Promise
 
 /**
  * Runs your unchanged handlers on the real worker, on PGlite in this process, once for each schedule of faults, and checks your
- * books after each. The faults are a crash or a deploy at every moment, each outside event at every moment, and a reset, a 429, a
- * decline and a lost response for each call; `strict` adds more. A decline, a possible event and a missing one are combined with each second fault.
+ * books after each. The faults are a crash or a deploy at every moment, each outside event at every moment, a reset, an error, a decline
+ * and a lost response for each call, and a time-out for each statement. A decline, a possible event and a missing one are combined with
+ * each second fault.
  *
  * While it runs, it replaces the clock and the timers, and refuses connections to other servers than the provider. So no other
  * test may run in the same process meanwhile.
@@ -49,7 +50,6 @@ const turns = /* @__PURE__ */ processWide('explorations', () => ({ last: Promise
  *   start: ({ booking }) => booking.start({ ...job, payload }),
  *   possible: { cancel: ({ booking }) => booking.cancel(job) },
  *   check: books,
- *   strict: true,
  * })
  */
 export async function explore<App extends ExploredApp, Provider extends ExploreProviders | undefined = undefined>(
@@ -234,11 +234,13 @@ class Exploration {
     return [
       faultsMax === 1
         ? 'pairs of faults, because `faultsMax` is 1'
-        : 'a second fault after a crash, a broken call or commit, or an early or repeated event; and any third fault',
+        : 'a second fault after a crash, a broken call, statement or commit, or an early or repeated event; and any third fault',
       ...(next === undefined ? ['a deploy, because `next` is not given'] : []),
-      ...(strict === true
+      ...(strict
         ? []
-        : ['a 401, a 409, a 5xx, a time-out, a conflict and a lost commit, because `strict` is not set']),
+        : [
+            'a 401, a 409, a 5xx, a time-out, a failed statement, a conflict and a lost commit, because `strict` is false',
+          ]),
       ...(processing === undefined && provider !== undefined
         ? ['a payment that is processing first, because `processing` is not given']
         : []),

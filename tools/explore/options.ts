@@ -148,12 +148,12 @@ export interface LiveExploreOptions<App extends ExploredApp, Provider extends Ex
   readonly check: (end: LiveExploredEnd<App, Provider>) => unknown
   /** `start` and each event come once for each customer. Default 1; 1 to 5. */
   readonly customers?: number | undefined
-  /** Also tries a 401, a 409, a 5xx, a time-out, a conflict and a lost commit, and fails for each finding. Default false. */
+  /** false: no finding fails, and no 401, 409, 5xx, time-out, failed statement, conflict or lost commit is tried. Default true. */
   readonly strict?: boolean | undefined
 }
 
 type Options = LiveExploreOptions<ExploredApp, ExploreProviders | undefined>
-export type Settings = Options & { readonly faultsMax: number; readonly schedulesMax: number }
+export type Settings = Options & { readonly faultsMax: number; readonly schedulesMax: number; readonly strict: boolean }
 
 const NAMES = `tables provider app next start expected possible check decline forMs faultsMax schedulesMax only
   extensions signal processing customers strict`.split(/\s+/)
@@ -170,7 +170,6 @@ export function settingsOf(options: Options): Settings {
   refuseType('extensions', options.extensions, 'object')
   signalOption('explore signal', options.signal)
   checkEvents(options)
-  booleanOption('explore strict', options.strict, false)
   integerOption('explore customers', options.customers, { min: 1, max: 5, default: 1 })
   refuseType('processing', options.processing, 'object')
   for (const [path, event] of Object.entries(options.processing ?? {})) {
@@ -184,6 +183,7 @@ export function settingsOf(options: Options): Settings {
   }
   return {
     ...options,
+    strict: booleanOption('explore strict', options.strict, true),
     faultsMax: integerOption('explore faultsMax', options.faultsMax, { min: 1, max: 2, default: 2 }) as 1 | 2,
     schedulesMax: integerOption('explore schedulesMax', options.schedulesMax, { min: 1, max: 1e6, default: 10_000 }),
   }

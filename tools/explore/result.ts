@@ -31,7 +31,7 @@ export interface ExploreResult {
   readonly leftOut: readonly string[]
   /** One for each different problem, the shortest story first. */
   readonly failures: readonly ExploreFailure[]
-  /** Those that `check` has not accepted. With `strict`, each is a failure. */
+  /** Those that `check` has not accepted. Each is a failure, unless `strict` is false. */
   readonly findings?: readonly Finding[] | undefined
 }
 

@@ -33,7 +33,7 @@ import { type Finding, messageOf, NoVerdict, Problem } from './result.ts'
 import { Choices, type Schedule } from './schedule.ts'
 import { eventsOf, Sender, startsOf } from './senders.ts'
 import { Story } from './story.ts'
-import { CONFLICT, LOST_COMMIT } from './transactions.ts'
+import { faultText, type Statement } from './transactions.ts'
 import { judge } from './verdict.ts'
 
 /** The schedule has an event at a moment at which it is not possible. */
@@ -276,12 +276,12 @@ export class Run {
     return fault
   }
 
-  #breakTransaction(process: Process): string | undefined {
-    if (this.#settings.strict !== true || !process.callsAsApp) return undefined
+  #breakTransaction(process: Process, faults: readonly string[], statement: Statement | undefined): string | undefined {
+    if (!this.#settings.strict || !process.callsAsApp) return undefined
     try {
-      const fault = this.#choose([CONFLICT, LOST_COMMIT])
+      const fault = this.#choose(faults)
       if (fault === undefined) return undefined
-      this.story.fault(fault === CONFLICT ? 'a commit fails with a conflict' : 'the answer to a commit is lost')
+      this.story.fault(faultText(fault, statement))
       this.activities.brokenTransactions += 1
       return fault
     } catch (problem) {
@@ -399,7 +399,8 @@ export class Run {
     const process: Process = new Process(this.#world.database, this.#world.clock, {
       wrote: (statement, isAlone) => this.activities.wrote(statement, isAlone),
       committedAlone: (statement) => this.activities.committedAlone(process, statement),
-      fault: () => this.#breakTransaction(process),
+      isInStep: () => this.activities.isInStep(process),
+      fault: (faults, statement) => this.#breakTransaction(process, faults, statement),
     })
     return process
   }

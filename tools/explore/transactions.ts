@@ -1,5 +1,5 @@
 /**
- * Transactions: follows the statements of one process, to find its writes that commit by themselves, and to break its commits.
+ * Transactions: follows the statements of one process, to find its writes that commit by themselves, and to break its statements and commits.
  *
  * @module
  */
@@ -7,6 +7,7 @@
 import { frame } from '../../src/adapters/stores/pglite/frame.ts'
 import type { PglitePool } from '../../src/adapters/stores/pglite/index.ts'
 import type { Database } from './database.ts'
+import { FailingStatements } from './failing-statements.ts'
 import { here, NOWHERE, type Place } from './place.ts'
 import { isOfPackage, OUR_LABEL } from './shared-statements.ts'
 
@@ -22,13 +23,17 @@ export interface TransactionHost {
   wrote(statement: Statement, isAlone: boolean): void
   /** The write has committed outside of the package's transactions. */
   committedAlone(statement: Statement): void
-  /** Asked once for each transaction of the package in which the application writes. */
-  fault(): string | undefined
+  isInStep(): boolean
+  /** @returns the one of `faults` that happens here. */
+  fault(faults: readonly string[], statement?: Statement): string | undefined
 }
 
-export const CONFLICT = 'transaction conflict'
-export const LOST_COMMIT = 'lose commit'
+const CONFLICT = 'transaction conflict'
+const LOST_COMMIT = 'lose commit'
+const FAILED_STATEMENT = 'statement fails'
 
+/** A statement that only controls its transaction or session has none of these words. */
+const USES_ROWS = /\b(select|insert|update|delete|merge|call)\b/i
 const CHANGED_ROWS = /(INSERT 0|UPDATE|DELETE|MERGE) [1-9]/
 const QUOTED_CHARS_MAX = 100
 const [IDLE, OPEN] = Buffer.from('IT')
@@ -42,6 +47,12 @@ const FAIL_AT_COMMIT = /* @__PURE__ */ frame(
   insert into explore_conflict default values`,
 )
 
+export function faultText(fault: string, statement: Statement | undefined): string {
+  if (fault === CONFLICT) return 'a commit fails with a conflict'
+  if (fault === LOST_COMMIT) return 'the answer to a commit is lost'
+  return `${statement === undefined ? "a step's transaction" : `the statement ${quoted(statement)}`} fails with a time-out`
+}
+
 export function quoted({ text }: Statement): string {
   const line = text.trim().replaceAll(/\s+/g, ' ')
   return `"${line.length > QUOTED_CHARS_MAX ? `${line.slice(0, QUOTED_CHARS_MAX)}…` : line}"`
@@ -52,10 +63,12 @@ export class Transactions {
   statement: Statement = { text: '', values: undefined, place: NOWHERE }
   readonly #database: Database
   readonly #host: TransactionHost
+  readonly #failing = new FailingStatements()
   /** Of the open transaction. */
   #writes: Statement[] = []
   #isOurs = false
   #losesCommit = false
+  #couldFail = false
 
   constructor(database: Database, host: TransactionHost) {
     this.#database = database
@@ -76,7 +89,11 @@ export class Transactions {
 
   /** Runs messages of the protocol. */
   async send(messages: Buffer): Promise<Buffer> {
-    const answer = await this.#database.send(messages)
+    const answer = await this.#failing.send(
+      messages,
+      (text) => this.#fails(text),
+      (sent) => this.#database.send(sent),
+    )
     const { statement } = this
     const [isOurs, tags] = [isOfPackage(messages), answer.toString('latin1')]
     this.#isOurs ||= isOurs
@@ -99,8 +116,17 @@ export class Transactions {
     this.statement = { text, values, place: () => place() ?? before() }
   }
 
+  /** A step that only calls the package, as for a ledger entry or a new job, fails at its commit instead. */
+  #fails(text: string): boolean {
+    const isOwn = USES_ROWS.test(text) && !text.includes(OUR_LABEL)
+    if (!isOwn && (text !== 'commit' || this.#couldFail || !this.#host.isInStep())) return false
+    this.#couldFail = true
+    return this.#host.fault([FAILED_STATEMENT], isOwn ? { ...this.statement, text } : undefined) !== undefined
+  }
+
+  /** Once for each transaction of the package in which the application writes. */
   async #break(): Promise<void> {
-    const fault = this.#host.fault()
+    const fault = this.#host.fault([CONFLICT, LOST_COMMIT])
     this.#losesCommit = fault === LOST_COMMIT
     if (fault === CONFLICT) await this.#database.send(FAIL_AT_COMMIT)
   }
@@ -111,6 +137,7 @@ export class Transactions {
     this.#writes = []
     this.#isOurs = false
     this.#losesCommit = false
+    this.#couldFail = false
     if (isLost) throw Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' })
   }
 }

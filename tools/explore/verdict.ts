@@ -106,7 +106,7 @@ export async function judge(
   }
   if (open.size > 0)
     throw new Problem(`A person is needed: ${textOf([...open])}.${lastError}\n${ACCEPT}`, { cause: error, place })
-  if (strict === true && findings.size > 0) throw new Problem(ACCEPT_FINDING)
+  if (strict && findings.size > 0) throw new Problem(ACCEPT_FINDING)
   return true
 }
 

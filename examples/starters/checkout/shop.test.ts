@@ -69,7 +69,6 @@ test('each payment ends with a seat or a refund', async () => {
       const isReported = merchant.notices.has('order.sold') && !merchant.notices.has('order.cancelled')
       assert.equal(isReported, isSold, 'the merchant has a wrong state')
     },
-    strict: true,
     faultsMax: 1, // without this line it also tries pairs of faults, for some minutes
   })
 })

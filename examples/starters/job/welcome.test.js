@@ -15,7 +15,6 @@ test('after each crash and each lost response, the user has one mail', async () 
     check({ provider, faults }) {
       assert.equal(provider.effects().length, faults.includes('decline') ? 0 : 1)
     },
-    strict: true,
   })
 })
 // #endregion

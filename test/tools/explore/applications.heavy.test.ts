@@ -99,6 +99,8 @@ if (sized(false, false, true)) {
     if (sendsKey) await explore({ ...options, check } as unknown as Options)
     else
       expect((await failureOf({ ...options, check })).story.join()).toContain('"charge" is sent again, without a key')
-    expect([...faults].sort()).toEqual(['', 'crash', 'decline', 'lose', 'reset', 'throttle'])
+    expect([...faults].sort()).toEqual(
+      expect.arrayContaining(['', 'crash', 'decline', 'lose', 'reset', 'throttle', 'time out']),
+    )
   })
 }

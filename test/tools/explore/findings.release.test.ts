@@ -4,7 +4,7 @@ import { expect, test, vi } from 'vitest'
 import { rejected } from '../../../src/index.ts'
 import type { LiveExploredEnd } from '../../../tools/explore/options.ts'
 import { fakeProvider } from '../../../tools/testing/provider/index.ts'
-import { charge, failureOf, ORDER, ofHandler, searching, strictly } from './shop.ts'
+import { charge, failureOf, ORDER, ofHandler, searching } from './shop.ts'
 
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
@@ -42,21 +42,21 @@ test.for<[string, Parameters<typeof ofHandler>[0], string, string]>([
     'select from seats',
   ],
 ])('it names %s, and its line', async ([, handler, problem, line]) => {
-  const failure = await failureOf(strictly(handler))
+  const failure = await failureOf(ofHandler(handler))
   expect([failure.problem, lineAt(failure.place)]).toEqual([problem, line].map((text) => expect.stringContaining(text)))
   expect(failure.message.startsWith(`${failure.place}: `)).toBe(true)
 })
 
 test('a key that is sent to a provider without keys', async () => {
   const failure = await failureOf({
-    ...strictly((op, url) => charge(op, url)),
+    ...ofHandler((op, url) => charge(op, url)),
     provider: () => fakeProvider({ keys: 'none' }),
   })
   expect(failure.problem).toContain('The provider has carried out "charge" twice')
 })
 
 test('a conflict shows a transaction that counts in a variable', async () => {
-  const counting = strictly(async (op) => {
+  const counting = ofHandler(async (op) => {
     let count = 0
     await op.transaction('count', async ({ tx }) => void (await tx.query('insert into seats values ($1)', [++count])))
   })
@@ -73,7 +73,7 @@ test('an expected event that wakes nothing fails also without `strict`', async (
     return timedOut ? rejected('NOT_SHIPPED') : null
   })
   const shipped = ({ kind }: ReturnType<typeof options.app>) => kind.signal(ORDER, 'shiped', null)
-  const failure = await failureOf({ ...options, expected: { shipped } })
+  const failure = await failureOf({ ...options, expected: { shipped }, strict: false })
   expect([failure.problem, lineAt(failure.place)]).toEqual(
     ['"shipped" wakes no job', 'op.waitFor'].map((text) => expect.stringContaining(text)),
   )

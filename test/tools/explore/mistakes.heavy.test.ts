@@ -7,7 +7,7 @@ import { delivered, failureOf, waited } from './shop.ts'
 vi.setConfig({ testTimeout: 1_200_000 })
 
 test('a payment that arrives while a cancel compensates is only listed with `signal`, and refunded with `deliver`', async () => {
-  const only = '2 cancel, 5 early paid'
+  const only = '4 cancel, 7 early paid'
   const { problem, story } = await failureOf({ ...waited(), only })
   expect(story.join('\n')).toContain('! early paid: early\nwait: release; rejected')
   expect(problem).toMatch(/1 kept, seat none.*wait is unaccounted/s)

@@ -200,11 +200,6 @@ export function ofHandler(
   return { tables: TABLES, provider: () => fakeProvider(), app, start, check: () => {}, faultsMax: 1 }
 }
 
-export const strictly = (...given: Parameters<typeof ofHandler>): OneJob & { strict: boolean } => ({
-  ...ofHandler(...given),
-  strict: true,
-})
-
 export const CHARGING: OneJob = ofHandler((op, url) => money(op, 'charge', `${url}/charges`))
 export const chargedOnce: Options['check'] = ({ provider, faults }) =>
   provider.count() === (faults[0] === 'decline' ? 0 : 1)

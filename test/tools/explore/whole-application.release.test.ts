@@ -56,9 +56,9 @@ const routed = (isGuarded: boolean) =>
     { start: ({ web }, _, { post }) => post(web, '/orders', { item: 'lamp' }), check: soldOnce },
   )
 
-test('a request comes twice, also without `strict`', async () => {
-  expect((await explore({ ...routed(true), strict: true })).findings).toEqual([])
-  const { problem, story } = await failureOf(routed(false))
+test('a request comes twice', async () => {
+  expect((await explore(routed(true))).findings).toEqual([])
+  const { problem, story } = await failureOf({ ...routed(false), strict: false })
   expect([problem, story[1]]).toEqual([expect.stringContaining('has changed rows twice'), '! twice start: 201'])
 })
 
@@ -81,7 +81,7 @@ const listening = (through: 'tx' | 'pool', topic = 'sold') =>
       const handler = (op: Op) => op.transaction('sell', ({ outbox }) => outbox.add({ topic: 'sold', payload: null }))
       return { order: once.define('order', { key: (id: string) => id, handler }) }
     },
-    { start: ({ order }) => order.add('lamp'), check: soldOnce, strict: true },
+    { start: ({ order }) => order.add('lamp'), check: soldOnce },
   )
 
 test('a listener gets its event once under each fault, and one that writes through the pool does not', async () => {
