@@ -1,5 +1,5 @@
 /**
- * `npx tsx scripts/docs/freeze-data.ts COMMIT`: runs the programs in `test/released/COMMIT/data` with the build of that commit,
+ * `npx tsx scripts/docs/freeze-data.ts`: runs the programs in `test/released/COMMIT/data` with the build of the last release,
  * on an empty database of each store, and writes the stored data into that folder. A file that exists is kept.
  */
 import { spawn } from 'node:child_process'
@@ -12,14 +12,12 @@ import { openDatabase } from '../../test/support/azure/cosmos/account.ts'
 import { dumpCosmos } from '../../test/support/frozen/cosmos.ts'
 import { dumpMongo } from '../../test/support/frozen/mongodb.ts'
 import { dumpPostgres } from '../../test/support/frozen/postgres.ts'
-import { COMMITS, projectWith } from '../../test/support/released-code.ts'
+import { PREVIOUS, projectWith } from '../../test/support/released-code.ts'
 import { startMongo } from '../../test/support/services/mongodb.ts'
 import { startPostgres } from '../../tools/services/postgres.ts'
 
-const commit = COMMITS.find((one) => one === process.argv[2])
-if (commit === undefined) throw new Error('give one of COMMITS in test/support/released-code.ts')
-const folder = join('test/released', commit, 'data')
-const project = await projectWith(commit)
+const folder = join('test/released', PREVIOUS, 'data')
+const project = await projectWith(PREVIOUS)
 
 const FILES = { 'rows.sql': onPostgres, 'mongodb.jsonl': onMongo, 'cosmos.jsonl': onCosmos }
 for (const [name, dump] of Object.entries(FILES)) {

@@ -12,7 +12,7 @@ import type { Feature, Order } from '../support/books/order.ts'
 import { type EmptyPlace, inMemory, onMongo, onPglite, onPostgres } from '../support/books/places.ts'
 import { Season } from '../support/books/season.ts'
 import type { Plan } from '../support/books/world.ts'
-import { codeOf } from '../support/released-code.ts'
+import { codeOf, PREVIOUS } from '../support/released-code.ts'
 import { SEED } from '../support/seeded-random.ts'
 import { sized } from '../support/sized.ts'
 import { meaningless, misleading } from '../support/step-names.ts'
@@ -85,22 +85,6 @@ const MARKET_EVENTS = [
 ]
 const EXTRA_SEASONS_MAX = 20
 
-/** These balance only if all workers are new (docs/operate/upgrading.md). */
-const NEED_NEW_WORKERS: readonly Feature[] = [
-  'chargeRefused',
-  'refundRefused',
-  'shortRefund',
-  'voucher',
-  'changedRequest',
-  'rawWebhook',
-  'lateSeat',
-  'payout',
-  'outage',
-  'subscription',
-  'cart',
-  'checkout',
-]
-
 // Only the release run loads the driver.
 const mongo = sized(false, false, true) ? await import('../support/mongodb.ts') : undefined
 
@@ -166,8 +150,8 @@ describe(`the books balance, or a person is told (SEED=${SEED})`, { timeout: 1_2
       await balances(await onMongo(mongo?.sharedMongo), 4_003, 3)
     })
 
-    test('on PostgreSQL, beside a worker of 0.3.0', async () => {
-      await balances(await onPostgres(), 5_000, 6, { beside: await codeOf('21815d9'), without: NEED_NEW_WORKERS })
+    test('on PostgreSQL, beside a worker of the last release', async () => {
+      await balances(await onPostgres(), 5_000, 6, { beside: await codeOf(PREVIOUS) })
     })
   }
 })

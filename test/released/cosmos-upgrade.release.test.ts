@@ -1,4 +1,4 @@
-/** Real processes of an earlier release and of today's code, on the stand-ins for Cosmos DB and Service Bus. */
+/** Real processes of the last release and of today's code, on the stand-ins for Cosmos DB and Service Bus. */
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once as next } from 'node:events'
@@ -8,17 +8,17 @@ import type { cosmos } from '../../src/adapters/stores/cosmos/index.ts'
 import { isRealAccount, openDatabase } from '../support/azure/cosmos/account.ts'
 import { eventually } from '../support/eventually.ts'
 import { programOf } from '../support/processes/program.ts'
-import { COMMITS, type Commit, codeOf } from '../support/released-code.ts'
+import { type Commit, codeOf, PREVIOUS } from '../support/released-code.ts'
 import { busScene } from '../support/scenes/service-bus.ts'
 
 /** The shop's consumer fails once for every seventh payment, so each step has a waiting message. */
 const PAYMENTS_PER_STEP = 8
 const WAIT_MS = 120_000
 
-test.skipIf(isRealAccount).for(COMMITS.slice(COMMITS.indexOf('21815d9')))(
-  'on Cosmos DB, an upgrade from %s and its rollback count each payment once, and book it once and in order',
+test.skipIf(isRealAccount)(
+  'on Cosmos DB, an upgrade and its rollback count each payment once, and book it once and in order',
   { timeout: 600_000 },
-  async (commit, context) => {
+  async (context) => {
     const database = await openDatabase()
     onTestFinished(() => database.close())
     const { namespace, queue } = await busScene(context, { requiresSession: true })
@@ -46,9 +46,9 @@ test.skipIf(isRealAccount).for(COMMITS.slice(COMMITS.indexOf('21815d9')))(
       expect(await booked()).toEqual(numbers)
     }
 
-    const release = await codeOf<{ cosmos: typeof cosmos }>(commit, ['cosmos'])
+    const release = await codeOf<{ cosmos: typeof cosmos }>(PREVIOUS, ['cosmos'])
     await release.cosmos(orders, { own, ChangeFeedStartFrom }).migrate()
-    const old = await startShop(commit, env)
+    const old = await startShop(PREVIOUS, env)
     await pay(old)
     await database.store().migrate()
     const today = await startShop('today', env)
@@ -63,7 +63,7 @@ test.skipIf(isRealAccount).for(COMMITS.slice(COMMITS.indexOf('21815d9')))(
 
     await pay(today)
     await today.kill()
-    const restarted = await startShop(commit, env)
+    const restarted = await startShop(PREVIOUS, env)
     await pay(restarted)
     await expectEachOnce(restarted)
   },

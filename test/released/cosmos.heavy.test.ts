@@ -34,6 +34,7 @@ describe.skipIf(isRealAccount).each([
   { commit: '8f26f7a', minor: 4 },
   { commit: 'ef7a131', minor: 5 },
   { commit: '3ea1344', minor: 6 },
+  { commit: 'fb2a5c3', minor: 6 },
 ])('the database of $commit', ({ commit, minor }) => {
   let database: CosmosDatabase
   let loaded: Loaded

@@ -52,10 +52,11 @@ function movedParentStarts(writtenAt: Date): string {
 const RELEASES = [
   { commit: '5e9edd9', minor: 1, newestFile: 11 },
   { commit: 'ef7a131', minor: 5, newestFile: 55 },
-  { commit: '3ea1344', minor: 6, newestFile: 57 },
+  { commit: 'fb2a5c3', minor: 6, newestFile: 58 },
   { commit: '45c9c98', minor: 2, newestFile: 23 },
   { commit: '21815d9', minor: 3, newestFile: 35 },
   { commit: '8f26f7a', minor: 4, newestFile: 51 },
+  { commit: '3ea1344', minor: 6, newestFile: 57 },
 ]
 
 describe.each(firstInCi(3, RELEASES))('the database of $commit', ({ commit, minor, newestFile }) => {

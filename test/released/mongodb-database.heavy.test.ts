@@ -1,4 +1,4 @@
-/** Releases on MongoDB: the databases that their builds wrote, with their indexes, and a real worker of 0.3.0. */
+/** Releases on MongoDB: the databases that their builds wrote, with their indexes, and a real worker of the last one. */
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { HEARTBEATS, readSilent } from '../../src/adapters/stores/mongodb/connection/heartbeat/documents.ts'
@@ -11,13 +11,14 @@ import { piecesCase } from './messages.cases.ts'
 import { ACT, AGE_MS, drained, keys, type Loaded, operation, shopOn } from './shop.ts'
 import { takeOverCases } from './take-over.cases.ts'
 
-/** CI loads the newest database. The release run has the older ones, and the worker of 0.3.0. */
+/** CI loads the newest database. The release run has the older ones, and the worker. */
 const isRelease = sized(false, false, true)
-const NEWEST = [{ commit: '3ea1344', minor: 6 }]
+const NEWEST = [{ commit: 'fb2a5c3', minor: 6 }]
 const OLDER = [
   { commit: '21815d9', minor: 3 },
   { commit: '8f26f7a', minor: 4 },
   { commit: 'ef7a131', minor: 5 },
+  { commit: '3ea1344', minor: 6 },
 ]
 const DATABASES = isRelease ? OLDER : NEWEST
 const PARENT_START = 'job.family.parentStartMs'

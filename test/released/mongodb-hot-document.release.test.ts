@@ -1,4 +1,4 @@
-/** Real processes of release 0.3.0 and of today's code sell one product, and one is killed while it holds the document. */
+/** Real processes of the last release and of today's code sell one product, and one is killed while it holds the document. */
 import type { Db } from 'mongodb'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { folderOf } from '../../scripts/servers/programs.ts'
@@ -6,6 +6,7 @@ import { eventually } from '../support/eventually.ts'
 import { openDatabase } from '../support/mongodb.ts'
 import type { Seller } from '../support/processes/mongodb-seller.ts'
 import { startProgram } from '../support/processes/start.ts'
+import { PREVIOUS } from '../support/released-code.ts'
 import { type MongoDeployment, startMongo } from '../support/services/mongodb.ts'
 
 type Shop = Awaited<ReturnType<typeof startShop>>
@@ -13,7 +14,7 @@ type Shop = Awaited<ReturnType<typeof startShop>>
 const keysOf = (name: string) => Array.from({ length: 8 }, (_, n) => `${name}-${n}`)
 const [BEFORE, AFTER] = [keysOf('before'), ['cut', ...keysOf('after')]]
 
-describe.skipIf(folderOf('mongodb') === undefined)('a hot document beside release 0.3.0', () => {
+describe.skipIf(folderOf('mongodb') === undefined)('a hot document beside the last release', () => {
   let server: MongoDeployment
   beforeAll(async () => {
     // The server must not be the one that frees a document.
@@ -27,10 +28,10 @@ describe.skipIf(folderOf('mongodb') === undefined)('a hot document beside releas
     const { db, url } = database
     await db.createCollection('orders')
     await db.collection('stock').insertMany(['tea', 'jam'].map((sku) => ({ sku, sold: 0 })))
-    return { db, url, old: await startShop('21815d9', url), today: await startShop('today', url) }
+    return { db, url, old: await startShop(PREVIOUS, url), today: await startShop('today', url) }
   }
 
-  test('a new process frees the document of a killed new one, and leaves the open transaction of 0.3.0 alone', async () => {
+  test('a new process frees the document of a killed new one, and leaves the open transaction of an old one alone', async () => {
     const { db, url, old, today } = await open()
     const before = await buyAll([old, today], BEFORE)
     const slow = old.post('jam', 'slow', { hold: 'yes' })
@@ -44,26 +45,19 @@ describe.skipIf(folderOf('mongodb') === undefined)('a hot document beside releas
     await expectSoldOnce(db, [...before, ...after])
   })
 
-  test('a killed process of 0.3.0 holds the document until the server ends its transaction, and then both sell again', async () => {
+  test('a new process frees the document of a killed old one, and then both sell again', async () => {
     const { db, url, old, today } = await open()
     const before = await buyAll([old, today], BEFORE)
 
     await killWhileHolding(old)
-    const restarted = await startShop('21815d9', url)
-    const admin = db.client.db('admin')
-    const isOpen = { appName: db.databaseName, transaction: { $exists: true } }
-    const left = await admin.aggregate([{ $currentOp: {} }, { $match: isOpen }]).toArray()
-    expect(left).toHaveLength(1)
-    const after = buyAll([restarted, today], AFTER)
-    expect((await today.post('tea', 'cut')).status).toBe(409)
-    // As the server does when the transaction's lifetime is over.
-    await admin.command({ killSessions: left.map(({ lsid }) => ({ id: lsid.id })) })
+    const cut = { key: 'cut', number: await buy(today, 'cut') }
+    const after = await buyAll([await startShop(PREVIOUS, url), today], AFTER.slice(1))
 
-    await expectSoldOnce(db, [...before, ...(await after)])
+    await expectSoldOnce(db, [...before, cut, ...after])
   })
 })
 
-async function startShop(release: '21815d9' | 'today', url: string) {
+async function startShop(release: typeof PREVIOUS | 'today', url: string) {
   const program = await startProgram<Seller>('mongodb-seller.ts', release, { DATABASE_URL: url })
   const address = String(await program.ask('open'))
   const post = async (sku: string, key: string, headers: Record<string, string> = {}) => {

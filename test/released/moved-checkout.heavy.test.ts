@@ -1,4 +1,4 @@
-/** The moves to `add` and `whenUnused` in CHANGELOG.md, with the page's code beside the real code of 0.4.0. */
+/** The moves to `add` and `whenUnused` in CHANGELOG.md, with the page's code beside a process of the last release, and on jobs that 0.4.0 has stored. */
 import { readFileSync } from 'node:fs'
 import { compileFunction } from 'node:vm'
 import pg from 'pg'
@@ -8,12 +8,13 @@ import { fencesOf } from '../../scripts/docs/markdown.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type LiveKind, type LiveOp, rejected } from '../../src/index.ts'
 import { migratedDatabase } from '../support/database.ts'
-import { codeOf } from '../support/released-code.ts'
+import { codeOf, PREVIOUS } from '../support/released-code.ts'
 import { advance } from '../support/tables.ts'
 import { drained } from './shop.ts'
 
 const today = { createOnce, postgres, rejected }
-const released = await codeOf<typeof today>('8f26f7a')
+const released = await codeOf<typeof today>(PREVIOUS)
+const ancient = await codeOf<typeof today>('8f26f7a')
 
 const [, SECTION = ''] = readFileSync('CHANGELOG.md', 'utf8').split('### Move a checkout to whenUnused')
 const PAGE = fencesOf(SECTION)[0]?.code ?? ''
@@ -145,7 +146,7 @@ async function openShop({ page = PAGE, refundsInJob = false } = {}) {
     return { listed: entries.length, doubled: refunds.length - due.refunds.length }
   }
 
-  return { old: oldProgram(released), moved, oldProgram, trade, audit }
+  return { ancient: oldProgram(ancient), old: oldProgram(released), moved, oldProgram, trade, audit }
 }
 
 function callWith<Result>(call: () => Result) {
@@ -161,9 +162,10 @@ function evaluate(page: string, given: object): { checkout: Checkout; unused: Ch
 }
 
 test.for([
-  // 0.4.0 lists the payment of a job that it never began.
-  ['0.4.0 begins and ends the jobs', 'old', 'old', 2],
-  ['the new code ends the jobs of 0.4.0', 'old', 'moved', 0],
+  // The old checkout lists the payment of a job that it never began.
+  ['the old code begins and ends the jobs', 'old', 'old', 2],
+  ['the new code ends the jobs of the old code', 'old', 'moved', 0],
+  ['the new code ends the jobs of 0.4.0', 'ancient', 'moved', 0],
   ['the new code begins and ends the jobs', 'moved', 'moved', 0],
 ] as const)('with both webhooks, each payment is sold or refunded once if %s', async ([, starter, ender, listed]) => {
   const shop = await openShop()
@@ -199,7 +201,7 @@ test.for([
   ['started', 'exactScope: undefined,'],
 ] as const)('add answers %s for finished and unfinished jobs of 0.4.0 with %s', async ([answer, option]) => {
   const page = PAGE.replace(`exactScope: 'orders',`, option).replace('whenUnused: { paid: unused },', '')
-  const { old, moved } = await openShop({ page })
+  const { ancient: old, moved } = await openShop({ page })
   const orders = ['sold', 'waiting'].map((id) => ({ id, cents: 900 }))
   for (const order of orders) await old.order(order)
   await old.pay('sold', 'sold')

@@ -1,20 +1,17 @@
 /**
- * Programs that earlier versions documented, word for word: `test/released/COMMIT` holds those of one commit, written by
- * scripts/docs/freeze-examples.ts. They are never edited. A failure here is a break for users, unless a vendor's package
- * changed. `npm run check -- build released` compiles all of them.
+ * The programs that the last release documented. They change only by the upgrade steps of the changelog, so a failure here is
+ * a break for users, unless a vendor's package changed. `npm run check -- build released` compiles all of them.
  */
-import { execFile } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { promisify } from 'node:util'
-import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, inject, type TestContext, test, vi } from 'vitest'
 import { drill } from '../../tools/drill/drill.ts'
 import { freePort } from '../../tools/services/postgres.ts'
 import type { RabbitService } from '../../tools/services/rabbitmq.ts'
 import { type RedisService, startRedis } from '../../tools/services/redis.ts'
-import { createDatabase, migratedDatabase } from '../support/database.ts'
+import { createDatabase } from '../support/database.ts'
 import { needsBroker, runExample } from '../support/example.ts'
-import { changedIn, FROZEN, FURTHER_SERVER } from '../support/frozen/programs.ts'
+import { FROZEN } from '../support/frozen/examples.ts'
+import { changedIn, FURTHER_SERVER } from '../support/frozen/programs.ts'
 import { placesOneOrder } from '../support/http/order-example.ts'
 import { canStartNode } from '../support/rabbitmq.ts'
 import { canStartRedis } from '../support/redis.ts'
@@ -23,63 +20,55 @@ import { sized } from '../support/sized.ts'
 
 const hasBrokers = canStartNode && canStartRedis
 
-/** CI runs the oldest and the newest release. The release run has those between them, and the example tests that call `explore`. */
-const BETWEEN = ['45c9c98', '21815d9', '8f26f7a', 'ef7a131']
+const PROGRAMS = changedIn(`${FROZEN}/run`, 'examples/snippets').filter(
+  (name) => !FURTHER_SERVER.test(readFileSync(`${FROZEN}/run/${name}`, 'utf8')),
+)
+const SERVERS = changedIn(`${FROZEN}/examples`, 'examples/frameworks').filter(
+  (name) => /\.(mjs|ts)$/.test(name) && name !== 'orders.mjs',
+)
+
+/** The release run has the example tests that call `explore`, and CI has the other programs. */
 const isRelease = sized(false, false, true)
-const COMMITS = FROZEN.filter((commit) => BETWEEN.includes(commit) === isRelease)
 
-function programsOf(commit: string): readonly string[] {
-  const folder = `test/released/${commit}/run`
-  return changedIn(folder, 'examples/snippets').filter(
-    (name) => !FURTHER_SERVER.test(readFileSync(`${folder}/${name}`, 'utf8')),
-  )
-}
-
-function suitesOf(commit: string): readonly string[] {
-  const folder = `test/released/${commit}/projects/tests`
-  if (!existsSync(folder) || changedIn(folder, 'examples/tests').length === 0) return []
+function suites(): readonly string[] {
+  const folder = `${FROZEN}/projects/tests`
+  if (changedIn(folder, 'examples/tests').length === 0) return []
   return readdirSync(folder)
     .filter((name) => name.endsWith('.suite.ts'))
     .map((name) => `${folder}/${name}`)
-    .filter((file) => (BETWEEN.includes(commit) || readFileSync(file, 'utf8').includes('explore(')) === isRelease)
+    .filter((file) => readFileSync(file, 'utf8').includes('explore(') === isRelease)
 }
 
 // Two programs use the processors while a third one waits.
 vi.setConfig({ maxConcurrency: 3 })
 
-const vhostOf = (path: string): string => path.replaceAll(/\W/g, '-')
+const vhostOf = (name: string): string => name.replaceAll(/\W/g, '-')
 
-async function ownDatabase({ onTestFinished }: TestContext, create = createDatabase): Promise<string> {
-  const database = await create()
+async function ownDatabase({ onTestFinished }: TestContext): Promise<string> {
+  const database = await createDatabase()
   onTestFinished(() => database.drop())
   return database.url
 }
 
-// The programs of each release and of today declare queues of the same names, so each gets a virtual host on this node.
-let rabbit: RabbitService | undefined
-beforeAll(async () => {
-  if (hasBrokers) rabbit = await startChosenRabbit()
-  const programs = COMMITS.flatMap((commit) => programsOf(commit).map((name) => `${commit}/run/${name}`))
-  await rabbit?.addVhosts(
-    programs.filter((path) => readFileSync(`test/released/${path}`, 'utf8').includes('AMQP_URL')).map(vhostOf),
-  )
-})
-afterAll(() => rabbit?.stop())
-
-describe.each(COMMITS)('programs documented in %s', (commit) => {
-  const folder = `test/released/${commit}`
+describe.skipIf(isRelease || !existsSync(`${FROZEN}/run`))('programs of the last release', () => {
+  let rabbit: RabbitService | undefined
   let redis: RedisService | undefined
   beforeAll(async () => {
-    if (hasBrokers) redis = await startRedis()
+    const withBroker = PROGRAMS.filter((name) => needsBroker(readFileSync(`${FROZEN}/run/${name}`, 'utf8')))
+    if (!hasBrokers || withBroker.length === 0) return
+    rabbit = await startChosenRabbit()
+    // Several programs declare queues of the same names.
+    await rabbit.addVhosts(withBroker.map(vhostOf))
+    redis = await startRedis()
   })
-  afterAll(() => redis?.stop())
+  afterAll(() => Promise.all([rabbit?.stop(), redis?.stop()]))
 
-  test.concurrent.for(programsOf(commit))('%s still runs', async (name, context) => {
-    const code = readFileSync(`${folder}/run/${name}`, 'utf8')
+  test.concurrent.for(PROGRAMS)('%s still runs', async (name, context) => {
+    const code = readFileSync(`${FROZEN}/run/${name}`, 'utf8')
     context.skip(needsBroker(code) && !hasBrokers, 'needs RabbitMQ and Redis')
-    const printed = await runExample(`${folder}/run/${name}`, {
+    const printed = await runExample(`${FROZEN}/run/${name}`, {
       DATABASE_URL: await ownDatabase(context),
-      AMQP_URL: rabbit?.urlOf(vhostOf(`${commit}/run/${name}`)) ?? '',
+      AMQP_URL: rabbit?.urlOf(vhostOf(name)) ?? '',
       REDIS_URL: redis?.url ?? '',
       PORT: String(await freePort()),
     })
@@ -87,43 +76,18 @@ describe.each(COMMITS)('programs documented in %s', (commit) => {
     if (output !== undefined) context.expect(printed).toBe(output.replaceAll(/^\/\/ ?/gm, '').trimEnd())
   })
 
-  const servers = changedIn(`${folder}/examples`, 'examples/frameworks').filter(
-    (name) => /\.(mjs|ts)$/.test(name) && name !== 'orders.mjs',
-  )
-  test.concurrent.for(servers)('the example %s still places an order once', async (name, context) =>
-    placesOneOrder(`${folder}/examples/${name}`, await ownDatabase(context)),
-  )
-
-  const projects = `${folder}/projects`
-  if (!existsSync(projects)) return
-
-  // Later releases have a command for it.
-  const hasKillTest = existsSync(`${projects}/existing/kill-test.mjs`)
-  test.concurrent.for(hasKillTest ? ['CommonJS'] : [])(
-    'the Express application in %s still passes its kill test',
-    async (_, context) => {
-      const env = {
-        ...process.env,
-        DATABASE_URL: await ownDatabase(context, migratedDatabase),
-        PORT: `${await freePort()}`,
-      }
-      const pool = new pg.Pool({ connectionString: env.DATABASE_URL })
-      await pool.query(readFileSync(`${projects}/existing/tables.sql`, 'utf8'))
-      await pool.end()
-      const words = ['kill-test.mjs', process.execPath, 'express-pg/server.cjs']
-      const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: `${projects}/existing`, env })
-      context.expect(stdout).toContain('repeated: same answer, no table changed')
-    },
+  test.concurrent.for(SERVERS)('the example %s still places an order once', async (name, context) =>
+    placesOneOrder(`${FROZEN}/examples/${name}`, await ownDatabase(context)),
   )
 
   test('a drill file still passes a window', async () => {
     const window = 'kill after http:POST /v1/charges'
     const options = { databaseUrl: inject('postgresUrl'), throwAway: 'postgres', only: [window] }
-    const { windows } = await drill(`${projects}/drills/charge.drill.ts`, options)
+    const { windows } = await drill(`${FROZEN}/projects/drills/charge.drill.ts`, options)
     expect(windows.find(({ name }) => name === window)).toMatchObject({ status: 'passed', verdict: 'one effect' })
   })
 })
 
-test.concurrent.for(FROZEN.flatMap(suitesOf))('the tests in %s still pass', { timeout: 600_000 }, async (file) => {
+test.concurrent.for(suites())('the tests in %s still pass', { timeout: 600_000 }, async (file) => {
   await runExample(file, {}, 540_000)
 })

@@ -4,7 +4,6 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type EncryptionKeys, found, notApplied } from '../../src/index.ts'
-import { Gate } from '../domain/job/cancel/cancel.cases.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { freshDatabase, sharedMongo } from '../support/mongodb.ts'
 import { codeOf } from '../support/released-code.ts'
@@ -46,7 +45,7 @@ describe.each(['PostgreSQL', 'MongoDB'] as const)('on %s', (name) => {
     await expect(pay(firstKeys, () => Promise.reject(new Error('no answer')))).rejects.toThrow()
     expect(await open(code, firstKeys).admin.resolve(charge, notApplied(), ACT)).toBe('resolved')
     expect(await pay(secondKeys, async () => ({ id: 'ch_2' }))).toMatchObject({ value: { id: 'ch_2' } })
-    return { charge, adminWith: (keys?: EncryptionKeys) => open(today, keys).admin, open }
+    return { charge, adminWith: (keys?: EncryptionKeys) => open(today, keys).admin }
   }
 
   test.for([
@@ -62,34 +61,6 @@ describe.each(['PostgreSQL', 'MongoDB'] as const)('on %s', (name) => {
     expect(await admin.unaccounted()).toEqual([])
     expect(await admin.resolve(charge, found({ id: 'ch_1' }), ACT)).toBe('unaccounted')
     expect(await admin.unaccounted()).toMatchObject([{ effect: 'charge', applied: true }])
-  })
-
-  test('a process of 0.3.0 that handles a webhook in between keeps the reported ids', async () => {
-    const { charge, adminWith, open } = await chargeTwice(released)
-    const admin = adminWith()
-    await admin.resolve(charge, found({ id: 'ch_1' }), ACT)
-    await open(released, undefined).admin.resolve(charge, found({ id: 'ch_1' }), ACT)
-    expect(await admin.resolve(charge, found({ id: 'ch_3' }), ACT)).toBe('unaccounted')
-    await expect(admin.accountFor(ORDER, ACT)).rejects.toThrow('several results')
-  })
-
-  test('a late response lists the call as possible if a process of 0.3.0 has stored a proof meanwhile', async () => {
-    const [storeOf, gate] = [await PLACES[name](), new Gate()]
-    const open = (code: Code) => code.createOnce<unknown>({ store: storeOf(code), quiet: true, purge: false })
-    const [once, older] = [open(today), open(released)]
-    const pay = (call: () => Promise<{ id: string }>) =>
-      once.run(ORDER, (op) =>
-        op.effect('charge', { request: null, delivery: 'at-most-once', settleAfterMs: 0, timeoutMs: 1, call }),
-      )
-    const charge = { scope: ORDER.scope, key: ORDER.key, effect: 'charge' }
-    await expect(pay(() => Promise.reject(new Error('no answer')))).rejects.toThrow()
-    expect(await once.admin.resolve(charge, notApplied(), ACT)).toBe('resolved')
-    await expect(pay(() => gate.pass().then(() => ({ id: 'ch_2' })))).rejects.toThrow()
-    expect(await older.admin.resolve(charge, found({ id: 'ch_1' }), ACT)).toBe('resolved')
-    expect(await once.admin.unaccounted()).toEqual([])
-    gate.open()
-    await once.stop()
-    expect(await once.admin.unaccounted()).toMatchObject([{ effect: 'charge', applied: false }])
   })
 
   test('a process that cannot decrypt the stored result lists the call as possible', async () => {

@@ -4,14 +4,15 @@ import { expect, onTestFinished, test } from 'vitest'
 import { freePort } from '../../tools/services/postgres.ts'
 import { createDatabase } from '../support/database.ts'
 import { runExample } from '../support/example.ts'
-import { FROZEN, FURTHER_SERVER } from '../support/frozen/programs.ts'
+import { FROZEN } from '../support/frozen/examples.ts'
+import { FURTHER_SERVER } from '../support/frozen/programs.ts'
 import { installedServer } from '../support/services/installed.ts'
 import { startKafka } from '../support/services/kafka.ts'
 import { startMongo } from '../support/services/mongodb.ts'
 import { startMoto } from '../support/services/moto.ts'
 import { canStartNats, startNats } from '../support/services/nats.ts'
 
-const copiesOf = (path: string) => FROZEN.map((commit) => `test/released/${commit}/${path}`).filter(existsSync)
+const copiesOf = (path: string) => [`${FROZEN}/${path}`].filter(existsSync)
 
 async function forThisTest<Server extends { stop(): Promise<unknown> }>(starting: Promise<Server>): Promise<Server> {
   const server = await starting

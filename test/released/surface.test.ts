@@ -1,9 +1,9 @@
-/** The names that earlier releases had, from `test/released/COMMIT/surface`. A name may be deprecated, but not removed. */
+/** The names that the last release had, from `test/released/COMMIT/surface`. A name is removed only by an upgrade step. */
 import { beforeAll, describe, expect, test } from 'vitest'
 import { commandsOf, exportsOf, membersOf, type Names, readNames } from '../../scripts/docs/surface.ts'
 import { run } from '../../tools/cli/run.ts'
 import { command } from '../support/built.ts'
-import { RELEASES } from '../support/frozen/examples.ts'
+import { FROZEN } from '../support/frozen/examples.ts'
 
 /** In this process, because twenty processes would take seconds. */
 async function help(words: readonly string[]): Promise<string> {
@@ -25,8 +25,8 @@ describe.each([
     today = await read()
   })
 
-  test.each(RELEASES)('all of %s are still there', (commit) => {
-    const gone = Object.entries(readNames(`test/released/${commit}/surface/${file}.txt`)).flatMap(([place, names]) =>
+  test('all are still there', () => {
+    const gone = Object.entries(readNames(`${FROZEN}/surface/${file}.txt`)).flatMap(([place, names]) =>
       place in today ? names.filter((name) => !today[place]?.includes(name)).map((name) => `${place}: ${name}`) : place,
     )
     expect(gone).toEqual([])

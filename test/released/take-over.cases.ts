@@ -1,4 +1,4 @@
-/** A real worker of release 0.3.0 and one of today's code, on one database. */
+/** A real worker of the last release and one of today's code, on one database. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { eventually } from '../support/eventually.ts'
 import type { PayingWorker } from '../support/processes/paying-worker.ts'
 import { startProgram } from '../support/processes/start.ts'
+import { PREVIOUS } from '../support/released-code.ts'
 
 interface EmptyDatabase {
   readonly url: string
@@ -13,16 +14,16 @@ interface EmptyDatabase {
 }
 
 export function takeOverCases(open: () => Promise<EmptyDatabase>): void {
-  test.for(['0.3.0', 'today'])(
+  test.for(['the last release', 'today'])(
     'if a worker of %s is killed during a call, the other release repeats only that call, with its key',
     async (victim) => {
       const [database, { url, calls }] = [await open(), await provider()]
       const env = { DATABASE_URL: database.url, PROVIDER_URL: url }
-      const old = await startProgram<PayingWorker>('paying-worker.ts', '21815d9', env)
+      const old = await startProgram<PayingWorker>('paying-worker.ts', PREVIOUS, env)
       const today = await startProgram<PayingWorker>('paying-worker.ts', 'today', env)
       await old.ask('migrate')
       await today.ask('migrate')
-      expect(await old.ask('stack')).toContain('21815d9/node_modules/effectively-once/dist/')
+      expect(await old.ask('stack')).toContain(`${PREVIOUS}/node_modules/effectively-once/dist/`)
 
       const [killed, survivor] = victim === 'today' ? [today, old] : [old, today]
       await survivor.ask('start', 'order-7')

@@ -1,4 +1,4 @@
-/** The steps of docs/operate/upgrading.md, with a process of an earlier release and one of today's code on one database and queue. */
+/** The steps of docs/operate/upgrading.md, with a process of the last release and one of today's code on one database and queue. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -9,7 +9,7 @@ import { eventually } from '../support/eventually.ts'
 import { openDatabase } from '../support/mongodb.ts'
 import type { Note, Shop } from '../support/processes/any-release-shop.ts'
 import { startProgram } from '../support/processes/start.ts'
-import { COMMITS, type Commit } from '../support/released-code.ts'
+import { PREVIOUS } from '../support/released-code.ts'
 import { startMongo } from '../support/services/mongodb.ts'
 
 const EFFECTS = ['order', 'charge', 'receipt', 'ship', 'invoice']
@@ -21,44 +21,33 @@ beforeAll(async () => {
 })
 afterAll(() => rabbit.stop())
 
-test.for(COMMITS)(
-  'an upgrade from %s and its rollback make each effect once, and both releases give the first outcome',
-  async (commit) => {
-    const database = await createDatabase()
-    const pool = new pg.Pool({ connectionString: database.url })
-    onTestFinished(async () => {
-      await pool.end()
-      await database.drop()
-    })
-    await pool.query('create table notes (what text, process text)')
-    await upgradeAndRollBack(
-      commit,
-      'any-release.ts',
-      database.url,
-      async () => (await pool.query<Note>('table notes')).rows,
-    )
-  },
-)
+test('an upgrade and its rollback make each effect once, and both releases give the first outcome', async () => {
+  const database = await createDatabase()
+  const pool = new pg.Pool({ connectionString: database.url })
+  onTestFinished(async () => {
+    await pool.end()
+    await database.drop()
+  })
+  await pool.query('create table notes (what text, process text)')
+  await upgradeAndRollBack('any-release.ts', database.url, async () => (await pool.query<Note>('table notes')).rows)
+})
 
-test.skipIf(folderOf('mongodb') === undefined).for(COMMITS.slice(COMMITS.indexOf('21815d9')))(
-  'on MongoDB, an upgrade from %s and its rollback make each effect once, and both releases give the first outcome',
-  async (commit) => {
-    // Only the server ends the transactions of a killed process of 0.3.0, by default after a minute.
-    const server = await startMongo('one', { transactionLifetimeLimitSeconds: 10 })
+test.skipIf(folderOf('mongodb') === undefined)(
+  'on MongoDB, an upgrade and its rollback make each effect once, and both releases give the first outcome',
+  async () => {
+    const server = await startMongo()
     onTestFinished(() => server.stop())
     const { db, url, close } = await openDatabase(server.url)
     onTestFinished(close)
     const notes = await db.createCollection<Note>('notes')
-    await upgradeAndRollBack(commit, 'any-release-mongodb.ts', url, () =>
-      notes.find({}, { projection: { _id: 0 } }).toArray(),
-    )
+    await upgradeAndRollBack('any-release-mongodb.ts', url, () => notes.find({}, { projection: { _id: 0 } }).toArray())
   },
 )
 
-async function upgradeAndRollBack(commit: Commit, program: string, url: string, notes: () => Promise<Note[]>) {
+async function upgradeAndRollBack(program: string, url: string, notes: () => Promise<Note[]>) {
   const env = { DATABASE_URL: url, AMQP_URL: rabbit.url, QUEUE: randomUUID() }
   const shopOf = (NAME: 'old' | 'today') =>
-    startProgram<Shop>(program, NAME === 'old' ? commit : 'today', { ...env, NAME })
+    startProgram<Shop>(program, NAME === 'old' ? PREVIOUS : 'today', { ...env, NAME })
   const [old, today] = await Promise.all([shopOf('old'), shopOf('today')])
   const outcomes: unknown[] = []
   /** Sends each new order to all of these processes at once. */

@@ -1,4 +1,4 @@
-/** The real webhook routes of 45c9c98 on one database with today's, for the events whose id or scope has changed. */
+/** Webhook events that the real routes of 0.2.0 have stored, and whose id or scope has changed since. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
@@ -6,9 +6,8 @@ import { webhook } from '../../src/adapters/frameworks/fetch/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { adyen, shopify, stripe, type WebhookProvider } from '../../src/adapters/webhooks/index.ts'
 import type { SignedPost } from '../../src/http/webhook/provider.ts'
-import { createOnce, rejected } from '../../src/index.ts'
+import { createOnce } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
-import { eventually } from '../support/eventually.ts'
 import { ADYEN_KEY, SECRET } from '../support/http/signers.ts'
 import { codeOf, type Release } from '../support/released-code.ts'
 
@@ -81,26 +80,11 @@ describe.each(Object.entries(CASES))('%s', (_name, one) => {
     expect([await old(1), await fresh(1), await runs()]).toEqual([200, 200, 1])
   })
 
-  test("today's events run once each, and are repeats for 0.2.0", async () => {
-    const { old, fresh, runs, warned } = deploy(one)
+  test("today's events run once each", async () => {
+    const { fresh, runs, warned } = deploy(one)
     await Promise.all([fresh(1), fresh(2)])
-    expect([await old(1), await old(2), await fresh(1), await fresh(2), await runs()]).toEqual([200, 200, 200, 200, 2])
+    expect([await fresh(1), await fresh(2), await runs()]).toEqual([200, 200, 2])
     expect(warned).toEqual([])
-  })
-
-  test.each(['old', 'fresh'] as const)('a delivery waits for the other release, if %s is first', async (first) => {
-    let [hasEntered, isSent] = [false, false]
-    const made = deploy(one, async () => {
-      hasEntered = true
-      await eventually('the second delivery', () => isSent)
-      // The second delivery has its turn during these round trips.
-      for (let roundTrip = 0; roundTrip < 30; roundTrip++) await pool.query('select')
-    })
-    const running = made[first](1)
-    await eventually('the first handler', () => hasEntered)
-    const second = made[first === 'old' ? 'fresh' : 'old'](1)
-    isSent = true
-    expect([await running, await second, await made.runs()]).toEqual([200, 200, 1])
   })
 })
 
@@ -111,21 +95,12 @@ test('an event that may hide behind a record of 0.2.0 is reported', async () => 
   expect(warned).toEqual(['webhook-former-id'])
 })
 
-test('a failed event leaves no placeholder, and a rejected one does', async () => {
-  const ends = [() => Promise.reject(new Error('down')), () => {}]
-  const failing = deploy(CARD, () => ends.shift()?.())
-  expect([await failing.fresh(1), await failing.old(1), await failing.runs()]).toEqual([500, 200, 1])
-  const results = [rejected('no')]
-  const rejecting = deploy(CARD, () => results.shift())
-  expect([await rejecting.fresh(1), await rejecting.old(1), await rejecting.runs()]).toEqual([200, 200, 0])
-})
-
 test('after an erasure the first event stays a repeat, and the next one with the card runs', async () => {
-  const { old, fresh, runs, scope } = deploy(CARD)
+  const { fresh, runs, scope } = deploy(CARD)
   await fresh(1)
   const report = await fresh.once.admin.erase({ scope }, { actor: 'ann', reason: 'asked' })
   expect(report).toMatchObject({ operations: 2 })
-  expect([await fresh(1), await old(1), await fresh(2), await runs()]).toEqual([200, 200, 200, 2])
+  expect([await fresh(1), await fresh(2), await runs()]).toEqual([200, 200, 2])
 })
 
 test('an event that 0.2.0 has parked stays parked if another event has used its id, and runs when it is sent again', async () => {

@@ -12,10 +12,11 @@ import type { createOnce } from '../../src/index.ts'
 const run = promisify(execFile)
 const CACHE = resolve('.tmp/released')
 
-/** Releases 0.1.0 to 0.6.0. bf01064 follows the release 45c9c98, and is the first commit with the version 0.2.0. */
-export const COMMITS = ['5e9edd9', '45c9c98', 'bf01064', '21815d9', '8f26f7a', 'ef7a131', '3ea1344'] as const
+/** Release 0.6.0. Only its programs are frozen, and only its processes may run beside today's. */
+export const PREVIOUS = 'fb2a5c3'
 
-export type Commit = (typeof COMMITS)[number]
+/** Releases 0.2.0 to 0.5.0 only write data that today's code must open. */
+export type Commit = '45c9c98' | '21815d9' | '8f26f7a' | 'ef7a131' | typeof PREVIOUS
 
 export interface Release {
   readonly createOnce: typeof createOnce

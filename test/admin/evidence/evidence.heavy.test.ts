@@ -75,7 +75,7 @@ test('an act that waits for the row is refused if the holder changes a step', as
   expect(await answer).toBe('changed')
 })
 
-test('an earlier release never builds on an unchecked proof, and its calls get the default settleAfterMs', async () => {
+test('a call that 0.2.0 has stored gets the default settleAfterMs', async () => {
   const release = await codeOf('45c9c98')
   const older = release.createOnce({ store: release.postgres(pool), quiet: true }) as Once<unknown>
   const place = on(pool)
@@ -85,19 +85,6 @@ test('an earlier release never builds on an unchecked proof, and its calls get t
     'againstEvidence',
     expect.stringContaining('120 s assumed'),
   ])
-
-  const order = await unknownOrder(place, stillUnknown)
-  await order.resolve(found({ id: 'ch_invented' }))
-  expect(await order.pay(older)).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
-
-  // The earlier release makes a second call, which the person's "not applied" is not about.
-  await place.advance(SETTLE_MS)
-  await order.resolve(notApplied())
-  order.calls = 0
-  order.says = () => (order.calls === 0 ? notApplied() : stillUnknown())
-  await order.pay(older)
-  await place.advance(SETTLE_MS)
-  expect([await order.pay(), order.calls]).toMatchObject([{ code: 'OUTCOME_UNKNOWN' }, 1])
 }, 120_000)
 
 async function cli(...words: string[]): Promise<{ code: number; text: string }> {

@@ -7,7 +7,6 @@ import { columnsWith } from '../../support/dump.ts'
 import { eventually } from '../../support/eventually.ts'
 import { migratedPglite } from '../../support/migrated-pglite.ts'
 import { openDatabase, STRICT, sharedMongo, type TestDatabase } from '../../support/mongodb.ts'
-import { codeOf } from '../../support/released-code.ts'
 import { onPostgres } from '../../support/scenes/list.ts'
 import { ACT, ENCRYPTION, Failing, failingCases, HERE, MARKER, mailBug, taxBug } from './failure-locations.cases.ts'
 
@@ -82,21 +81,4 @@ test('the command shows places, reveals details and redrives one place', async (
   expect((await cli('redrive', '--all', '--dry-run', ...by)).out).toMatch(/PLACE +COUNT\n.*:\d+ +1\n.*:\d+ +1\n/)
   await cli('redrive', '--error', HERE.exec((await cli('show', id)).out)?.[0] ?? '', ...by)
   expect(await shop.once.admin.unfinished()).toMatchObject([{ id: other }])
-})
-
-test('T7: release 0.3.0 finishes such a job, and its erasure removes the details', async (context) => {
-  const { store, pool } = await onPostgres(context)
-  const shop = new Failing(store, { errorDetails: true })
-  const [id = ''] = await shop.jobs([taxBug])
-  const release = await codeOf('21815d9')
-  const old = release.createOnce({ store: release.postgres(pool), quiet: true })
-  expect(await old.admin.unfinished()).toMatchObject([{ reason: 'Error' }])
-  await old.admin.redrive({ id }, ACT)
-  const worker = old.worker({ kinds: [old.define(shop.name, { handler() {} })] })
-  await worker.start()
-  await worker.drain()
-  expect(await columnsWith(pool, MARKER)).not.toEqual([])
-  expect(await old.admin.erase({ scope: shop.name }, ACT)).toMatchObject({ complete: true })
-  await old.close()
-  expect(await columnsWith(pool, MARKER)).toEqual([])
 })

@@ -17,7 +17,7 @@ describe('PGlite', () => {
 })
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => pauseTests(mongoHarness(sharedMongo)))
 
-test('a role with the grants of 0.3.0 works in both releases, and pauses on a guarded, encrypted store', {
+test('a role with the grants of 0.3.0 pauses a listener of that release on a guarded, encrypted store', {
   timeout: 600_000,
 }, async () => {
   const old = await codeOf('21815d9')
@@ -30,7 +30,6 @@ test('a role with the grants of 0.3.0 works in both releases, and pauses on a gu
   await root.query(`create role ${role}; grant usage on schema effectively_once to ${role};
     grant select, insert, update, delete on all tables in schema effectively_once to ${role};
     grant usage on all sequences in schema effectively_once to ${role}`)
-  await postgres(root).migrate()
 
   const ran: unknown[] = []
   const work = async (once: Once<pg.PoolClient>, key: string) => {
@@ -44,6 +43,7 @@ test('a role with the grants of 0.3.0 works in both releases, and pauses on a gu
     return listeners
   }
   await (await work(old.createOnce({ store: old.postgres(pool), quiet: true }), 'old')).stop()
+  await postgres(root).migrate()
   const encryption = { current: 'k1', keys: { k1: randomBytes(32) } }
   const once = createOnce({ store: postgres(guardedPool(pool)), encryption, quiet: true })
   expect(await once.admin.pause({ listener: 'billing' }, ANN)).toBe('paused')

@@ -6,8 +6,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { createOnce, found } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { sharedMongo } from '../../support/mongodb.ts'
-import { codeOf } from '../../support/released-code.ts'
-import { type Databases, onMongo, onPostgres, type Release } from './restored-shops.ts'
+import { type Databases, onMongo, onPostgres } from './restored-shops.ts'
 
 interface Order {
   readonly id: number
@@ -25,14 +24,9 @@ interface Charge {
 const ACT = { actor: 'ann', reason: 'test' }
 
 /** One process of a shop whose jobs are keyed by a serial id. Only `keyed` calls reach a provider that knows keys. */
-function shop<Tx>(
-  databases: Databases<Tx>,
-  url: string,
-  charges: Charge[],
-  code?: Release & { createOnce: typeof createOnce },
-) {
-  const database = databases.connect(url, code)
-  const once = (code?.createOnce ?? createOnce)({ store: database.store, quiet: true })
+function shop<Tx>(databases: Databases<Tx>, url: string, charges: Charge[]) {
+  const database = databases.connect(url)
+  const once = createOnce({ store: database.store, quiet: true })
   const pay = once.define('order.pay', {
     key: (order: Order) => order.id,
     async handler(op, { id, name, delivery }) {
@@ -73,7 +67,6 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => runbookTests(onMongo
 function runbookTests<Tx>(databases: Databases<Tx>): void {
   test('a shop that follows the runbook charges each order once, and finds the payment of a lost order', () =>
     followRunbook(databases))
-  test('a worker of release 0.5.0 calls no provider for a job in doubt, and runs new jobs', () => rollBack(databases))
 }
 
 async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
@@ -166,20 +159,4 @@ async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
   expect(listed, report).toEqual([expect.stringMatching(`^unknown: row .*: ${chargeOf('lost')} `)])
   expect(commands).toEqual([])
   expect(await after.once.admin.audit({ act: 'database.restored' })).toHaveLength(2)
-}
-
-async function rollBack<Tx>(databases: Databases<Tx>): Promise<void> {
-  const url = await databases.create()
-  const charges: Charge[] = []
-  const today = shop(databases, url, charges)
-  onTestFinished(today.stop)
-  await today.order('doubted', 'at-most-once')
-  await today.once.admin.restored({ ...ACT, fromMs: Date.now() - 60_000, toMs: Date.now(), confirm: true })
-  const earlier = shop(databases, url, charges, await codeOf<Release>('ef7a131', ['mongodb']))
-  onTestFinished(earlier.stop)
-  await earlier.order('new', 'at-most-once')
-  await earlier.once.work()
-  const reasons = async () => (await today.once.admin.unfinished({ states: ['processing'] })).map((job) => job.reason)
-  await expect.poll(reasons, { timeout: 30_000 }).toEqual([expect.stringContaining('SECRET_MISSING')])
-  expect(charges.map(({ name }) => name)).toEqual(['new'])
 }

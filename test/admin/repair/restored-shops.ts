@@ -21,19 +21,12 @@ export interface Connected<Tx> {
   close(): Promise<void>
 }
 
-export interface Release {
-  readonly postgres: typeof postgres
-  readonly mongodb: typeof mongodb
-}
-
 export interface Databases<Tx> {
   /** The plan's text about the ids of the orders. */
   readonly skips: (count: number) => string
-  /** The address of a migrated database. */
-  create(): Promise<string>
-  /** The same, with a backup that returns the function that restores it at another address. */
+  /** The address of a migrated database, and a backup that returns the function that restores it at another address. */
   createWithBackup(): Promise<readonly [url: string, backUp: () => Promise<() => Promise<string>>]>
-  connect(url: string, release?: Release): Connected<Tx>
+  connect(url: string): Connected<Tx>
   /** The part of step 4 that the page leaves to the operator. */
   raiseCounters?(url: string): Promise<void>
   /** Waits until the server has noticed that the processes are stopped. */
@@ -44,12 +37,6 @@ const ORDERS = 'create table orders (id serial, name text, charge text)'
 
 export const onPostgres: Databases<pg.PoolClient> = {
   skips: (count) => `orders_id_seq skips ${count} `,
-  async create() {
-    const database = await migratedDatabase()
-    onTestFinished(() => database.drop())
-    await ask(database.url, ORDERS)
-    return database.url
-  },
   async createWithBackup() {
     const old = await startPostgres()
     onTestFinished(() => old.stop())
@@ -69,10 +56,10 @@ export const onPostgres: Databases<pg.PoolClient> = {
     }
     return [old.url, backUp]
   },
-  connect(url, release) {
+  connect(url) {
     const pool = new pg.Pool({ connectionString: url }).on('error', () => {})
     return {
-      store: (release?.postgres ?? postgres)(pool),
+      store: postgres(pool),
       insertOrder: async (tx, name) =>
         (await tx.query('insert into orders (name) values ($1) returning id', [name])).rows[0].id,
       book: (tx, id, charge) => tx.query('update orders set charge = $1 where id = $2', [charge, id]),
@@ -89,7 +76,6 @@ export const onPostgres: Databases<pg.PoolClient> = {
 
 export const onMongo = (server: string | undefined): Databases<MongoTx<Db>> => ({
   skips: () => '',
-  create: async () => (await freshDatabase(server)).url,
   async createWithBackup() {
     const { db, url } = await freshDatabase(server)
     // As mongodump and mongorestore do it: documents and indexes, in new collections.
@@ -109,11 +95,11 @@ export const onMongo = (server: string | undefined): Databases<MongoTx<Db>> => (
     }
     return [url, backUp]
   },
-  connect(url, release) {
+  connect(url) {
     const client = new MongoClient(url)
     const db = client.db()
     return {
-      store: (release?.mongodb ?? mongodb)(db),
+      store: mongodb(db),
       async insertOrder(tx, name) {
         const counter = await tx
           .collection('counter')

@@ -8,7 +8,6 @@ import { migratedDatabase } from '../../support/database.ts'
 import { columnsWith } from '../../support/dump.ts'
 import { pglitePool } from '../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../support/mongodb.ts'
-import { codeOf } from '../../support/released-code.ts'
 import { schemaCases } from './schema.cases.ts'
 
 const keys = { current: 'a', keys: { a: Buffer.alloc(32, 7) } }
@@ -50,27 +49,6 @@ describe('PostgreSQL, with a guarded pool and encryption', () => {
       expect(await readable()).toEqual([])
     },
   )
-
-  test('release 0.3.0 knows a job with a schema as a repeat and runs it, and no output is left afterwards', async () => {
-    const released = await codeOf('21815d9')
-    const old = released.createOnce({ store: released.postgres(pool), quiet: true })
-    const once = createOnce({ store: postgres(pool), quiet: true })
-    onTestFinished(async () => void (await Promise.all([old.close(), once.close()])))
-    const job = { scope: 'mixed', key: 'order-a', payload: { cents: 42 } }
-    const schema = z.object({ cents: z.int(), note: z.string().default('private') })
-    const outputs = async () =>
-      (await pool.query("select from effectively_once.operation o where o::text like '%private%'")).rowCount
-    const kind = once.define('mixed', { schema, handler: () => 'new' })
-    await kind.start(job)
-    expect(await outputs()).toBe(1)
-    const former = old.define('mixed', { handler: (_op, payload) => payload })
-    expect(await former.start(job)).toBe('exists')
-    const worker = old.worker({ kinds: [former] })
-    await worker.start()
-    await worker.drain()
-    expect(await kind.run(job)).toEqual({ state: 'succeeded', value: job.payload, replayed: true })
-    expect(await outputs()).toBe(0)
-  }, 300_000)
 })
 
 describe('PGlite', () => {

@@ -272,7 +272,7 @@ test('a relay leaves kept messages alone, searches and erase name them, and a co
   expect(await keptIds()).toEqual([])
 })
 
-test('a role with the grants of 0.3.0 keeps messages after migrate, and that release leaves them alone', {
+test('a role with the grants of 0.3.0 keeps messages after migrate', {
   timeout: 600_000,
 }, async () => {
   const old = await codeOf('21815d9')
@@ -286,13 +286,6 @@ test('a role with the grants of 0.3.0 keeps messages after migrate, and that rel
   await postgres(root, { schema }).migrate()
 
   const [id] = await unchecking({ on }).add()
-  const store = old.postgres(on, { schema })
-  const writer = old.createOnce({ store, outbox: { readBy: 'debezium' }, quiet: true })
-  await writer.transaction(operation(), ({ outbox }) => outbox.add(ORDER))
-  const relay = old.createOnce({ store, quiet: true }).relay({ broker: memoryBroker() })
-  await relay.start()
-  await relay.drain()
-  await relay.stop()
   const { rows } = await on.query(
     `select id from ${schema}.outbox_kept union all select id from ${schema}.outbox_parked`,
   )

@@ -6,7 +6,6 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { type Broker, createOnce, type Message, type OnceOptions, type OutgoingMessage } from '../../../src/index.ts'
 import { memory, memoryBroker } from '../../../tools/testing/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
-import { codeOf } from '../../support/released-code.ts'
 import { drained } from '../../support/scenes/encrypted-shop.ts'
 
 const TOMBSTONE = { topic: 'customer.deleted.v1', orderingKey: 'ada', payload: null, tombstone: true }
@@ -61,7 +60,7 @@ test('listeners and the consumers of a broker without tombstones get null', asyn
 test.for<[string, Partial<OnceOptions<pg.PoolClient>>]>([
   ['plain', {}],
   ['encrypted', { encryption: { current: 'a', keys: { a: new Uint8Array(32).fill(7) } } }],
-])('a relay of 0.3.0 quarantines a tombstone (%s); a redrive and a resend keep it one', async ([, options]) => {
+])('a redrive and a resend keep a tombstone one (%s)', async ([, options]) => {
   const database = await migratedDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
   onTestFinished(() => pool.end().then(() => database.drop()))
@@ -70,12 +69,8 @@ test.for<[string, Partial<OnceOptions<pg.PoolClient>>]>([
   const id = randomUUID()
   await once.transaction(operation(), ({ outbox }) => outbox.add({ ...TOMBSTONE, id }))
 
-  const old = await codeOf('21815d9')
-  const codes: string[] = []
-  const former = old.createOnce({ store: old.postgres(pool), onEvent: ({ code }) => codes.push(code), ...options })
-  await drained(former.relay({ broker }))
-  expect(sent).toEqual([])
-  expect(codes).toContain('relay-quarantined')
+  await drained(once.relay({ broker: memoryBroker({ messageBytesMax: 1 }), onEvent() {} }))
+  expect((await once.admin.quarantined()).outbox).toMatchObject([{ id }])
 
   await once.admin.redriveMessages({ outbox: [id] }, ACT)
   await drained(once.relay({ broker, history: true }))

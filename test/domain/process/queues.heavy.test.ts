@@ -22,12 +22,12 @@ import { Latch } from '../../support/http/latch.ts'
 import { freshDatabase, sharedMongo } from '../../support/mongodb.ts'
 import { sampleNow, writeRow } from '../../support/process-rows.ts'
 import { amqpUrl, uniqueName } from '../../support/rabbitmq.ts'
-import { codeOf } from '../../support/released-code.ts'
+import { codeOf, PREVIOUS } from '../../support/released-code.ts'
 import { onceOn } from './rows.ts'
 
-const old = await codeOf<{ mongodb: typeof mongodb }>('21815d9', ['mongodb'])
+const old = await codeOf<{ mongodb: typeof mongodb }>(PREVIOUS, ['mongodb'])
 
-/** The store of this release and of 0.3.0, on one database. */
+/** The store of this release and of the last release, on one database. */
 async function onPostgres(): Promise<[object, object]> {
   const database = await migratedDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
@@ -40,8 +40,8 @@ async function onMongo(): Promise<[object, object]> {
   return [mongodb(db), old.mongodb(db)]
 }
 
-/** Starts a consumer of 0.3.0, and lets its timer write one row. */
-async function oldConsumer(store: object, name: string, source: Source): Promise<Once<unknown>> {
+/** Starts a consumer of the last release, and lets its timer write one row. */
+async function oldConsumer(store: object, name: string, source: Source): Promise<void> {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   vi.stubEnv('NODE_ENV', 'development')
   try {
@@ -51,7 +51,6 @@ async function oldConsumer(store: object, name: string, source: Source): Promise
     vi.advanceTimersByTime(ROW_MS)
     const hasRow = async () => (await once.admin.processes()).some(({ parts }) => parts[0]?.name === name)
     await eventually('its row is written', hasRow)
-    return once
   } finally {
     vi.useRealTimers().unstubAllEnvs()
   }
@@ -74,7 +73,7 @@ async function shown(once: Once<unknown>) {
 describe.each([
   ['PostgreSQL', onPostgres, true],
   ['MongoDB', onMongo, sharedMongo !== undefined],
-] as const)('on %s, beside a process of 0.3.0', (_, open, isThere) => {
+] as const)('on %s, beside a process of the last release', (_, open, isThere) => {
   test.runIf(isThere)(
     'skipped records, a stalled partition and a shared queue are shown, and an unknown lag is not 0',
     async () => {
@@ -98,7 +97,7 @@ describe.each([
       })) {
         await once.consumer({ name, source, handle() {} }).start()
       }
-      const before = await oldConsumer(former, 'mails', broker.source('orders'))
+      await oldConsumer(former, 'mails', broker.source('orders'))
 
       const { list, gauges } = await shown(once)
       expect(list).toEqual([
@@ -115,7 +114,6 @@ describe.each([
       expect(Object.keys(gauges).filter((name) => name.endsWith('on c'))).toEqual(['queue_unacknowledged unknown on c'])
       const { queues } = await once.admin.overview()
       expect(queues?.find(({ name }) => name === 'unknown on c')).toEqual({ name: 'unknown on c', unacknowledged: 0 })
-      expect(await before.admin.standstills()).toEqual({ standstills: [], unread: [] })
     },
   )
 })

@@ -1,4 +1,4 @@
-/** The low-water mark beside the code of earlier releases, prepared transactions and a server that has lost commits. */
+/** The low-water mark beside the code of the last release, prepared transactions and a server that has lost commits. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -7,7 +7,7 @@ import { RISE_MIN } from '../../../src/domain/relay/low-water-mark.ts'
 import { createOnce, type Once } from '../../../src/index.ts'
 import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { startPostgres } from '../../../tools/services/postgres.ts'
-import { codeOf, type Release } from '../../support/released-code.ts'
+import { codeOf, PREVIOUS, type Release } from '../../support/released-code.ts'
 import { lowWaterMarkSceneOf } from '../../support/scenes/low-water-mark.ts'
 import { ACT, type Bench, openBench, SCHEMA, sink, until } from '../../support/scenes/relay.ts'
 
@@ -16,12 +16,12 @@ const SEQUENCE = `${SCHEMA}.outbox_seq_seq`
 const ORDER = { topic: 'order', payload: 0 }
 const operation = () => ({ scope: 'low-water-mark', key: randomUUID(), payload: null })
 
-describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit) => {
+describe('beside the code of the last release', () => {
   let release: Release
   let bench: Bench
   let old: Once<pg.PoolClient>
   beforeAll(async () => {
-    release = await codeOf(commit)
+    release = await codeOf(PREVIOUS)
     bench = await openBench()
     old = release.createOnce({ store: release.postgres(bench.pool) })
   }, 600_000)
@@ -45,7 +45,7 @@ describe.each(['5e9edd9', '45c9c98'] as const)('beside the code of %s', (commit)
     const outbox = await lane.quarantine()
     const { floor, last } = await lane.climb()
     expect(floor).toBe(last + 1)
-    await Reflect.get(old, 'redriveMessages')({ outbox }, ACT)
+    await old.admin.redriveMessages({ outbox }, ACT)
     expect(await lane.payloads()).toEqual(['"late"'])
   })
 

@@ -10,7 +10,6 @@ import { migratedDatabase } from '../../support/database.ts'
 import { columnsWith } from '../../support/dump.ts'
 import { eventually } from '../../support/eventually.ts'
 import { reusedDatabase, sharedMongo } from '../../support/mongodb.ts'
-import { codeOf } from '../../support/released-code.ts'
 import { bulkCases, twoRoutesCases } from './two-routes.cases.ts'
 import { CARD, type Code, servicesOn } from './two-routes.ts'
 
@@ -98,16 +97,5 @@ test.concurrent('a held event is encrypted, and the command explains and redrive
   expect(listed).not.toContain('Fix the cause')
   expect(await cli('redrive --cause shared-id --actor ann --reason checked')).toContain('1 of 1')
   await shipping.work()
-  expect(ran).toEqual(['billing e', 'shipping e'])
-})
-
-test('a worker of 0.3.0 leaves a held event alone', { timeout: 180_000 }, async (context) => {
-  const code = await codeOf<Code>('21815d9', ['fetch', 'webhooks'])
-  const { pool, store } = await onPostgres(context)
-  const { service, ran, onAll } = servicesOn(store, context)
-  const both = [service('billing', { code, store: code.postgres(pool) }), service('shipping')]
-  for (const { post } of both) await post('e')
-  await onAll('redrive')
-  for (const { work } of both) await work()
   expect(ran).toEqual(['billing e', 'shipping e'])
 })

@@ -1,5 +1,5 @@
 /**
- * The files of examples/ as each release had them. They are read from the history of git, and written into folders of
+ * The files of examples/ as the last release had them. They are read from the history of git, and written into folders of
  * `test/released/COMMIT` that git ignores:
  *
  * - `run`: the programs of examples/snippets. `examples`: those of examples/frameworks.
@@ -7,16 +7,15 @@
  * - `projects`: the rest of examples/ without the zoo. `test`: the files of test/ that these import.
  */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { PREVIOUS } from '../released-code.ts'
 
-export const RELEASES: readonly string[] = readdirSync('test/released').filter((name) => /^[0-9a-f]{7}$/.test(name))
+export const FROZEN: string = `test/released/${PREVIOUS}`
 
 export const NEEDS_HISTORY =
-  'the examples of earlier releases need a clone with the whole history (git fetch --unshallow)'
+  'the examples of the last release need a clone with the whole history (git fetch --unshallow)'
 
-/** Its examples/ had only the frameworks. Its `run` was extracted from pages, so git tracks that folder. */
-const FIRST_RELEASE = '5e9edd9'
 const LEFT_OUT = /^zoo\/|\.md$|^starters\/.*\/package\.json$/
 const IMPORT_FROM_TEST = /(?<= from '(?:\.\.\/)+)test\/[^']+/g
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024
@@ -31,35 +30,31 @@ export function restoreExamples(): boolean {
     if (process.env['CI'] === 'true') throw new Error(NEEDS_HISTORY)
     return false
   }
-  for (const commit of RELEASES) {
-    for (const [place, bytes] of examplesAt(commit)) write(`test/released/${commit}/${place}`, bytes)
-  }
+  for (const [place, bytes] of releasedExamples()) write(`${FROZEN}/${place}`, bytes)
   return true
 }
 
-export function hasHistory(): boolean {
-  return RELEASES.every((commit) => spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`]).status === 0)
+function hasHistory(): boolean {
+  return spawnSync('git', ['cat-file', '-e', `${PREVIOUS}^{commit}`]).status === 0
 }
 
 /** The contents by their path below `test/released/COMMIT`. */
-export function examplesAt(commit: string): ReadonlyMap<string, Buffer> {
-  const paths = git(['ls-tree', '-rz', '--full-tree', '--name-only', `${commit}:examples`])
+function releasedExamples(): ReadonlyMap<string, Buffer> {
+  const paths = git(['ls-tree', '-rz', '--full-tree', '--name-only', `${PREVIOUS}:examples`])
     .toString()
     .split('\0')
   const files = new Map<string, Buffer>()
-  for (const [path, bytes] of readAll(`${commit}:examples/`, paths.slice(0, -1))) {
-    const place = placeOf(commit, path)
+  for (const [path, bytes] of readAll(`${PREVIOUS}:examples/`, paths.slice(0, -1))) {
+    const place = placeOf(path)
     if (place !== undefined) files.set(place, bytes)
   }
   const imported = [...files.values()].flatMap((bytes) => bytes.toString().match(IMPORT_FROM_TEST) ?? [])
-  return new Map([...files, ...readAll(`${commit}:`, imported)])
+  return new Map([...files, ...readAll(`${PREVIOUS}:`, imported)])
 }
 
-function placeOf(commit: string, path: string): string | undefined {
+function placeOf(path: string): string | undefined {
   if (LEFT_OUT.test(path)) return undefined
-  // Before 0.5.0 the snippets were at the top of examples/.
-  const program = /^(?:snippets\/)?([^/]+\.(?:mjs|ts))$/.exec(path)?.[1]
-  if (commit === FIRST_RELEASE) return program === undefined ? undefined : `examples/${program}`
+  const program = /^snippets\/([^/]+\.(?:mjs|ts))$/.exec(path)?.[1]
   if (program !== undefined) return `run/${program}`
   if (path.startsWith('frameworks/')) return path.replace('frameworks', 'examples')
   // Vitest would collect a file with the ending .test.ts, but these are written for node:test.

@@ -1,12 +1,11 @@
-/** The programs that releases documented, in `test/released/COMMIT`. Importing this file restores them. */
+/** The programs that the last release documented, in `test/released/COMMIT`. Importing this file restores them. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, relative } from 'node:path'
 import { test } from 'vitest'
-import { NEEDS_HISTORY, RELEASES, restoreExamples } from './examples.ts'
+import { FROZEN, NEEDS_HISTORY, restoreExamples } from './examples.ts'
 
-/** Empty without the history of git. The importing test file then reports a skipped test. */
-export const FROZEN: readonly string[] = restoreExamples() ? RELEASES : []
-if (FROZEN.length === 0) test('the programs of earlier releases still run', (context) => context.skip(NEEDS_HISTORY))
+// Without the history of git the folders are missing, and the importing test file reports a skipped test.
+if (!restoreExamples()) test('the programs of the last release still run', (context) => context.skip(NEEDS_HISTORY))
 
 /** A program of `run` that matches needs a server that only test/released/servers.release.test.ts starts. */
 export const FURTHER_SERVER: RegExp = /KAFKA_BROKERS|MONGODB_URL|SQS_ENDPOINT/
@@ -17,12 +16,11 @@ export function changedIn(frozen: string, today: string): readonly string[] {
     existsSync(path) && statSync(path).isFile() ? readFileSync(path, 'utf8') : undefined
   const hasChanged = (name: string) =>
     textOf(`${frozen}/${name}`) !== textOf(`${today}/${name.replace('.suite.', '.test.')}`)
-  return readdirSync(frozen).filter(hasChanged)
+  return existsSync(frozen) ? readdirSync(frozen).filter(hasChanged) : []
 }
 
-/** A program in a folder of examples/, and its frozen copies if that folder has changed since their release. */
+/** A program in a folder of examples/, and its frozen copy if that folder has changed since the release. */
 export function versionsOf(example: string): readonly string[] {
-  const copies = FROZEN.map((commit) => `test/released/${commit}/projects/${relative('examples', example)}`)
-  const hasChanged = (copy: string) => existsSync(copy) && changedIn(dirname(copy), dirname(example)).length > 0
-  return [example, ...copies.filter(hasChanged)]
+  const copy = `${FROZEN}/projects/${relative('examples', example)}`
+  return existsSync(copy) && changedIn(dirname(copy), dirname(example)).length > 0 ? [example, copy] : [example]
 }

@@ -13,7 +13,7 @@ import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { DRIVERS } from '../../../support/postgres-js.ts'
 import { programOf } from '../../../support/processes/program.ts'
-import { codeOf } from '../../../support/released-code.ts'
+import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { endLease } from '../../../support/tables.ts'
 import { Gate, Shop } from '../cancel/cancel.cases.ts'
@@ -135,8 +135,8 @@ test('a batch outlasts its leases, and a worker that stops inside one gives its 
   expect(written()).toEqual(upTo(4))
 })
 
-test('beside a worker of 0.4.0 whose handler has the same step, each job writes once', async () => {
-  const release = await codeOf('8f26f7a')
+test('beside a worker of the last release whose handler has the same step, each job writes once', async () => {
+  const release = await codeOf(PREVIOUS)
   const [now, old] = [createOnce({ store: postgres(pool) }), release.createOnce({ store: release.postgres(pool) })]
   const kinds = [
     now.define('mixed', {

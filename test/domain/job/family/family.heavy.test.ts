@@ -7,7 +7,7 @@ import type { Store } from '../../../../src/contracts/store/store.ts'
 import type { LiveOp } from '../../../../src/index.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
-import { codeOf } from '../../../support/released-code.ts'
+import { type Commit, codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { ACT, CANCELLED, Shop } from '../cancel/cancel.cases.ts'
 import { listed } from '../ending/left.cases.ts'
@@ -32,9 +32,9 @@ afterAll(async () => {
 const shopOn = (store: unknown, isEncrypted = false) => new Shop(store as Store<unknown>, isEncrypted)
 
 function besideOldRelease(open: () => Shop, storeOf: (release: Stores) => unknown): void {
-  /** The same kinds in a process of 0.5.0, and in one of today. */
-  async function both() {
-    const release = await codeOf<Pick<Stores, 'mongodb'>>('ef7a131', ['mongodb'])
+  /** The same kinds in a process of a release, and in one of today. */
+  async function both(commit: Commit) {
+    const release = await codeOf<Pick<Stores, 'mongodb'>>(commit, ['mongodb'])
     const shop = open()
     shop.name.scope = shop.job.scope = `shop-${shop.name.key}`
     const once = release.createOnce({ store: storeOf(release) as Store<unknown>, quiet: true })
@@ -55,10 +55,10 @@ function besideOldRelease(open: () => Shop, storeOf: (release: Stores) => unknow
   }
 
   test.for([
-    ['old', 'today'],
-    ['today', 'old'],
-  ] as const)('children of the %s code are undone once by the %s code', async ([starts, ends]) => {
-    const { shop, ...code } = await both()
+    ['old', 'today', 'ef7a131'],
+    ['today', 'old', PREVIOUS],
+  ] as const)('children of the %s code are undone once by the %s code (%s)', async ([starts, ends, commit]) => {
+    const { shop, ...code } = await both(commit)
     const [starter, ender] = [code[starts], code[ends]]
     await starter.parent.start(shop.job)
     await workOn(starter, starter.parent, starter.part)
@@ -70,7 +70,7 @@ function besideOldRelease(open: () => Shop, storeOf: (release: Stores) => unknow
   })
 
   test('erase lists the jobs that 0.5.0 has started, while their starter is stored', async () => {
-    const { shop, old } = await both()
+    const { shop, old } = await both('ef7a131')
     await old.parent.start(shop.job)
     await workOn(old, old.parent, old.part)
     await workAll(shop)

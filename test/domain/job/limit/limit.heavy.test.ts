@@ -7,7 +7,7 @@ import { run } from '../../../../tools/cli/run.ts'
 import { mongoHarness } from '../../../support/harnesses/mongodb.ts'
 import { pgliteHarness, pglitePool } from '../../../support/harnesses/pglite.ts'
 import { sharedMongo } from '../../../support/mongodb.ts'
-import { codeOf } from '../../../support/released-code.ts'
+import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { advance, empty } from '../../../support/tables.ts'
 import { ACT } from '../cancel/cancel.cases.ts'
@@ -34,8 +34,8 @@ const onServer = async (store: unknown) => ({
 describe('postgres', () => {
   limitCases(() => onServer(postgres(pool)))
 
-  test('a worker of release 0.3.0 obeys a pause', async () => {
-    const [{ admin }, release] = [createOnce({ store: postgres(pool) }), await codeOf('21815d9')]
+  test('a worker of the last release obeys a pause', async () => {
+    const [{ admin }, release] = [createOnce({ store: postgres(pool) }), await codeOf(PREVIOUS)]
     const old = release.createOnce({ store: release.postgres(pool) })
     const done: string[] = []
     const kind = old.define('invoice', { handler: () => done.push('ran') })
@@ -51,8 +51,8 @@ describe('postgres', () => {
     expect(done).toEqual(['resume', 'ran'])
   }, 300_000)
 
-  test('beside a worker and a producer of 0.4.0, which ignore perScope, each job runs once', async () => {
-    const release = await codeOf('8f26f7a')
+  test('beside a worker and a producer of the last release, whose kind has no perScope, each job runs once', async () => {
+    const release = await codeOf(PREVIOUS)
     const [now, old] = [createOnce({ store: postgres(pool) }), release.createOnce({ store: release.postgres(pool) })]
     const done: string[] = []
     const handler = ({ key }: { readonly key: string }) => void done.push(key)

@@ -87,24 +87,18 @@ test("a later run of the parent's key gets new children", async () => {
   expect([...paid.values()]).toEqual(['a', 'a'])
 })
 
-test.for(['0.5.0', 'today'])('if %s has started the children, the other release starts none again', async (first) => {
-  const [server, paid, old] = [await database(), new Map<string, string>(), await codeOf('ef7a131')]
-  const fail = () => {
+test('children that 0.5.0 has started are not started again', async () => {
+  const [server, paid, release] = [await database(), new Map<string, string>(), await codeOf('ef7a131')]
+  const afterStart = () => {
     throw new Error('the process is replaced')
   }
-  const today = await payrollAt(server, { payees: ['a', 'b'], paid, ...(first === 'today' && { afterStart: fail }) })
-  const former = await payrollAt(server, {
-    payees: ['a', 'b'],
-    paid,
-    release: old,
-    ...(first !== 'today' && { afterStart: fail }),
-  })
-  const [starter, other] = first === 'today' ? [today, former] : [former, today]
-  await starter.payroll.start(MARCH).then(starter.work)
+  const today = await payrollAt(server, { payees: ['a', 'b'], paid })
+  const former = await payrollAt(server, { payees: ['a', 'b'], paid, release, afterStart })
+  await former.payroll.start(MARCH).then(former.work)
   await today.pool.query(`delete from effectively_once.step where name = 'departments:1'`)
   await today.pool.query(`update effectively_once.operation set due_at = now() where kind = 'payroll'`)
-  await other.work()
+  await today.work()
   expect([...paid.values()].sort()).toEqual(['a', 'b'])
   const state = (await today.once.admin.show(MARCH))?.state
-  expect(state === 'succeeded').toBe(first === '0.5.0')
+  expect(state).toBe('succeeded')
 })

@@ -16,7 +16,6 @@ import { run } from '../../../../tools/cli/run.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
-import { codeOf } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { ACT, Gate, Shop } from '../cancel/cancel.cases.ts'
 import { idOf, inOrder, listed } from '../ending/left.cases.ts'
@@ -87,40 +86,7 @@ function serverCases(openShop: () => Shop, options?: TransactionOptions): void {
   })
 }
 
-type Stores = { readonly postgres: typeof postgres; readonly mongodb: typeof mongodb }
-
-function besideOldRelease(openShop: () => Shop, storeOf: (release: Stores) => unknown): void {
-  test('0.3.0 does not run a job past its wait, and the signals of the jobs that it ends are listed', async () => {
-    const release = await codeOf<Pick<Stores, 'mongodb'>>('21815d9', ['mongodb'])
-    const old = release.createOnce({ store: storeOf(release) as Store<unknown>, quiet: true })
-    const [woken, fresh] = [openShop(), openShop()]
-    const runOld = (shop: Shop) =>
-      old.define(`order-${shop.name.key}`, { handler: () => shop.apply('ship') }).run(shop.job)
-    await (await waiting(woken)).signal(woken.name, PAID, PAYMENT)
-    await expect(runOld(woken)).rejects.toMatchObject({ code: 'SECRET_MISSING' })
-    await old.admin.resolve(woken.name, notApplied(), ACT)
-    const kind = fresh.define(awaitPayment)
-    await kind.start(fresh.job)
-    await kind.signal(fresh.name, PAID, PAYMENT)
-    await runOld(fresh)
-    expect([woken.done, await listed(woken), await listed(fresh)]).toEqual([[], UNREAD, UNREAD])
-  }, 300_000)
-
-  test('0.4.0 gives a job back whose signal is kept open, and leaves it open', async () => {
-    const release = await codeOf<Pick<Stores, 'mongodb'>>('8f26f7a', ['mongodb'])
-    const old = release.createOnce({ store: storeOf(release) as Store<unknown>, quiet: true })
-    const shop = openShop()
-    const keepOpen = (op: LiveOp<unknown>) => op.waitFor(PAID, { timeoutMs: 0, keepOpen: true })
-    const kind = await waiting(shop, inOrder(keepOpen, awaitPayment))
-    expect(await kind.signal(shop.name, PAID, PAYMENT)).toBe('delivered')
-    const running = old.define(kind.name, { handler: awaitPayment }).run(shop.job)
-    await expect(running).rejects.toMatchObject({ code: 'SECRET_MISSING' })
-    expect(await kind.run(shop.job, { whenInProgress: 'wait', waitMs: 60_000 })).toMatchObject({ value: 'pi_1' })
-  }, 300_000)
-}
-
 describe('postgres', () => {
-  besideOldRelease(open, (release) => release.postgres(pool))
   storeCases(open)
   serverCases(open, { isolation: 'serializable' })
 })
@@ -140,7 +106,6 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   afterAll(() => database.close())
   storeCases(onMongo)
   serverCases(onMongo)
-  besideOldRelease(onMongo, (release) => release.mongodb(database.db))
 })
 
 test('serializable senders for different jobs do not roll each other back', async () => {

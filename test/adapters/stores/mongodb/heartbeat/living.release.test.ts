@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { eventually } from '../../../../support/eventually.ts'
 import type { Holder } from '../../../../support/processes/mongodb-holder.ts'
 import { startProgram } from '../../../../support/processes/start.ts'
+import { PREVIOUS } from '../../../../support/released-code.ts'
 import { dieWithTea, holderAt, NO_SWEEP, viewTea } from '../../../../support/scenes/mongodb-heartbeat.ts'
 import { mongoShop } from '../../../../support/scenes/mongodb-shop.ts'
 import { installedServer } from '../../../../support/services/installed.ts'
@@ -48,11 +49,11 @@ describe.skipIf(installedServer('mongodb') === undefined)('a living process on M
     expect(await holder.ask('warnings')).not.toContain('event-loop-blocked')
   })
 
-  test('that only waits outlives a dead one, also on release 0.3.0', async () => {
+  test('that only waits outlives a dead one, also on the last release', async () => {
     const shop = await mongoShop(server.url)
     const living = [
       await holderAt(shop.url),
-      await startProgram<Holder>('mongodb-holder.ts', '21815d9', { DATABASE_URL: shop.url }),
+      await startProgram<Holder>('mongodb-holder.ts', PREVIOUS, { DATABASE_URL: shop.url }),
     ]
     await Promise.all(living.map((holder, index) => holder.ask('hold', `jam-${index}`)))
     await dieWithTea(shop.url)

@@ -1,9 +1,0 @@
-
-import { SNS } from '@aws-sdk/client-sns'
-import { SQS } from '@aws-sdk/client-sqs'
-import { sns, sqs, sqsQueue } from 'effectively-once/sqs'
-declare const queueUrl: string
-declare const topicArn: string
-const source = sqsQueue(new SQS(), queueUrl)
-
-export {}

@@ -1,4 +1,0 @@
-import { canonicalJson } from 'effectively-once'
-canonicalJson({ b: 2, a: 1.0 }) // {"a":1,"b":2}
-
-export {}

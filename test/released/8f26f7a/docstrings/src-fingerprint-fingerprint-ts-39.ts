@@ -1,4 +1,0 @@
-import { fingerprint } from 'effectively-once'
-fingerprint({ order: 'o-7', amount: 4200 })
-
-export {}
