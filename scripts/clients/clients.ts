@@ -52,10 +52,12 @@ const ofResend = replies(422, { id: 'm1' }, (statusCode) => ({
   message: 'No',
 }))
 
+const ofPostgrest = replies(400, 1, () => ({ code: 'P0001', message: 'No', details: null, hint: null }))
+
 const SES_ERRORS = {
   refusal: [400, 'MessageRejected'],
   401: [403, 'UnrecognizedClientException'],
-  429: [429, 'TooManyRequestsException'],
+  429: [400, 'LimitExceededException'],
   500: [500, 'InternalFailure'],
 } as const
 
@@ -70,7 +72,6 @@ function supabaseAt(url: URL) {
 
 export const CLIENTS: Readonly<Record<string, Client>> = {
   resend: {
-    returnsFailures: true,
     hidesCause: true,
     takesKeys: true,
     reply: ofResend,
@@ -253,6 +254,7 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
     },
   },
   '@octokit/core': {
+    ignoresCut: true,
     takesKeys: false,
     reply: replies(422, { id: 1 }, () => ({ message: 'No', errors: [{ code: 'invalid' }] })),
     connect({ url }) {
@@ -276,17 +278,27 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
     },
   },
   '@supabase/supabase-js': {
-    returnsFailures: true,
     takesKeys: false,
-    reply: replies(400, 1, () => ({ code: 'P0001', message: 'No', details: null, hint: null })),
+    reply: ofPostgrest,
     connect({ url }) {
       const supabase = supabaseAt(url)
       const name = 'mail'
       return (body) => supabase.rpc(name, body)
     },
   },
+  '@supabase/supabase-js, thrown': {
+    takesKeys: false,
+    reply: ofPostgrest,
+    connect({ url }) {
+      const supabase = supabaseAt(url)
+      return async (body) => {
+        const { data, error } = await supabase.rpc('mail', body)
+        if (error) throw error
+        return data
+      }
+    },
+  },
   '@supabase/supabase-js, a function': {
-    returnsFailures: true,
     takesKeys: false,
     reply: plain,
     connect({ url }) {
@@ -306,6 +318,25 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
         return response.ok ? response.json() : response
       },
   },
+  'fetch, with an error of its own': {
+    takesKeys: true,
+    reply: plain,
+    connect:
+      ({ url }) =>
+      async (_, { idempotencyKey }) => {
+        const response = await fetch(url, { method: 'POST', headers: headersWith(idempotencyKey) })
+        if (!response.ok) throw new Error('the mail was not sent')
+        return await response.json()
+      },
+  },
+  'fetch, with the body of any status': {
+    takesKeys: true,
+    reply: plain,
+    connect:
+      ({ url }) =>
+      async (_, { idempotencyKey }) =>
+        await (await fetch(url, { method: 'POST', headers: headersWith(idempotencyKey) })).json(),
+  },
   axios: {
     takesKeys: true,
     reply: plain,
@@ -317,7 +348,6 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
       },
   },
   'axios, which accepts every status, on fetch': {
-    returnsFailures: true,
     takesKeys: true,
     reply: plain,
     connect:
@@ -326,7 +356,6 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
         axios.post(url.href, body, { headers: headersWith(idempotencyKey), adapter: 'fetch', validateStatus: null }),
   },
   'axios, with its error returned': {
-    returnsFailures: true,
     takesKeys: true,
     reply: plain,
     connect:
@@ -336,6 +365,19 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
           ({ data }) => ({ data, error: null }),
           (error: unknown) => ({ data: null, error }),
         ),
+  },
+  'axios, with an error of its own': {
+    takesKeys: true,
+    reply: plain,
+    connect:
+      ({ url }) =>
+      async (body, { idempotencyKey }) => {
+        const { status } = await axios.post(url.href, body, {
+          headers: headersWith(idempotencyKey),
+          validateStatus: null,
+        })
+        if (status !== 200) throw new Error('the mail was not sent')
+      },
   },
   got: {
     takesKeys: true,
@@ -348,7 +390,6 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
       },
   },
   'got, which accepts every status of a PUT': {
-    returnsFailures: true,
     takesKeys: true,
     reply: plain,
     connect:
@@ -382,7 +423,6 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
       },
   },
   'openapi-fetch': {
-    returnsFailures: true,
     takesKeys: true,
     reply: plain,
     connect({ url }) {

@@ -4,8 +4,8 @@ import { type AddressInfo, type Server, type Socket, createServer as tcpServer }
 
 /** A response that says no. In SMTP they are a 550 and a 451 to the recipient, a 535 to the login, and a 421 as the greeting. */
 export type Failure = 'refusal' | '401' | '429' | '500'
-/** `lost` and `lost-then-down` take effect, and then cut the connection. The latter also closes the port. */
-export type Fault = Failure | 'lost' | 'lost-then-down'
+/** The others take effect, and then cut the connection: `cut` in the body of the 200. `lost-then-down` also closes the port. */
+export type Fault = Failure | 'cut' | 'lost' | 'lost-then-down'
 
 export interface Reply {
   readonly status: number
@@ -35,8 +35,8 @@ export interface Client {
   readonly classify?: (error: unknown) => 'refused' | 'transient' | undefined
   /** The error of a refused connection is the same as that of a lost response. */
   readonly hidesCause?: true
-  /** A refusal, a 401 and a 403 are the step's result. */
-  readonly returnsFailures?: true
+  /** A 200 whose body breaks off is a success without data. */
+  readonly ignoresCut?: true
   readonly connect: (connection: Connection) => Call
 }
 
@@ -79,8 +79,12 @@ function http(reply: Exclude<Client['reply'], 'smtp'>, faultNow: () => Fault | u
   return httpServer((request, response) =>
     request.resume().on('end', () => {
       const fault = faultNow()
-      const failure = fault === 'lost' || fault === 'lost-then-down' ? undefined : fault
-      if (failure === undefined && !apply(request.headers['idempotency-key'], fault)) return void response.destroy()
+      const failure = fault === 'cut' || fault === 'lost' || fault === 'lost-then-down' ? undefined : fault
+      if (failure === undefined && !apply(request.headers['idempotency-key'], fault)) {
+        if (fault !== 'cut') return void response.destroy()
+        response.writeHead(200, { 'content-type': 'application/json', 'content-length': 100 })
+        return void response.write('{"id":', () => response.destroy())
+      }
       const { status, headers, body } = reply(failure)
       response.writeHead(status, { 'content-type': 'application/json', connection: 'close', ...headers })
       response.end(JSON.stringify(body))

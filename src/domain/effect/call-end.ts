@@ -5,10 +5,13 @@
  */
 
 import { causeOf } from '../../shared/error-text.ts'
+import { isOnceError } from '../../shared/errors.ts'
+import { certainDeclineOf } from './declined-result.ts'
 import { refuseFailed } from './fetch-response.ts'
 import type { CallContext } from './options.ts'
-import type { CallFailure } from './outage.ts'
+import { type CallFailure, isProviderOutage } from './outage.ts'
 import { afterEarlierRequests } from './provider/earlier-requests.ts'
+import { member } from './provider/error-members.ts'
 import { type Classified, classifyFailure, isAnswerKind, readBodyOf } from './provider/index.ts'
 import { noteReceiverFailure } from './receivers.ts'
 import { type ReturnedFailure, returnedFailureOf } from './returned-failure.ts'
@@ -28,8 +31,6 @@ export interface SuccessfulCall {
 export interface FailedCall extends CallFailure {
   readonly kind: 'failed'
 }
-
-const CONFLICT = 409
 
 /** One attempt of a call. */
 export class Call<Request, Result> {
@@ -65,7 +66,7 @@ export class Call<Request, Result> {
     return { kind: 'result', value, isRetry: this.#requests.earlier.isRetry }
   }
 
-  failed(error: unknown, byProfile: Classified = classifyFailure(this.#settings.profile, error)): FailedCall {
+  failed(error: unknown, byProfile: Classified = this.#classify(error)): FailedCall {
     const failure = afterEarlierRequests(byProfile, this.#requests.earlier)
     const kind = this.#askClassify(error)
     const { lastKind: _, ...facts } = failure
@@ -78,14 +79,31 @@ export class Call<Request, Result> {
     }
   }
 
-  async #returned(value: unknown, { error, isBareRefusal }: ReturnedFailure): Promise<CallEnd> {
+  async #returned(value: unknown, { error, isBare }: ReturnedFailure): Promise<CallEnd> {
     await readBodyOf(error)
-    const byProfile = classifyFailure(this.#settings.profile, error)
-    const hasKey = this.hasReadKey || this.#settings.key !== undefined
-    // Without a key, a 409 cannot mean that the key is in use.
-    const isConflict = byProfile.kind === 'inProgress' && byProfile.status === CONFLICT && !hasKey
-    const call = this.failed(error, isBareRefusal || isConflict ? { ...byProfile, kind: 'refused' } : byProfile)
-    return call.failure.kind === 'applied' ? { kind: 'result', value } : call
+    const thrown = this.#classify(error)
+    const mayDecline = thrown.kind === 'refused' || isSilent(thrown, error)
+    const decline = mayDecline ? certainDeclineOf(this.#settings, () => value) : undefined
+    const isOwnCheck = isBare && this.#mayInfer() && !this.#requests.hasUnsafe
+    const call = this.failed(error, decline || isOwnCheck ? { ...thrown, ...decline, kind: 'refused' } : thrown)
+    // Only `classify` can make a success of it.
+    return call.failure.kind === 'applied' && call.failure !== thrown ? { kind: 'result', value } : call
+  }
+
+  #classify(error: unknown): Classified {
+    const { profile } = this.#settings
+    const own = classifyFailure(profile, error)
+    // axios and got report the status of such a response, but only its body would show the result.
+    if (this.#requests.endsWithCutSuccess) return { ...own, kind: 'ambiguous', decides: 'attempt', isResult: false }
+    // Many clients have the status beside their error, so a `throw` loses it.
+    const seen = this.#mayInfer() && isSilent(own, error) ? this.#requests.onlyFailure : undefined
+    return seen === undefined ? own : classifyFailure(profile, { ...seen, body: member(error, 'body') ?? error })
+  }
+
+  /** A call can act in ways that the watch does not see, which is too great a risk for money. A profile's rules need the body. */
+  #mayInfer(): boolean {
+    const { movement, profile } = this.#settings
+    return movement?.isMoney !== true && profile.rules.length === 0
   }
 
   #askClassify(error: unknown): Classified['kind'] | undefined {
@@ -98,4 +116,10 @@ export class Call<Request, Result> {
     }
     return undefined
   }
+}
+
+/** The error shows neither a response nor a failure of the network. After our own time limit or abort, the client may still retry. */
+function isSilent(failure: Classified, error: unknown): boolean {
+  const isUnexplained = failure.kind === 'ambiguous' && failure.status === undefined
+  return isUnexplained && !isOnceError(error) && !isProviderOutage({ failure, error })
 }

@@ -6,7 +6,7 @@
  */
 
 import type { Classified } from './provider/index.ts'
-import { isNetworkCode } from './provider/network-failure.ts'
+import { isFailedFetch, isNetworkCode } from './provider/network-failure.ts'
 import type { FailingReceivers } from './receivers.ts'
 
 export interface CallFailure {
@@ -30,11 +30,12 @@ export function isDenied({ kind, status, codes }: Classified): boolean {
 export function isProviderOutage(call: CallFailure): boolean {
   if (call.receivers !== undefined) return true
   const { lastKind, kind, status, codes, retryAfterMs } = call.failure
-  if ((lastKind ?? kind) === 'transient') return !isDenied(call.failure)
+  // SMTP has the same replies for a wrong login as for a quota, which takes a day to mend.
+  if ((lastKind ?? kind) === 'transient') return !DENIED.has(status)
   if (kind === 'inProgress') return retryAfterMs !== undefined
   if (kind !== 'ambiguous') return false
   if (status !== undefined) return status >= 500 || status === REQUEST_TIMEOUT
-  return hasTimedOut(call) || codes.some(isNetworkCode)
+  return hasTimedOut(call) || codes.some(isNetworkCode) || isFailedFetch(call.error)
 }
 
 export function hasTimedOut({ failure, error }: CallFailure): boolean {

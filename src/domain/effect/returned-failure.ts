@@ -17,7 +17,7 @@ export interface ReturnedFailure {
   /** In the shape of a thrown one. */
   readonly error: Error
   /** It is plain data without a status or a sign of the network, such as the client's own check of a field. */
-  readonly isBareRefusal: boolean
+  readonly isBare: boolean
 }
 
 /** Members that describe the exchange, and so are no data. */
@@ -25,19 +25,19 @@ const OF_EXCHANGE: ReadonlySet<string> = new Set(['error', 'headers', 'request',
 
 /** Undefined for a result. */
 export function returnedFailureOf(result: unknown): ReturnedFailure | undefined {
-  if (isError(result)) return { error: result, isBareRefusal: false }
-  if (isFailing(statusOfResponse(result))) return { error: errorWith({ response: result }), isBareRefusal: false }
+  if (isError(result)) return { error: result, isBare: false }
+  if (isFailing(statusOfResponse(result))) return { error: errorWith({ response: result }), isBare: false }
   const caught = member(result, 'ok') === false ? Object.values(result as object).find(isError) : undefined
   if (caught === undefined && !hasErrorForData(result)) return undefined
   const [error, response] = [caught ?? member(result, 'error'), member(result, 'response')]
   const status = [result, response, error].map((one) => statusAt(one, 'status', 'statusCode')).find(isFailing)
-  if (isError(error) && (status === undefined || answerOf(error) !== undefined)) return { error, isBareRefusal: false }
+  if (isError(error) && (status === undefined || answerOf(error) !== undefined)) return { error, isBare: false }
   if (status !== undefined) {
     const headers = objectAt(result, 'headers') ?? objectAt(response, 'headers')
-    return { error: errorWith({ status, headers, body: error }), isBareRefusal: false }
+    return { error: errorWith({ status, headers, body: error }), isBare: false }
   }
   const wrapped = errorWith({ status: member(result, 'status') === 0 ? 0 : undefined, body: error, cause: error })
-  return { error: wrapped, isBareRefusal: wrapped.status !== 0 && !isNetworkCode(codeOf(wrapped)) }
+  return { error: wrapped, isBare: typeof member(result, 'status') !== 'number' && !isNetworkCode(codeOf(wrapped)) }
 }
 
 function hasErrorForData(result: unknown): boolean {

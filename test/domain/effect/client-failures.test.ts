@@ -1,10 +1,15 @@
 /** Shapes of results and errors beyond those of ./real-clients.heavy.test.ts, and the warning about an unused key. */
-import { createServer, type RequestListener } from 'node:http'
+import { once as emitted } from 'node:events'
+import { createServer, type IncomingMessage, type RequestListener, request } from 'node:http'
+import { connect, constants, createServer as http2Server } from 'node:http2'
 import type { AddressInfo } from 'node:net'
-import { expect, onTestFinished, test } from 'vitest'
+import { text } from 'node:stream/consumers'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { Call } from '../../../src/domain/effect/call-end.ts'
 import { jsonWithoutRequests } from '../../../src/domain/effect/client-response.ts'
 import { isProviderOutage } from '../../../src/domain/effect/outage.ts'
 import { returnedFailureOf } from '../../../src/domain/effect/returned-failure.ts'
+import { effectSettings } from '../../../src/domain/effect/settings.ts'
 import { classifyFailure, type EffectOptions, providers } from '../../../src/index.ts'
 import { OnceError } from '../../../src/shared/errors.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
@@ -42,6 +47,11 @@ test.for<[string, string, unknown]>([
   ['a 429 after a retry', 'ambiguous', { $metadata: { httpStatusCode: 429, attempts: 3 } }],
   ['a refusal after a retry', 'ambiguous', { $metadata: { httpStatusCode: 400, attempts: 2 } }],
   ['a refusal after a redirect', 'refused', { status: 422, request: { _redirectCount: 1 } }],
+  ["AWS's throttling", 'transient', { name: 'Throttling', $metadata: { httpStatusCode: 400 } }],
+  ["AWS's throttling without its SDK", 'transient', { status: 400, body: '{"__type":"a#ThrottlingException"}' }],
+  ["AWS's paused account", 'transient', { name: 'SendingPausedException', $metadata: { httpStatusCode: 400 } }],
+  ["AWS's invalid parameter", 'refused', { name: 'InvalidParameter', $metadata: { httpStatusCode: 400 } }],
+  ["AWS's conflict", 'inProgress', { name: 'ConflictException', $metadata: { httpStatusCode: 409 } }],
   ["SMTP's 554 to the content", 'refused', smtp(554, 'DATA')],
   ["SMTP's 452 to the content", 'transient', smtp(452, 'DATA')],
   ["SMTP's 550 to the sender", 'transient', smtp(550, 'MAIL FROM')],
@@ -56,11 +66,35 @@ test.for<[string, string, unknown]>([
   expect(classifyFailure(providers.generic, thrown).kind).toBe(kind)
 })
 
+test.for([
+  ['550 5.4.5 Daily user sending limit exceeded.', 'transient'],
+  ['550-5.7.26 This mail has been blocked\n550 5.7.26 See the rules', 'transient'],
+  ['554 5.7.1 <ann@example.com>: Relay access denied', 'transient'],
+  ['550 5.1.8 Access denied', 'transient'],
+  ['550 5.1.0 <shop@example.com>: Sender address rejected: User unknown', 'transient'],
+  ['554 5.2.0 STOREDRV.Submission.Exception:SubmissionQuotaExceededException', 'transient'],
+  ['550 relay not permitted', 'transient'],
+  ['550 SMTP authentication is required', 'transient'],
+  ['550 5.1.1 <ann@example.com>: User unknown in relay recipient table', 'refused'],
+  ['550 5.1.10 Recipient not found', 'refused'],
+  ['552 5.2.2 Quota exceeded (mailbox for user is full)', 'refused'],
+  ['550 <sender@relay.example.com> does not exist', 'refused'],
+] as const)("SMTP's reply %j is %s", ([response, kind]) => {
+  const error = { response, responseCode: Number.parseInt(response, 10), command: 'RCPT TO' }
+  const failure = classifyFailure(providers.generic, error)
+  expect([failure.kind, isProviderOutage({ failure, error })]).toEqual([kind, kind === 'transient'])
+})
+
 test.for<[string, boolean, unknown]>([
   ['a throttle after retries', true, { name: 'Throttling', $metadata: { httpStatusCode: 400, attempts: 3 } }],
   ['a failed connection without its cause', true, { statusCode: 0 }],
   ["SMTP's 421", true, smtp(421, 'CONN')],
-  ['a wrong password of SMTP', false, smtp(535, 'AUTH PLAIN')],
+  ['a wrong password of SMTP', true, smtp(535, 'AUTH PLAIN')],
+  ['a wrong API key', false, { status: 401 }],
+  ['a broken session of HTTP/2', true, errorWith({ code: 'ERR_HTTP2_SESSION_ERROR' })],
+  ['a misuse of HTTP/2', false, errorWith({ code: 'ERR_HTTP2_INVALID_PSEUDOHEADER' })],
+  ['a failed fetch with any code', true, errorWith({ cause: errorWith({ code: 'UND_ERR_NEW' }) }, 'fetch failed')],
+  ['a broken body with any code', true, errorWith({ cause: errorWith({ code: 'UND_ERR_NEW' }) }, 'terminated')],
 ])('%s lets the job wait: %s', ([, isOutage, error]) => {
   expect(isProviderOutage({ failure: classifyFailure(providers.aws, error), error })).toBe(isOutage)
 })
@@ -85,12 +119,13 @@ test.for<[string, string, unknown]>([
   ['a failure without a status', 'ambiguous', { data: null, error: { name: 'application_error' } }],
   ['a 500 that quotes a failed connect', 'ambiguous', { data: null, error: { statusCode: 500, code: 'ECONNREFUSED' } }],
   ['an error beside ok: false', 'transient', { ok: false, status: null, originalError: refused(), duration: 4 }],
+  ['a 200 that is not JSON', 'ambiguous', { data: null, error: { message: 'OK' }, status: 200 }],
   ['a text', 'bare', { data: null, error: 'no such user' }],
   ['a check of the client', 'bare', { data: null, error: { statusCode: null, name: 'missing_required_field' } }],
   ['the body of a failed response', 'bare', { error: { type: 'api_error' } }],
 ])('%s is a returned failure: %s', ([, kind, result]) => {
   const failure = returnedFailureOf(result)
-  expect(failure?.isBareRefusal ? 'bare' : failure && classifyFailure(providers.generic, failure.error).kind).toBe(kind)
+  expect(failure?.isBare ? 'bare' : failure && classifyFailure(providers.generic, failure.error).kind).toBe(kind)
 })
 
 test("a generated SDK's response is stored without its request, and a provider's data with it", () => {
@@ -123,7 +158,7 @@ test.for<[string, boolean, Partial<EffectOptions<null, unknown>>]>([
 async function served(listener: RequestListener) {
   const server = createServer(listener)
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  onTestFinished(() => void server.close())
+  onTestFinished(() => server.close().closeAllConnections())
   return { server, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}` }
 }
 
@@ -160,4 +195,119 @@ test('a refused connection after a request for a token is retried', async () => 
   api.server.close()
   const call = () => fetch(tokens.url, { method: 'POST' }).then(() => fetch(api.url, { method: 'POST' }))
   expect((await ran({ delivery: 'at-most-once', call })).end).toBe('intended')
+})
+
+/** Each returns the whole body, whatever the status. */
+const SENDERS = {
+  fetch: async (url: string, method = 'POST') => await (await fetch(url, { method })).text(),
+  'node:http': async (url: string, method = 'POST') => {
+    const [response] = await emitted(request(url, { method }).end(), 'response')
+    return await text(response as IncomingMessage)
+  },
+}
+
+/** Answers with the statuses in turn. `cut` is a 200 whose body breaks off. */
+async function answering(...answers: (number | 'cut')[]): Promise<string> {
+  const { url } = await served((_, response) => {
+    const status = answers.shift() ?? 200
+    if (status !== 'cut') response.writeHead(status, { 'retry-after': '7' }).end('{}')
+    else response.writeHead(200, { 'content-length': 9 }).write('{', () => response.destroy())
+  })
+  return url
+}
+
+const fail = () => Promise.reject(new Error('it failed'))
+
+describe.for(Object.entries(SENDERS))('with %s', ([, send]) => {
+  const endOf = async (call: () => unknown, options: Partial<EffectOptions<null, unknown>> = {}) =>
+    (await ran({ delivery: 'at-most-once', call, ...options })).end
+
+  test.for([
+    [200, 'unknown'],
+    [400, 'refused'],
+    [401, 'intended'],
+    [409, 'unknown'],
+    [429, 'intended'],
+    [500, 'unknown'],
+  ] as const)('an error without a status after a %i leaves the call %s, thrown or returned', async ([status, end]) => {
+    const url = await answering(status, status)
+    const returned = () => ({ data: null, error: { message: 'no' } })
+    expect([await endOf(() => send(url).then(fail)), await endOf(() => send(url).then(returned))]).toEqual([end, end])
+  })
+
+  test('an error without a status gets the Retry-After of its request', async () => {
+    const url = await answering(429)
+    const call = new Call(
+      {} as never,
+      effectSettings('send', { request: null, delivery: 'keyed', call: () => send(url).then(fail) }),
+    )
+    const end = await call.run(null, { idempotencyKey: 'k', attempt: 1, signal: new AbortController().signal })
+    expect(end).toMatchObject({ failure: { status: 429, retryAfterMs: 7_000 } })
+  })
+
+  test.for<[string, Partial<EffectOptions<null, unknown>>]>([
+    ['moves money', { facts: { amount: 900, currency: 'EUR', direction: 'in' } }],
+    ['has a profile with rules', { provider: 'stripeV1' }],
+  ])('a call that %s does not take the status of its request', async ([, options]) => {
+    const url = await answering(400)
+    expect(await endOf(() => send(url).then(fail), options)).toBe('unknown')
+  })
+
+  test('a call does not take the status of its request at its time limit', async () => {
+    const url = await answering(429)
+    expect(await endOf(() => send(url).then(() => new Promise(() => {})), { timeoutMs: 300 })).toBe('unknown')
+  })
+
+  test.for(Object.entries(SENDERS))(
+    'an earlier request with %s hides the status, unless it is safe',
+    async ([, first]) => {
+      const [other, url] = [await answering(), await answering(400, 400)]
+      const after = (method: string) => endOf(() => first(other, method).then(() => send(url).then(fail)))
+      expect([await after('POST'), await after('GET')]).toEqual(['unknown', 'refused'])
+    },
+  )
+
+  test.for([
+    ['cut', true],
+    [200, false],
+  ] as const)('a success after %s is listed: %s', async ([first, isListed]) => {
+    const url = await answering(first)
+    const { end, codes } = await ran({
+      delivery: 'at-most-once',
+      call: () =>
+        send(url)
+          .catch(String)
+          .then(() => send(url)),
+    })
+    expect([end, codes.includes('call-unaccounted')]).toEqual(['done', isListed])
+  })
+
+  test('a 429 after a 200 that broke off leaves the call in doubt', async () => {
+    const url = await answering('cut', 429)
+    expect(await endOf(() => send(url).catch(() => send(url).then(() => answer(429))))).toBe('unknown')
+  })
+
+  test('a refused connection that the client retries leaves no doubt', async () => {
+    const { server, url } = await served(() => {})
+    server.close()
+    expect(await endOf(() => send(url).catch(() => send(url)))).toBe('intended')
+  })
+})
+
+test("a client's own check, which it returns without a request, is a refusal", async () => {
+  const call = () => ({ data: null, error: { statusCode: null, name: 'missing_required_field' } })
+  expect((await ran({ delivery: 'at-most-once', call })).end).toBe('refused')
+})
+
+test.for([
+  ['NGHTTP2_REFUSED_STREAM', 'transient'],
+  ['NGHTTP2_INTERNAL_ERROR', 'ambiguous'],
+] as const)('a stream of HTTP/2 that ends with %s is %s, and an outage', async ([code, kind]) => {
+  const server = http2Server().on('stream', (stream) => stream.on('error', () => {}).close(constants[code]))
+  await emitted(server.listen(0, '127.0.0.1'), 'listening')
+  const session = connect(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)
+  onTestFinished(() => session.close(() => server.close()))
+  const [error] = await emitted(session.request({ ':method': 'POST' }).end(), 'error')
+  const failure = classifyFailure(providers.generic, error)
+  expect([failure.kind, isProviderOutage({ failure, error })]).toEqual([kind, true])
 })

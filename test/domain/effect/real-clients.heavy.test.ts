@@ -15,15 +15,13 @@ const SOURCE = resolve(ON_DEMAND.clients, 'clients.ts')
 const { CLIENTS, SECRET } = (await import(SOURCE)) as { CLIENTS: Record<string, Client>; SECRET: string }
 
 type Situation = Fault | 'success' | 'down'
-const SITUATIONS: readonly Situation[] = ['success', 'refusal', '401', '429', '500', 'down', 'lost']
+const SITUATIONS: readonly Situation[] = ['success', 'refusal', '401', '429', '500', 'down', 'lost', 'cut']
 const MAIL = { from: 'shop@example.com', to: 'user@example.com', subject: 'Welcome', text: 'Hello' }
 const JOB = { scope: 'shop', key: 'mail', payload: null }
 
 interface End {
   readonly state: string
   readonly effects: number
-  /** Whether the log says that the step's result is an error. */
-  readonly isLogged: boolean
 }
 
 const deliveriesOf = ({ takesKeys }: Client): Delivery[] => [
@@ -58,8 +56,7 @@ async function endOf(client: Client, delivery: Delivery, situation: Situation): 
     const shown = await show()
     expect(inspect([shown, lines], { depth: 8, maxStringLength: null })).not.toContain(SECRET)
     expect(lines.join()).not.toContain('effect-key-unused')
-    const isLogged = lines.some((line) => line.includes('It is the result of the step'))
-    return { state: String(shown?.state), effects: service.effects(), isLogged }
+    return { state: String(shown?.state), effects: service.effects() }
   } finally {
     await once.close()
     service.close()
@@ -67,11 +64,9 @@ async function endOf(client: Client, delivery: Delivery, situation: Situation): 
 }
 
 function rightEnd(client: Client, delivery: Delivery, situation: Situation): End {
-  const end = (state: string, effects: number) => ({ state, effects, isLogged: false })
-  if (client.returnsFailures && (situation === 'refusal' || situation === '401'))
-    return { state: 'succeeded', effects: 0, isLogged: true }
+  const end = (state: string, effects: number) => ({ state, effects })
   if (situation === 'refusal') return end('rejected', 0)
-  if (situation === 'lost' || situation === 'lost-then-down')
+  if ((situation === 'cut' && !client.ignoresCut) || situation === 'lost' || situation === 'lost-then-down')
     return delivery === 'at-most-once' ? end('unknown', 1) : end('succeeded', client.takesKeys ? 1 : 2)
   const isInDoubt = (situation === '500' && client.reply !== 'smtp') || (situation === 'down' && client.hidesCause)
   return isInDoubt && delivery === 'at-most-once' ? end('unknown', 0) : end('succeeded', 1)

@@ -1,6 +1,14 @@
 /** Failures that a call returns. The cases hold on every store. */
 import { expect, test, vi } from 'vitest'
-import { type EffectOptions, found, type LiveOp, notApplied, rejected } from '../../../src/index.ts'
+import {
+  type AnswerKind,
+  type EffectOptions,
+  EffectRefused,
+  found,
+  type LiveOp,
+  notApplied,
+  rejected,
+} from '../../../src/index.ts'
 import { ACT, CANCELLED, DOWN, down, type Shop } from '../job/cancel/cancel.cases.ts'
 import { answer, keyOf, listed, SOON, stateOf, WAITS } from './failure-setup.ts'
 
@@ -9,7 +17,7 @@ type Options = Partial<EffectOptions<null, Returned>>
 
 const PAID: Returned = { data: { id: 'ch_1' }, error: null }
 const failure = (statusCode: number): Returned => ({ data: null, error: { statusCode, name: 'no' } })
-const facts = { amount: 900, currency: 'EUR' }
+const facts = { amount: 900, currency: 'EUR', direction: 'in' } as const
 const DELIVERIES = ['keyed', 'at-most-once', 'at-least-once'] as const
 
 const effect = (op: LiveOp<unknown>, name: string, options: Options) =>
@@ -25,8 +33,7 @@ export function returnedFailureCases(open: () => Shop): void {
   function order(options: Options, after = (_op: LiveOp<unknown>, result: Returned): unknown => result) {
     const shop = open()
     const kind = shop.define(async (op) => await after(op, await effect(op, 'charge', options)), SOON)
-    const refusals = (of = 'effect-refused') =>
-      shop.warnings.filter(({ code }) => code === of).map(({ message }) => message)
+    const refusals = () => shop.warnings.filter(({ code }) => code === 'effect-refused')
     return { shop, kind, refusals, run: () => kind.run(shop.job, WAITS) }
   }
   const inTurn = (...answers: readonly Returned[]) => {
@@ -34,50 +41,52 @@ export function returnedFailureCases(open: () => Shop): void {
     return vi.fn(() => (left.length > 1 ? left.shift() : left[0]) as Returned)
   }
 
-  test.for([408, 409, 429, 500])('a returned %i is retried', async (status) => {
+  test.for([401, 403, 408, 409, 429, 500])('a returned %i is retried', async (status) => {
     expect(await order({ call: inTurn(failure(status), PAID) }).run()).toMatchObject({ value: PAID })
   })
 
-  test.for(DELIVERIES)('a returned refusal of a call that is %s stays its result, and is logged', async (delivery) => {
-    const call = inTurn(failure(422))
-    const { run, refusals } = order(
-      { call, ...withDelivery(delivery) },
-      vi.fn((_, result) => result).mockRejectedValueOnce(DOWN),
-    )
-    await expect(run()).rejects.toBe(DOWN)
-    expect([await run(), call.mock.calls.length]).toMatchObject([{ value: failure(422) }, 1])
-    expect(refusals()).toEqual([expect.stringContaining('HTTP 422')])
+  test.for(DELIVERIES)('a returned refusal of a call that is %s rejects its job', async (delivery) => {
+    const [call, ship] = [inTurn(failure(422)), vi.fn()]
+    const { run } = order({ call, ...withDelivery(delivery) }, ship)
+    expect(await run()).toMatchObject({ state: 'rejected', rejection: { effect: 'charge', status: 422 } })
+    expect([call.mock.calls.length, ship.mock.calls.length]).toEqual([1, 0])
   })
 
-  test.for([401, 403])('a returned %i stays the result, and is logged as needing a person', async (status) => {
-    const { run, refusals } = order({ call: inTurn(failure(status), PAID) })
-    expect([await run(), refusals('effect-denied')]).toMatchObject([
-      { value: failure(status) },
-      [expect.stringContaining('a person')],
-    ])
+  test('a handler can catch a returned refusal, also in a replay', async () => {
+    const shop = open()
+    const [call, goOn] = [inTurn(failure(422)), vi.fn((error: unknown) => error instanceof EffectRefused)]
+    goOn.mockImplementationOnce(down)
+    const kind = shop.define((op) => effect(op, 'charge', { call }).catch(goOn), SOON)
+    await expect(kind.run(shop.job, WAITS)).rejects.toBe(DOWN)
+    expect([await kind.run(shop.job, WAITS), call.mock.calls.length]).toMatchObject([{ value: true }, 1])
   })
 
-  test('a returned 409 of a call without a key stays the result', async () => {
+  test('a returned 409 of a call without a key is retried', async () => {
     const { run } = order({ call: inTurn(failure(409), PAID), ...withDelivery('at-least-once') })
-    expect(await run()).toMatchObject({ value: failure(409) })
+    expect(await run()).toMatchObject({ value: PAID })
   })
 
-  test.for<[string, number, Options, Returned]>([
-    ['refused', 503, { classify: () => 'refused' }, failure(503)],
-    ['applied', 503, { classify: () => 'applied' }, failure(503)],
-    ['transient', 401, { classify: () => 'transient' }, PAID],
-  ])('classify can call a returned failure %s', async ([, status, options, value]) => {
-    expect(await order({ call: inTurn(failure(status), PAID), ...options }).run()).toMatchObject({ value })
+  test('a returned error without a status leaves a payment in doubt', async () => {
+    const { run } = order({ delivery: 'at-most-once', call: () => ({ data: null, error: { message: 'no answer' } }) })
+    await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   })
 
-  test('declined still judges a returned refusal', async () => {
-    const { run, refusals } = order({ call: () => failure(400), declined: ({ error }) => error !== null })
+  test.for<[AnswerKind, number, object]>([
+    ['refused', 503, { state: 'rejected' }],
+    ['applied', 503, { value: failure(503) }],
+    ['transient', 422, { value: PAID }],
+  ])('classify can call a returned failure %s', async ([kind, status, end]) => {
+    expect(await order({ call: inTurn(failure(status), PAID), classify: () => kind }).run()).toMatchObject(end)
+  })
+
+  test.for([failure(400), { data: null, error: { reason: 'no funds' } }])('declined judges %j', async (result) => {
+    const { run, refusals } = order({ call: () => result, declined: ({ error }) => error !== null })
     expect([await run(), refusals()]).toMatchObject([{ state: 'rejected', rejection: { codes: ['DECLINED'] } }, []])
   })
 
-  test('a returned refusal that keep cannot read is thrown', async () => {
-    const { run } = order({ call: () => failure(422), keep: ({ data }) => (data as { id: string }).id })
-    expect(await run()).toMatchObject({ state: 'rejected', rejection: { status: 422 } })
+  test('declined makes no decline of a returned 500', async () => {
+    const { run } = order({ call: inTurn(failure(500), PAID), declined: ({ error }) => error !== null })
+    expect(await run()).toMatchObject({ value: PAID })
   })
 
   test.for([401, 422])('a returned %i does not end the doubt of a lost response', async (status) => {
@@ -101,7 +110,7 @@ export function returnedFailureCases(open: () => Shop): void {
       undo,
       ...withDelivery(delivery),
     }
-    const kind = shop.define((op) => effect(op, 'charge', options).then(down), { failuresMax: 1 })
+    const kind = shop.define((op) => effect(op, 'charge', options).catch(down), { failuresMax: 1 })
     await expect(kind.run(shop.job)).rejects.toBe(DOWN)
     await kind.cancel(shop.name)
     await shop.work(kind)
@@ -110,19 +119,19 @@ export function returnedFailureCases(open: () => Shop): void {
   })
 
   test('an operator who ends the job gets no entry for its refused charge', async () => {
-    const { shop, run } = order({ call: () => failure(402) }, down)
-    await expect(run()).rejects.toBe(DOWN)
+    const shop = open()
+    const kind = shop.define((op) => effect(op, 'charge', { call: () => failure(402) }).catch(down), SOON)
+    await expect(kind.run(shop.job, WAITS)).rejects.toBe(DOWN)
     expect(await shop.once.admin.resolve(shop.name, notApplied(), ACT)).toBe('resolved')
     expect([(await stateOf(shop))?.state, await listed(shop)]).toEqual(['rejected', []])
   })
 
-  test.for([401, 422])('a refund that returns a %i leaves its charge listed, also in a replay', async (status) => {
-    const afterRefund = vi.fn().mockRejectedValueOnce(DOWN)
+  test('a refund that returns a refusal leaves its charge listed', async () => {
+    const refund = { call: () => failure(422), facts: { ...facts, direction: 'refund' } } as const
     const { shop, run } = order({}, (op) => {
-      op.onRejected('refund', () => effect(op, 'refund', { call: () => failure(status) }).then(afterRefund))
+      op.onRejected('refund', () => effect(op, 'refund', refund).catch(() => {}))
       return rejected('sold out')
     })
-    await expect(run()).rejects.toThrow()
     expect([await run(), await listed(shop)]).toMatchObject([{ state: 'rejected' }, [true]])
   })
 

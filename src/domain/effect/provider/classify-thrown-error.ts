@@ -8,10 +8,11 @@
  */
 
 import { answerOf } from './answer-in-error.ts'
-import { type Classified, classifyAnswer } from './classify-answer.ts'
+import { type Classified, classifyAnswer, type ProviderAnswer } from './classify-answer.ts'
 import { afterEarlierRequests, earlierRequestsIn } from './earlier-requests.ts'
 import { codeOf, neverSent } from './network-failure.ts'
 import type { ProviderProfile } from './profile.ts'
+import { providers } from './profiles.ts'
 import { smtpFailureOf } from './smtp-failure.ts'
 
 /**
@@ -20,8 +21,16 @@ import { smtpFailureOf } from './smtp-failure.ts'
  */
 export function classifyFailure(profile: ProviderProfile, thrown: unknown): Classified {
   const answer = answerOf(thrown)
-  const last = answer === undefined ? withoutAnswer(thrown) : classifyAnswer(profile, answer)
+  const last = answer === undefined ? withoutAnswer(thrown) : withAnswer(profile, answer)
   return afterEarlierRequests(last, earlierRequestsIn(thrown))
+}
+
+/** AWS throttles with a 400, and few calls name its profile. Its codes for that are distinct enough for a profile without rules. */
+function withAnswer(profile: ProviderProfile, answer: ProviderAnswer): Classified {
+  const own = classifyAnswer(profile, answer)
+  if (own.kind !== 'refused' || profile.rules.length > 0) return own
+  const ofAws = classifyAnswer(providers.aws, answer)
+  return ofAws.kind === 'transient' ? ofAws : own
 }
 
 function withoutAnswer(thrown: unknown): Classified {

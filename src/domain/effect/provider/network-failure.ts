@@ -33,15 +33,24 @@ const NOT_SENT: ReadonlySet<string> = new Set([
 ])
 /** Further codes of the network, which an open connection can fail with as well. */
 const BROKEN =
-  /^(E(CONN|HOST|NET)[A-Z]+|E(PIPE|PROTO|SOCKET|TIMEDOUT|ADDRNOTAVAIL)|UND_ERR_(SOCKET|[A-Z]+_TIMEOUT)|ERR_(NETWORK|STREAM_PREMATURE_CLOSE|HTTP2_(GOAWAY_SESSION|STREAM_ERROR)|SSL_\w+))$/
+  /^(E(CONN|HOST|NET)[A-Z]+|E(PIPE|PROTO|SOCKET|TIMEDOUT|ADDRNOTAVAIL)|UND_ERR_(INFO|SOCKET|[A-Z]+_TIMEOUT)|ERR_(NETWORK|STREAM_PREMATURE_CLOSE|HTTP2_(ERROR|(GOAWAY|INVALID)_SESSION|SESSION_ERROR|STREAM_(CANCEL|ERROR))|SSL_\w+))$/
 /** The resolver of `node:dns` has calls such as `queryA`. */
 const BEFORE_SENDING = /^(connect|getaddrinfo|query[A-Z]\w*)$/
 /** How Node.js words those failures. */
 const WORDED = /\b(connect|getaddrinfo) E[A-Z_]{3,}\b/
+/** The server has not processed such a stream (RFC 9113, section 8.7). */
+const REFUSED_STREAM = 'Stream closed with error code NGHTTP2_REFUSED_STREAM'
+/** `fetch` fails with these too, but no wait mends them. */
+const MISUSE = /^(UND_)?ERR_(INVALID|NOT_SUPPORTED|REQ_)/
 const CODE = /^[A-Z][A-Z0-9_]{2,63}$/
 
 export function isNetworkCode(code: string | undefined): boolean {
   return code !== undefined && (code === NO_RESPONSE || NOT_SENT.has(code) || BROKEN.test(code))
+}
+
+/** The code of its cause differs with the protocol and the version of Node.js. */
+export function isFailedFetch(thrown: unknown): boolean {
+  return chainOf(thrown).some(isOfFetch) && !MISUSE.test(codeOf(thrown) ?? '')
 }
 
 /** The outermost code in the chain. */
@@ -74,6 +83,7 @@ export function neverSent(thrown: unknown): boolean {
     const code = codeAt(error)
     isOfNetwork ||= isNetworkCode(code) || hasNoResponse(error)
     if (NOT_SENT.has(code ?? '') || BEFORE_SENDING.test(textAt(error, 'syscall'))) return true
+    if (textAt(error, 'message') === REFUSED_STREAM) return true
     if (isOfNetwork && ['message', 'details'].some((name) => WORDED.test(textAt(error, name)))) return true
     if (member(error, 'syscall') !== undefined) return false
   }
@@ -83,7 +93,12 @@ export function neverSent(thrown: unknown): boolean {
 /** Status 0 is the convention of `fetch`. A client that returns its errors may have only this name for them. */
 function hasNoResponse(error: object): boolean {
   const status = member(error, 'status') ?? member(error, 'statusCode') ?? member(member(error, 'meta'), 'statusCode')
-  return status === 0 || member(error, 'message') === 'fetch failed' || member(error, 'name') === 'application_error'
+  return status === 0 || isOfFetch(error) || member(error, 'name') === 'application_error'
+}
+
+/** `fetch` has one message for a broken connection, and one for a broken body. Supabase puts the error's name before it. */
+function isOfFetch(error: object): boolean {
+  return /^(TypeError: )?(fetch failed|terminated)$/.test(textAt(error, 'message'))
 }
 
 /** A DOMException has a number there. */

@@ -9,19 +9,29 @@
 import { member, textAt } from './error-members.ts'
 
 const REPLY = /^[45]\d\d\b/
-/** Replies about the login, which can follow any command (RFC 4954, section 6). */
-const OF_LOGIN = /^53/
+/** Enhanced codes (RFC 3463) for the recipient's address or mailbox, and for the size or the content. */
+const OF_MAIL = /^\d+[ -]5\.(1\.([1-6]|10)|2\.[1-3]|3\.4|6\.\d+)\b/
+/** The login (RFC 4954, section 6), a policy, a quota or the sender. Many servers send no enhanced code, or only 5.0.0. */
+const OF_ACCOUNT =
+  /^53|^\d+[ -]5\.(7\.\d+|4\.5|1\.(7|8|90))\b|authenticat|relay|sender|sending|from address|not verified|quota|limit exceeded|rate limit/i
+/** A word in an address says nothing about the cause. */
+const ADDRESS = /[^\s@]{1,64}@\S+/g
 /** Nodemailer gives these the code of a time-out in the middle of a mail. */
 const BEFORE_GREETING = /^(Connection timeout|Greeting never received)/
 
-/** Only a 5xx to a recipient or to the content is about this mail. The others concern the server, our login or our sender. */
+/**
+ * Only a 5xx to a recipient or to the content can be about this mail. But servers report trouble with the account there too: Postfix
+ * delays its refusal of a client or a sender until the recipient, and Gmail answers the content when the day's quota is used.
+ */
 export function smtpFailureOf(thrown: unknown): { kind: 'refused' | 'transient'; code?: string } | undefined {
   const command = member(thrown, 'command')
-  const reply = REPLY.exec(textAt(thrown, 'response'))?.[0]
+  const response = textAt(thrown, 'response')
+  const reply = REPLY.exec(response)?.[0]
   if (reply === undefined || member(thrown, 'responseCode') !== Number(reply)) {
     const isUnsent = command === 'CONN' && BEFORE_GREETING.test(textAt(thrown, 'message'))
     return isUnsent ? { kind: 'transient' } : undefined
   }
-  const isFinal = reply.startsWith('5') && !OF_LOGIN.test(reply) && (command === 'RCPT TO' || command === 'DATA')
+  const isOfMail = OF_MAIL.test(response) || !OF_ACCOUNT.test(response.replace(ADDRESS, ''))
+  const isFinal = reply.startsWith('5') && isOfMail && (command === 'RCPT TO' || command === 'DATA')
   return { kind: isFinal ? 'refused' : 'transient', code: `SMTP_${reply}` }
 }
