@@ -341,8 +341,9 @@ begin
 end
 $function$;
 
--- From 0045_signal.sql
--- Lists the signals that a success leaves, and takes them off the list at its undo. operation_ended does this for a rejection.
+-- From 0059_open_payment.sql
+-- Lists the signals and open payments that a success leaves, and takes them off the list at its undo. operation_ended does this for a
+-- rejection.
 create or replace function :schema.operation_left_signals()
   returns trigger
   language plpgsql
@@ -350,14 +351,14 @@ as $function$
 begin
   if new.state = 'succeeded' and old.state <> 'succeeded' then
     insert into :schema.unaccounted (operation_id, name, provider_key, begun_at, scope, applied, cause)
-      select new.id, name, new.id || '/' || name, new.created_at, new.scope, true, verdict
-      from :schema.step where operation_id = new.id and verdict = 'signal'
+      select new.id, name, coalesce(provider_key, new.id || '/' || name), new.created_at, new.scope, true, verdict
+      from :schema.step where operation_id = new.id and verdict in ('signal', 'open')
       on conflict do nothing;
     if exists (select from :schema.unaccounted where operation_id = new.id and begun_at = new.created_at) then
       update :schema.operation set payload = old.payload where id = new.id;
     end if;
   elsif new.expires_at = 'infinity' and old.expires_at < 'infinity' then
-    delete from :schema.unaccounted where operation_id = new.id and begun_at = new.created_at and cause = 'signal';
+    delete from :schema.unaccounted where operation_id = new.id and begun_at = new.created_at and cause in ('signal', 'open');
   end if;
   return null;
 end

@@ -9,7 +9,7 @@ import type { LeftOperation, ListedReference } from '../../contracts/store/effec
 import { keyInPayload } from '../../contracts/store/rules/job-key-in-payload.ts'
 import { signalName } from '../../contracts/store/rules/wait-names.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import type { CallFacts } from '../../domain/effect/options.ts'
+import type { FactFields } from '../../domain/effect/options.ts'
 import { UNDONE_CALL, UNUSED_PAYMENT } from '../../domain/job/refund-job.ts'
 import { leftStepsOf } from '../../domain/operation/optional-store-methods.ts'
 import { isEncrypted } from '../../encryption/text.ts'
@@ -21,7 +21,7 @@ export interface ListedCall extends UnaccountedEffect {
   /** Null if it is encrypted: `once.admin.show` with `data` then has it in the payload. */
   readonly key?: string | null | undefined
   /** Absent if they are encrypted. */
-  readonly facts?: CallFacts | undefined
+  readonly facts?: FactFields | undefined
   /** The operation's calls that took effect and are not listed. One of them may be the refund. */
   readonly otherCalls?: readonly string[] | undefined
 }
@@ -41,6 +41,9 @@ export const WHY_LISTED: Readonly<Record<LeftCause | 'extra', string>> = {
     'An operator ended its operation as not applied, and nothing compensated it. If your code has a refund kind for it, refund with the `add` of that kind, which also takes a late webhook',
   declined: 'Another payment of its operation was declined, and no work of op.onRejected compensated it',
   refused: 'The provider refused another call of its operation, and no work of op.onRejected compensated it',
+  rejected:
+    'Its handler ended the operation as rejected, and nothing refunded it. To prevent this, give the call an undo, or mayStay if you keep the money',
+  open: 'Its payment was still open, and the handler booked it without reading its status. Check at the provider whether it was paid',
   sibling: 'It ended after a step beside it had made the handler reject, and no work of op.onRejected compensated it',
   changed:
     'Code with another request has compensated it or searched for it. It may be refunded already: compare the amounts at the provider',
@@ -90,6 +93,6 @@ function withOrder(listed: readonly UnaccountedEffect[], { kind, payload, calls 
   const order = { kind, key: keyInPayload(payload), otherCalls }
   return listed.map((call) => {
     const facts = calls.find(({ name }) => name === call.effect)?.facts
-    return { ...call, ...order, ...(facts && !isEncrypted(facts) && { facts: JSON.parse(facts) as CallFacts }) }
+    return { ...call, ...order, ...(facts && !isEncrypted(facts) && { facts: JSON.parse(facts) as FactFields }) }
   })
 }

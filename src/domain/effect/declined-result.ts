@@ -1,7 +1,7 @@
 /**
- * Declined result: asks the option `declined` about a result. Pure.
+ * Declined result: asks the option `declined`, or without it the provider's profile, about a successful response. Pure.
  *
- * Its type has every field of the response, but `keep` or a proof may have left some out. An answer that rests on such a field
+ * The type of `declined` has every field of the response, but `keep` or a proof may have left some out. An answer that rests on such a field
  * would book a decline as paid, or hide a charge. So the fields that it reads are watched.
  *
  * @module
@@ -9,8 +9,10 @@
 
 import { providerIdOf } from '../../contracts/store/rules/call-hashes.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
-import { PAYMENT_REQUIRED } from './payment-decline.ts'
-import type { Classified } from './provider/index.ts'
+import { DECLINED, PAYMENT_REQUIRED } from './payment-decline.ts'
+import type { Movement } from './payment-direction.ts'
+import { valuesAt } from './provider/body-error-codes.ts'
+import type { Classified, ProviderProfile } from './provider/index.ts'
 
 export type Refusing = Pick<Classified, 'status' | 'codes' | 'refusedId'>
 
@@ -19,7 +21,7 @@ interface Effect {
   readonly declined?: ((result: never) => unknown) | undefined
 }
 
-/** Earlier releases take this status for a decline too. @throws if `declined` does, or gives no usable answer. */
+/** @throws if `declined` does, or gives no usable answer. */
 export function declineOf(effect: Effect, result: unknown): Refusing | undefined {
   const answer = effect.declined?.(result as never)
   if (!answer) return undefined
@@ -31,8 +33,30 @@ export function declineOf(effect: Effect, result: unknown): Refusing | undefined
   const reads = readsOf(effect, result)
   if (reads.length > 0 && reads.every((read) => read !== 'present'))
     throw fault("returned true for a field that the result lacks. Test for the decline, as in status === 'failed'")
+  return declineWith(result)
+}
+
+/** Only for a new response: an earlier release may have stored such a result, and its handler has built on it. */
+export function declineByProfile(
+  { declined, profile, movement }: Effect & { readonly profile: ProviderProfile; readonly movement: Movement },
+  response: unknown,
+): Refusing | undefined {
+  if (profile.declinedResult === undefined || declined !== undefined || movement.direction === undefined)
+    return undefined
+  const { at, statuses, chargeStatuses = [] } = profile.declinedResult
+  const failed: readonly unknown[] = movement.direction === 'in' ? [...statuses, ...chargeStatuses] : statuses
+  // Clients such as axios and got wrap the body. Their own `status` is a number.
+  const body = [response, ...valuesAt(response, 'data'), ...valuesAt(response, 'body')].find((one) => {
+    const found = at.map((path) => valuesAt(one, path)).find((values) => values.length > 0)
+    return found?.every((status) => failed.includes(status))
+  })
+  return body === undefined ? undefined : declineWith(body)
+}
+
+/** Earlier releases take this status for a decline too. */
+function declineWith(result: unknown): Refusing {
   const refusedId = providerIdOf(result)
-  return { status: PAYMENT_REQUIRED, codes: ['DECLINED'], ...(refusedId !== undefined && { refusedId }) }
+  return { status: PAYMENT_REQUIRED, codes: [DECLINED], ...(refusedId !== undefined && { refusedId }) }
 }
 
 /** Never throws, because an answer must be stored in any case. `performEffect` asks again before the handler gets it. */

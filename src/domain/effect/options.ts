@@ -58,20 +58,23 @@ export function isReconciled(value: unknown): value is Reconciled<unknown> {
   return typeof value === 'object' && value !== null && BRAND in value
 }
 
-/** What a call does with money. Declines, refunds, `once.admin.compare` and `find` read it. */
-export interface CallFacts {
-  /** Whole minor units by ISO 4217: 1250 is 12.50 EUR, 1250 JPY or 1.250 KWD. It needs `currency`. */
+export interface FactFields {
+  /** Whole minor units by ISO 4217: 1250 is 12.50 EUR, 1250 JPY or 1.250 KWD. It needs `currency` and `direction`. */
   readonly amount?: number | bigint | string | undefined
   /** Three letters, such as `EUR`. */
   readonly currency?: string | undefined
   /** Your name for this one payment, as the provider's statement shows it. At most 255 characters. */
   readonly reference?: string | undefined
   /**
-   * Which way the money moves. `in`: to you, as with a charge or the reversal of a transfer. `out`: to a third party, such as a
-   * seller. `refund`: back to its payer. Default none; state it for every call that moves money.
+   * Which way the money moves. `in`: to you, as with a charge. `out`: to a third party, such as a seller. `refund`: back to its
+   * payer. `reversal`: back to you from a third party. Default none; state it for every call that moves money.
    */
-  readonly direction?: 'in' | 'out' | 'refund' | undefined
+  readonly direction?: 'in' | 'out' | 'refund' | 'reversal' | undefined
 }
+
+/** What a call does with money. Declines, refunds, `once.admin.compare` and `find` read it. */
+export type CallFacts = FactFields &
+  ({ readonly direction: NonNullable<FactFields['direction']> } | { readonly amount?: undefined })
 
 export interface EffectOptions<Request, Result> {
   /** Plain JSON data. It is stored before the first call, and every attempt sends exactly this request. */
@@ -101,8 +104,8 @@ export interface EffectOptions<Request, Result> {
    */
   readonly settleAfterMs?: number | undefined
   /**
-   * How many times `reconcile` must return `notApplied()` before the call is repeated. Default 1; use 2 for money. 1 to
-   * 5.
+   * How many times `reconcile` must return `notApplied()` before the call is repeated. Default 2 if `facts` have a
+   * direction or an amount, and otherwise 1; 1 to 5.
    */
   readonly looks?: number | undefined
   /** Time limit of one call, milliseconds. Default 30_000; 1 to 3_600_000. */
@@ -124,7 +127,7 @@ export interface EffectOptions<Request, Result> {
   readonly keep?: ((result: Result) => unknown) | undefined
   /**
    * Whether the result, as `keep` left it, is a declined payment. The call then throws `EffectRefused` with status 402.
-   * For providers that decline in a successful response.
+   * For providers that decline in a successful response. It replaces the judgement of the provider's profile.
    */
   readonly declined?: ((result: Result) => boolean) | undefined
 }

@@ -7,27 +7,46 @@
  * @module
  */
 
-import { type Movement, movementOf } from './payment-direction.ts'
+import { isCharge, type Movement, NO_MOVEMENT } from './payment-direction.ts'
 import type { Classified, ProviderProfile } from './provider/index.ts'
 import type { EffectRefused, Refusal } from './refused-error.ts'
 
 export const PAYMENT_REQUIRED = 402
+/** The code of a decline inside a successful response. */
+export const DECLINED = 'DECLINED'
 const declines = /* @__PURE__ */ new WeakMap<EffectRefused, boolean>()
 
-/** Judges a refusal before the handler gets it. A provider may refuse a refund with the status and code of a decline. */
-export function refusedBy(error: EffectRefused, profile: ProviderProfile | undefined, { isOwed }: Movement): void {
-  declines.set(error, !isOwed && declinedBy(profile, error.refusal))
+/** Judges a refusal before the handler gets it. */
+export function refusedBy(error: EffectRefused, profile: ProviderProfile | undefined, movement: Movement): void {
+  declines.set(error, isDeclineOf(movement, profile, error.refusal))
 }
 
 export function isDecline(error: EffectRefused): boolean {
   // The application may also throw an `EffectRefused` of its own.
-  if (!declines.has(error))
-    refusedBy(error, undefined, movementOf({ name: error.effect, declared: undefined, hasAmount: false }))
-  return declines.get(error) === true
+  return declines.get(error) ?? isDeclineOf(NO_MOVEMENT, undefined, error.refusal)
 }
 
-export function declinedBy(profile: ProviderProfile | undefined, { status, codes }: Refusal | Classified): boolean {
+/** A provider may refuse a refund with the code of a decline, and any service answers 402 if your credit is used up. */
+export function isDeclineOf(
+  movement: Movement,
+  profile: ProviderProfile | undefined,
+  refusal: Refusal | Classified,
+): boolean {
+  if (movement.isOwed) return false
+  return declinedByCode(profile, refusal) ?? (refusal.status === PAYMENT_REQUIRED && isCharge(movement))
+}
+
+/** Whether the refusal would be a decline if the call were a charge. */
+export function looksDeclined(profile: ProviderProfile, refusal: Classified): boolean {
+  return declinedByCode(profile, refusal) ?? refusal.status === PAYMENT_REQUIRED
+}
+
+function declinedByCode(
+  profile: ProviderProfile | undefined,
+  { status, codes }: Refusal | Classified,
+): boolean | undefined {
+  if (status === PAYMENT_REQUIRED && codes[0] === DECLINED) return true
   const { codes: declined = [], except = [] } = profile?.declines ?? {}
   const first = codes.find((code) => declined.includes(code) || except.includes(code))
-  return first === undefined ? status === PAYMENT_REQUIRED : declined.includes(first)
+  return first === undefined ? undefined : declined.includes(first)
 }

@@ -28,6 +28,8 @@ interface Findings {
 export interface StoredEvidence extends Findings {
   readonly settleAfterMs?: number | undefined
   readonly hasReconcile?: boolean | undefined
+  /** An attempt may have taken effect without its key (./key-use.ts). */
+  readonly ignoresKey?: true | undefined
 }
 
 type Call = Pick<StoredEffect, 'attempts' | 'keyGeneration'>
@@ -42,6 +44,8 @@ export function encodeEvidence(evidence: StoredEvidence, call: Call | undefined)
 
 /** The evidence that an owner writes with each change of its effect. */
 export class Notes {
+  /** Holds for as long as the doubt, over all attempts. */
+  ignoresKey = false
   readonly #settings: StoredEvidence
   #findings: Findings = {}
   #call: string | undefined
@@ -60,8 +64,9 @@ export class Notes {
   }
 
   /** @param call - Absent for the intent. */
-  encode(call?: Call, more?: Findings): string {
-    return encodeEvidence({ ...(call && this.about(call)), ...more, ...this.#settings }, call)
+  encode(call?: Call, more?: StoredEvidence): string {
+    const ignoresKey = this.ignoresKey || undefined
+    return encodeEvidence({ ...(call && this.about(call)), ignoresKey, ...more, ...this.#settings }, call)
   }
 }
 
@@ -76,7 +81,8 @@ export function evidenceOf({
   const { call, proof, isContradicted, ...stored } = JSON.parse(effect.evidence) as StoredEvidence & {
     readonly call?: string
   }
-  if (call !== callName(effect)) return { settleAfterMs: stored.settleAfterMs, hasReconcile: stored.hasReconcile }
+  const { settleAfterMs, hasReconcile, ignoresKey } = stored
+  if (call !== callName(effect)) return { settleAfterMs, hasReconcile, ...(ignoresKey && { ignoresKey }) }
   return isInDoubt(state, effect.looks) ? { ...stored, proof, isContradicted } : stored
 }
 

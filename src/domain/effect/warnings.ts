@@ -81,7 +81,7 @@ function cureOf({ failure, error, receivers }: CallFailure): string {
 }
 
 export function reportKeyUnused(caller: Caller, effect: Effect, kind = ''): void {
-  const cause = `The call of ${named(caller, effect)} is 'keyed', but has not read idempotencyKey, so a lost response can make it happen twice`
+  const cause = `The call of ${named(caller, effect)} is 'keyed', but has not read idempotencyKey, so it is not repeated after a lost response, and needs reconcile or a person`
   const next =
     "Send idempotencyKey, or give the key that you send as the option key. If the provider takes no keys, choose the delivery 'at-least-once' or 'at-most-once'"
   caller.reporter.report('effect-key-unused', `${cause}. ${next}`, `${kind} ${effect.name}`, factsOf(caller, effect))

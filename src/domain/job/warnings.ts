@@ -14,6 +14,7 @@ import { EffectRefused, type RefusedEffect } from '../effect/refused-error.ts'
 import { Suspended } from '../effect/suspended.ts'
 import { LeftToCaller } from '../operation/unfinished-request-data.ts'
 import { factsOf, named, type Subject } from '../operation/warning-subject.ts'
+import { isFinalFailureReason } from './final-failure-reason.ts'
 import { isGivenBack } from './owner/release-without-failure.ts'
 import { TooManySteps } from './step/too-many-steps.ts'
 
@@ -37,8 +38,15 @@ export function reportWaiting(
     reporter.failed('job-parked', message, `${subject.kind} ${release.reason}`, factsOf(subject, cause))
     return
   }
-  if (state === 'parked') reportParked(reporter, subject, whyStopped(cause) + advice, cause)
+  if (state === 'parked' && isFinalFailureReason(release.reason)) reportFinalFailure(reporter, subject, release, cause)
+  else if (state === 'parked') reportParked(reporter, subject, whyStopped(cause) + advice, cause)
   else reportGivenUp(reporter, subject, whyStopped(cause), cause)
+}
+
+function reportFinalFailure(reporter: Reporter, subject: Subject, { reason }: Release, error: unknown): void {
+  const cause = `${named(subject)} is parked, because ${reason}, and then thrown that error again`
+  const next = `Let the handler return rejected() there, and run ${commandOf(`redrive ${subject.id}`)}. Or cancel it`
+  reporter.failed('job-parked', `${cause}. ${next}`, `${subject.kind} ${reason}`, factsOf(subject, error))
 }
 
 function whyStopped(cause: unknown): string {

@@ -33,5 +33,5 @@ export interface Span {
   run<T>(work: () => T): T
   end(event: OnceEvent): void
   /** What the call of an effect does with money. Events do not say that. */
-  moves?(movement: { readonly isDeclared: boolean; readonly isMoney: boolean; readonly isOwed: boolean }): void
+  moves?(movement: { readonly isOwed: boolean }): void
 }

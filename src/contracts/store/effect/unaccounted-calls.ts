@@ -16,11 +16,13 @@ import type { PartAct } from '../admin-act.ts'
  * Why a step of a rejected operation waits for a person. Later releases may add causes.
  * - `cancelled`, `replaced`, `resolved`: the operation was ended from outside, and no work compensated the call.
  * - `declined`, `refused`: the same after the handler did not catch a provider's answer to another call.
+ * - `rejected`: the handler itself returned `rejected()` or a 4xx, and nothing returned the money of the call.
  * - `sibling`: the call or transaction ended after the handler had given up on it, as in `Promise.all`.
  * - `changed`: the code had another request for the call when it compensated it or searched for it. Check the result.
  * - `partial`: by their `facts`, the refunds add up to less than the payment.
  * - `children`: the step has started child jobs, and some have succeeded without an `undo`, or may still run.
  * - `signal`: the job took a signal, and ended before its handler had acted on it or compensated it. Also after a success.
+ * - `open`: the operation has succeeded, and has booked a payment that was still open without reading its status.
  */
 export type LeftCause =
   | 'cancelled'
@@ -28,11 +30,13 @@ export type LeftCause =
   | 'resolved'
   | 'declined'
   | 'refused'
+  | 'rejected'
   | 'sibling'
   | 'changed'
   | 'partial'
   | 'children'
   | 'signal'
+  | 'open'
 
 export interface UnaccountedEffect {
   /** Id of the operation. Its record may have expired. */

@@ -22,7 +22,7 @@ export interface LeftOperation {
   readonly scope: string
   readonly kind: string | null
   readonly payload: string | null
-  /** A success leaves only signals. */
+  /** A success leaves only signals and open payments. */
   readonly hasSucceeded: boolean
   /** All its calls that took effect, in their order. */
   readonly calls: readonly { readonly name: string; readonly facts: string | null }[]

@@ -14,12 +14,12 @@ export type LeftEntry = Pick<UnaccountedEffect, 'effect' | 'providerKey' | 'appl
  * The entries of an operation that ends. On PostgreSQL the triggers `operation_ended` and `operation_left_signals` do the same.
  *
  * @param unjudged - Set if the ending has no owner: the cause of every call that has no verdict.
- *   `signal` for a success, which leaves nothing but signals.
+ *   `signal` for a success, which leaves nothing but signals and open payments.
  */
 export function leftEntries(id: string, steps: readonly StepRow[], unjudged?: LeftCause): LeftEntry[] {
   return steps.flatMap((step) => {
     const { name, state, effect, verdict } = step
-    if (unjudged === 'signal' && verdict !== 'signal') return []
+    if (unjudged === 'signal' && verdict !== 'signal' && verdict !== 'open') return []
     const cause = verdict ?? (state === 'done' && mustNotStay(step) ? unjudged : undefined)
     if (cause === undefined || cause === 'settled') return []
     return { effect: name, providerKey: effect?.providerKey ?? `${id}/${name}`, applied: state === 'done', cause }

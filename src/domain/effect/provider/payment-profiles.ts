@@ -123,6 +123,7 @@ export const paypal: ProviderProfile = {
       'REDIRECT_PAYER_FOR_ALTERNATE_FUNDING',
     ],
   },
+  declinedResult: { at: ['purchase_units.*.payments.captures.*.status', 'status'], statuses: ['DECLINED', 'FAILED'] },
   rules: [
     { kind: 'inProgress', codes: ['PREVIOUS_REQUEST_IN_PROGRESS'] },
     { kind: 'mismatch', codes: ['DUPLICATE_REQUEST_ID', 'PAYPAL_REQUEST_ID_PREVIOUSLY_USED'] },
@@ -162,6 +163,7 @@ export const adyen: ProviderProfile = {
   codesAt: ['errorCode'],
   // A card number or a security code that cannot be right.
   declines: { codes: ['101', '102', '103'] },
+  declinedResult: { at: ['resultCode'], statuses: ['Refused', 'Error'], chargeStatuses: ['Cancelled'] },
   rules: [
     { kind: 'inProgress', codes: ['704'] },
     { kind: 'transient', status: [400, 499], header: { name: 'transient-error', value: 'true' } },
@@ -173,12 +175,16 @@ export const adyen: ProviderProfile = {
   notes: [
     'The pages have named 7 and 31 days: the shorter is taken.',
     'Keys are kept per company account and per region: a repeat must go to the same region.',
-    'A refusal by the bank is an answer of success with `resultCode: Refused`: recognise it with `declined`.',
+    'A refusal by the bank is an answer of success with `resultCode: Refused`. It is recognised if the call has `facts.direction`.',
   ],
   sources: [
     {
       fact: 'header, 64 characters, validity, 704, transient-error',
       at: 'https://docs.adyen.com/development-resources/api-idempotency/',
+    },
+    {
+      fact: 'final result codes',
+      at: 'https://docs.adyen.com/online-payments/build-your-integration/payment-result-codes',
     },
     { fact: '101 to 103', at: 'https://docs.adyen.com/development-resources/error-codes' },
   ],
@@ -195,6 +201,7 @@ export const mollie: ProviderProfile = {
   // Errors have no code, and their `detail` may quote the request.
   codesAt: ['title', 'field'],
   codesInText: { at: 'detail', phrases: ['duplicate refund'] },
+  declinedResult: { at: ['status'], statuses: ['failed'], chargeStatuses: ['canceled', 'expired'] },
   paymentObject: {
     title: 'Mollie payment',
     idPrefix: 'tr_',
@@ -215,7 +222,7 @@ export const mollie: ProviderProfile = {
   },
   notes: [
     'Keys last one hour, so a longer outage needs `reconcile`.',
-    'A payment that fails at once is an answer of success with `status: failed`: recognise it with `declined`.',
+    'A payment that fails at once is an answer of success with `status: failed`. It is recognised if the call has `facts.direction`.',
     '`@mollie/api-client` repeats a 5xx by itself, so pass it `idempotencyKey`.',
     'A second refund of the same amount on one payment is refused for an hour. Check the refunds, and redrive the job later.',
     'The longest key is not published; 64 characters are assumed.',
@@ -283,6 +290,10 @@ export const braintree: ProviderProfile = {
   codesAt: ['errors.*.extensions.errorClass'],
   // States of a transaction, for a profile whose `codesAt` and `rules` turn them into refusals.
   declines: { codes: ['PROCESSOR_DECLINED', 'GATEWAY_REJECTED'] },
+  declinedResult: {
+    at: ['transaction.status', '*.transaction.status', '*.refund.status'],
+    statuses: ['PROCESSOR_DECLINED', 'GATEWAY_REJECTED', 'FAILED'],
+  },
   rules: [
     { kind: 'transient', codes: ['RESOURCE_LIMIT'] },
     { kind: 'ambiguous', codes: ['INTERNAL', 'SERVICE_AVAILABILITY', 'UNKNOWN'] },
@@ -294,7 +305,7 @@ export const braintree: ProviderProfile = {
     how: 'Repeat with the same key: the transaction is given in its current state. Or search transactions by `orderId`.',
   },
   notes: [
-    'A transaction that the processor declined exists: the answer is one of success, with a status for `declined`.',
+    'A transaction that the processor declined exists: the answer is one of success, and is recognised if the call has `facts.direction`.',
     'The key excludes duplicate checking of transactions.',
     'The longest key is not published; 64 characters are assumed.',
   ],

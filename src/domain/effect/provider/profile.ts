@@ -155,9 +155,22 @@ export interface ProviderProfile {
   readonly rules: readonly AnswerRule[]
   /**
    * Which refusals are declined payments, and so are not listed for an operator. In the order of `codesAt`, the first code
-   * that one of the lists has decides. Without such a code, status 402 is a decline.
+   * that one of the lists has decides. Without such a code, status 402 is a decline if the call is declared `in`.
    */
   readonly declines?: { readonly codes: readonly string[]; readonly except?: readonly string[] | undefined } | undefined
+  /**
+   * How a successful response says that no money has moved: each value at the first of these paths that exists is one of `statuses`. `chargeStatuses`
+   * count only for a call that is declared `in`, because they are also the success of a void.
+   *
+   * @internal
+   */
+  readonly declinedResult?:
+    | {
+        readonly at: readonly string[]
+        readonly statuses: readonly string[]
+        readonly chargeStatuses?: readonly string[]
+      }
+    | undefined
   /** Path of an existing object's id, in responses that are `applied` but not successful. */
   readonly existingIdAt?: string | undefined
   /** Paths of the id of the object that a refusal leaves at the provider. The first that exists is stored with the refusal. */

@@ -8,7 +8,7 @@ import type { CompensationVerdicts } from '../../../contracts/store/effect/uncom
 import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { isInDoubt } from '../../../contracts/store/rules/effect-resolution.ts'
 import { mustNotStay } from '../../../contracts/store/rules/uncompensated-steps.ts'
-import { movementOf } from '../../effect/payment-direction.ts'
+import { movementOf, NO_MOVEMENT } from '../../effect/payment-direction.ts'
 import { directionIn, hasAmount, moneyOf } from '../../effect/payment-facts.ts'
 import { type EffectPort, writeVerdicts } from '../../effect/step-writes.ts'
 import { reportLeft } from '../../effect/warnings.ts'
@@ -36,9 +36,20 @@ export class StepVerdicts {
     this.#steps = [...ended, ...own.map(unreachedStep)].map((step) => ({ ...step, isLate: late.includes(step.name) }))
   }
 
-  /** Whether the handler or a work has itself called a provider for a refund. */
-  get hasRefunded(): boolean {
-    return [this.#steps, ...this.#works.values()].flat().some(({ movement }) => movement.direction === 'refund')
+  /** Whether the handler or a work has called a provider for a refund, or made an undeclared call after it had read this signal. */
+  mayHaveRefunded(signal: string): boolean {
+    return [this.#steps, ...this.#works.values()]
+      .flat()
+      .some(
+        ({ movement, end, unreadPayments }) =>
+          movement.direction === 'refund' ||
+          (movement.isUndeclared && end !== 'failed' && !unreadPayments?.has(signal)),
+      )
+  }
+
+  hasRefundIn(works: readonly string[]): boolean {
+    const steps = works.flatMap((name) => this.#works.get(name) ?? [])
+    return steps.some(({ end, movement }) => end === 'done' && movement.direction === 'refund')
   }
 
   /** A work has finished with these steps. */
@@ -66,14 +77,16 @@ export class StepVerdicts {
 function unreachedStep(row: StepRecord): EndedStep {
   const isCall = row.type === 'effect'
   const facts = row.effect?.facts
+  const mayStay = isCall && !mustNotStay(row)
   return {
     name: row.name,
     isCall,
     end: row.state === 'done' ? 'done' : 'unsure',
-    mayStay: isCall && !mustNotStay(row),
+    mayStay,
     money: moneyOf(facts),
-    // The name of a step that the code no longer reaches has never counted.
-    movement: movementOf({ name: '', declared: directionIn(facts), hasAmount: hasAmount(facts) }),
+    movement: isCall
+      ? movementOf({ direction: directionIn(facts), hasAmount: hasAmount(facts), mayStay })
+      : NO_MOVEMENT,
     isChanged: false,
     isLate: false,
     works: [],

@@ -124,8 +124,8 @@ async function compensate<Tx>(attempt: Rejecting<Tx>, ending: Ending, grounds: G
   const rejection = isDecided ? ending : await decide(attempt, ending, works, grounds)
   if (works.length > 0) await runWorks(attempt, works, verdicts)
   // Before `settle`, which would take a payment off the list although its refund is not started yet.
-  const payments = await refundUnused(attempt.run, verdicts.hasRefunded)
-  await attempt.run.waits?.settle(grounds.cause === 'handler')
+  const payments = await refundUnused(attempt.run, (signal) => verdicts.mayHaveRefunded(signal))
+  await attempt.run.waits?.settle(grounds.cause === 'handler' ? undefined : (names) => verdicts.hasRefundIn(names))
   if (payments.size > 0) await writeVerdicts(port, payments)
   const judgement = await verdicts.close(attempt.isCancelled)
   await attempt.onJudged?.(judgement)
@@ -157,7 +157,7 @@ async function runWorks<Tx>(attempt: Rejecting<Tx>, works: readonly string[], ve
     })
     later.check()
     later.history.end()
-    await later.waits?.settle(true)
+    await later.waits?.settle()
   } catch (error) {
     later.end()
     // An answer that arrives now saves the next owner from reconciling it.

@@ -11,10 +11,12 @@ import { hasReason, isFailover } from '../../../shared/error-subtype.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import { backoffMs } from '../../../shared/waiting.ts'
+import { MissingDirection } from '../../effect/payment-facts.ts'
 import { Suspended } from '../../effect/suspended.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import { afterOutage } from '../../lease/release-after-outage.ts'
 import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
+import { finalFailureReason } from '../final-failure-reason.ts'
 import type { LeaseSettings } from '../options.ts'
 import { Waiting } from '../step/suspend-for-wait.ts'
 import { TooManySteps } from '../step/too-many-steps.ts'
@@ -62,6 +64,11 @@ function withoutFailure(cause: unknown, { job, settings, reporter }: Releasing):
   return undefined
 }
 
+function reasonOf(cause: unknown, { finalFailure }: HeldLease): string {
+  if (finalFailure !== undefined) return stored(finalFailureReason(finalFailure))
+  return cause instanceof Suspended ? stored(cause.reason) : nameOfError(cause)
+}
+
 function afterFailure(cause: unknown, { job, settings, held }: Releasing): Release {
   const isOutage = cause instanceof Suspended && cause.isOutage && settings.countsWaits !== true
   const isOverdue = isOutage && !held.hasAdvanced && (excusedOf(job).waitedMs ?? 0) >= WAIT_MAX_MS
@@ -69,8 +76,10 @@ function afterFailure(cause: unknown, { job, settings, held }: Releasing): Relea
   const { failures, excused } = count
   // A caller may have been away for those hours, and parking would lock it out.
   const isWorker = held.pausesMax !== undefined
-  const reason = cause instanceof Suspended ? stored(cause.reason) : nameOfError(cause)
-  if (failures >= settings.failuresMax || ((isOverdue || cause instanceof TooManySteps) && isWorker)) {
+  const reason = reasonOf(cause, held)
+  // The deploy that declares the direction should need no redrive.
+  const isExhausted = failures >= settings.failuresMax && !(cause instanceof MissingDirection)
+  if (isExhausted || held.finalFailure !== undefined || ((isOverdue || cause instanceof TooManySteps) && isWorker)) {
     // The failures of a finishing job must not lock out the caller, whose own handler may work.
     return { state: settings.finishes === true ? 'processing' : 'parked', dueInMs: null, failed: true, reason, count }
   }

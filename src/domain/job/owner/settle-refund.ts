@@ -7,7 +7,6 @@
 
 import { SIGNAL_VERSION } from '../../../contracts/store/job/signal.ts'
 import { signalName } from '../../../contracts/store/rules/wait-names.ts'
-import { namesRefund } from '../../effect/guess-from-names.ts'
 import { type Direction, returnsMoney } from '../../effect/payment-direction.ts'
 import type { Money } from '../../effect/payment-facts.ts'
 import { type EffectPort, readAgain, writeStep, writeVerdicts } from '../../effect/step-writes.ts'
@@ -31,18 +30,16 @@ export async function settleRefund<Tx>({ port, op, finished: { ended } }: OpRun<
   if (hasRefunded) await settle(port, UNUSED_PAYMENT, op.key, () => true)
 }
 
-/** The steps that have returned the money. Undefined if the handler has caught a refusal, which would hide the debt. */
+/** The calls that have returned the money. Undefined if the handler has caught a failure, which would hide the debt. */
 function refundsAmong(ended: readonly EndedStep[], moved: Direction | undefined): EndedStep[] | undefined {
-  // A transaction has no facts, and may credit a wallet. Its name counts only for an undeclared payment.
-  const tried = ended.filter(({ name, isCall, movement }) =>
-    isCall ? returnsMoney(movement, moved) : moved === undefined && namesRefund(name),
+  const hasFailed = ({ end }: EndedStep) => end !== 'done'
+  // An undeclared call may be the refund, so its refusal counts. Only a later refund makes up for a refused one.
+  const tried = ended.filter(
+    (step) => returnsMoney(step.movement, moved) || (step.movement.isUndeclared && hasFailed(step)),
   )
-  const made = tried.filter(({ end }) => end === 'done')
-  // Only a later call makes up for a refused one.
-  const calls = tried.filter(({ isCall }) => isCall)
-  const last =
-    calls.findLast(({ end, movement }) => end === 'done' || movement.isMoney) ?? calls[0] ?? made[0] ?? tried[0]
-  return last === undefined || last.end === 'done' ? made : undefined
+  // A transaction has no facts, and may credit a wallet.
+  const last = tried.at(-1) ?? ended.find((step) => !step.isCall && hasFailed(step))
+  return last !== undefined && hasFailed(last) ? undefined : tried.filter((step) => !hasFailed(step))
 }
 
 /** If the signal has not come yet, this stores it, so that a later sender gets `repeated`. */
@@ -56,8 +53,7 @@ async function settle(port: EffectPort, signal: string, id: string, isCovered: (
 
 /** Amounts are compared only if every refund states one in the payment's currency. */
 function isTooLittle(refunds: readonly EndedStep[], paid: Money | undefined): boolean {
-  const calls = refunds.filter(({ isCall }) => isCall)
-  if (paid === undefined || calls.length === 0 || calls.some(({ money }) => money?.currency !== paid.currency))
+  if (paid === undefined || refunds.length === 0 || refunds.some(({ money }) => money?.currency !== paid.currency))
     return false
-  return calls.reduce((sum, { money }) => sum + (money?.amount ?? 0), 0) < paid.amount
+  return refunds.reduce((sum, { money }) => sum + (money?.amount ?? 0), 0) < paid.amount
 }

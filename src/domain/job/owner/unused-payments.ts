@@ -17,9 +17,12 @@ import { timeOutRow } from '../step/waits.ts'
  * Runs after the rejection is stored, and again after a crash. A wait without an end gets a time-out. A step is stored only once,
  * so either this owner sees the payment, or its sender sees the time-out.
  *
- * @param hasRefunded - The job has made a refund itself, perhaps of the same payment. A person then decides.
+ * @param mayHaveRefunded - Whether a call of the job may have refunded the payment of this signal. A person then decides.
  */
-export async function refundUnused<Tx>(run: OpRun<Tx>, hasRefunded: boolean): Promise<CompensationVerdicts> {
+export async function refundUnused<Tx>(
+  run: OpRun<Tx>,
+  mayHaveRefunded: (signal: string) => boolean,
+): Promise<CompensationVerdicts> {
   const { port, settings, finished } = run
   const verdicts = new Map<string, CompensationVerdict>()
   for (const [signal, declared] of settings.refunds ?? []) {
@@ -28,7 +31,7 @@ export async function refundUnused<Tx>(run: OpRun<Tx>, hasRefunded: boolean): Pr
     const end = await readAgain(port, name)
     if (!isSignal(end)) continue
     // An operator or an earlier release may have sent a value without an id, which stays listed.
-    const id = hasRefunded ? undefined : paymentIdIn(decodeSignal(end.result ?? '{}').value)
+    const id = mayHaveRefunded(signal) ? undefined : paymentIdIn(decodeSignal(end.result ?? '{}').value)
     // The `undo` of a call such as a capture may have given this payment to another kind.
     const undone = finished.ended.find(({ refunds, result }) => refunds !== undefined && paymentIdIn(result) === id)
     const isTaken = id !== undefined && (await (undone?.refunds ?? declared).handOver(id, payerOf(run)))

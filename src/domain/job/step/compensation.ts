@@ -82,5 +82,5 @@ function reportTooLate({ reporter, operationId }: EffectPort, name: string): voi
   const cause = `Operation ${operationId} was already rejected when its handler registered "${name}", so that work does not run`
   const next =
     'Undo the step by hand. Call op.onRejected directly after the step, and wait for parallel steps with Promise.allSettled'
-  reporter.failed('compensation-too-late', `${cause}. ${next}`, operationId, { operationId })
+  reporter.failed('call-unaccounted', `${cause}. ${next}`, operationId, { operationId })
 }

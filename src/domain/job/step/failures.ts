@@ -33,6 +33,8 @@ export class StepFailures {
   readonly #classes: ErrorClasses | undefined
   readonly #all: Failure[] = []
   #rows: number
+  /** How many steps the handler had started with the last one that has moved money. */
+  #moneyAt = 0
 
   constructor(port: EffectPort, history: StepHistory, classes: ErrorClasses | undefined) {
     this.#classes = classes
@@ -50,6 +52,10 @@ export class StepFailures {
     const passes = (isOnceError(error) && error.retryable) || this.#port.held.stopped !== undefined
     // Encoded now, because the handler may change the error.
     this.#add(step, error, passes ? undefined : { type, text: encodeThrown(error, this.#classes) })
+  }
+
+  moneyMoved(startedCount: number): void {
+    this.#moneyAt = Math.max(this.#moneyAt, startedCount)
   }
 
   /** The history has refused to run the step. */
@@ -90,7 +96,8 @@ export class StepFailures {
 
   /**
    * The handler has ended by throwing `error`. If that is the failure of a step, the later steps only cleaned up, as in a
-   * `finally` block, and the next attempt may run the step again.
+   * `finally` block, and the next attempt may run the step again. But if one of them has moved money, as a refund does, the step
+   * must never succeed, and no attempt can get further.
    *
    * @throws {OnceError} STEP_CHANGED if a stored failure has led the handler to another path this time. TOO_BUSY
    *   in the place of a refusal that the next attempt will not meet.
@@ -103,6 +110,10 @@ export class StepFailures {
     if (unreached !== undefined && step.stored !== undefined) throw leftPath(step.name, unreached)
     const isBlocked = stored !== undefined || (isOrdered && startedCount > startedBefore)
     if (!isBlocked || unreached !== undefined) return
+    if (this.#moneyAt > startedBefore) {
+      this.#port.held.finalFailure = step.name
+      return
+    }
     if (startedCount > startedBefore) reportForgotten(this.#port, step.name)
     // If the write fails, the next attempt ends in the same way and repeats it.
     await this.#write(step, 'forgotten', null).catch(() => {})
@@ -142,10 +153,9 @@ function reportLoss({ reporter, operationId }: EffectPort, name: string, classNa
   reporter.report('error-class-lost', `${cause} ${loss}`, name, { operationId })
 }
 
-/** A `catch` block that refunds and throws the error again looks the same as a `finally` block. */
+/** Without declared money, a `catch` block that compensates and throws the error again looks the same as a `finally` block. */
 function reportForgotten({ reporter, operationId }: EffectPort, name: string): void {
   const cause = `Step "${name}" of operation ${operationId} failed and will run again, because its handler threw that error after further steps`
-  const next =
-    'If those steps compensate for the failure, as a refund does, return rejected() after them instead of throwing'
+  const next = 'If those steps compensate for the failure, return rejected() after them instead of throwing'
   reporter.report('failure-forgotten', `${cause}. ${next}`, name, { operationId })
 }

@@ -7,7 +7,7 @@
 
 import { isOnceError } from '../../../shared/errors.ts'
 import { paymentStateOf } from '../../effect/provider/payment-state.ts'
-import type { Caller } from '../../effect/warnings.ts'
+import { type EffectPort, writeVerdicts } from '../../effect/step-writes.ts'
 import type { OpenStep } from './finished-steps.ts'
 
 const GUIDE = 'effectively-once/docs/guides/waits.md'
@@ -37,14 +37,17 @@ export function watchOpenPayment(step: OpenStep, result: unknown, ended: readonl
   }
 }
 
-/** For a handler that has succeeded without a wait. */
-export function reportOpenPayment({ reporter, operationId }: Caller, steps: readonly OpenStep[]): void {
-  const step = steps.find((one, index) => one.unread !== undefined && steps[index + 1]?.isCall === false)
-  if (step?.unread === undefined) return
+/** For a handler that has succeeded without a wait. Undefined if it has booked no open payment, which spares a promise. */
+export function listOpenPayments(port: EffectPort, steps: readonly OpenStep[]): Promise<void> | undefined {
+  const booked = steps.filter((one, index) => one.unread !== undefined && steps[index + 1]?.isCall === false)
+  const [step] = booked
+  if (step?.unread === undefined) return undefined
   const { status, object } = step.unread
-  const cause = `Effect "${step.name}" of operation ${operationId} returned a ${object.title} that is not paid (${status}), and the handler wrote to the database without reading its status`
+  const { reporter, operationId } = port
+  const cause = `Effect "${step.name}" of operation ${operationId} is listed: it returned a ${object.title} that is not paid (${status}), and the handler wrote to the database without reading its status`
   const next = `Book only "${object.paidStatus}", and otherwise wait for the webhook with op.waitFor (${GUIDE}). If other code books the payment, return only its id from keep`
-  reporter.failed('payment-not-final', `${cause}. ${next}`, '', { operationId, effect: step.name })
+  reporter.failed('call-unaccounted', `${cause}. ${next}`, 'open', { operationId, effect: step.name })
+  return writeVerdicts(port, new Map(booked.map(({ name }) => [name, 'open'])))
 }
 
 /** Further sentences for the warning about a handler that has thrown directly after a call. Otherwise empty. */

@@ -44,8 +44,8 @@ export function undoEffect<Tx>(run: Run<Tx>, open: OpenStep, kind: RefundKind): 
   open.refunds = refunds
   register(run, open, (_context, result) => {
     const id = paymentIdIn(result)
-    const { direction, isDeclared } = open.movement
-    const moved = isDeclared && (direction === 'out' || !open.mayStay) ? direction : undefined
+    const { direction } = open.movement
+    const moved = direction === 'out' || !open.mayStay ? direction : undefined
     if (id !== undefined) return refunds.undo(id, payerOf(run), open.money, moved)
     throw inOwnWords(new TypeError(`the stored result of "${open.name}" has no id for its undo; refund it by hand`))
   })

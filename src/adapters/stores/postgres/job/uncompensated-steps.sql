@@ -12,6 +12,10 @@ with owned as materialized (
 ), judged as (
   update :schema.step set verdict = :verdicts::text::jsonb ->> name
   where operation_id = (select id from owned) and :verdicts::text::jsonb ->> name is not null
+), counted as (
+  -- The trigger operation_left_signals skips an operation without a count.
+  update :schema.operation set signals = 0
+  where id = (select id from owned) and signals is null and :verdicts::text::jsonb @? '$.* ? (@ == "open")'
 )
 select 'stored' as answer
 from owned;
