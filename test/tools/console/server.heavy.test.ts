@@ -102,11 +102,10 @@ test('a viewer sees a listed call without its amount and reference', async () =>
   ])
 })
 
-test('an unknown option causes a warning that names it, without its value', async () => {
-  const { once, warnings } = await served()
+test('an unknown option is refused by its name, without its value', async () => {
+  const { once } = await served()
   const options = { authorize: () => ANN, password: 'hunter2' }
-  operatorConsole(once, options)
-  expect(warnings).toEqual([expect.stringMatching(/^(?!.*hunter2).*ignores password/)])
+  expect(() => operatorConsole(once, options)).toThrow(/^(?!.*hunter2).*password/)
 })
 
 test('the flags for commands name a schema that is not the default', async () => {
