@@ -5,6 +5,7 @@
  */
 
 import { type WorkInTransaction, workInTransaction } from '../../domain/transaction/current-work.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 import type { PgClient } from '../stores/postgres/connection/driver-types.ts'
 import { joinedClient } from '../stores/postgres/guarded/client-for-nested-calls.ts'
 import { knownPlainPool } from '../stores/postgres/guarded/plain-pool.ts'
@@ -24,11 +25,12 @@ export function isKeptOut(work: WorkInTransaction, schema: string): Promise<bool
   return isUnwritable(work.tx as PgClient, schema, 'ledger_entry')
 }
 
-export function reportAlone(work: WorkInTransaction): void {
-  work.origin?.reporter.report(
-    'posted-alone',
-    'A ledger entry commits by itself, because its transaction has an open cursor, a role without rights or is read-only. A rollback does not undo it. Post it before or after that part, or in outside() if it must stay',
-  )
+/** On another connection the entry would commit by itself, and outlive a rollback of the work. */
+export function keptOutError(): TypeError {
+  const cause =
+    'The ledger cannot write in this transaction, which has an open cursor, a role without rights or is read-only'
+  const next = 'Post the entry before or after that part, or in outside() if a rollback must not undo it'
+  return inOwnWords(new TypeError(`${cause}. ${next}`))
 }
 
 export function connectionOf(work: WorkInTransaction): LedgerConnection {

@@ -20,7 +20,7 @@ import { toOnceError } from '../stores/postgres/connection/errors.ts'
 import { inReadCommitted, isSerializationFailure } from '../stores/postgres/connection/serialization-failure-retry.ts'
 import { owned } from '../stores/postgres/connection/type-parsers.ts'
 import { requireTransaction } from '../stores/postgres/transaction/transaction-check.ts'
-import { connectionOf, isKeptOut, reportAlone, workOn } from './enclosing-transaction.ts'
+import { connectionOf, isKeptOut, keptOutError, workOn } from './enclosing-transaction.ts'
 import {
   checkedCurrency,
   checkedMovements,
@@ -97,19 +97,17 @@ export function createLedger(pool: LedgerConnection, options: LedgerOptions = {}
     const work = workOn(pool)
     if (work === undefined) return again(run, own, afterConflict)
     posting.add(work)
-    let isAlone = false
-    const change = { subject: 'A ledger entry', isMade: ({ kind }: T) => kind === 'posted' && !isAlone }
-    const post = async (statement: PgStatement) => {
-      isAlone = await staysOut(work)
-      if (isAlone) {
+    const change = { subject: 'A ledger entry', isMade: ({ kind }: T) => kind === 'posted' }
+    const admit = async (turn: Promise<unknown>) => {
+      await turn
+      if (await staysOut(work)) {
         posting.delete(work)
-        reportAlone(work)
-        return await query(statement)
+        throw keptOutError()
       }
       for (const works of [posting, tied]) works.add(work)
-      return await connectionOf(work).query(statement)
     }
-    return joinedOf(work).run((turn) => run(ledgerOn({ query: post }, sql, () => turn)), change)
+    const joined = { query: (statement: PgStatement) => connectionOf(work).query(statement) }
+    return joinedOf(work).run((turn) => run(ledgerOn(joined, sql, () => admit(turn))), change)
   }
   const read = <T>(run: (ledger: LedgerInTransaction) => Promise<T>): Promise<T> => {
     const work = workOn(pool)

@@ -51,17 +51,26 @@ test('a work reads its own entries, also as of an instant, and does not wait for
   })
 })
 
-test('beside an open cursor an entry commits by itself with a warning, and after the cursor it joins again', async () => {
-  warnings.length = 0
+test('beside an open cursor a post throws and writes nothing, and after the cursor it joins again', async () => {
+  const { id } = await credit('kim', 100n)
   await once.transaction(operation(), async ({ tx }) => {
     const cursor = tx.query(new Cursor('select generate_series(1, 2)'))
     await cursor.read(1)
-    await credit('kim', 1n)
-    expect(await ledger.balance('kim', 'EUR')).toBe(1n)
+    await expect(credit('kim', 1n)).rejects.toThrow(/^The ledger cannot write.*open cursor.*outside\(\)/)
+    await expect(ledger.reverse(id, { id: randomUUID() })).rejects.toThrow(TypeError)
+    await outside(() => credit('kim', 1_000n))
+    expect(await ledger.balance('kim', 'EUR')).toBe(1_100n)
     await cursor.close()
     await credit('kim', 10n)
-    return rejected('no')
   })
-  expect(await ledger.balance('kim', 'EUR')).toBe(1n)
-  expect(warnings.filter((warning) => warning.startsWith('A ledger entry commits by itself'))).toHaveLength(1)
+  expect(await ledger.balance('kim', 'EUR')).toBe(1_110n)
+})
+
+test.for(['set transaction read only', 'set local role pg_monitor'])('after "%s" a post throws', async (statement) => {
+  const posting = once.transaction(operation(), async ({ tx }) => {
+    await tx.query(statement)
+    await credit('lea', 1n)
+  })
+  await expect(posting).rejects.toThrow(/^The ledger cannot write/)
+  expect(await ledger.balance('lea', 'EUR')).toBe(0n)
 })
