@@ -25,6 +25,8 @@ export const standIn: { working: Working | undefined } = /* @__PURE__ */ process
 
 const RETRY_MS = 5_000
 const running = new WeakMap<object, Shared>()
+/** After the first start, a second definition is taken for a reload of the code. */
+const hasStarted = new WeakSet<object>()
 
 interface Shared {
   /** The worker reads `stopTimeoutMs` when it stops. */
@@ -36,7 +38,7 @@ interface Shared {
 
 export async function work<Tx>(engine: Engine<Tx>, options: WorkOptions = {}): Promise<Working> {
   const settings = WORK_OPTIONS.read('once.work', options)
-  refuseAfterClose(engine)
+  refuseStart(engine)
   if (standIn.working !== undefined) return standIn.working
   const first = sharedOf(engine, settings)
   first.users = Number.POSITIVE_INFINITY
@@ -55,7 +57,7 @@ export function joinWork<Tx>(
   engine: Engine<Tx>,
   settings: WorkerSettings,
 ): { readonly working: Promise<Working>; leave(stopTimeoutMs: number): Promise<void> } {
-  refuseAfterClose(engine)
+  refuseStart(engine)
   const shared = sharedOf(engine, settings)
   shared.users += 1
   const leave = async (stopTimeoutMs: number) => {
@@ -68,8 +70,22 @@ export function joinWork<Tx>(
   return { working: shared.working, leave }
 }
 
-function refuseAfterClose({ registry }: Engine<unknown>): void {
-  if (registry.isClosing) throw new TypeError('once.close() was called, so once.work() cannot start')
+function refuseStart(engine: Engine<unknown>): void {
+  if (engine.registry.isClosing) throw new TypeError('once.close() was called, so once.work() cannot start')
+  const repeated = hasStarted.has(engine) ? undefined : firstRepeated(engine)
+  if (repeated !== undefined)
+    throw new TypeError(`${repeated} is defined twice, and once.work() could run only one of them. Rename the other`)
+  hasStarted.add(engine)
+}
+
+/** Without the kinds that `once.work` leaves to other workers (../job/worker/all-kinds.ts). */
+function firstRepeated(engine: Engine<unknown>): string | undefined {
+  const definitions = definitionsOf(engine)
+  for (const [name, { isRepeated, route }] of definitions.kinds) {
+    if (isRepeated && route === undefined && !definitions.isServed(name)) return `The kind "${name}"`
+  }
+  const schedule = [...schedulesOf(engine).schedules.values()].find(({ isRepeated }) => isRepeated)
+  return schedule && `The schedule "${schedule.scheduler.name}"`
 }
 
 function sharedOf<Tx>(engine: Engine<Tx>, given: WorkerSettings): Shared {

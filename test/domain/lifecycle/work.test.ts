@@ -33,7 +33,33 @@ test('a second call returns the same object, and a call after stop starts everyt
   expect(await parts()).toEqual(['worker report', 'schedule yearly'])
 })
 
-test('the last definition of a kind or schedule replaces the others, with one warning each', async () => {
+test.for([{}, { forMs: 5_000 }])('with %j it refuses to start while a name has two definitions', async (options) => {
+  const kinds = appOn(memory())
+  await kinds.define('mail', 'shipped').start(job())
+  kinds.define('mail', 'cancelled')
+  for (let tries = 0; tries < 2; tries++)
+    await expect(kinds.once.work(options)).rejects.toThrow(/^The kind "mail" is defined twice.*Rename/)
+  expect([kinds.ran, await kinds.parts()]).toEqual([[], []])
+
+  const { once, define } = appOn(memory())
+  for (const name of ['report', 'backup']) once.schedule('yearly', { ...YEARLY, kind: define(name) })
+  await expect(once.work(options)).rejects.toThrow(/^The schedule "yearly" is defined twice/)
+})
+
+test('a reload may stop the work, define its kinds and schedules again, and start it again', async () => {
+  const { once, define, ran } = appOn(memory())
+  for (const label of ['first', 'reloaded']) {
+    const kind = define('mail', label)
+    once.schedule('yearly', { ...YEARLY, kind })
+    const working = await once.work()
+    await kind.start(job())
+    await working.drain()
+    await working.stop()
+  }
+  expect(ran).toEqual(['first', 'reloaded'])
+})
+
+test('after the start, the last definition of a kind or schedule replaces the others, with one warning each', async () => {
   const { once, define, parts, ran, warned } = appOn(memory())
   const kind = define('mail', 'first')
   const working = await once.work()
