@@ -6,7 +6,6 @@ import { postgres } from 'effectively-once/postgres'
 
 const pool = pglite() // a server: new pg.Pool({ connectionString: process.env.DATABASE_URL })
 process.env.STORE_KEY ??= randomBytes(32).toString('base64') // yours come from a secret store
-process.env.HASH_KEY ??= randomBytes(32).toString('base64')
 
 // #region encrypt
 const key = (name: string) => Buffer.from(process.env[name] ?? '', 'base64') // openssl rand -base64 32
@@ -14,7 +13,6 @@ const key = (name: string) => Buffer.from(process.env[name] ?? '', 'base64') // 
 const once = createOnce({
   store: postgres(pool),
   encryption: { current: '2026-12', keys: { '2026-12': key('STORE_KEY') } },
-  secrets: { current: '2026-12', keys: { '2026-12': key('HASH_KEY') } },
 })
 // #endregion
 await once.migrate()

@@ -92,7 +92,10 @@ export function keyNameOf(text: string): string {
 
 /** @param subject - What is stored, as the start of a sentence. */
 export function keyMissing(text: string, subject = 'The stored data'): OnceError {
-  const hint = 'Add that key to `encryption.keys`; give a command the file that exports such a `once`, with --config.'
+  const cure = isEncryptedEverywhere(text)
+    ? 'Add that key to `encryption.keys`'
+    : 'Define its kind or route in this process, with that key in `encryption.keys`'
+  const hint = `${cure}; give a command the file that exports such a \`once\`, with --config.`
   const message = `${subject} is encrypted with ${keyNameOf(text)}, and this process has no such key, or another one of that id`
   return new OnceError('SECRET_MISSING', message, { hint })
 }

@@ -38,6 +38,8 @@ export interface StoredFingerprint {
 export interface AskedFingerprint extends Fingerprint {
   /** Those of other payloads with the same meaning. @internal */
   readonly sameAs?: () => readonly Fingerprint[]
+  /** Of a kind with its own `encryption`. They take the place of those of `createOnce`, which they include. @internal */
+  readonly secrets?: (() => FingerprintSecrets) | undefined
   readonly members?:
     | {
         digests(fingerprint: Uint8Array, secrets: FingerprintSecrets): Uint8Array
@@ -64,7 +66,8 @@ export function validateFingerprintSecrets(secrets: FingerprintSecrets): void {
  *
  * @throws {TypeError} if `secrets` are malformed.
  */
-export function storedFingerprint(print: AskedFingerprint, secrets: FingerprintSecrets | undefined): StoredFingerprint {
+export function storedFingerprint(print: AskedFingerprint, shared: FingerprintSecrets | undefined): StoredFingerprint {
+  const secrets = print.secrets?.() ?? shared
   if (secrets === undefined) return { value: print.value, mode: print.mode, keyId: null }
   const ring = ringOf(secrets)
   const stored = { value: keyed(print, ring.current), mode: print.mode, keyId: ring.currentId }

@@ -51,6 +51,7 @@ import { DelayedCheck } from '../domain/standstill/delayed-unclaimed-work-check.
 import { NeverStarted } from '../domain/standstill/never-started.ts'
 import { reportOlderVersions } from '../domain/standstill/older-package-warning.ts'
 import { inBackground, transactionEnd, withoutWork } from '../domain/transaction/current-work.ts'
+import { withDerivedSecrets } from '../encryption/derived-secrets.ts'
 import { type EncryptionKeys, type KeyRing, keyRing } from '../encryption/key-ring.ts'
 import { type FingerprintSecrets, validateFingerprintSecrets } from '../fingerprint/stored.ts'
 import { reportChangedLibrariesTo } from '../shared/changed-library-warning.ts'
@@ -70,11 +71,14 @@ import { type OnceOn, onceOn, type WithMembers } from './on-partial-store.ts'
 export interface OnceOptions<Tx> {
   /** The database, for example `postgres(pool)`. */
   readonly store: Store<Tx>
-  /** Secrets for the stored fingerprints (HMAC-SHA-256). Without them, short payloads can be guessed from the table. */
+  /**
+   * Secrets for the stored fingerprints (HMAC-SHA-256). Without them, short payloads can be guessed from the table. Default: derived
+   * from the keys of `encryption`, if it is set.
+   */
   readonly secrets?: FingerprintSecrets | undefined
   /**
    * Encrypts stored data with AES-256-GCM: outcomes, responses, jobs, steps, messages and error texts. Every process needs
-   * the keys, also relays. Set `secrets` too. Default: no encryption.
+   * the keys, also relays. Default: no encryption.
    */
   readonly encryption?: EncryptionKeys | undefined
   /** Lanes and size limits of messages. */
@@ -315,7 +319,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
   const origin = { store: given.identity ?? given, reporter }
   const ring: KeyRing | undefined =
     encryption === undefined ? undefined : { ...keyRing(encryption), isEverywhere: true }
-  const store = ring === undefined ? whole : encryptedStore(whole, ring, secrets === undefined ? reporter : undefined)
+  const store = ring === undefined ? whole : encryptedStore(whole, ring)
   const followUp = {
     jobs: new DelayedCheck(store, 'jobs', reporter),
     outbox: new DelayedCheck(store, 'outbox', reporter),
@@ -333,7 +337,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     store,
     parts,
     traits,
-    secrets,
+    secrets: withDerivedSecrets(secrets, ring),
     ring,
     outcomeBytesMax,
     jobPayloadBytesMax,

@@ -1,9 +1,7 @@
 /**
- * Outside: results that `once.admin.resolve` attaches are encrypted with the keys of their operation, if this process
- * knows them.
+ * Encrypted proof: results that `once.admin.resolve` attaches are encrypted with the keys of their operation.
  *
- * Otherwise they are stored as they are, and that is reported: an operation whose payment is proven has to go on. With
- * `encryption` of createOnce nothing may be stored readable, so the act is refused instead.
+ * A process without those keys refuses the act. The call then stays listed, and a webhook's provider repeats its event.
  *
  * @module
  */
@@ -16,7 +14,7 @@ import type { Engine } from '../../domain/operation/engine.ts'
 import type { EncodedOutcome } from '../../domain/operation/outcome.ts'
 import { finisherOf } from '../../domain/operation/unfinished-request-data.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
-import { isEncrypted, isEncryptedEverywhere, keyMissing, opens } from '../../encryption/text.ts'
+import { isEncrypted, keyMissing, opens } from '../../encryption/text.ts'
 import { compareIds } from './provider-id-conflict.ts'
 
 export async function proofFromOutside<Tx>(
@@ -46,28 +44,10 @@ export async function outcomeFromOutside<Tx>(
   return ring === undefined ? outcome : encryptedOutcome(outcome, id, ring)
 }
 
-/**
- * The keys that have encrypted this text of an operation. undefined: it is not encrypted, or this process does not know them,
- * which is reported.
- *
- * @throws {OnceError} SECRET_MISSING.
- */
-export function ringOf<Tx>(
-  engine: Engine<Tx>,
-  text: string | null,
-  place: string,
-  needsKeys = false,
-): KeyRing | undefined {
+/** The keys that have encrypted this text of an operation, or else those of `createOnce`. @throws {OnceError} SECRET_MISSING. */
+export function ringOf<Tx>(engine: Engine<Tx>, text: string | null, place: string): KeyRing | undefined {
   if (!isEncrypted(text)) return engine.ring
   const ring = knownKeyRings(engine).find((one) => opens(text, place, one))
-  if (ring === undefined && !needsKeys && engine.ring === undefined && !isEncryptedEverywhere(text)) {
-    engine.reporter.report(
-      'result-not-encrypted',
-      'a result that once.admin.resolve has attached is stored unencrypted: this process does not know the keys of the operation. ' +
-        'Make its route or kind, with `encryption`, before once.admin.resolve is called.',
-    )
-  } else if (ring === undefined) {
-    throw keyMissing(text, 'The operation')
-  }
+  if (ring === undefined) throw keyMissing(text, 'The operation')
   return ring
 }

@@ -61,7 +61,7 @@ export async function signal<Tx>(
   let answer: Answer = 'notFound'
   if (job?.kind && !hasCaller(job)) {
     // A signal has no undo, and with `refusePlain` an unencrypted one would stop its job permanently.
-    const ring = ringOf(engine, job.payload, payloadPlace(job.kind, job.scope), true)
+    const ring = ringOf(engine, job.payload, payloadPlace(job.kind, job.scope))
     const sending = { ...given, id: job.id, kind: job.kind, ring }
     answer = await unlessChanged(store, job.id, act, () => send(engine, sending).catch(ifLocked))
   }

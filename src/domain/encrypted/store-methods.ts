@@ -13,7 +13,6 @@ import { openInbox, openOperation, openStep } from '../../contracts/store/rules/
 import type { Store } from '../../contracts/store/store.ts'
 import type { GuardedTransaction } from '../../contracts/store/transaction/guarded-transaction.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
-import type { Reporter } from '../../shared/reporter.ts'
 import { withOverrides } from '../../shared/with-overrides.ts'
 import { decryptedResult, encryptedResults } from './consumer-result.ts'
 import type { DataMethods, Part } from './data-methods.ts'
@@ -22,15 +21,7 @@ import { decryptedWaiting, encryptedDelivery } from './inbox-message.ts'
 import { decryptedMessage, encryptedMessage } from './message.ts'
 import { decryptedFound, encryptedRecord, runEncrypted } from './outcome.ts'
 
-export function encryptedParts<Tx>(
-  store: Store<Tx>,
-  ring: KeyRing,
-  unkeyed: Reporter | undefined,
-): { readonly [P in Part]: DataMethods<Tx, P> } {
-  unkeyed?.report(
-    'encryption-without-secrets',
-    'createOnce has `encryption` and no `secrets`, so a short payload can be guessed from its stored hash. Set `secrets` too',
-  )
+export function encryptedParts<Tx>(store: Store<Tx>, ring: KeyRing): { readonly [P in Part]: DataMethods<Tx, P> } {
   return {
     operations: operationsOf(store.operations, ring),
     jobs: jobsOf(store.jobs, ring),

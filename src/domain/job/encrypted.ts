@@ -25,6 +25,7 @@ import { openStep } from '../../contracts/store/rules/open-transaction.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted, keyMissing } from '../../encryption/text.ts'
+import type { FingerprintSecrets } from '../../fingerprint/stored.ts'
 import { OnceError } from '../../shared/errors.ts'
 import type { Engine } from '../operation/engine.ts'
 import type { EncodedOutcome } from '../operation/outcome.ts'
@@ -34,6 +35,8 @@ export interface Encryption {
   readonly ring: KeyRing
   /** false: the outcome is a route's summary of its answer, which is read before rights are checked. */
   readonly outcome: boolean
+  /** Of a kind with its own keys, in place of those of `createOnce`. */
+  readonly secrets?: FingerprintSecrets | undefined
 }
 
 /** The part of the store that an owner uses. */
@@ -77,7 +80,8 @@ export function ownerEngine<Tx>(engine: Engine<Tx>, encryption: Encryption | und
   if (encryption === undefined) return engine
   const { operations, outbox, jobs } = engine.store
   const encryptStep = (step: NewStep, id: string) => encryptedStep(step, id, encryption.ring)
-  return { ...engine, encryptStep, store: { operations, outbox, jobs: encryptedJobs(jobs, encryption) } }
+  const secrets = encryption.secrets ?? engine.secrets
+  return { ...engine, secrets, encryptStep, store: { operations, outbox, jobs: encryptedJobs(jobs, encryption) } }
 }
 
 function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): OwnerStore<Tx>['jobs'] {

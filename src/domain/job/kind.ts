@@ -54,10 +54,10 @@ export interface KindOptions<Tx, Payload, Result> extends LeaseOptions {
    */
   readonly backoff?: Partial<Backoff> | undefined
   /**
-   * Encrypts the payload, the outcome and everything that steps store with AES-256-GCM. Set `secrets` of `createOnce` too,
-   * or short payloads can be guessed from their hashes. Default: `encryption` of `createOnce`.
+   * Encrypts the payload, the outcome and everything that steps store with AES-256-GCM. If only some kinds or routes are encrypted,
+   * every kind must have this option; `null` says that it needs no keys of its own. Default: `encryption` of `createOnce`.
    */
-  readonly encryption?: EncryptionKeys | undefined
+  readonly encryption?: EncryptionKeys | null | undefined
   /**
    * Paths of fields of the payload that may change between two starts of one job, such as `sentAt`. They are not compared.
    * Default none.
@@ -194,6 +194,7 @@ export interface Kind<Tx, Payload, Result> {
    *
    * @throws {OnceError} IDEMPOTENCY_KEY_REUSED for another payload or kind, unless `whenExists` allows it;
    *   OPERATION_IN_PROGRESS if an uncommitted transaction uses the key; STORE_UNAVAILABLE.
+   * @throws {TypeError} This process has just cancelled the job, and the start has a delay or would replace it.
    */
   start(job: Job<Payload>, options?: StartOptions): Promise<Started>
   /**

@@ -10,7 +10,6 @@ import type { Attempt, Isolation, NewRecord } from '../../contracts/store/operat
 import { causesAfter } from '../../contracts/store/rules/causes.ts'
 import { openOperation } from '../../contracts/store/rules/open-transaction.ts'
 import type { GuardedTransaction, OperationVerdict } from '../../contracts/store/transaction/guarded-transaction.ts'
-import type { ExpirySettings } from '../retention/late-repeat-options.ts'
 import type { LiveWorkContext } from '../transaction/context.ts'
 import type { End } from '../transaction/ends.ts'
 import type { Cause } from '../transaction/links.ts'
@@ -25,7 +24,7 @@ import type { Engine } from './engine.ts'
 import { newRecord } from './operation.ts'
 import { endingOf } from './work-result.ts'
 
-export interface AttemptOptions extends FlowOptions, Pick<ExpirySettings, 'encryption'> {
+export interface AttemptOptions extends FlowOptions {
   /** False skips the question; the record's unique constraint then decides alone. */
   readonly gated: boolean
   readonly isolation: Isolation | undefined
@@ -81,8 +80,7 @@ class OperationHooks<Tx> implements TransactionHooks<Tx, OperationVerdict, NewRe
   }
 
   cause(): Cause {
-    const isEncrypted = this.#options.encryption !== undefined
-    return { startedBy: this.id, causes: causesAfter([this.#attempt]), isEncrypted }
+    return { startedBy: this.id, causes: causesAfter([this.#attempt]) }
   }
 
   record(returned: unknown): NewRecord | typeof DISCARD {

@@ -197,9 +197,10 @@ export function outcomeOf<T, R>(
 export function refuseOther(
   record: Pick<OperationRecord, 'fingerprint' | 'notApplied'> & { readonly outcomeVersion?: number },
   asked: AskedFingerprint,
-  secrets: FingerprintSecrets | undefined,
+  shared: FingerprintSecrets | undefined,
   kind?: string | null,
 ): void {
+  const secrets = asked.secrets?.() ?? shared
   // An erased record has no fingerprint, because its payload could be guessed from it.
   if (record.outcomeVersion === ERASED) throw erased()
   if (record.fingerprint.value.byteLength === 0) refuseNotApplied(record)
@@ -211,7 +212,10 @@ export function refuseOther(
     case 'unreadable':
       // Another process may have the secret: in a rolling deploy, or after one was removed too early.
       if (record.fingerprint.keyId !== null) {
-        throw new OnceError('SECRET_MISSING', 'The record needs a fingerprint secret that is not in `secrets.keys`')
+        throw new OnceError(
+          'SECRET_MISSING',
+          'The record needs a key that is not in `secrets.keys` or `encryption.keys`',
+        )
       }
       throw new OnceError('RESULT_UNAVAILABLE', 'The stored fingerprint is damaged')
     case 'same':

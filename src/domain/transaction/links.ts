@@ -22,7 +22,6 @@ export interface Cause {
   readonly causes: string
   /** The id of the leased operation whose step it is. */
   readonly stepOf?: string | undefined
-  readonly isEncrypted: boolean
   /** It may have run in a window that a restore has lost. */
   readonly isInDoubt?: boolean | undefined
 }

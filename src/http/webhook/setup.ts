@@ -4,6 +4,7 @@
  * @module
  */
 
+import { stateEncryptionOfRoute } from '../../domain/job/stated-encryption.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { scopeParts } from '../../domain/operation/identity.ts'
 import { refuseWrongPartition, requirePart } from '../../domain/operation/missing-store-parts.ts'
@@ -50,6 +51,7 @@ export function readSetup<Tx>(engine: Engine<Tx>, options: WebhookOptions, handl
   refuseWrongPartition(engine.traits, 'webhook', partition)
   if (failuresMax !== undefined) requirePart(engine.parts, 'webhook: failuresMax', 'jobs')
   if (whenExpired === 'keep') requirePart(engine.parts, "webhook: whenExpired: 'keep'", 'jobs')
+  stateEncryptionOfRoute(engine, settings.encryption)
   const fixedScope = scope === undefined || typeof scope === 'function' ? [] : scopeParts(scope)
   const name = ['webhook', from.name, ...fixedScope].join(' ').slice(0, 80)
   const shownName = engine.reporter.events.identifies ? name : `webhook ${from.name}`

@@ -275,10 +275,3 @@ test('I1: an encrypted statement commits with its record or not at all', async (
   await shop.pool.query("update effectively_once.operation set expires_at = now() - interval '1 second'")
   expect(await charge('k', 1)).toMatchObject({ replayed: false })
 })
-
-test('T4: encryption without secrets is reported', async () => {
-  const codes: string[] = []
-  const once = createOnce({ store: postgres(shop.pool), encryption: KEYS, onEvent: ({ code }) => codes.push(code) })
-  await once.transaction({ scope: 'acme', key: 'k', payload: card }, () => {})
-  expect(codes).toEqual(['encryption-without-secrets'])
-})

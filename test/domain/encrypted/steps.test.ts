@@ -3,8 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { type EncryptionKeys, idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
-import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, EffectRefused, found, type Kind, type Once } from '../../../src/index.ts'
+import { EffectRefused, found, type Kind, type Once } from '../../../src/index.ts'
 import { Latch } from '../../support/http/latch.ts'
 import { CARD, keyOf, leaks, pay } from '../../support/scenes/card.ts'
 import { type JobSetup, openJobs } from '../../support/scenes/jobs.ts'
@@ -150,8 +149,8 @@ test('T4: the outcome that a person gives to an encrypted job is encrypted', asy
   expect(await kind.run(job)).toMatchObject({ value: { receipt: CARD } })
 })
 
-test('T4: the outcome that a person gives to an encrypted route is encrypted, or reported without the keys', async () => {
-  const [once, warnings] = [setup.once(), [] as string[]]
+test('T4: the outcome that a person gives to an encrypted route is encrypted, or refused without the keys', async () => {
+  const once = setup.once()
   const options = { mode: 'run' as const, scope: () => 'acme', operation: 'POST /payments', encryption }
   const call = () => Promise.reject(new Error('no answer'))
   const route = idempotency(once, options, async (_request, { op }) =>
@@ -166,18 +165,29 @@ test('T4: the outcome that a person gives to an encrypted route is encrypted, or
   expect(await (await send('a')).json()).toMatchObject({ code: 'RESULT_UNAVAILABLE' })
 
   await send('b')
-  const keyless = createOnce({ store: postgres(setup.admin), onEvent: ({ code }) => warnings.push(code) })
-  await keyless.admin.resolve(whole('b'), found(7), ACT)
-  expect(warnings).toEqual(['result-not-encrypted'])
+  await expect(setup.once().admin.resolve(whole('b'), found(7), ACT)).rejects.toMatchObject({ code: 'SECRET_MISSING' })
 })
 
-test('I11: a process without the keys attaches the result as it is, and reports that', async () => {
-  const job = jobOf()
+test('T4: a process without the kind attaches no result, and the call stays listed until one with the kind does', async () => {
+  const [job, once] = [jobOf(), setup.once()]
   const providerKey = await doubtful(job)
-  const warnings: string[] = []
-  const once = createOnce({ store: postgres(setup.admin), onEvent: ({ code }) => warnings.push(code) })
-  expect(await once.admin.resolve({ providerKey }, found({ receipt: 7 }), ACT)).toBe('resolved')
-  expect(warnings).toEqual(['result-not-encrypted'])
+  const resolve = () => once.admin.resolve({ providerKey }, found({ receipt: CARD }), ACT)
+  const hint: unknown = expect.stringContaining('Define its kind')
+  await expect(resolve()).rejects.toMatchObject({ code: 'SECRET_MISSING', retryable: true, hint })
+  expect(await leaks(setup.admin)).toEqual([])
+  expect(await once.admin.unfinished()).toMatchObject([{ state: 'unknown' }])
+  const kind = resumed(once, { ...encryption, refusePlain: true })
+  expect(await resolve()).toBe('resolved')
+  expect(await kind.run(job)).toMatchObject({ value: { receipt: CARD } })
+})
+
+test('a result that was attached as plain text is used, unless the kind has refusePlain', async () => {
+  const [job, once] = [jobOf(), setup.once()]
+  const providerKey = await doubtful(job)
+  resumed(once)
+  await once.admin.resolve({ providerKey }, found(null), ACT)
+  // Release 0.6.0 stored this if it lacked the keys.
+  await setup.admin.query(`update effectively_once.step set result = '{"receipt":7}', result_version = 1`)
   const refusing = resumed(setup.once(), { ...encryption, refusePlain: true })
   await expect(refusing.run(job)).rejects.toMatchObject({ code: 'STEP_CHANGED' })
   await setup.advance(600_000)

@@ -7,6 +7,7 @@ import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
 
 const JOB = { scope: 'shop', key: 'order-a', payload: null }
+const AFTER_CANCEL = /directly after its cancel.*whenExists: 'replace'/
 const OPEN = { id: 'pi_1', object: 'payment_intent', status: 'requires_action', client_secret: 'private' }
 
 function shop() {
@@ -102,47 +103,42 @@ test.for([true, false])('a failure points to op.sleep only if it directly follow
     expect(/stored result of effect "charge".*op\.sleep/.test(said(code))).toBe(polls)
 })
 
-test('a timer that is started directly after its cancel points to replace, and a duplicate does not', async () => {
+test('a timer that is started directly after its cancel throws and points to replace, and a late duplicate does not', async () => {
   const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now())
   onTestFinished(() => clock.mockRestore())
-  const { once, said } = shop()
-  const release = once.define('release', { handler() {} })
+  const release = shop().once.define('release', { handler() {} })
   const later = { delayMs: 900_000 }
   await release.start(JOB, later)
   expect(await release.start(JOB, { ...later, whenExists: 'replace' })).toBe('replaced')
   await release.cancel(JOB)
-  await release.start(JOB)
+  expect(await release.start(JOB)).toBe('exists')
+  for (const options of [later, { whenExists: 'replace' }, { whenExists: 'keepTime' }] as const) {
+    await expect(release.start(JOB, options)).rejects.toThrow(AFTER_CANCEL)
+    await expect(release.start({ ...JOB, payload: 'moved' }, options)).rejects.toThrow(AFTER_CANCEL)
+  }
   clock.mockReturnValue(performance.now() + 6_000)
-  await release.start(JOB, later)
-  expect(said('start-after-cancel')).toBe('')
+  expect(await release.start(JOB, later)).toBe('exists')
 
-  const other = { ...JOB, key: 'order-b' }
-  await release.start(other, later)
-  await release.cancel(other)
-  expect(await release.start(other, later)).toBe('exists')
-  expect(said('start-after-cancel')).toMatch(/will not run.*whenExists: 'replace'/)
+  // A retry of the whole move must fail again.
+  await release.cancel(JOB)
+  await expect(release.start(JOB, later)).rejects.toThrow(AFTER_CANCEL)
+  expect(await release.start(JOB, { ...later, whenExists: 'latest' })).toBe('started')
 })
 
-test('a cancel in a transaction makes a start a mistake there and after the commit, but not after a rollback', async () => {
+test('a transaction that cancels a timer and starts it again is rolled back, so the timer stays', async () => {
+  const { once } = shop()
+  const release = once.define('release', { handler() {} })
   const later = { delayMs: 900_000 }
-  async function isReported(end: 'start' | 'commit' | 'rollback') {
-    const { once, said } = shop()
-    const release = once.define('release', { handler() {} })
+  await release.start(JOB, later)
+  const moving = once.transaction({ ...JOB, key: 'move' }, async () => {
+    await release.cancel(JOB)
     await release.start(JOB, later)
-    const cancelling = once.transaction({ ...JOB, key: 'request' }, async () => {
-      await release.cancel(JOB)
-      if (end === 'start') await release.start(JOB, later)
-      if (end === 'rollback') throw new Error('down')
-    })
-    await (end === 'rollback' ? expect(cancelling).rejects.toThrow('down') : cancelling)
-    if (end !== 'start') await release.start(JOB, later)
-    return said('start-after-cancel') !== ''
-  }
-  expect([await isReported('start'), await isReported('commit'), await isReported('rollback')]).toEqual([
-    true,
-    true,
-    false,
-  ])
+  })
+  await expect(moving).rejects.toThrow(AFTER_CANCEL)
+  expect(await release.start(JOB, { ...later, whenExists: 'replace' })).toBe('replaced')
+
+  await once.transaction({ ...JOB, key: 'cancel' }, () => release.cancel(JOB))
+  await expect(release.start(JOB, later)).rejects.toThrow(AFTER_CANCEL)
 })
 
 test('one key in two kinds is refused with the advice to give each kind its own', async () => {

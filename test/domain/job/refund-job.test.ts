@@ -29,7 +29,7 @@ test('the advice for a refused refund says that a redrive would send it again', 
 
 test.for<[string, object, object]>([
   ['a retentionMs above', { retentionMs: 86_400_000 }, {}],
-  ['encryption too', {}, { encryption: { current: 'a', keys: { a: keyOf(1) } } }],
+  ['encryption too', { encryption: null }, { encryption: { current: 'a', keys: { a: keyOf(1) } } }],
   ['perTenant: true', {}, WITH_TENANT],
   ['to drop perTenant', { perTenant: true }, {}],
 ])('a refund kind that needs %s fails in define, or before the call (%#)', async ([cure, ofRefund, ofOrder]) => {

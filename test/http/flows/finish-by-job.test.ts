@@ -392,7 +392,7 @@ test.each(['route', 'operator'])('T2: key, payload and response stay encrypted i
     await once.admin.finish({ id: (await row()).id }, { job: name, payload: chargeOf(name), status: 201 }, ACT)
     expect((await row()).payload).not.toContain(name)
   }
-  await work(define())
+  await work(define(whole, { encryption: null }))
   expect(await row()).toMatchObject({ reason: 'SECRET_MISSING' })
   await work(job)
   expect(String((await row()).response)).not.toContain('booking')

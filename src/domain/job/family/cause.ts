@@ -8,7 +8,6 @@ import type { Family } from '../../../contracts/store/job/family.ts'
 import type { NewJob } from '../../../contracts/store/job/new-job.ts'
 import type { OperationIdentity } from '../../../contracts/store/operation/operation-store.ts'
 import { causesAfter } from '../../../contracts/store/rules/causes.ts'
-import type { Reporter } from '../../../shared/reporter.ts'
 import type { Cause } from '../../transaction/links.ts'
 
 /** The job to which the package itself ties a new one, as a child or as a refund. */
@@ -20,7 +19,7 @@ export interface Tie extends Pick<Family, 'parentStartMs'> {
 
 /** Of a payer that has not started the refund itself. The store adds the causes of that job. */
 export function absentPayer({ id, scope }: OperationIdentity): Tie {
-  return { parent: id, payer: { causes: causesAfter([{ id, scope }]), isEncrypted: false } }
+  return { parent: id, payer: { causes: causesAfter([{ id, scope }]) } }
 }
 
 /**
@@ -41,9 +40,4 @@ export function lineageOf(
   if (text === '') return {}
   const family = { causes: text, parent, parentStartMs }
   return { startedBy, family, ...((around ?? payer)?.isInDoubt === true && { mayBeInDoubt: true }) }
-}
-
-export function reportPlainJob(reporter: Reporter, kind: string): void {
-  const cause = `Encrypted work has started the job "${kind}", whose payload and results are stored as plain text`
-  reporter.report('result-not-encrypted', `${cause}. Give its kind the option encryption too`, kind)
 }

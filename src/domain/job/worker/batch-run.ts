@@ -223,7 +223,6 @@ export class BatchRun<Tx> {
       cause: () => ({
         startedBy: first.lease.id,
         causes: causesAfter(members.map(({ job }) => job)),
-        isEncrypted: encryption !== undefined,
       }),
       open: () =>
         store.jobs.openBatch?.(first.lease, name, retentionMs, limit) ?? Promise.reject(new Error('no openBatch')),

@@ -36,9 +36,9 @@ const GUARDS: Record<Guard, { start(start: Start): Promise<void>; run(run: Run):
       const thrown = await start.way.start(start).then(() => '', String)
       const { jobs } = await start.once.admin.jobs({ kind: start.kindName })
       const said = (code: string) => start.warnings.flatMap((one) => (one.code === code ? one.message : [])).join()
-      // A plain refund is refused. Any other plain job starts, with a warning.
-      if (start.way.kind === 'refund') expect([jobs, thrown + said('job-failed')]).toEqual([[], ABOUT_ENCRYPTION])
-      else expect([jobs.length, said('result-not-encrypted')]).toEqual([1, expect.stringContaining(start.kindName)])
+      // A refund is refused even with `encryption: null`. Any other plain kind is refused beside the definition of its starter.
+      expect(thrown + said('job-failed')).toEqual(ABOUT_ENCRYPTION)
+      expect(jobs.filter(({ id }) => id !== start.earlierId)).toEqual([])
     },
     async run(run) {
       await run.interrupted(async () => expect(await run.storedText()).not.toContain(SECRET), { isEncrypted: true })

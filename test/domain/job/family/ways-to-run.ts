@@ -191,7 +191,7 @@ export class Run extends Scene {
     const parent = this.define(async (op) => {
       await op.startChildren('parts', this.kind, this.payloads, { mayStay: true })
       await op.sleep('nap', DAY_MS)
-    })
+    }, this.encrypted)
     await parent.start(this.job)
     await this.work(parent)
     this.ids.push(...this.payloads.map((one) => this.kind.job(one)).map(({ scope, key }) => identify(scope, key).id))

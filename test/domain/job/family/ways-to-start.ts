@@ -134,6 +134,8 @@ export const WAYS_TO_START: Readonly<Record<string, WayToStart>> = {
 
 export class Start extends Scene {
   readonly way: WayToStart
+  /** The job that another customer has started. */
+  earlierId: string | undefined
   /** Its jobs put their ids into `done`, and outlive their starters. */
   readonly caused: LiveKind<unknown, unknown, unknown>
   readonly request: Job<null> = { scope: this.tenant, key: this.name.key, payload: null }
@@ -151,7 +153,7 @@ export class Start extends Scene {
     const naming = way.kind === undefined && { key: () => PAYLOAD.id }
     this.caused =
       way.kind === 'refund'
-        ? this.once.defineRefund(this.kindName, { handler })
+        ? this.once.defineRefund(this.kindName, { handler, encryption: null })
         : this.once.define(this.kindName, { handler, retentionMs: YEAR_MS, ...naming })
   }
 
@@ -251,6 +253,7 @@ export class Start extends Scene {
   async secondStart(whenExists: 'replace' | 'latest'): Promise<Starter> {
     const first = { ...this.request, scope: `other-${this.name.key}` }
     await this.once.transaction(first, () => this.caused.add({ id: 'first' }, { whenExists }))
+    this.earlierId = await this.waitingId()
     return await this.inJob((op) => op.transaction('add', () => this.caused.add(PAYLOAD, { whenExists })))
   }
 }

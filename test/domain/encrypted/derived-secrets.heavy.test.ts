@@ -1,0 +1,78 @@
+/** `encryption` without `secrets`, beside release 0.6.0, which derives none. */
+import pg from 'pg'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../src/index.ts'
+import { migratedDatabase } from '../../support/database.ts'
+import { codeOf, PREVIOUS, type Release } from '../../support/released-code.ts'
+import { keyOf } from '../../support/scenes/card.ts'
+
+const OLD = { current: 'a', keys: { a: keyOf(1) } }
+const NEW = { current: 'b', keys: { a: keyOf(1), b: keyOf(2) } }
+const TODAY: Release = { createOnce, postgres }
+const previous = await codeOf(PREVIOUS)
+const database = await migratedDatabase()
+const pool = new pg.Pool({ connectionString: database.url })
+afterAll(async () => {
+  await pool.end()
+  await database.drop()
+})
+
+function processOf(release: Release, encryption = OLD) {
+  const once = release.createOnce({ store: release.postgres(pool), encryption, quiet: true })
+  onTestFinished(() => once.close())
+  const ran: string[] = []
+  const mail = once.define('mail', { key: String, handler: (_op, order: string) => void ran.push(order) })
+  const pay = (key: string) => once.transaction({ scope: 'shop', key, payload: { pin: '4711' } }, () => ran.push(key))
+  async function work() {
+    const working = await once.work()
+    await working.drain()
+    await working.stop()
+  }
+  return { once, ran, mail, pay, work }
+}
+
+test('today replays the records of 0.6.0, and 0.6.0 lets a duplicate of a newer record retry', async () => {
+  const [old, today] = [processOf(previous), processOf(TODAY)]
+  await old.pay('order-a')
+  expect(await today.pay('order-a')).toMatchObject({ replayed: true })
+  await today.pay('order-b')
+  await expect(old.pay('order-b')).rejects.toMatchObject({ code: 'SECRET_MISSING', retryable: true })
+  expect([old.ran, today.ran]).toEqual([['order-a'], ['order-b']])
+})
+
+test('the workers of each release finish the jobs of the other, and today recognises their duplicates', async () => {
+  const [old, today] = [processOf(previous), processOf(TODAY)]
+  await old.mail.add('order-c')
+  await today.work()
+  await today.mail.add('order-d')
+  await old.work()
+  expect([today.ran, old.ran]).toEqual([['order-c'], ['order-d']])
+  expect([await today.mail.add('order-c'), await today.mail.add('order-d')]).toEqual(['exists', 'exists'])
+})
+
+test('after a rotation, erase by a field lists the jobs that the messages of both releases have caused', async () => {
+  for (const [release, customer] of [
+    [previous, 'ann'],
+    [TODAY, 'ann'],
+    [TODAY, 'bob'],
+  ] as const) {
+    const { once, mail } = processOf(release)
+    const id = crypto.randomUUID()
+    const listeners = await once.listen({
+      receipts: { topics: ['paid'], handle: async () => void (await mail.add(id)) },
+    })
+    await once.transaction({ scope: 'shop', key: id, payload: null }, async ({ outbox }) => {
+      await outbox.add({ topic: 'paid', payload: { customer } })
+    })
+    await listeners.drain()
+    await listeners.stop()
+    await once.close()
+  }
+  const { admin } = processOf(TODAY, NEW).once
+  const { left } = await admin.erase(
+    { messages: { field: 'customer', value: 'ann' } },
+    { actor: 'eve', reason: 'asked' },
+  )
+  expect(left.map(({ reason }) => reason).sort()).toEqual(['caused', 'unmatched'])
+})
