@@ -12,7 +12,7 @@ await pool.query(
 await pool.query('create table if not exists rests (payment text primary key, cents int not null)')
 
 type Order = { id: string; seller: string; cents: number }
-type Direction = CallFacts['direction']
+type Direction = NonNullable<CallFacts['direction']>
 type Tx = Awaited<ReturnType<typeof pool.connect>>
 
 // In place of your provider and your table of returns.
@@ -56,11 +56,10 @@ const refusalOf = async (payment: string) =>
 
 async function giveBack(
   op: LiveOp<Tx>,
-  direction: 'in' | 'refund',
+  name: 'refund' | 'reversal',
   payment: string,
   most = Infinity,
 ) {
-  const name = direction === 'in' ? 'reversal' : 'refund'
   const rest = await op.effect(`rest-for-${name}`, {
     request: payment,
     delivery: 'at-least-once',
@@ -81,7 +80,7 @@ async function giveBack(
   })
   if (part > 0)
     await op.effect(name, {
-      ...move(direction, `/${name}s`, part, payment),
+      ...move(name, `/${name}s`, part, payment),
       call: async (request, { idempotencyKey }) =>
         (await refusalOf(payment)) ?? post(`/${name}s`, request, idempotencyKey),
     })
@@ -96,7 +95,7 @@ const refund = once.defineRefund('charge.refund', {
   handler: (op, { id }) => giveBack(op, 'refund', id),
 })
 const reversal = once.defineRefund('transfer.reverse', {
-  handler: (op, { id }) => giveBack(op, 'in', id),
+  handler: (op, { id }) => giveBack(op, 'reversal', id),
 })
 
 const sale = once.define('market.sale', {
@@ -127,7 +126,7 @@ const partRefund = once.defineRefund('return.refund', {
 const partReversal = once.defineRefund('return.reverse', {
   async handler(op, { id }) {
     const { transfer, cents } = await op.memo('return', () => returnOf(id))
-    await giveBack(op, 'in', transfer, Math.round(cents * 0.9))
+    await giveBack(op, 'reversal', transfer, Math.round(cents * 0.9))
   },
 })
 

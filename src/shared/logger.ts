@@ -49,7 +49,6 @@ export const NEEDS_PERSON: readonly string[] = [
   'answer-not-stored',
   'call-unaccounted',
   'commits-lost',
-  'compensation-too-late',
   'connector-stopped',
   'consumer-dead-letter',
   'consumer-quarantined',

@@ -57,7 +57,6 @@ export function paymentsAt(stripe: Stripe) {
     provider: 'stripeV1',
     call: (request, { idempotencyKey }) => stripe.refunds.create(request, { idempotencyKey }),
     keep: ({ id }) => ({ id }),
-    looks: 2,
     async reconcile() {
       for await (const { id, metadata } of stripe.refunds.list({ payment_intent: payment })) {
         if (metadata?.cause === 'no-seat') return found({ id })

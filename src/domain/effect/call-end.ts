@@ -34,7 +34,6 @@ export interface FailedCall extends CallFailure {
 
 /** One attempt of a call. */
 export class Call<Request, Result> {
-  hasReadKey = false
   readonly #caller: Caller
   readonly #settings: EffectSettings<Request, Result>
   readonly #requests: SentRequests = new SentRequests()
@@ -44,16 +43,7 @@ export class Call<Request, Result> {
     this.#settings = settings
   }
 
-  async run(request: Request, { idempotencyKey, attempt, signal }: CallContext): Promise<CallEnd> {
-    const noteRead = () => (this.hasReadKey = true)
-    const context = {
-      get idempotencyKey() {
-        noteRead()
-        return idempotencyKey
-      },
-      attempt,
-      signal,
-    }
+  async run(request: Request, context: CallContext): Promise<CallEnd> {
     let value: unknown
     try {
       value = await refuseFailed(await this.#requests.watch(() => this.#settings.call(request, context)))
