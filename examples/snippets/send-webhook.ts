@@ -29,7 +29,7 @@ const notice = once.define('merchant.notify', {
   async handler(op, event) {
     const { url, secret } = await endpointOf(event.merchant) // a retry reads a corrected URL
     const signer = standardWebhooks({ secrets: secret })
-    await op.effect('post', signedPost(signer, url, event, { publicOnly: true }))
+    await op.effect('post', signedPost(signer, url, event))
   },
 })
 // #endregion

@@ -17,7 +17,7 @@ const stripe = key ? testModeClient(key) : standInClient((await StandIn.start())
 const port = Number(process.env.PORT ?? 3000)
 const url = `http://127.0.0.1:${port}`
 const newSecret = () => `whsec_${randomBytes(24).toString('base64')}`
-const merchant = { url: `${url}/merchant`, secret: newSecret() }
+const merchant = { url: `${url}/merchant`, secret: newSecret(), isLocal: true }
 
 const { once, app, from } = await openShop({
   pool: pglite<pg.Pool>(),

@@ -7,6 +7,8 @@ export interface Merchant {
   readonly url: string
   /** `whsec_` and Base64. */
   readonly secret: string
+  /** Allows a private address. Set it only for a stand-in of your own. */
+  readonly isLocal?: boolean
 }
 
 export function defineNotice(once: LiveOnce<Tx>, merchant: Merchant, leaseMs: number | undefined) {
@@ -15,7 +17,8 @@ export function defineNotice(once: LiveOnce<Tx>, merchant: Merchant, leaseMs: nu
   const notice = once.define('merchant.notify', {
     key: (event: { type: string; order: string }) => `${event.type}:${event.order}`,
     leaseMs,
-    handler: (op, event) => op.effect('post', signedPost(signer, merchant.url, event, { publicOnly: true })),
+    handler: (op, event) =>
+      op.effect('post', signedPost(signer, merchant.url, event, { publicOnly: !merchant.isLocal })),
   })
   // #endregion
   return notice

@@ -55,15 +55,6 @@ export function publicPost(
   })
 }
 
-/** False also if the name does not resolve. */
-export function leadsToPrivateAddress(url: URL): Promise<boolean> {
-  return new Promise((resolve) =>
-    lookup(hostOf(url), { all: true }, (error, found) =>
-      resolve(error === null && found.some(({ address }) => isPrivateAddress(address))),
-    ),
-  )
-}
-
 function hostOf({ hostname }: URL): string {
   return hostname.replace(/^\[|\]$/g, '')
 }

@@ -7,19 +7,19 @@
 import type { EffectOptions } from '../../domain/effect/options.ts'
 import { retryAfterOf } from '../../domain/effect/provider/classify-answer.ts'
 import { RECEIVER, type Receiver } from '../../domain/effect/receivers.ts'
+import { isUnderTest } from '../../domain/standstill/background-checks-allowed.ts'
 import type { SignOptions, WebhookProvider } from '../../http/webhook/provider.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { Lazy } from '../../shared/lazy.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import type { Reporter } from '../../shared/reporter.ts'
 import type { Head, Post } from './public-post.ts'
 
 export interface SignedPostOptions extends Pick<SignOptions, 'type' | 'headers'> {
   /** The id by which the receiver drops duplicates. Default: an id derived from the job and the name of the step. */
   readonly id?: string | undefined
   /**
-   * True: if NODE_ENV is `production`, the post fails instead of connecting to a private, loopback or link-local address. Set it
-   * if others enter the URL. False allows such an address. By default it is allowed too, with one warning in production.
+   * The post fails instead of connecting to a private, loopback, link-local or reserved address. Default true. False allows a receiver
+   * in your own network. Nothing is checked in tests, or if NODE_ENV is `development`.
    */
   readonly publicOnly?: boolean | undefined
   /** Sends the request, for example through a proxy. No address is checked then. */
@@ -28,12 +28,9 @@ export interface SignedPostOptions extends Pick<SignOptions, 'type' | 'headers'>
 
 /** A receiver must not keep its events waiting for days. */
 const RETRY_AFTER_MAX_MS = 300_000
-const ORIGINS_MAX = 10_000
 
 /** Receivers of webhooks import this entry point too, also on hosts without sockets. */
 const sockets = /* @__PURE__ */ new Lazy(() => import('./public-post.ts'))
-/** The origins that were looked up, until one has caused the warning. */
-const lookedUp = /* @__PURE__ */ new WeakMap<Reporter, Set<string> | 'warned'>()
 
 class NotAcknowledged extends Error {
   readonly status: number
@@ -66,15 +63,12 @@ export function signedPost<Event>(
   checkUrl(String(url))
   refuseUnknownOptions('signedPost', options, ['id', 'type', 'headers', 'publicOnly', 'fetch'])
   // A `null`, as from a configuration, must not switch the check off.
-  const [publicOnly, ownFetch] = [options.publicOnly ?? undefined, options.fetch ?? undefined]
-  if (typeof (publicOnly ?? false) !== 'boolean') throw new TypeError('signedPost: publicOnly takes true or false')
+  const [publicOnly, ownFetch] = [options.publicOnly ?? true, options.fetch ?? undefined]
+  if (typeof publicOnly !== 'boolean') throw new TypeError('signedPost: publicOnly takes true or false')
   if (typeof (ownFetch ?? fetch) !== 'function') throw new TypeError('signedPost: fetch takes a function')
   const target = new URL(url)
-  const mayCheck = ownFetch === undefined && process.env['NODE_ENV'] === 'production'
-  const called = (reporter: Reporter) => {
-    if (mayCheck && publicOnly === undefined) warnIfPrivate(reporter, target).catch(() => {})
-  }
-  const marked = { [RECEIVER]: { origin: target.origin, hasCaused, called } satisfies Receiver }
+  const isChecked = publicOnly && ownFetch === undefined && !isLocalRun()
+  const marked = { [RECEIVER]: { origin: target.origin, hasCaused } satisfies Receiver }
   return {
     ...marked,
     request: event,
@@ -84,7 +78,7 @@ export function signedPost<Event>(
       const { id = idempotencyKey, type, headers } = options
       const named = { type, headers: { 'webhook-id': id, ...headers }, ...(signer.hasIdHeader !== false && { id }) }
       const post = { ...signer.sign(payload, named), signal }
-      const head = await (mayCheck && publicOnly === true
+      const head = await (isChecked
         ? (await sockets.get()).publicPost(target, post)
         : fetchHead(ownFetch ?? fetch, target, post))
       if (head.status < 200 || head.status > 299) throw new NotAcknowledged(head)
@@ -101,17 +95,10 @@ async function fetchHead(send: NonNullable<SignedPostOptions['fetch']>, url: URL
   return response
 }
 
-async function warnIfPrivate(reporter: Reporter, url: URL): Promise<void> {
-  const origins = lookedUp.get(reporter) ?? new Set<string>()
-  if (origins === 'warned' || origins.has(url.origin)) return
-  if (origins.size === ORIGINS_MAX) origins.clear()
-  lookedUp.set(reporter, origins.add(url.origin))
-  if (!(await (await sockets.get()).leadsToPrivateAddress(url))) return
-  lookedUp.set(reporter, 'warned')
-  reporter.report(
-    'post-to-private-address',
-    'signedPost has called a private address. If others enter its URL, they can reach your own network: set publicOnly: true. If the address is intended, set publicOnly: false',
-  )
+/** Node.js does not set NODE_ENV, so a server without it is checked too. */
+function isLocalRun(): boolean {
+  const environment = process.env['NODE_ENV']
+  return environment ? environment === 'test' || environment === 'development' : isUnderTest()
 }
 
 /** TOO_BUSY is `timeoutMs`. `fetch` has one message for each failure of the name, the connection, TLS or HTTP, and for a 407. */

@@ -14,8 +14,6 @@ export interface Receiver {
   readonly origin: string
   /** False for a fault of the calling code. */
   hasCaused(error: unknown): boolean
-  /** After each call. */
-  called?(reporter: Reporter): void
 }
 
 /** `one`: the trouble is the tenant's. `many`: it is probably our network or our signatures. */

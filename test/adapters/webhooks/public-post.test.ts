@@ -8,7 +8,6 @@ import { type SignedPostOptions, signedPost, standardWebhooks } from '../../../s
 import { publicPost } from '../../../src/adapters/webhooks/public-post.ts'
 import { createOnce, type Warning } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
-import { eventually } from '../../support/eventually.ts'
 
 const signer = standardWebhooks({ secrets: `whsec_${btoa('the secret of this test')}` })
 
@@ -20,7 +19,7 @@ async function serve(listener: RequestListener = (_request, response) => respons
   return Object.assign(seen, { port: (server.address() as AddressInfo).port })
 }
 
-async function postTwice(environment: string, options: SignedPostOptions, host = '127.0.0.1') {
+async function postTwice(environment: string | undefined, options: SignedPostOptions, host = '127.0.0.1') {
   const receiver = await serve()
   const warnings: Warning[] = []
   const once = createOnce({ store: memory(), onEvent: (warning) => warnings.push(warning) })
@@ -38,23 +37,41 @@ async function postTwice(environment: string, options: SignedPostOptions, host =
 }
 
 test.for(['127.0.0.1', 'localhost', '2130706433', '0x7f.1', '[::ffff:127.0.0.1]'])(
-  'in production, publicOnly opens no connection to %s, and says why',
+  'by default, a post opens no connection to %s, and says why',
   async (host) => {
-    const { state, receiver, warnings } = await postTwice('production', { publicOnly: true }, host)
+    const { state, receiver, warnings } = await postTwice('production', {}, host)
     expect([state, receiver.connections]).toEqual(['parked', 0])
     expect(warnings.map(({ message }) => message).join()).toContain('PRIVATE_ADDRESS')
     expect(warnings.map(({ message }) => message).join()).not.toContain('may have taken effect')
   },
 )
 
-test('a fetch that is null does not switch publicOnly off', async () => {
-  const { state, receiver } = await postTwice('production', { publicOnly: true, fetch: null as never })
+test.for<[string | undefined, SignedPostOptions]>([
+  [undefined, {}],
+  ['', {}],
+  ['staging', {}],
+  ['production', { publicOnly: true, fetch: null as never }],
+  ['production', { publicOnly: null as never }],
+])('with NODE_ENV %j and %j, the address is checked', async ([environment, options]) => {
+  const { state, receiver } = await postTwice(environment, options)
   expect([state, receiver.connections]).toEqual(['parked', 0])
 })
+
+test.for([
+  [undefined, 'succeeded'],
+  ['production', 'parked'],
+])(
+  'under node --test with NODE_ENV %j, a job that posts to a private address ends as %s',
+  async ([environment, state]) => {
+    vi.stubEnv('NODE_TEST_CONTEXT', 'child-v8')
+    expect(await postTwice(environment, {})).toMatchObject({ state })
+  },
+)
 
 test.for<[string, SignedPostOptions]>([
   ['test', { publicOnly: true }],
   ['test', {}],
+  ['development', {}],
   ['production', { publicOnly: false }],
 ])('in %s, a post with %j reaches a private address without a warning', async ([environment, options]) => {
   expect(await postTwice(environment, options)).toMatchObject({ state: 'succeeded', warnings: [] })
@@ -68,15 +85,6 @@ test("the application's own fetch sends the post, and nothing is checked", async
   })
   expect(own).toHaveBeenCalledTimes(2)
 })
-
-test.for([{}, { publicOnly: null as never }])(
-  'in production with %j, the posts arrive and warn once',
-  async (options) => {
-    const { state, warnings } = await postTwice('production', options)
-    await eventually('it warns', () => warnings.length > 0)
-    expect([state, warnings.map(({ code }) => code)]).toEqual(['succeeded', ['post-to-private-address']])
-  },
-)
 
 function postAllowed(port: number, signal = new AbortController().signal) {
   const post = { method: 'POST', headers: { 'webhook-id': 'e-1' }, body: 'größer', signal }

@@ -205,8 +205,8 @@ export function isInDoubt(state: StepState, looks = 0): boolean {
   return state === 'unknown' || (state === 'intended' && looks < LOOKS_PROVEN)
 }
 
-/** The evidence of a step that is `done`, and whose result is a refusal that its call has returned. */
-export const REFUSED_RESULT = '{"isRefused":true}'
+/** The evidence with which release 0.6.0 stored a returned refusal as the result of a step that is `done`. */
+const REFUSED_RESULT = '{"isRefused":true}'
 
 export function isRefusedResult(effect: Pick<EffectFacts, 'evidence'> | undefined): boolean {
   return effect?.evidence === REFUSED_RESULT
