@@ -122,7 +122,7 @@ export function reportReconcile(caller: Caller, effect: Effect, error: unknown):
 /** @param fault - Completes "The classify of this effect". */
 export function reportClassify({ reporter }: Caller, { name, profile }: Effect, fault: string, error?: unknown): void {
   const next = `Make it return a kind such as 'transient', or undefined, without a promise; until then profile ${profile.name} decides`
-  reporter.report('classify-failed', `The classify of effect "${name}" ${fault}. ${next}`, fault, {
+  reporter.report('callback-failed', `The classify of effect "${name}" ${fault}. ${next}`, `classify ${fault}`, {
     effect: name,
     error,
   })

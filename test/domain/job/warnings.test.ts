@@ -111,7 +111,7 @@ describe.concurrent('without a listener of the part', () => {
       charging({ delivery: 'reconciled', reconcile: () => 1 as never }),
       /must return found/,
     ],
-    ['classify throws', 'classify-failed', charging({ classify: fail }), /threw RangeError at/],
+    ['classify throws', 'callback-failed', charging({ classify: fail }), /threw RangeError at/],
   ])('if %s, one warning %s names the cause', async (_situation, code, options, words) => {
     expect(await warningOf(code, options)).toMatch(words)
   })
