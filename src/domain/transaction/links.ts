@@ -29,6 +29,8 @@ export interface Cause {
 /** It is asked only if the work starts a job. */
 export interface CauseSource {
   cause?(): Cause
+  /** The job is one of a refund kind. */
+  startsRefund?(): void
 }
 
 /** Of jobs, and of events. */

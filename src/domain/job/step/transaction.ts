@@ -22,11 +22,14 @@ import type { Cause } from '../../transaction/links.ts'
 import { type FlowHost, runGuarded, serverLimitMs, type TransactionHooks } from '../../transaction/run-transaction.ts'
 import type { OwnerEngine } from '../encrypted.ts'
 import { STEP_OPTIONS, type StepTransactionOptions } from '../options.ts'
-import type { StartedStep } from './history.ts'
+import type { StepAdmission } from './admission.ts'
+import type { StartedStep, StepHistory } from './history.ts'
 
 /** The parts of ./op-run.ts that a transaction needs. */
 interface Run<Tx> {
   readonly engine: OwnerEngine<Tx>
+  readonly admission: StepAdmission
+  readonly history: StepHistory
   cause(): Cause
 }
 
@@ -73,6 +76,7 @@ async function runTries<Tx, W>(
     id: held.lease.id,
     stop: held,
     cause: () => run.cause(),
+    startsRefund: () => run.admission.failures.moneyMoved(run.history.startedCount),
     open: () => openStep(jobs, lease, { idleTimeoutMs: serverLimitMs(timeoutMs), hasCaller: !held.isOfWorker }),
     work(context, _verdict, transaction) {
       last = transaction
