@@ -21,7 +21,8 @@ const env = {
   ...process.env,
   AMQP_URL: '',
   CHECKOUT_STRIPE_KEY: '',
-  NODE_ENV: 'development',
+  // As in a newcomer's terminal.
+  NODE_ENV: undefined,
   NO_COLOR: '1',
   FORCE_COLOR: '0',
 }

@@ -93,7 +93,7 @@ export class Call<Request, Result> {
   /** A call can act in ways that the watch does not see, which is too great a risk for money. A profile's rules need the body. */
   #mayInfer(): boolean {
     const { movement, profile } = this.#settings
-    return movement?.isMoney !== true && profile.rules.length === 0
+    return movement?.mayBeMoney !== true && profile.rules.length === 0
   }
 
   #askClassify(error: unknown): Classified['kind'] | undefined {

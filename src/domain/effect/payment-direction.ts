@@ -22,19 +22,28 @@ export interface Movement {
   readonly direction: Direction | undefined
   /** It has a direction, or an earlier release has stored it with only an amount. */
   readonly isMoney: boolean
+  /** It is money, or its `undo` or its place suggests that. */
+  readonly mayBeMoney: boolean
   /** If the provider refuses it, a debt may remain. So the refusal is no decline. */
   readonly isOwed: boolean
   /** Nothing rules out that it is a refund. */
   readonly isUndeclared: boolean
 }
 
-export const NO_MOVEMENT: Movement = { direction: undefined, isMoney: false, isOwed: false, isUndeclared: false }
+export const NO_MOVEMENT: Movement = {
+  direction: undefined,
+  isMoney: false,
+  mayBeMoney: false,
+  isOwed: false,
+  isUndeclared: false,
+}
 
 export function movementOf({ direction, hasAmount, mayStay, hasUndo = false, givesBack = false }: Call): Movement {
   const isMoney = direction !== undefined || hasAmount
   return {
     direction,
     isMoney,
+    mayBeMoney: isMoney || hasUndo || (givesBack && !mayStay),
     // Money that comes back after it went out, as from a seller, is no customer's payment.
     isOwed: direction === 'in' ? givesBack : isMoney,
     isUndeclared: direction === undefined && !hasUndo && (hasAmount || !mayStay),

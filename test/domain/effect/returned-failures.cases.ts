@@ -66,9 +66,13 @@ export function returnedFailureCases(open: () => Shop): void {
     expect(await run()).toMatchObject({ value: PAID })
   })
 
-  test('a returned error without a status leaves a payment in doubt', async () => {
-    const { run } = order({ delivery: 'at-most-once', call: () => ({ data: null, error: { message: 'no answer' } }) })
-    await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  test.for(['facts', 'undo'])('a returned error without a status leaves a payment with %s in doubt', async (sign) => {
+    const shop = open()
+    const undo = shop.once.defineRefund(`refund-${shop.name.key}`, { handler() {} })
+    const call = () => ({ data: null, error: { message: 'no answer' } })
+    const options = { delivery: 'at-most-once', call, ...(sign === 'undo' && { undo, facts: undefined }) } as const
+    const kind = shop.define((op) => effect(op, 'charge', options), SOON)
+    await expect(kind.run(shop.job, WAITS)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   })
 
   test.for<[AnswerKind, number, object]>([
