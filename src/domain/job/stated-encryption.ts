@@ -35,7 +35,7 @@ function state({ ring, registry }: Engine<unknown>, subject: string, encryption:
   const [other] = [...stated].find(([one, has]) => has !== hasKeys && one !== subject) ?? []
   if (other === undefined) return void stated.set(subject, hasKeys)
   const [encrypted, plain] = hasKeys ? [subject, other] : [other, subject]
-  const cause = `There is encryption for ${encrypted} and none for ${plain}, whose jobs would store the same data as plain text`
-  const next = 'Move encryption to createOnce, or give it to every kind: encryption: null says that a kind needs none'
+  const cause = `There is encryption for ${encrypted} and none for ${plain}, whose jobs could leak that data`
+  const next = 'Move encryption to createOnce, or give each kind keys or encryption: null'
   throw inOwnWords(new TypeError(`${cause}. ${next}`))
 }

@@ -13,6 +13,7 @@ const TODAY: Release = { createOnce, postgres }
 const previous = await codeOf(PREVIOUS)
 const database = await migratedDatabase()
 const pool = new pg.Pool({ connectionString: database.url })
+await pool.query('create table paid (key text)')
 afterAll(async () => {
   await pool.end()
   await database.drop()
@@ -23,7 +24,10 @@ function processOf(release: Release, encryption = OLD) {
   onTestFinished(() => once.close())
   const ran: string[] = []
   const mail = once.define('mail', { key: String, handler: (_op, order: string) => void ran.push(order) })
-  const pay = (key: string) => once.transaction({ scope: 'shop', key, payload: { pin: '4711' } }, () => ran.push(key))
+  const pay = (key: string) =>
+    once.transaction({ scope: 'shop', key, payload: { pin: '4711' } }, async ({ tx }) => {
+      await tx.query('insert into paid values ($1)', [key])
+    })
   async function work() {
     const working = await once.work()
     await working.drain()
@@ -38,7 +42,7 @@ test('today replays the records of 0.6.0, and 0.6.0 lets a duplicate of a newer 
   expect(await today.pay('order-a')).toMatchObject({ replayed: true })
   await today.pay('order-b')
   await expect(old.pay('order-b')).rejects.toMatchObject({ code: 'SECRET_MISSING', retryable: true })
-  expect([old.ran, today.ran]).toEqual([['order-a'], ['order-b']])
+  expect((await pool.query('select key from paid order by key')).rows).toEqual([{ key: 'order-a' }, { key: 'order-b' }])
 })
 
 test('the workers of each release finish the jobs of the other, and today recognises their duplicates', async () => {
