@@ -153,7 +153,7 @@ as $function$
   )
 $function$;
 
--- From 0055_job_turns.sql
+-- From 0060_job_suspects.sql
 -- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones without
 -- counting the claim (src/contracts/store/rules/job-prefetch.ts). Looks for the lease of an earlier run only if the job has one.
 -- Returns a row for each claimed or parked job, and a last row without a job.
@@ -183,6 +183,7 @@ declare
   v_taken integer := 0;
   v_candidate record;
   v_claims integer;
+  v_has_crashed boolean;
   v_until timestamptz;
   v_checked record;
   v_name text;
@@ -279,14 +280,16 @@ begin
     if v_candidate.behind is not null then
       continue when (select earlier.lease_until > v_now from :schema.operation earlier where earlier.id = v_candidate.behind);
     end if;
-    select job.claims into v_claims
+    select job.claims, job.lease_until is not null into v_claims, v_has_crashed
     from :schema.operation job
     where job.id = v_candidate.id and (
       job.state in ('processing', 'unknown') and job.kind = p_kind[v_candidate.place] and job.kind_version = p_version[v_candidate.place]
       and job.due_at <= v_now and (job.lease_until is null or job.lease_until <= v_now)
     ) is true
     for no key update of job skip locked;
-    if p_spares_last and v_claims > 0 and v_claims = p_claims_max[v_candidate.place] - 1 then
+    -- The rule of src/contracts/store/rules/job-suspects.ts.
+    if p_spares_last and v_claims > 0 and v_claims < p_claims_max[v_candidate.place]
+      and (v_claims = p_claims_max[v_candidate.place] - 1 or (v_has_crashed and v_claims >= 2)) then
       r_has_spared := true;
       -- If the next job took the turn, the claim for this one would never find room.
       if v_candidate.limit_of is not null then

@@ -25,15 +25,6 @@ ${NO_PREDICATE_LOCK}`,
   '0037 job_cancel': `Answers as src/contracts/store/job/cancel.ts describes. p_kind null: any kind. p_actor null: not audited.
 A cancel also takes a refused job off the list, or reaches the run that a redrive has started for it.`,
 
-  '0055 job_claim': `Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones without
-counting the claim (src/contracts/store/rules/job-prefetch.ts). Looks for the lease of an earlier run only if the job has one.
-Returns a row for each claimed or parked job, and a last row without a job.
-It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
-The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
-
-A function for the sake of its settings, which also hold in the functions that it calls: plans are made once, and stay right if the
-table was empty at that time. Each statement has the condition of one index only. \`is true\` hides the others from the planner.`,
-
   '0028 job_end': `Ends an unfinished operation with an outcome, and fences its owner if it has one. An operation that is parked, or one of
 whose effects may have happened, is kept: only its proof or a person ends it (I11). So is one that is cancelled or has a
 stored rejection: its replacement would skip its compensation. Answers ended, kept, decided, missing.`,

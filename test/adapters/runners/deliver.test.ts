@@ -54,6 +54,51 @@ test('I11, I12: a job with an unknown result comes back when it is worth asking,
   expect(calls).toBe(1)
 })
 
+/** The provider answers with each status in turn, and then accepts the call. */
+function paying(direction: 'in' | 'out', statuses: number[], hasCleanUp = false) {
+  const once = createOnce({ store: memory(), quiet: true })
+  const poisons: string[] = []
+  const onPoison = (_job: Order, { code }: { code: string }) => void poisons.push(code)
+  const settings = guarded('test', { ...options, onPoison }, facts)
+  async function handler(op: Op<MemoryTx>) {
+    try {
+      return await op.effect('pay', {
+        request: null,
+        delivery: 'at-most-once',
+        facts: { amount: 500, currency: 'EUR', direction },
+        call() {
+          const status = statuses.shift()
+          if (status !== undefined) throw Object.assign(new Error('refused'), { status })
+          return 'paid'
+        },
+      })
+    } finally {
+      if (hasCleanUp) await op.transaction('unlock', () => {})
+    }
+  }
+  return { once, poisons, delivery: () => deliver(once, settings, handler, { order: 'o-4' }, { waitMs: 0 }) }
+}
+
+test.for([
+  ['a wrong request', 'in', 400, false],
+  ['a payout that gets a 402', 'out', 402, false],
+  ['a refusal that passes a step in finally', 'out', 400, true],
+] as const)('%s parks its job for a redrive, and reaches onPoison', async ([, direction, status, hasCleanUp]) => {
+  const { once, poisons, delivery } = paying(direction, [status], hasCleanUp)
+  expect([await delivery(), await delivery()]).toMatchObject([{ kind: 'poison' }, { kind: 'poison' }])
+  expect(poisons).toEqual(['OPERATION_PARKED', 'OPERATION_PARKED'])
+  expect(await once.admin.unfinished()).toMatchObject([{ key: 'o-4', state: 'parked' }])
+  await once.admin.redrive({ scope: 'invoice', key: 'o-4' }, { actor: 'ann', reason: 'the request is corrected' })
+  expect(await delivery()).toEqual({ kind: 'done', replayed: false, result: 'paid' })
+})
+
+test('a declined payment completes its job, also at a second delivery', async () => {
+  const { once, poisons, delivery } = paying('in', [402])
+  const declined = { kind: 'done', result: { rejected: { effect: 'pay', status: 402 } } }
+  expect([await delivery(), await delivery()]).toMatchObject([declined, declined])
+  expect([poisons, await once.admin.unfinished()]).toEqual([[], []])
+})
+
 test('R64, R16: a job that is enqueued again may differ in an ignored member, and its handler has a downstream key', async () => {
   const once = createOnce({ store: memory() })
   const settings = guarded('test', { ...options, mode: 'atomic', ignoreMembers: ['at'] }, facts)

@@ -109,6 +109,19 @@ test.concurrent('B28, R44: a poison job is reported and cancelled, with its retr
   expect(told).toEqual(['IDEMPOTENCY_KEY_REUSED', 'IDEMPOTENCY_KEY_MISSING'])
 })
 
+test.concurrent('a job whose call is refused is not completed, and its operation is parked', async () => {
+  const call = () => new Response(null, { status: 400 })
+  const q = open(
+    workHandler(scene.once, boss, { ...charging, mode: 'run' }, (op) =>
+      op.effect('mail', { request: null, delivery: 'at-least-once', call }),
+    ),
+  )
+  await q.start()
+  expect(await q.ended(await q.send({ order: 'refused' }))).toMatchObject({ state: 'cancelled', retries: 0 })
+  const parked = await scene.once.admin.unfinished({ states: ['parked'] })
+  expect(parked.map(({ key }) => key)).toContain('refused')
+})
+
 test.concurrent('a batch: each finished job is completed with its own result, and only failed jobs are retried', async () => {
   const starts = new Map<string, number>()
   const q = open(

@@ -17,14 +17,17 @@ async function play(claimsMax: number, planned: readonly Planned[]) {
   const once = setup.once()
   const kinds = { one: once.define('one', { handler: () => {} }), other: once.define('other', { handler: () => {} }) }
   for (const [kind, key, payload] of planned) await kinds[kind].start({ scope: 'acme', key, payload })
-  const seen = { deaths: 0, wasPrefetched: false }
+  const seen = { deaths: 0, wasPrefetched: false, starts: 0 }
   for (let processes = 0; (await once.admin.unfinished({ states: ['processing'] })).length > 0; processes++) {
     expect(processes).toBeLessThan(PROCESSES_MAX)
     const child = spawn(process.execPath, [PROGRAM, setup.url, String(claimsMax)], {
       stdio: ['ignore', 'pipe', 'inherit'],
     })
     onTestFinished(() => void child.kill('SIGKILL'))
-    child.stdout.on('data', () => Object.assign(seen, { wasPrefetched: true }))
+    child.stdout.on('data', (data: Buffer) => {
+      seen.wasPrefetched ||= data.includes('ahead')
+      seen.starts += String(data).split('.').length - 1
+    })
     const [, signal] = await event(child, 'close')
     if (signal === 'SIGKILL') seen.deaths += 1
     await setup.advance(LEASE_MS + 1)
@@ -46,6 +49,16 @@ test('I15: the jobs that ran beside a poison job are not parked, in its worker o
     ...many(2, 'other', 'sound', 150),
   ])
   expect(deaths).toBe(3)
+})
+
+test('I15: the jobs beside a poison job meet only two of its crashes', async () => {
+  const { deaths, starts } = await play(6, [
+    ['one', 'poison', 50],
+    ...many(2, 'one', 'sound', 500),
+    ...many(2, 'other', 'sound', 500),
+  ])
+  expect(deaths).toBe(6)
+  expect(starts).toBeLessThanOrEqual(4 * 3)
 })
 
 test('I15: a poison job among prefetched jobs is the only one that is parked, after at most one more crash', async () => {

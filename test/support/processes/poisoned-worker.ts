@@ -1,4 +1,7 @@
-/** Three workers that book their jobs until none is due. The job `poison` kills the process. Prints `ahead` if it prefetches. */
+/**
+ * Three workers that book their jobs until none is due. The job `poison` kills the process. Prints `ahead` if it prefetches that
+ * job, and a dot for each start of a sound one.
+ */
 import { writeSync } from 'node:fs'
 import pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
@@ -16,6 +19,7 @@ store.jobs.claimDue = async (...given) => {
 }
 const once = createOnce({ store, quiet: true })
 async function handler(op: Op<pg.PoolClient>, takesMs: number): Promise<void> {
+  if (op.key.startsWith('sound')) writeSync(1, '.')
   if (takesMs > 0) await pause(takesMs)
   if (op.key === 'poison') process.kill(process.pid, 'SIGKILL')
   if (op.key.startsWith('warm')) return

@@ -1,5 +1,5 @@
 /**
- * The options of a worker's claim: sparing a job's last claim, and prefetching. A store may ignore each of them.
+ * The options of a worker's claim: sparing a job that has crashed, and prefetching. A store may ignore each of them.
  *
  * @module
  */
@@ -65,6 +65,27 @@ const cases: readonly StoreCase[] = [
         if (idsOf(claimed).includes(id)) skip('the store ignores the option "sparesLast"')
         assert.deepEqual([idsOf(claimed), hasSpared, (await find(id)).claims], [[other.id], true, CLAIMS_MAX - 1])
         assert.deepEqual(idsOf(await claimDue()), [id])
+      }),
+  },
+  {
+    name: 'I15: a claim spares a job from its second crash until an attempt reports its end',
+    run: (harness) =>
+      withJobs(harness, async ({ jobs, claim, expire }) => {
+        const kinds = [{ ...KIND, claimsMax: 10 }]
+        const sparing = () => jobs.claimDue(kinds, 1, { sparesLast: true })
+        const { id } = await claim()
+        await expire()
+        assert.deepEqual(idsOf((await sparing()).claimed), [id])
+        await expire()
+        const { claimed, hasSpared } = await sparing()
+        if (claimed.length > 0) skip('the store ignores the option "sparesLast"')
+        assert.equal(hasSpared, true)
+        await jobs.claimDue(kinds, 1)
+        await expire()
+        assert.equal((await sparing()).hasSpared, true)
+        const [alone] = (await jobs.claimDue(kinds, 1)).claimed
+        assert.equal(await jobs.release(present(alone).lease, releaseOf({ dueInMs: 0 })), 'stored')
+        assert.deepEqual(idsOf((await sparing()).claimed), [id])
       }),
   },
   {

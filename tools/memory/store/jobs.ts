@@ -24,6 +24,7 @@ import { PARK_DELAY_MS } from '../../../src/contracts/store/job/park.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
 import { controlName, nextLook, PLACE_MS, TURN_MIN_MS } from '../../../src/contracts/store/rules/job-limits.ts'
 import { withRunFacts } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
+import { isSuspect } from '../../../src/contracts/store/rules/job-suspects.ts'
 import { asLegacyStep } from '../../../src/contracts/store/rules/legacy-transactions.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import type { MemoryTx } from './database.ts'
@@ -149,7 +150,7 @@ export class MemoryJobs extends MemoryJobOperator implements JobStore<MemoryTx> 
       if (kind === undefined || claimed.length + parked.length >= limit) break
       if (this.controls.allowance(kind.limit, now).room === 0) continue
       if (kind.limit !== undefined && spared.has(kind.limit)) continue
-      if (options?.sparesLast === true && job.claims > 0 && job.claims === kind.claimsMax - 1) {
+      if (options?.sparesLast === true && isSuspect(job.claims, kind.claimsMax, job.leaseUntilMs !== null)) {
         spared.add(kind.limit)
         continue
       }

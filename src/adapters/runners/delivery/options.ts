@@ -33,7 +33,7 @@ export interface IntentOptions<Job> {
    */
   readonly timeOf?: ((job: Job) => Date | undefined) | undefined
   /**
-   * The job's result if the handler returns `rejected()`. `complete` (default): the job is completed with the result `{
+   * The job's result after `rejected()` or a declined payment. `complete` (default): the job is completed with the result `{
    * rejected }`. `fail`: the job fails permanently.
    */
   readonly whenRejected?: 'complete' | 'fail' | undefined

@@ -4,8 +4,9 @@
  * @module
  */
 
+import { EffectRefused } from '../../../domain/effect/refused-error.ts'
 import { isFailover } from '../../../shared/error-subtype.ts'
-import { type ErrorCode, isOnceError, type OnceError } from '../../../shared/errors.ts'
+import { type ErrorCode, isOnceError, OnceError } from '../../../shared/errors.ts'
 
 /** The reason why a job must not be tried again. */
 export type Poison = OnceError
@@ -32,8 +33,11 @@ const AGAIN: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'SECRET_MISSING',
 ])
 
-export function isPoison(error: unknown): error is OnceError {
-  return isOnceError(error) && POISON.has(error.code)
+/** `once.run` throws a refusal only after it has parked the operation. */
+export function poisonOf(error: unknown, mode: 'atomic' | 'run'): Poison | undefined {
+  if (mode === 'run' && error instanceof EffectRefused)
+    return new OnceError('OPERATION_PARKED', `The operation is parked, because ${error.message}`, { cause: error })
+  return isOnceError(error) && POISON.has(error.code) ? error : undefined
 }
 
 /** @param entered - Whether the handler has begun: before that, TOO_BUSY is a limit of this process, not of the job. */

@@ -115,7 +115,10 @@ export interface DueJobs {
 
 /** A store may ignore each of these. */
 export interface DueOptions {
-  /** Skips jobs that one more crash would park after an earlier one: those with `claimsMax - 1` claims, if that is not 0. */
+  /**
+   * Skips the jobs that have to run alone: those with `claimsMax - 1` claims, if that is not 0, and those with 2 or more whose last
+   * lease has run out. A job with `claimsMax` claims is still parked.
+   */
   readonly sparesLast?: boolean | undefined
   /**
    * After `limit` jobs, which may be 0, prefetches up to so many of the next ones (../rules/job-prefetch.ts). It stops at the first

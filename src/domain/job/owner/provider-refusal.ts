@@ -24,10 +24,13 @@ export function isDeclinedPayment(error: EffectRefused, { isRefund }: LeaseSetti
   return isRefund !== true && isDecline(error)
 }
 
-/** A handler that has taken a step in its `catch` has built on the refusal, so that call cannot succeed any more. */
+/**
+ * A handler that has taken a step in its `catch` has built on the refusal, so that call cannot succeed any more. A runner's job
+ * parks even then, because only a rejected job of a kind is listed.
+ */
 export function parksHandler(error: EffectRefused, { history }: Run, settings: LeaseSettings): boolean {
   const parks = settings.whenRefused === 'park' && !isDeclinedPayment(error, settings)
-  return parks && (!history.isOrdered || history.lastStarted === storedNameOf(error))
+  return parks && (settings.kind === undefined || !history.isOrdered || history.lastStarted === storedNameOf(error))
 }
 
 /** Further attempts would only replay the refusal. A finishing job is never parked, because that would lock its caller out. */

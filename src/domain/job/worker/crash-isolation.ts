@@ -1,57 +1,75 @@
 /**
- * Crash isolation: a job that is parked by one more crash runs alone, so that another job's crash does not park it. (I15)
+ * Crash isolation: a suspect (../../../contracts/store/rules/job-suspects.ts) runs alone. A crash ends every job of the process,
+ * and their leases run out together, so they would otherwise meet the same crash until all are parked. (I15)
  *
- * A crash counts against every job of the process. So the workers of one `once` pause their claims, wait for their running
- * jobs, and then one of them claims that job. Each pause is bounded. Two such jobs never run at the same time.
+ * The workers of one `once` pause their claims, wait for their running jobs, and then one of them claims the suspect. Each wait is
+ * bounded, because a job may run for hours, or wait for another one. An ordinary job that still meets a crash twice becomes a
+ * suspect itself, and suspects are kept apart for longer.
  *
  * @module
  */
 
-/** Longest pause of other claims before such a job starts, and again after its start, milliseconds. */
-const ALONE_MS = 10_000
+import { SUSPECT_CRASHES } from '../../../contracts/store/rules/job-suspects.ts'
+
+/** Longest pause of ordinary claims before a suspect starts, and again after its start, milliseconds. */
+const PAUSE_MS = 10_000
+/** Longest wait of the next suspect, milliseconds. It doubles with each further crash, which shows that it was too short. */
+const APART_MS = 30_000
 
 export class CrashIsolation {
-  /** Running jobs and claims on their way, of all these workers. */
-  busy = 0
-  #worker: object | undefined
-  #isRunning = false
-  #sinceMs = 0
+  /** The running jobs and the claims on their way, of all these workers, with the monotonic instant of their start. */
+  readonly busy: Map<object, number> = new Map()
+  #asker: object | undefined
+  #askedMs = 0
+  /** The suspect that has started last, while it runs. */
+  #suspect: { readonly sinceMs: number } | undefined
+  #apartUntilMs = Number.NEGATIVE_INFINITY
 
-  /** A claim of this worker has spared a job. */
-  ask(worker: object): void {
-    if (this.#worker !== undefined) return
-    this.#worker = worker
-    this.#sinceMs = performance.now()
+  /** This worker has room for a suspect that it has known since `sinceMs`. */
+  ask(worker: object, sinceMs: number): void {
+    if (this.#asker !== undefined) return
+    if (this.#suspect !== undefined && performance.now() < this.#apartUntilMs) return
+    this.#asker = worker
+    this.#askedMs = Math.max(sinceMs, this.#apartUntilMs)
   }
 
-  /** What this worker may claim now: jobs as usual, none, or one job that may be on its last claim. */
-  turnOf(worker: object): 'usual' | 'pause' | 'last' {
-    if (this.#worker === undefined) return 'usual'
-    const isOver = performance.now() - this.#sinceMs >= ALONE_MS
-    if (this.#worker === worker && !this.#isRunning && (this.busy === 0 || isOver)) return 'last'
-    return isOver ? 'usual' : 'pause'
+  /** What this worker may claim now: ordinary jobs, none, or one job that may be a suspect. */
+  turnOf(worker: object): 'usual' | 'pause' | 'alone' {
+    if (this.#asker === undefined && this.#suspect === undefined) return 'usual'
+    const nowMs = performance.now()
+    const isOver = (sinceMs: number) => nowMs - sinceMs >= PAUSE_MS
+    if (this.#asker === worker)
+      return isOver(this.#askedMs) || [...this.busy.values()].every(isOver) ? 'alone' : 'pause'
+    // The asker's claim may hang.
+    if (this.#asker !== undefined) return isOver(this.#askedMs + PAUSE_MS) ? 'usual' : 'pause'
+    return this.#suspect === undefined || isOver(this.#suspect.sinceMs) ? 'usual' : 'pause'
   }
 
-  /** The job of a `last` turn runs until `ended` resolves. */
-  runs(ended: Promise<unknown>): void {
-    this.#isRunning = true
-    this.#sinceMs = performance.now()
+  /** @param isLast - One more crash parks this suspect, so no other one starts before `ended` resolves. */
+  runs(ended: Promise<unknown>, crashes: number, isLast: boolean): void {
+    const suspect = { sinceMs: performance.now() }
+    this.#suspect = suspect
+    this.#apartUntilMs = isLast
+      ? Number.POSITIVE_INFINITY
+      : suspect.sinceMs + APART_MS * 2 ** (crashes - SUSPECT_CRASHES)
     void ended.then(() => {
-      this.#isRunning = false
-      this.#worker = undefined
+      if (this.#suspect !== suspect) return
+      this.#suspect = undefined
+      this.#apartUntilMs = performance.now()
     })
   }
 
   /** This worker no longer waits for its turn. */
   withdraw(worker: object): void {
-    if (this.#worker === worker && !this.#isRunning) this.#worker = undefined
+    if (this.#asker === worker) this.#asker = undefined
   }
 }
 
-const byEngine = /* @__PURE__ */ new WeakMap<object, CrashIsolation>()
+const byRegistry = /* @__PURE__ */ new WeakMap<object, CrashIsolation>()
 
-export function crashIsolationOf(engine: object): CrashIsolation {
-  const shared = byEngine.get(engine) ?? new CrashIsolation()
-  byEngine.set(engine, shared)
+/** Found by the registry, because a listener's worker has a copy of the engine. */
+export function crashIsolationOf({ registry }: { readonly registry: object }): CrashIsolation {
+  const shared = byRegistry.get(registry) ?? new CrashIsolation()
+  byRegistry.set(registry, shared)
   return shared
 }

@@ -13,6 +13,7 @@ import type {
 } from '../../../../contracts/store/job/job-store.ts'
 import type { OverdueKind } from '../../../../contracts/store/job/overdue.ts'
 import { controlName, nextLook, PLACE_MS, TURN_MIN_MS } from '../../../../contracts/store/rules/job-limits.ts'
+import { isSuspect } from '../../../../contracts/store/rules/job-suspects.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { msUntil } from '../connection/expressions.ts'
 import type { Document } from '../driver-types.ts'
@@ -192,7 +193,7 @@ export class MongoDueJobs {
     const kind = kinds.find(({ kind, version }) => kind === job.kind && version === job.version)
     if (kind === undefined || job.dueInMs !== 0 || job.leaseLeftMs !== null || job.state === 'parked') return undefined
     const { leaseMs, claimsMax } = kind
-    if (spared !== undefined && job.claims > 0 && job.claims === claimsMax - 1) {
+    if (spared !== undefined && isSuspect(job.claims, claimsMax, found.job.leaseUntil !== null)) {
       spared.push(job.id)
       return undefined
     }

@@ -1,0 +1,213 @@
+-- 0060_job_suspects.sql (postgres)
+-- why:        the jobs beside one that crashes its process were claimed with it nine times, and repeated their calls each time (I15).
+-- lock:       none on tables.
+-- compatible: yes, a worker of the previous release also claims a spared job in a turn of its own.
+
+-- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones without
+-- counting the claim (src/contracts/store/rules/job-prefetch.ts). Looks for the lease of an earlier run only if the job has one.
+-- Returns a row for each claimed or parked job, and a last row without a job.
+-- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
+-- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
+--
+-- A function for the sake of its settings, which also hold in the functions that it calls: plans are made once, and stay right if the
+-- table was empty at that time. Each statement has the condition of one index only. `is true` hides the others from the planner.
+create or replace function :schema.job_claim(p_kind text[], p_version integer[], p_lease_ms bigint[],
+    p_claims_max integer[], p_may_ahead boolean[], p_limit integer, p_ahead integer, p_ahead_bytes_max integer,
+    p_spares_last boolean, p_floor timestamptz, p_ceiling timestamptz, p_head_start_ms bigint[] default null::bigint[],
+    p_limit_of integer[] default null::integer[], p_limited text[] default null::text[], p_every_ms double precision[] default null::double precision[],
+    p_concurrency integer[] default null::integer[], p_per_scope integer[] default null::integer[])
+  returns table(r_job :schema.operation, r_lease_ms bigint, r_was_due_at timestamptz,
+    r_next_due_at timestamptz, r_has_spared boolean, r_entries bigint, r_turn_at timestamptz, r_limited_since timestamptz)
+  language plpgsql
+  set plan_cache_mode to 'force_generic_plan'
+  set enable_seqscan to 'off'
+  set enable_bitmapscan to 'off'
+  set jit to 'off'
+as $function$
+declare
+  -- A variable can bound an index scan. A volatile function cannot.
+  v_now timestamptz := pg_catalog.clock_timestamp();
+  -- Other workers may have locked the oldest jobs.
+  v_among integer := p_limit * 8;
+  v_taken integer := 0;
+  v_candidate record;
+  v_claims integer;
+  v_has_crashed boolean;
+  v_until timestamptz;
+  v_checked record;
+  v_name text;
+  v_due_at timestamptz;
+  v_places integer[];
+  v_allowed record;
+  v_turns record;
+  -- By the place of the limit. v_used counts its claims, and is null if its control stays as it is.
+  v_room integer[];
+  v_used integer[];
+  v_opens_at timestamptz[];
+  v_last_line bigint[];
+  v_lined_until timestamptz[];
+  v_since timestamptz[];
+  -- The running jobs that have a limit, and its place.
+  v_ids uuid[];
+  v_ids_of integer[];
+  -- The jobs whose scopes have the next turns, their places in p_kind, and their lines.
+  v_turn_ids uuid[];
+  v_turn_places integer[];
+  v_turn_lines bigint[];
+  v_index regclass := pg_catalog.to_regclass(pg_catalog.pg_typeof(r_job)::text || '_due');
+begin
+  if pg_catalog.current_setting('transaction_read_only') = 'on' then
+    raise exception 'read-only' using errcode = 'EO005';
+  end if;
+  -- One statement, because an idle poll pays for each.
+  select array(select name from :schema.control where part = 'kind' and paused_until > v_now) as paused,
+    :schema.sees_operations(), :schema.replan_if_grown(pg_catalog.pg_typeof(r_job)::text::regclass)
+  into v_checked;
+  r_has_spared := false;
+  foreach v_name in array v_checked.paused loop
+    p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, v_name, null), 'finish:' || v_name, null);
+  end loop;
+  for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
+    select pg_catalog.min(oldest.due_at), pg_catalog.array_agg(place) filter (where oldest.due_at <= v_now) into v_due_at, v_places
+    from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place
+    cross join lateral (
+      select job.due_at from :schema.operation job
+      where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_ceiling
+      order by job.due_at limit 1
+    ) oldest;
+    r_limited_since := least(r_limited_since, v_due_at);
+    v_room[v_of] := 0;
+    v_opens_at[v_of] := v_due_at;
+    -- An idle worker locks nothing.
+    continue when v_places is null;
+    v_allowed := :schema.job_allowance(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now);
+    v_room[v_of] := v_allowed.r_room;
+    v_opens_at[v_of] := v_allowed.r_opens_at;
+    r_turn_at := least(r_turn_at, nullif(v_allowed.r_opens_at, v_now));
+    continue when v_allowed.r_room = 0;
+    v_ids := v_ids || v_allowed.r_running;
+    v_ids_of := v_ids_of || pg_catalog.array_fill(v_of, array[pg_catalog.cardinality(v_allowed.r_running)]);
+    continue when p_per_scope[v_of] is null;
+    -- A claim of no job only asks whether a job is due. It needs one candidate for that.
+    v_turns := :schema.job_turns(p_limited[v_of], p_kind, p_version, v_places, p_per_scope[v_of], v_allowed.r_lines,
+      greatest(least(p_limit, v_allowed.r_room), 1), p_floor, v_now);
+    v_used[v_of] := 0;
+    v_last_line[v_of] := v_turns.r_last_line;
+    v_lined_until[v_of] := v_turns.r_lined_until;
+    v_since[v_of] := v_turns.r_since;
+    v_turn_ids := v_turn_ids || v_turns.r_ids;
+    v_turn_places := v_turn_places || v_turns.r_places;
+    v_turn_lines := v_turn_lines || v_turns.r_lines;
+    if v_turns.r_ids is null then
+      v_room[v_of] := 0;
+      v_opens_at[v_of] := v_now + case when v_turns.r_has_more then 10 else 500 end * interval '1 millisecond';
+      r_turn_at := least(r_turn_at, case when v_turns.r_has_more then v_opens_at[v_of] end);
+    end if;
+  end loop;
+  for v_candidate in
+    select next.*, p_limit_of[place] as limit_of
+    from (
+      select oldest.*, place, null::bigint as line, null::bigint as turn
+      from unnest(p_kind, p_version) with ordinality as sent (kind, version, place)
+      cross join lateral (
+        select job.id, job.due_at, job.behind from :schema.operation job
+        where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between p_floor and v_now
+        order by job.due_at limit v_among
+      ) oldest
+      where v_room[p_limit_of[place]] is distinct from 0 and p_per_scope[p_limit_of[place]] is null
+      union all
+      select id, v_since[p_limit_of[place]], null, place, line, turn
+      from unnest(v_turn_ids, v_turn_places, v_turn_lines) with ordinality as turns (id, place, line, turn)
+      where v_turn_ids is not null
+    ) next
+    order by coalesce(due_at - p_head_start_ms[place] * interval '1 millisecond', due_at), turn
+    -- The backlog of a limited kind must not hide the other kinds.
+    limit case when p_limited is null then v_among end
+  loop
+    exit when v_taken = p_limit;
+    continue when v_room[v_candidate.limit_of] = 0;
+    if v_candidate.behind is not null then
+      continue when (select earlier.lease_until > v_now from :schema.operation earlier where earlier.id = v_candidate.behind);
+    end if;
+    select job.claims, job.lease_until is not null into v_claims, v_has_crashed
+    from :schema.operation job
+    where job.id = v_candidate.id and (
+      job.state in ('processing', 'unknown') and job.kind = p_kind[v_candidate.place] and job.kind_version = p_version[v_candidate.place]
+      and job.due_at <= v_now and (job.lease_until is null or job.lease_until <= v_now)
+    ) is true
+    for no key update of job skip locked;
+    -- The rule of src/contracts/store/rules/job-suspects.ts.
+    if p_spares_last and v_claims > 0 and v_claims < p_claims_max[v_candidate.place]
+      and (v_claims = p_claims_max[v_candidate.place] - 1 or (v_has_crashed and v_claims >= 2)) then
+      r_has_spared := true;
+      -- If the next job took the turn, the claim for this one would never find room.
+      if v_candidate.limit_of is not null then
+        v_room[v_candidate.limit_of] := 0;
+      end if;
+      continue;
+    end if;
+    -- A locked job uses up the turn of its scope, or it would hold up all others.
+    if v_candidate.line is not null then
+      v_last_line[v_candidate.limit_of] := v_candidate.line;
+    end if;
+    continue when v_claims is null;
+    v_taken := v_taken + 1;
+    r_lease_ms := p_lease_ms[v_candidate.place];
+    if v_claims >= p_claims_max[v_candidate.place] then
+      update :schema.operation job set state = 'parked', lease_until = null, due_at = null, reason = 'claims', resolved = null
+        where job.id = v_candidate.id returning job.* into r_job;
+      insert into :schema.job_event (operation_id, fence, event, detail) values (r_job.id, r_job.fence, 'parked', 'claims');
+    else
+      v_until := pg_catalog.clock_timestamp() + r_lease_ms * interval '1 millisecond';
+      update :schema.operation job set state = 'processing', token = pg_catalog.gen_random_uuid(), fence = job.fence + 1,
+          claims = job.claims + 1, lease_until = v_until, due_at = v_until, resolved = null
+        where job.id = v_candidate.id returning job.* into r_job;
+      if v_candidate.limit_of is not null then
+        v_room[v_candidate.limit_of] := v_room[v_candidate.limit_of] - 1;
+        v_used[v_candidate.limit_of] := coalesce(v_used[v_candidate.limit_of], 0) + 1;
+        v_ids := v_ids || v_candidate.id;
+        v_ids_of := v_ids_of || v_candidate.limit_of;
+      end if;
+      -- The first claim is not a takeover.
+      if r_job.fence > 1 then
+        insert into :schema.job_event (operation_id, fence, event) values (r_job.id, r_job.fence, 'takenOver');
+      end if;
+    end if;
+    return next;
+  end loop;
+  if p_ahead > 0 and v_taken = p_limit then
+    return query
+    select *, null::timestamptz, null::boolean, null::bigint, null::timestamptz, null::timestamptz
+    from :schema.job_claim_ahead(
+      array(select case when v_room[p_limit_of[place]] is distinct from 0 then kind end from unnest(p_kind) with ordinality sent (kind, place)),
+      p_version, p_lease_ms, p_may_ahead, p_head_start_ms, p_ahead, p_ahead_bytes_max, p_floor, v_now);
+  end if;
+  r_job := null;
+  for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
+    if v_used[v_of] is not null then
+      update :schema.control
+      set next_at = greatest(next_at, v_now - interval '40 milliseconds') + v_used[v_of] * p_every_ms[v_of] * interval '1 millisecond',
+        running = case when coalesce(p_concurrency[v_of], p_per_scope[v_of]) is not null
+          then array(select distinct v_ids[place] from pg_catalog.unnest(pg_catalog.array_positions(v_ids_of, v_of)) place) end,
+        versions = array(select distinct p_version[place] from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place),
+        per_scope = p_per_scope[v_of], last_line = v_last_line[v_of], lined_until = v_lined_until[v_of]
+      where part = 'kind' and name = p_limited[v_of]
+      returning case when v_used[v_of] > 0 then greatest(next_at, v_now + interval '10 milliseconds') else v_opens_at[v_of] end
+      into v_due_at;
+      v_opens_at[v_of] := v_due_at;
+    end if;
+    r_next_due_at := least(r_next_due_at, v_opens_at[v_of]);
+    p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, p_limited[v_of], null), 'finish:' || p_limited[v_of], null);
+  end loop;
+  r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
+  select least(r_next_due_at, pg_catalog.min(waiting.due_at)) into r_next_due_at
+  from unnest(p_kind, p_version) as sent (kind, version)
+  cross join lateral (
+    select job.due_at from :schema.operation job
+    where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between p_floor and p_ceiling
+    order by job.due_at limit 1
+  ) waiting;
+  r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index) - r_entries;
+  return next;
+end
+$function$;
