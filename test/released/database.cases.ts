@@ -326,7 +326,8 @@ function casesSince040(loaded: () => Loaded): void {
 /** On MongoDB since 0.4.0. */
 export function ownEncryptionCase(loaded: () => Loaded): void {
   test('jobs with encrypted text of version 1 are replayed and continued', async () => {
-    const { once } = loaded()
+    // The shared `once` has plain kinds.
+    const once = createOnce({ store: loaded().store, quiet: true })
     const receipt = once.define('receipt', { encryption: keys(1), handler: again })
     expect(await receipt.run(operation('receipt'))).toMatchObject({ value: 'secret' })
     expect(await continued(once, 'pay-1', { encryption: keys(1) })).toEqual(PAID)

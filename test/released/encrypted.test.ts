@@ -86,9 +86,12 @@ async function rows(): Promise<Rows> {
   return { operation: await read('operation'), step: await read('step') }
 }
 
-/** Only format and key id, because the later bytes depend on the nonce. */
+/** Only format and key id, because the later bytes depend on the nonce. The file's fingerprints are from before they had a secret. */
 function comparable(all: Rows): unknown {
-  return JSON.parse(JSON.stringify(all), (_, value: unknown) =>
+  const withoutFingerprints = JSON.stringify(all, (name, value: unknown) =>
+    name === 'fingerprint' ? undefined : value,
+  )
+  return JSON.parse(withoutFingerprints, (_, value: unknown) =>
     typeof value === 'string' && value.startsWith('encrypted:')
       ? Buffer.from(value.slice('encrypted:'.length), 'base64').toString('latin1', 0, 3)
       : value,

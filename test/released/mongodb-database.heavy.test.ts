@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { HEARTBEATS, readSilent } from '../../src/adapters/stores/mongodb/connection/heartbeat/documents.ts'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
+import { createOnce } from '../../src/index.ts'
 import { loadMongo } from '../support/frozen/mongodb.ts'
 import { advance, openDatabase, sharedMongo, type TestDatabase } from '../support/mongodb.ts'
 import { sized } from '../support/sized.ts'
@@ -81,11 +82,12 @@ describe.skipIf(sharedMongo === undefined).each(DATABASES)('the database of $com
   }
 
   test('a job with its own `encryption`, which the release stored but could not run, is finished', async () => {
-    const kind = loaded.once.define('pay-1', {
+    const once = createOnce({ store: loaded.store, quiet: true })
+    const kind = once.define('pay-1', {
       encryption: keys(1),
       handler: (op, { cents }: { cents: number }) => op.transaction('book', () => cents),
     })
-    await drained(loaded.once.worker({ kinds: [kind] }))
+    await drained(once.worker({ kinds: [kind] }))
     expect(await kind.run(operation('pay-1', { cents: 4200 }))).toMatchObject({ replayed: true, value: 4200 })
   })
 })

@@ -13,6 +13,8 @@ const acceptScenario = (mode: 'atomic' | 'run'): Scenario => ({
   name: `R56, T3: the first caller of a job gets 202 and an address at which only its tenant reads the result (${mode})`,
   run(adapter, world) {
     const kind = world.once.define(`report-${randomUUID()}`, {
+      // Another scenario gives this `once` an encrypted route.
+      encryption: null,
       handler: (_op, { rows }: { rows: number }) => (rows > 0 ? { rows, resource: '/reports/7' } : rejected('empty')),
     })
     const handler = async ({ once, body }: Call<never>): Promise<Reply> => {
