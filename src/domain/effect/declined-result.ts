@@ -11,7 +11,7 @@ import { providerIdOf } from '../../contracts/store/rules/call-hashes.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { DECLINED, PAYMENT_REQUIRED } from './payment-decline.ts'
 import type { Movement } from './payment-direction.ts'
-import { valuesAt } from './provider/body-error-codes.ts'
+import { readBody, valuesAt } from './provider/body-error-codes.ts'
 import type { Classified, ProviderProfile } from './provider/index.ts'
 
 export type Refusing = Pick<Classified, 'status' | 'codes' | 'refusedId'>
@@ -20,6 +20,8 @@ interface Effect {
   readonly name: string
   readonly declined?: ((result: never) => unknown) | undefined
 }
+
+type ProfiledEffect = Effect & { readonly profile: ProviderProfile; readonly movement: Movement }
 
 /** @throws if `declined` does, or gives no usable answer. */
 export function declineOf(effect: Effect, result: unknown): Refusing | undefined {
@@ -37,20 +39,28 @@ export function declineOf(effect: Effect, result: unknown): Refusing | undefined
 }
 
 /** Only for a new response: an earlier release may have stored such a result, and its handler has built on it. */
-export function declineByProfile(
-  { declined, profile, movement }: Effect & { readonly profile: ProviderProfile; readonly movement: Movement },
-  response: unknown,
-): Refusing | undefined {
-  if (profile.declinedResult === undefined || declined !== undefined || movement.direction === undefined)
-    return undefined
-  const { at, statuses, chargeStatuses = [] } = profile.declinedResult
-  const failed: readonly unknown[] = movement.direction === 'in' ? [...statuses, ...chargeStatuses] : statuses
-  // Clients such as axios and got wrap the body. Their own `status` is a number.
-  const body = [response, ...valuesAt(response, 'data'), ...valuesAt(response, 'body')].find((one) => {
+export function declineByProfile(effect: ProfiledEffect, response: unknown): Refusing | undefined {
+  const rule = declineRuleOf(effect)
+  if (rule === undefined) return undefined
+  const { at, statuses, chargeStatuses = [] } = rule
+  const failed: readonly unknown[] = effect.movement.direction === 'in' ? [...statuses, ...chargeStatuses] : statuses
+  // A client wraps the body, and GraphQL wraps its content once more. A client's own `status` is a number.
+  const layers = [response].flatMap(withContents).flatMap(withContents)
+  const body = layers.find((one) => {
     const found = at.map((path) => valuesAt(one, path)).find((values) => values.length > 0)
     return found?.every((status) => failed.includes(status))
   })
   return body === undefined ? undefined : declineWith(body)
+}
+
+/** Undefined if the profile does not judge the responses of this call. */
+export function declineRuleOf({ declined, profile, movement }: ProfiledEffect): ProviderProfile['declinedResult'] {
+  return declined === undefined && movement.direction !== undefined ? profile.declinedResult : undefined
+}
+
+/** Some clients leave the body as text. */
+function withContents(value: unknown): unknown[] {
+  return [value, ...['data', 'result', 'body'].flatMap((name) => valuesAt(value, name))].map(readBody)
 }
 
 /** Earlier releases take this status for a decline too. */

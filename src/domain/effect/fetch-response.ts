@@ -12,6 +12,8 @@ interface Fetched {
   readonly status: number
   readonly bodyUsed?: boolean
   readonly headers: { get(name: string): string | null }
+  readonly body?: unknown
+  clone?(): Fetched
   text(): Promise<string>
 }
 
@@ -32,6 +34,15 @@ export function missesContent(result: unknown, kept: unknown): boolean {
   if (!isFetched(result) || result.bodyUsed === true || typeof kept !== 'object' || kept === null) return false
   const sought = Object.entries(kept).filter(([name]) => !(name in result))
   return sought.length > 0 && sought.every(([, value]) => value === undefined)
+}
+
+/** Leaves the Response unread. Only for a web stream: the copy of a Node.js stream stalls until its original is read. */
+export async function peekContent(response: Fetched): Promise<string | undefined> {
+  try {
+    return response.body instanceof ReadableStream ? await response.clone?.().text() : undefined
+  } catch {
+    return undefined
+  }
 }
 
 /** Throws a failed Response in the shape that HTTP clients use, so that it is classified as the provider's answer. */

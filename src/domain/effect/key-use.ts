@@ -21,9 +21,12 @@ export function cannotReadKey(call: unknown): boolean {
   const head = MAY_READ.test(source) ? null : PARAMETERS.exec(source)
   if (head === null) return false
   let list = head[1] ?? ''
-  if (list.includes('...') || list.includes(']:')) return false
+  if (/\.\.\.|\]\s*:/.test(list)) return false
   while (INNERMOST_PATTERN.test(list)) list = list.replace(INNERMOST_PATTERN, '')
-  const context = /^\s*([^\s=]+)/.exec(list.split(',')[1] ?? '')?.[1]
+  const [, second = '', third = ''] = list.split(',')
+  // Its default may be the context.
+  if (third.trim() !== '') return false
+  const context = /^\s*([^\s=]+)/.exec(second)?.[1]
   if (context === undefined) return true
   const [, ...afterUses] = source.slice(head[0].length).split(context)
   return afterUses.every((rest) => /^\??\.(?:signal|attempt)\b/.test(rest))

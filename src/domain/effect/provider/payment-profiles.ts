@@ -123,7 +123,17 @@ export const paypal: ProviderProfile = {
       'REDIRECT_PAYER_FOR_ALTERNATE_FUNDING',
     ],
   },
-  declinedResult: { at: ['purchase_units.*.payments.captures.*.status', 'status'], statuses: ['DECLINED', 'FAILED'] },
+  // An order is COMPLETED even if its payment has failed. The server SDK renames the fields.
+  declinedResult: {
+    at: [
+      'purchase_units.*.payments.captures.*.status',
+      'purchase_units.*.payments.authorizations.*.status',
+      'purchaseUnits.*.payments.captures.*.status',
+      'purchaseUnits.*.payments.authorizations.*.status',
+      'status',
+    ],
+    statuses: ['DECLINED', 'FAILED', 'DENIED'],
+  },
   rules: [
     { kind: 'inProgress', codes: ['PREVIOUS_REQUEST_IN_PROGRESS'] },
     { kind: 'mismatch', codes: ['DUPLICATE_REQUEST_ID', 'PAYPAL_REQUEST_ID_PREVIOUSLY_USED'] },
@@ -291,8 +301,18 @@ export const braintree: ProviderProfile = {
   // States of a transaction, for a profile whose `codesAt` and `rules` turn them into refusals.
   declines: { codes: ['PROCESSOR_DECLINED', 'GATEWAY_REJECTED'] },
   declinedResult: {
-    at: ['transaction.status', '*.transaction.status', '*.refund.status'],
-    statuses: ['PROCESSOR_DECLINED', 'GATEWAY_REJECTED', 'FAILED'],
+    at: ['transaction.status', '*.transaction.status', '*.refund.status', '*.reversal.status'],
+    // The package `braintree` has them in lower case.
+    statuses: [
+      'PROCESSOR_DECLINED',
+      'GATEWAY_REJECTED',
+      'SETTLEMENT_DECLINED',
+      'FAILED',
+      'processor_declined',
+      'gateway_rejected',
+      'settlement_declined',
+      'failed',
+    ],
   },
   rules: [
     { kind: 'transient', codes: ['RESOURCE_LIMIT'] },
