@@ -47,7 +47,7 @@ with made as (
 insert into effectively_once.step (operation_id, name, position, type, state, result_version, result, fence, delivery,
   provider_key, key_generation, attempts, looks, last_attempt_at, facts)
 select md5(n::text)::uuid, 'charge', 0, 'effect', 'done', 1, format('{"id":"ch_%s","status":"succeeded"}', n), 1, 'keyed',
-  'key-' || n, 0, 1, 0, clock_timestamp(), format('{"amount":1250,"currency":"EUR","reference":"order-%s"}', n)
+  'key-' || n, 0, 1, 0, clock_timestamp(), format('{"amount":1250,"currency":"EUR","reference":"order-%s","direction":"in"}', n)
 from generate_series(1, $1::int) n`
 
 export async function statementSuite({ say, messages: size = 1_000_000 }: SuiteOptions): Promise<SuiteResult> {

@@ -129,7 +129,7 @@ describe.skipIf(!isInstalled)('the mounted console', { timeout: 300_000 }, () =>
 
   test('proposes the period of the rows, takes a zone and an edge, and offers no act beyond the rows', async () => {
     const { once, url } = await onPostgres()
-    const facts = { amount: 100, currency: 'EUR', reference: 'order-7' }
+    const facts = { amount: 100, currency: 'EUR', reference: 'order-7', direction: 'in' } as const
     await once.run({ scope: 'acme', key: 'k', payload: null }, (op) =>
       op.effect('charge', { request: null, delivery: 'keyed', facts, call: () => ({ id: 'ch_7' }) }),
     )

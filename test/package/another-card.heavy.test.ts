@@ -23,7 +23,7 @@ async function shop(given: Given): Promise<Shop> {
   return opened
 }
 
-/** The job as the manual of 0.5.0 had it. */
+/** The job as the manual of 0.5.0 had it, with the direction that it needs now. */
 function earlierShop(given: Given): Shop {
   const { once, createCharge } = usual(given)
   const payment = once.define('order.pay', {
@@ -31,7 +31,7 @@ function earlierShop(given: Given): Shop {
     async handler(op: Shop, { orderId, cents }: Shop) {
       const charge = await op.effect('charge', {
         request: { reference: `order-${orderId}`, amount: cents },
-        facts: { amount: cents, currency: 'EUR' },
+        facts: { amount: cents, currency: 'EUR', direction: 'in' },
         call: createCharge,
         delivery: 'keyed',
         provider: 'stripeV1',

@@ -88,7 +88,9 @@ test.each([
 ])('onError gets a refusal, but no declined card: %i', async (status, codes) => {
   const shop = new Failing(memory())
   const call = () => Response.json({}, { status })
-  await shop.jobs([(op) => op.effect('charge', { delivery: 'at-most-once', request: 1, call })])
+  await shop.jobs([
+    (op) => op.effect('charge', { delivery: 'at-most-once', request: 1, facts: { direction: 'in' }, call }),
+  ])
   expect(shop.heard.map(([, { code }]) => code)).toEqual(codes)
 })
 

@@ -2,6 +2,7 @@
  * Each problem is caused in a real shop. promtool gets the shop's own scrapes from before and after it, and the shipped rules
  * must fire the alert of that problem and no other.
  */
+
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { Registry } from 'prom-client'
@@ -14,6 +15,7 @@ import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { tcpProxy } from '../../../tools/services/tcp-proxy.ts'
 import { createDatabase, migratedDatabase } from '../../support/database.ts'
 import { sampleNow } from '../../support/process-rows.ts'
+import { readsKey } from '../../support/reads-key.ts'
 import { hanging, UNTIL } from '../../support/scenes/list.ts'
 import { type Scrape, scrape } from '../../support/scenes/scrape.ts'
 import { canStartPrometheus, testRules } from '../../support/services/prometheus.ts'
@@ -24,9 +26,9 @@ const HOUR_MS = 3_600_000
 const AGE = /^(standstill_oldest|hanging_oldest|purge_lag|schedule_late)_seconds/
 const job = (key: string = randomUUID()) => ({ scope: 'shop', key, payload: null })
 const fail = () => Promise.reject(new RangeError('private'))
-const answering = (status: number) => {
-  const call = async () => (status === 200 ? { id: 'ch_1' } : Response.json({}, { status }))
-  return { request: 1, delivery: 'keyed', provider: 'stripeV1', call } as const
+const answering = (status: number, direction?: 'in' | 'refund') => {
+  const call = readsKey(async () => (status === 200 ? { id: 'ch_1' } : Response.json({}, { status })))
+  return { request: 1, facts: { direction }, delivery: 'keyed', provider: 'stripeV1', call } as const
 }
 
 async function openShop({ onTestFinished }: TestContext, open = migratedDatabase) {
@@ -132,10 +134,11 @@ describe.skipIf(!canStartPrometheus)('an alert fires', () => {
     ['charge', 402, ',declined="true"', []],
   ] as const)('if each %s gets %i, unless that is a decline', async ([effect, status, label, alerts], context) => {
     const shop = await openShop(context)
-    const pay = shop.once.define('pay', { handler: (op) => op.effect(effect, answering(status)) })
+    const options = answering(status, effect === 'charge' ? 'in' : 'refund')
+    const pay = shop.once.define('pay', { handler: (op) => op.effect(effect, options) })
     for (let n = 0; n < 3; n++) {
       if (alerts.length === 0) await pay.run(job())
-      await shop.once.run(job(), (op) => op.effect(effect, answering(status))).catch(() => {})
+      await shop.once.run(job(), (op) => op.effect(effect, options)).catch(() => {})
     }
     await shop.fires(`calls_total{effect="${effect}",result="refused"${label}}`, ...alerts)
   })

@@ -45,7 +45,7 @@ function shopOn(store: Store<unknown>, encryption?: typeof KEYS) {
   const once = createOnce({ store, encryption, quiet: true })
   /** The order `name` is charged with the key `key-NAME`, and gets the id `ch_NAME`. Returns the operation's id. */
   const charge = async (name: string, change: Partial<EffectOptions<null, unknown>> = {}) => {
-    const facts = { amount: 1250, currency: 'eur', reference: name }
+    const facts = { amount: 1250, currency: 'eur', reference: name, direction: 'in' } as const
     const usual = { request: null, delivery: 'keyed', key: `key-${name}`, patienceMs: 0, facts } as const
     const named = { scope: name, key: 'k' }
     const effect = { ...usual, call: () => ({ id: `ch_${name}` }), ...change }
@@ -275,8 +275,11 @@ test('facts are encrypted, also those of an at-least-once call through a guarded
 
 test('amounts follow the decimals of their currency, and refunds are compared apart from charges', async () => {
   const { charge, compare } = shopOn((await onPostgres()).store)
-  await charge('yen', { facts: { amount: 5_000_000_000n, currency: 'JPY' }, call: () => ({ charge: { id: 7 } }) })
-  await charge('dinar', { facts: { amount: '-50', currency: 'KWD' }, call: () => 'ch_dinar' })
+  await charge('yen', {
+    facts: { amount: 5_000_000_000n, currency: 'JPY', direction: 'in' },
+    call: () => ({ charge: { id: 7 } }),
+  })
+  await charge('dinar', { facts: { amount: '-50', currency: 'KWD', direction: 'refund' }, call: () => 'ch_dinar' })
   const rows = [
     { id: '7', amount: '-5000000000.00' },
     { id: 'ch_dinar', amount: '-0.05' },
@@ -342,7 +345,7 @@ test('the callback gets every difference, the report keeps 1,000, and the signal
 
 test('wrong facts, rows, options and stores are refused by name', async () => {
   const { once, compare } = shopOn((await onPostgres()).store)
-  const effect = { ...LOST, request: null, facts: { amount: 12.5, currency: 'EUR' } }
+  const effect = { ...LOST, request: null, facts: { amount: 12.5, currency: 'EUR', direction: 'in' } } as const
   await expect(once.run({ scope: 's', key: 'k', payload: null }, (op) => op.effect('charge', effect))).rejects.toThrow(
     'facts.amount takes whole minor units',
   )

@@ -29,7 +29,7 @@ async function scene(context: TestContext, { agoMs = 10_000, hasFacts = true } =
         delivery: delivery ?? 'keyed',
         provider: 'stripeV1',
         key,
-        ...(hasFacts && { facts: { reference, amount: 100, currency: 'EUR' } }),
+        ...(hasFacts && { facts: { reference, amount: 100, currency: 'EUR', direction: 'in' } }),
         call(_, attempt) {
           const idempotencyKey = delivery === undefined ? attempt.idempotencyKey : crypto.randomUUID()
           const atMs = Math.floor((Date.now() - earlierMs) / 1_000) * 1_000

@@ -31,10 +31,23 @@ test.each([
   ['generic', 402, {}, 0],
 ] as const)('a decline is not listed: %s %i %j has %i entries', async (provider, status, body, count) => {
   const desk = open()
-  await desk.refused((op) => desk.call(op, 'charge', { provider, call: () => Response.json(body, { status }) }))
+  const call = () => Response.json(body, { status })
+  await desk.refused((op) => desk.call(op, 'charge', { provider, facts: { direction: 'in' }, call }))
   expect([(await desk.once.admin.show(desk.name))?.state, (await desk.listed()).length]).toEqual(['rejected', count])
   expect(desk.warnings.filter(({ code }) => code === 'effect-refused')).toHaveLength(count)
 })
+
+test.each(['generic', 'stripeV1'] as const)(
+  'a bare 402 of %s is listed if the call is not declared as a charge, whatever its name',
+  async (provider) => {
+    for (const name of ['mail', 'charge']) {
+      const desk = open()
+      await desk.refused((op) => desk.call(op, name, { provider, call: () => Response.json({}, { status: 402 }) }))
+      expect(await desk.listed()).toHaveLength(1)
+      expect(desk.warnings.map(({ code }) => code)).toContain('effect-refused')
+    }
+  },
+)
 
 test('a job whose record expires while it is being listed stays rejected', async () => {
   let nowMs = Date.now()

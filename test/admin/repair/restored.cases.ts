@@ -1,10 +1,12 @@
 /** Which calls are in doubt after `restored`. The provider's record stands for the lost window. */
+
 import { expect, onTestFinished, test } from 'vitest'
 import type { RestoredOptions } from '../../../src/admin/repair/restored.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { createOnce, found, type JobMessage, type LiveOp, notApplied, rejected } from '../../../src/index.ts'
 import { ACT } from '../../adapters/stores/postgres/moves.ts'
 import { eventually } from '../../support/eventually.ts'
+import { readsKey } from '../../support/reads-key.ts'
 
 const HOUR = 3_600_000
 const DAY = 24 * HOUR
@@ -41,7 +43,7 @@ function sceneOn(database: Database) {
       request: name,
       delivery: way === 'keyed with reconcile' ? 'keyed' : way,
       provider: 'stripeV1',
-      call: () => ({ id: `call-${calls.push(name)}` }),
+      call: readsKey(() => ({ id: `call-${calls.push(name)}` })),
       ...(way.includes('reconcile') && { reconcile: () => (applied.has(name) ? found({ id: 'old' }) : notApplied()) }),
     } as never)
   const restore = async (agoMs?: number) => {
@@ -132,7 +134,7 @@ export function restoredTests(open: () => Promise<Database>): void {
     const order = once.define('order', {
       key: () => 'order',
       async handler(op: Op) {
-        const call = () => ({ id: 'ch_1' })
+        const call = readsKey(() => ({ id: 'ch_1' }))
         await op.effect('charge', { request: null, delivery: 'keyed', provider: 'stripeV1', call, undo: refund })
         return rejected('sold out')
       },

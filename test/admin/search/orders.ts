@@ -12,7 +12,7 @@ export async function pay(
   delivery: 'keyed' | 'at-least-once' = 'keyed',
 ): Promise<string> {
   const key = randomUUID()
-  const facts = { amount: 1250, currency: 'EUR', reference }
+  const facts = { amount: 1250, currency: 'EUR', reference, direction: 'in' } as const
   await once.run({ scope, key, payload: null }, async (op) => {
     await op.effect('charge', { request: null, delivery, facts, call: () => result })
   })

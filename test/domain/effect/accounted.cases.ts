@@ -1,6 +1,8 @@
 /** A person accounts for extra charges under one provider key. The cases hold on every store. */
+
 import { expect, test } from 'vitest'
 import { found, notApplied } from '../../../src/index.ts'
+import { readsKey } from '../../support/reads-key.ts'
 import { ACT, CANCELLED, down, type Shop } from '../job/cancel/cancel.cases.ts'
 import { answer, type Call, keyOf, listed, prove, SOON, stateOf, WAITS } from './failure-setup.ts'
 
@@ -120,7 +122,7 @@ export function accountedCases(open: () => Shop): void {
     const shop = open()
     const call: Call = (_, { attempt }) =>
       attempt === 1 ? answer(503) : prove(shop).then(() => (end === 'a result' ? 'stored' : answer(402)))
-    const kind = shop.define(shop.order(undefined, { call, delivery, settleAfterMs: 0 }), SOON)
+    const kind = shop.define(shop.order(undefined, { call: readsKey(call), delivery, settleAfterMs: 0 }), SOON)
     await expect(kind.run(shop.job)).rejects.toBeDefined()
     const key = await keyOf(shop)
     if (delivery !== 'keyed') await shop.once.admin.resolve(key, notApplied(), ACT)

@@ -1,4 +1,5 @@
 /** Shapes of results and errors beyond those of ./real-clients.heavy.test.ts, and the warning about an unused key. */
+
 import { once as emitted } from 'node:events'
 import { createServer, type IncomingMessage, type RequestListener, request } from 'node:http'
 import { connect, constants, createServer as http2Server } from 'node:http2'
@@ -13,6 +14,7 @@ import { effectSettings } from '../../../src/domain/effect/settings.ts'
 import { classifyFailure, type EffectOptions, providers } from '../../../src/index.ts'
 import { OnceError } from '../../../src/shared/errors.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
+import { readsKey } from '../../support/reads-key.ts'
 import { Shop } from '../job/cancel/cancel.cases.ts'
 import { answer } from './failure-setup.ts'
 
@@ -185,7 +187,7 @@ test.for([
     const statuses = [first, 200]
     const { url } = await served((_, response) => response.writeHead(statuses.shift() ?? 200).end('{}'))
     const post = async () => await (await fetch(url, { method: 'POST' })).json()
-    const { end, codes } = await ran({ delivery, call: () => post().then(post) })
+    const { end, codes } = await ran({ delivery, call: readsKey(() => post().then(post)) })
     expect([end, codes.includes('call-unaccounted')]).toEqual(['done', isListed])
   },
 )

@@ -1,6 +1,8 @@
 /** The option `declined`. The cases hold on every store. */
+
 import { expect, test, vi } from 'vitest'
 import { type EffectOptions, found, type LiveOp, notApplied, stillUnknown } from '../../../src/index.ts'
+import { readsKey } from '../../support/reads-key.ts'
 import { sized } from '../../support/sized.ts'
 import { ACT, CANCELLED, DOWN, down, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
 import { answer, keyOf, listed, SOON, stateOf, WAITS } from './failure-setup.ts'
@@ -15,11 +17,11 @@ const lost = () => answer(504, { 'retry-after': '0' })
 const charge = (op: LiveOp<unknown>, options: Options, name = 'charge') =>
   op.effect(name, {
     request: null,
-    facts: { amount: 900, currency: 'EUR' },
+    facts: { amount: 900, currency: 'EUR', direction: 'in' },
     delivery: 'keyed',
-    call: () => FAILED,
     declined: ({ status }) => status === 'failed',
     ...options,
+    call: readsKey(options.call ?? (() => FAILED)),
   })
 
 function orderIn(shop: Shop, options: Options, after: (op: LiveOp<unknown>) => unknown = () => 'booked') {
@@ -139,7 +141,7 @@ export function declinedCases(open: () => Shop): void {
 
   test('a declined refund parks its job, because the money is still owed', async () => {
     const shop = open()
-    const kind = shop.define((op) => charge(op, {}, 'refund'), { whenRefused: 'park' })
+    const kind = shop.define((op) => charge(op, { facts: { direction: 'refund' } }, 'refund'), { whenRefused: 'park' })
     await kind.start(shop.job)
     await shop.work(kind)
     expect(await stateOf(shop)).toMatchObject({ state: 'parked' })

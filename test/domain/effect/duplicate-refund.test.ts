@@ -1,8 +1,10 @@
 /** Mollie answers 409 both for a key in use and for a second refund of the same amount. */
+
 import { describe, expect, test } from 'vitest'
 import { classifyAnswer, providers } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { passTime } from '../../../tools/testing/pass-time.ts'
+import { readsKey } from '../../support/reads-key.ts'
 import { ACT, Shop } from '../job/cancel/cancel.cases.ts'
 import { call } from '../job/ending/left.cases.ts'
 
@@ -22,7 +24,9 @@ function ofSdk(detail: string): never {
 async function refund(...answers: (() => unknown)[]) {
   const shop = new Shop(memory())
   const answer = () => (answers.length > 1 ? answers.shift() : answers[0])?.()
-  const kind = shop.define(call('refund', { provider: 'mollie', call: answer }))
+  const kind = shop.define(
+    call('refund', { provider: 'mollie', facts: { direction: 'refund' }, call: readsKey(answer) }),
+  )
   await kind.start(shop.job)
   const worker = shop.once.worker({ kinds: [kind] })
   await worker.start()

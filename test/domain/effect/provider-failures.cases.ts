@@ -1,7 +1,9 @@
 /** A provider throttles, is down, or contradicts a proof. The cases hold on every store. */
+
 import { describe, expect, test, vi } from 'vitest'
 import { LOOKS_PROVEN } from '../../../src/contracts/store/job/job-store.ts'
 import { found, notApplied } from '../../../src/index.ts'
+import { readsKey } from '../../support/reads-key.ts'
 import { ACT, CANCELLED, down, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
 import { accountedCases } from './accounted.cases.ts'
 import { declinedCases } from './declined.cases.ts'
@@ -41,7 +43,7 @@ function outageCases(open: () => Shop): void {
   ] as const)('with status %i counts %i of three attempts, and op.attempt counts all', async ([status, failures]) => {
     const shop = open()
     const attempts: number[] = []
-    const order = shop.order(undefined, { call: () => answer(status) })
+    const order = shop.order(undefined, { call: readsKey(() => answer(status)) })
     const kind = shop.define((op) => attempts.push(op.attempt) && order(op), SOON)
     for (let n = 0; n < 3; n++) await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
     expect([attempts, (await stateOf(shop))?.unfinished?.failures]).toEqual([[1, 2, 3], failures])
@@ -49,7 +51,7 @@ function outageCases(open: () => Shop): void {
 
   test('parks a job with its own failuresMax, and a webhook that proves the call continues it', async () => {
     const shop = open()
-    const kind = shop.define(shop.order(undefined, { call: () => answer(503) }), { ...SOON, failuresMax: 2 })
+    const kind = shop.define(shop.order(undefined, { call: readsKey(() => answer(503)) }), { ...SOON, failuresMax: 2 })
     for (let n = 0; n < 2; n++) await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
     expect(await stateOf(shop)).toMatchObject({ state: 'parked' })
     await prove(shop)
@@ -62,7 +64,7 @@ function outageCases(open: () => Shop): void {
     const kind = shop.define(
       async (op) => {
         const after = (failures: number) => () => (op.attempt > failures ? 'done' : down())
-        await op.effect('charge', { request: null, delivery: 'keyed', patienceMs: 0, call: after(1) })
+        await op.effect('charge', { request: null, delivery: 'keyed', patienceMs: 0, call: readsKey(after(1)) })
         await op.effect('mail', { request: null, delivery: 'at-least-once', patienceMs: 0, call: after(2) })
         await op.memo('label', after(3))
         await op.transaction('book', after(4))
@@ -97,7 +99,7 @@ function proofCases(open: () => Shop): void {
         await shop.once.admin.resolve(await keyOf(shop), found(proof), ACT)
         return 'own'
       }
-      const kind = shop.define(shop.order(undefined, { call }), SOON)
+      const kind = shop.define(shop.order(undefined, { call: readsKey(call) }), SOON)
       await expect(kind.run(shop.job)).rejects.toBeDefined()
       await kind.run(shop.job, WAITS)
       expect([shop.done, await listed(shop)]).toEqual([['ship'], []])
@@ -129,7 +131,7 @@ function proofCases(open: () => Shop): void {
     async ([delivery, settleAfterMs, calls]) => {
       const shop = open()
       const call: Call = (_, { attempt }) => (attempt === 1 ? answer(503) : 'second')
-      const kind = shop.define(shop.order(undefined, { call, delivery, settleAfterMs }))
+      const kind = shop.define(shop.order(undefined, { call: readsKey(call), delivery, settleAfterMs }))
       await expect(kind.run(shop.job)).rejects.toBeDefined()
       await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
       expect(await listed(shop)).toEqual([])
@@ -193,7 +195,7 @@ function proofCases(open: () => Shop): void {
     const shop = open()
     const call = vi.fn<Call>((_, { attempt }) => answer(attempt === 1 ? 429 : 500))
     const classify = () => (call.mock.calls.length > 1 ? 'storedFailure' : undefined)
-    const kind = shop.define(shop.order(undefined, { call, classify }), SOON)
+    const kind = shop.define(shop.order(undefined, { call: readsKey(call), classify }), SOON)
     await expect(kind.run(shop.job)).rejects.toBeDefined()
     await expect(kind.run(shop.job, WAITS)).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   })
@@ -220,7 +222,7 @@ function cancelCases(open: () => Shop): void {
   test('I11: waits for the call that is under way before it repeats it', async () => {
     const [shop, gate] = [open(), new Gate()]
     const call = vi.fn(() => gate.pass().then(() => answer(429)))
-    const order = shop.order(undefined, { call, patienceMs: 30_000, warnAfterMs: 30_000 })
+    const order = shop.order(undefined, { call: readsKey(call), patienceMs: 30_000, warnAfterMs: 30_000 })
     const kind = shop.define((op) => {
       if (op.fence > 1n) setImmediate(gate.open)
       return order(op)
@@ -238,7 +240,7 @@ function cancelCases(open: () => Shop): void {
     async (which) => {
       const shop = open()
       const call = vi.fn(() => answer(503))
-      const kind = shop.define(shop.order(undefined, { call }))
+      const kind = shop.define(shop.order(undefined, { call: readsKey(call) }))
       await expect(kind.run(shop.job)).rejects.toBeDefined()
       if (which === 'second') await kind.cancel(shop.name)
       await shop.once.admin.cancel(shop.name, { ...ACT, resend: false, dryRun: true })

@@ -1,18 +1,20 @@
 /** A refusal that follows a lost response says nothing about the lost attempt, unless the provider or its profile says so. */
+
 import { expect, test } from 'vitest'
 import { createOnce, type ProviderProfile, providers, type Warning } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
+import { readsKey } from '../../support/reads-key.ts'
 
 /** The first response is lost. The others are 402, and those from `replayedFrom` on are marked as replays. */
 async function decline(provider: ProviderProfile, replayedFrom: number) {
   const warnings: Warning[] = []
   const once = createOnce({ store: memory(), onEvent: (warning) => warnings.push(warning) })
   let calls = 0
-  const call = () => {
+  const call = readsKey(() => {
     calls += 1
     const headers = { 'retry-after': '0', 'idempotent-replayed': String(calls >= replayedFrom) }
     return new Response(null, { status: calls === 1 ? 504 : 402, headers })
-  }
+  })
   const { state } = await once.run({ scope: 'shop', key: 'order-7', payload: null }, async (op) => {
     await op.effect('charge', { request: null, delivery: 'keyed', provider, patienceMs: 600_000, call })
   })

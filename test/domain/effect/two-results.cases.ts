@@ -1,6 +1,8 @@
 /** A call was repeated under one provider key, and two results arrive in different ways. The cases hold on every store. */
+
 import { describe, expect, test } from 'vitest'
 import { found, notApplied, stillUnknown } from '../../../src/index.ts'
+import { readsKey } from '../../support/reads-key.ts'
 import { ACT, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
 import { answer, type Call, keyOf, listed, POLL, prove, SOON, WAITS } from './failure-setup.ts'
 
@@ -17,7 +19,10 @@ interface LateRepeat {
 export async function lateRepeat(shop: Shop, delivery: Delivery, id: string): Promise<LateRepeat> {
   const gate = new Gate()
   const call: Call = (_, { attempt }) => (attempt === 1 ? answer(503) : gate.pass().then(() => id))
-  const kind = shop.define(shop.order(undefined, { call, delivery, settleAfterMs: 0, timeoutMs: 1 }), SOON)
+  const kind = shop.define(
+    shop.order(undefined, { call: readsKey(call), delivery, settleAfterMs: 0, timeoutMs: 1 }),
+    SOON,
+  )
   await expect(kind.run(shop.job)).rejects.toBeDefined()
   await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
   await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()

@@ -1,8 +1,10 @@
 /**
  * A payment that puts a card number into everything that an operation can store, and a search for that number.
  */
+
 import type pg from 'pg'
 import type { CallContext, Op } from '../../../src/index.ts'
+import { readsKey } from '../reads-key.ts'
 
 export const CARD = '4111111111111111'
 
@@ -23,7 +25,12 @@ export async function pay(
     'reserve',
     async ({ tx }) => (await tx.query('select $1::text as card', [card])).rows,
   )
-  const charged = await op.effect('charge', { request: { card }, delivery: 'keyed', patienceMs: 0, call })
+  const charged = await op.effect('charge', {
+    request: { card },
+    delivery: 'keyed',
+    patienceMs: 0,
+    call: readsKey(call),
+  })
   return [memo, row, charged]
 }
 

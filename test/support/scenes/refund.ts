@@ -1,6 +1,8 @@
 /** A handler that books the seat named by its key, and refunds if that seat is taken. */
+
 import type pg from 'pg'
 import type { Op } from '../../../src/index.ts'
+import { readsKey } from '../reads-key.ts'
 
 export const SEATS = 'create table seats (id text primary key)'
 
@@ -10,7 +12,7 @@ export async function bookOrRefund(op: Op<pg.PoolClient>, refund: () => unknown)
     return 'booked'
   } catch (error) {
     if ((error as pg.DatabaseError).code !== '23505') throw error
-    await op.effect('refund', { request: {}, delivery: 'keyed', call: refund })
+    await op.effect('refund', { request: {}, delivery: 'keyed', call: readsKey(refund) })
     return 'refunded'
   }
 }

@@ -21,18 +21,19 @@ beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'effectively-once-compare-'))
   const pool = new pg.Pool({ connectionString: database.url })
   const once = createOnce({ store: postgres(pool) })
-  for (const [effect, id, reference, status] of [
-    ['charge', 'tr_1', 'invoice-1', 'pending'],
-    ['charge', 'tr_2', 'invoice-1', 'pending'],
-    ['charge', 'tr_3', 'invoice-2', 'failed'],
-    ['refund', 're_1', 'invoice-3', 'pending'],
-    ['credit', 're_2', 'invoice-4', 'pending'],
-    ['transfer', 'po_1', 'invoice-5', 'pending'],
+  for (const [effect, id, reference, status, direction] of [
+    ['charge', 'tr_1', 'invoice-1', 'pending', 'in'],
+    ['charge', 'tr_2', 'invoice-1', 'pending', 'in'],
+    ['charge', 'tr_3', 'invoice-2', 'failed', 'in'],
+    ['refund', 're_1', 'invoice-3', 'pending', 'refund'],
+    ['credit', 're_2', 'invoice-4', 'pending', 'in'],
+    ['transfer', 'po_1', 'invoice-5', 'pending', 'out'],
+    ['pay', 'tr_4', 'invoice-6', 'pending', undefined],
   ] as const) {
     await once.run({ scope: 'shop', key: id, payload: null }, (op) =>
       op.effect(effect, {
         request: null,
-        facts: { amount: 900, currency: 'EUR', reference, direction: effect === 'transfer' ? 'out' : undefined },
+        facts: direction === undefined ? { reference } : { amount: 900, currency: 'EUR', reference, direction },
         delivery: 'keyed',
         call: () => ({ id, status }),
         declined: (payment) => payment.status === 'failed',
@@ -86,7 +87,8 @@ test.for<[string, string[], string[]?, string?]>([
   ['an open payment', [PAID, 'tr_1,invoice-1,9.00,requires_action']],
   ['a failed refund of the payment', [PAID, 'tr_1,invoice-1,-9.00,failed']],
   ['a payment that also has a paid row', [PAID, FAILED, 'tr_1,invoice-1,9.00,paid']],
-  ['a refund by its name', ['re_1,invoice-3,9.00,failed'], [], 'refund'],
+  ['a call without a direction', ['tr_4,invoice-6,9.00,failed'], [], 'pay'],
+  ['a refund by its direction', ['re_1,invoice-3,9.00,failed'], [], 'refund'],
   ['a transfer by its direction', ['po_1,invoice-5,9.00,failed'], [], 'transfer'],
   ['a refund by its sign', ['re_2,invoice-4,-9.00,failed'], ['--sign', 'negative'], 'credit'],
 ])('the flag is not advised for %s, and changes nothing', async ([, rows, flags = [], effect]) => {

@@ -32,7 +32,7 @@ beforeAll(async () => {
   const pool = new pg.Pool({ connectionString: database.url })
   const once = createOnce({ store: postgres(pool) })
   for (const n of [1, 2]) {
-    const facts = { amount: 125_000, currency: 'EUR', reference: `order-${n}` }
+    const facts = { amount: 125_000, currency: 'EUR', reference: `order-${n}`, direction: 'in' } as const
     await once.run({ scope: 'orders', key: `${n}`, payload: null }, (op) =>
       op.effect('charge', { request: null, delivery: 'keyed', facts, call: () => ({ id: `ch_${n}` }) }),
     )

@@ -38,7 +38,7 @@ beforeAll(async () => {
   pool = new pg.Pool({ connectionString: database.url })
   const once = createOnce({ store: postgres(pool), quiet: true })
   for (const [n, name] of ['book', 'charge', 'charge', 'pay'].entries()) {
-    const facts = { amount: 1_250, currency: 'EUR', reference: `order-${n}` }
+    const facts = { amount: 1_250, currency: 'EUR', reference: `order-${n}`, direction: 'in' } as const
     const call = () => (name === 'pay' ? Promise.reject(new Error('timeout')) : { charge: { id: `ch_${n}` } })
     const effect = { request: null, delivery: 'at-most-once', patienceMs: 0, facts, call } as const
     await once.run({ scope: 'orders', key: `${n}`, payload: null }, (op) => op.effect(name, effect)).catch(() => {})

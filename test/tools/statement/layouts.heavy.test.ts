@@ -33,7 +33,8 @@ async function compared(ids: readonly string[], text: string, given: Partial<Com
   const once = createOnce({ store: postgres(pool), quiet: true })
   const effect = `effect-${++effects}`
   for (const id of ids) {
-    const facts = { amount: given.sign === 'negative' ? 500 : 2_000, currency: 'EUR', reference: `order-${id}` }
+    const [amount, direction] = given.sign === 'negative' ? ([500, 'refund'] as const) : ([2_000, 'in'] as const)
+    const facts = { amount, currency: 'EUR', reference: `order-${id}`, direction }
     const call = () => (id === 'lost' ? Promise.reject(new Error('lost')) : { id })
     const options = { request: null, delivery: 'at-most-once', patienceMs: 0, facts, call } as const
     await once.run({ scope: effect, key: id, payload: null }, (op) => op.effect(effect, options)).catch(() => {})
