@@ -80,6 +80,7 @@ const MARKET_EVENTS = [
   'in refused',
   'out refused',
   'refund refused',
+  'reversal refused',
   'charge listed',
   'transfer listed',
 ]

@@ -10,7 +10,7 @@ import { type JobEvent, type JobRecord, LOOKS_PROVEN, type StepRecord } from '..
 import { withCancelFlag } from '../../contracts/store/rules/cancel.ts'
 import { ATTEMPT_ENDS } from '../../contracts/store/rules/failure-text.ts'
 import { keyInPayload } from '../../contracts/store/rules/job-key-in-payload.ts'
-import { isEndOfWait } from '../../contracts/store/rules/wait-names.ts'
+import { mayStayAfterSuccess } from '../../contracts/store/rules/uncompensated-steps.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { revealedDetails } from '../../domain/encrypted/error-text.ts'
 import { outcomePlace, payloadPlace, stepPlace } from '../../domain/job/encrypted.ts'
@@ -116,7 +116,7 @@ export async function show(
   const job = await store.jobs.find(id)
   const live = job ?? (await peek(store, id, 'partition' in reference ? reference.partition : undefined))
   const steps = await store.jobs.steps(id, { mayBeStale: true })
-  const mayHaveLeft = live === undefined || live.state === 'rejected' || steps.some(isEndOfWait)
+  const mayHaveLeft = live === undefined || live.state === 'rejected' || steps.some(mayStayAfterSuccess)
   const [left] = mayHaveLeft ? await leftStepsOf(store.jobs).operations([id]) : []
   const refused = mayHaveLeft ? await refusedJobsOf(store.jobs).find(id) : undefined
   const kept = left ?? refused

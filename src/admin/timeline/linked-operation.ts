@@ -10,7 +10,7 @@ import type { RefusedEntry } from '../../contracts/store/effect/refused-work.ts'
 import type { UnaccountedEffect } from '../../contracts/store/effect/unaccounted-calls.ts'
 import type { Relatives } from '../../contracts/store/job/family.ts'
 import type { JobEvent, JobRecord, StepRecord } from '../../contracts/store/job/job-store.ts'
-import { isEndOfWait } from '../../contracts/store/rules/wait-names.ts'
+import { mayStayAfterSuccess } from '../../contracts/store/rules/uncompensated-steps.ts'
 import { withReadableErrors } from '../../domain/encrypted/error-text.ts'
 import { pathOf } from '../../domain/job/step/failure-rows.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
@@ -67,7 +67,7 @@ export async function readLinkedOperation(
     mayHaveSteps ? store.jobs.history(id) : [],
     inspector?.audit(id),
   ])
-  const mayHaveLeft = (mayHaveSteps && record.state === 'rejected') || rows.some(isEndOfWait)
+  const mayHaveLeft = (mayHaveSteps && record.state === 'rejected') || rows.some(mayStayAfterSuccess)
   const listed = mayHaveLeft ? await leftStepsOf(store.jobs).listed({ id }) : []
   const wasRerun = acts.some(({ act }) => act === 'operation.rerun')
   const [member] = (wasRerun ? await store.jobs.families?.members([id]) : undefined) ?? []

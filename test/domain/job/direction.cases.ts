@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { type CallFacts, type LiveOp, rejected } from '../../../src/index.ts'
 import { meaningless, misleading } from '../../support/step-names.ts'
 import type { Shop } from './cancel/cancel.cases.ts'
-import { call, cancelAfter, idOf, inOrder, listed, MONEY, undo } from './ending/left.cases.ts'
+import { call, cancelAfter, idOf, inOrder, listed, undo } from './ending/left.cases.ts'
 import { orderOf, type Refund, refundOf, workAll } from './refund-shop.ts'
 import { charge } from './step/undo.cases.ts'
 import { DAY_MS } from './wait/wait.cases.ts'
@@ -11,13 +11,16 @@ import { DAY_MS } from './wait/wait.cases.ts'
 type Op = LiveOp<unknown>
 type Step = (op: Op) => unknown
 
-const moves = (direction: CallFacts['direction'], amount = 4200) => ({ facts: { amount, currency: 'EUR', direction } })
+const moves = (direction: CallFacts['direction'], amount = 4200): { facts: CallFacts | undefined } => ({
+  facts: direction && { amount, currency: 'EUR', direction },
+})
 const refusal = (status: number) => ({ call: () => Response.json({}, { status }) })
 const caught = (step: (op: Op) => Promise<unknown>) => (op: Op) => step(op).catch(() => null)
 const write = (name: string) => (op: Op) => op.transaction(name, () => {})
 const wait = (op: Op) => op.waitFor('paid', { timeoutMs: DAY_MS })
 const look = call('look', { delivery: 'at-least-once' })
 const reject = () => rejected('NO')
+const UNDECLARED = moves(undefined)
 const OPENS = { ...moves('in'), delivery: 'at-least-once' }
 const [IN, OUT] = [call('a', moves('in')), call('b', moves('out'))]
 
@@ -41,8 +44,8 @@ export function directionCases(openShop: () => Shop): void {
     ['transfer', 'out', 'parked'],
     ['erstattung', 'refund', 'parked'],
     ['charge-non-refundable', 'in', 'rejected'],
-    ['payout', undefined, 'parked'],
-    ['transfer', undefined, 'rejected'],
+    ['transfer', 'reversal', 'parked'],
+    ['charge', undefined, 'parked'],
   ] as const)('after a 402 for "%s" with the direction %s the job is %s', async ([name, direction, state]) => {
     const shop = open()
     await orderOf(shop, call(name, { ...moves(direction), ...refusal(402) }), { whenRefused: 'park' }).add(null)
@@ -55,7 +58,7 @@ export function directionCases(openShop: () => Shop): void {
     ['a refund', 'parked', call('b', moves('refund'))],
     ['a charge', 'rejected', IN],
     ['a refused transfer', 'rejected', caught(call('b', { ...moves('out'), ...refusal(400) }))],
-    ['an undeclared payout', 'rejected', call('payout', MONEY)],
+    ['an undeclared payout', 'rejected', call('payout')],
   ])('a 402 for money that comes in after %s leaves the job %s', async ([, state, before]) => {
     const shop = open()
     const handler = inOrder(before, call('c', { ...moves('in'), ...refusal(402) }))
@@ -65,7 +68,10 @@ export function directionCases(openShop: () => Shop): void {
   })
 
   test.for<[string, Step[], string[]]>([
-    ['a reversal undoes a transfer', [OUT, undo('u', call('c', moves('in')))], []],
+    ['a reversal undoes a transfer', [OUT, undo('u', call('c', moves('reversal')))], []],
+    ['money that comes in undoes a transfer', [OUT, undo('u', call('c', moves('in')))], []],
+    ['a reversal refunds no charge', [IN, undo('u', call('c', moves('reversal')))], ['a cancelled']],
+    ['a ticket undoes no transfer', [OUT, undo('u', call('c'))], ['b cancelled']],
     ['a refund undoes no transfer', [IN, OUT, undo('u', call('c', moves('refund')))], ['b cancelled']],
     ['a fee refunds no charge', [IN, undo('u', call('refund', moves('in')))], ['a cancelled']],
     ['a refund needs no amount', [undo('u', call('c', { facts: { direction: 'refund' } })), IN], []],
@@ -83,18 +89,31 @@ export function directionCases(openShop: () => Shop): void {
   test.for<[string, object, Step, boolean]>([
     ['only looks at a charge', moves('in'), look, true],
     ['only looks at an opened payment', OPENS, look, false],
-    ['only looks at an undeclared charge', MONEY, look, false],
+    ['only looks at an undeclared charge', UNDECLARED, look, false],
     ['looks and writes a note', moves('in'), inOrder(look, write('refund-pending')), true],
     ['makes no call', moves('in'), write('x'), false],
-    ['notes a refused refund', MONEY, inOrder(caught(call('x', { ...MONEY, ...refusal(400) })), write('refund')), true],
+    [
+      'notes a refused refund',
+      OPENS,
+      inOrder(caught(call('x', { ...moves('refund'), ...refusal(400) })), write('refund')),
+      true,
+    ],
+    ['makes an undeclared call', moves('in'), call('refund'), true],
     [
       'refunds, and its mail is refused',
-      MONEY,
-      inOrder(call('refund'), caught(call('refund-mail', refusal(400)))),
+      moves('in'),
+      inOrder(call('x', moves('refund')), caught(call('mail', { mayStay: true, ...refusal(400) }))),
+      false,
+    ],
+    [
+      'refunds after a refused void',
+      moves('in'),
+      inOrder(caught(call('void', refusal(400))), call('x', moves('refund'))),
       false,
     ],
     ['takes a fee for a charge', moves('in'), call('refund', moves('in')), true],
-    ['reverses a transfer', moves('out'), call('x', moves('in')), false],
+    ['reverses a transfer', moves('out'), call('x', moves('reversal')), false],
+    ['takes a transfer back in', moves('out'), call('x', moves('in')), false],
     ['only looks at a transfer', moves('out'), look, true],
   ])('a refund job that %s is listed or not', async ([, paid, handler, isListed]) => {
     const shop = open()
@@ -144,8 +163,7 @@ export function directionCases(openShop: () => Shop): void {
   })
 
   test.for([
-    [undefined, 'in', 'succeeded'],
-    ['in', undefined, 'succeeded'],
+    ['in', 'in', 'succeeded'],
     ['in', 'out', 'parked'],
   ] as const)('a deploy that changes a request, and %s to %s, leaves its job %s', async ([before, after, state]) => {
     const shop = open()
@@ -199,8 +217,9 @@ export function directionCases(openShop: () => Shop): void {
 
   test.for<[string, object, object, number]>([
     ['two refunds', moves('refund'), moves('refund'), 1],
-    ['a void and a refund', {}, moves('refund'), 2],
-    ['a room and a flight', {}, {}, 2],
+    ['an undeclared call and a refund', {}, moves('refund'), 1],
+    ['a void that may stay and a refund', { mayStay: true }, moves('refund'), 2],
+    ['a room and a flight that may stay', { mayStay: true }, { mayStay: true }, 2],
   ])('the undos of two calls with one id are %s', async ([, one, other, count]) => {
     const shop = open()
     const [first, second] = [refundOf(shop, sends(shop, one)), refundOf(shop, sends(shop, other), 'new')]

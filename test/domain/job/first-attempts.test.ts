@@ -41,7 +41,7 @@ async function afterBooking(status: string, then: (op: LiveOp<unknown>, intent: 
   await kind.start(JOB)
   await kind.signal(JOB, 'paid', true)
   await kind.run(JOB)
-  return said('payment-not-final')
+  return said('call-unaccounted')
 }
 
 test.for(['requires_action', 'processing'])('booking an intent that is %s points to op.waitFor', async (status) => {
@@ -59,7 +59,7 @@ test.for([
     await op.transaction('book', () => intent.id)
   }
   await once.define('pay', { handler }).run(JOB)
-  expect(said('payment-not-final')).toMatch(
+  expect(said('call-unaccounted')).toMatch(
     /a PaymentIntent that is not paid \(requires_action\).*Book only "succeeded"/,
   )
 })

@@ -5,6 +5,7 @@ import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { type LiveOp, rejected } from '../../../src/index.ts'
 import { appOn, job } from '../lifecycle/work.cases.ts'
+import { sendingKey } from './sending-key.ts'
 
 type Op = LiveOp<unknown>
 type Delivery = 'at-most-once' | 'at-least-once' | 'keyed'
@@ -28,11 +29,11 @@ function scene() {
     op.effect(name, {
       request: null,
       delivery,
-      async call() {
+      call: sendingKey(async () => {
         calls.push(name)
         await answer?.()
         return 'sent'
-      },
+      }),
     })
   const failsOnce = (name: string, delivery: Delivery, status: number) => (op: Op) =>
     send(op, name, delivery, async () => {

@@ -7,6 +7,7 @@ import { eventually } from '../../support/eventually.ts'
 import { LEASE_MS, SCOPE } from '../../support/scenes/charge.ts'
 import type { JobSetup } from '../../support/scenes/jobs.ts'
 import { test } from './own-setup.ts'
+import { sendingKey } from './sending-key.ts'
 
 function latch() {
   let open = () => {}
@@ -29,10 +30,10 @@ function charging(setup: JobSetup, delivery: Delivery, call: (nth: number) => Pr
           request: null,
           delivery,
           settleAfterMs: 0,
-          call: () => {
+          call: sendingKey(() => {
             calls.made += 1
             return call(calls.made)
-          },
+          }),
           ...(delivery === 'reconciled' ? { reconcile: () => notApplied() } : {}),
         }),
       { leaseMs: LEASE_MS },

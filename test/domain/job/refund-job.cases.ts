@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { found, type LiveOp, notApplied, rejected } from '../../../src/index.ts'
 import { passTime } from '../../../tools/testing/pass-time.ts'
 import { ACT, Gate, type Shop } from './cancel/cancel.cases.ts'
-import { call, inOrder, listed, MONEY, undo } from './ending/left.cases.ts'
+import { call, inOrder, listed, MONEY_BACK, undo } from './ending/left.cases.ts'
 import { orderOf, type Refund, refundOf, workAll } from './refund-shop.ts'
 import { charge } from './step/undo.cases.ts'
 import { DAY_MS } from './wait/wait.cases.ts'
@@ -16,20 +16,26 @@ const wait = (op: Op) => op.waitFor('paid', { timeoutMs: DAY_MS })
 const nap = (op: Op) => op.sleep('nap', DAY_MS)
 const look = call('look', { delivery: 'at-least-once' })
 const reject = () => rejected('NO')
-const half = { facts: { ...MONEY.facts, amount: MONEY.facts.amount / 2 } }
-const refused = call('refund', { call: () => Response.json({}, { status: 400 }) })
+const half = { facts: { ...MONEY_BACK.facts, amount: MONEY_BACK.facts.amount / 2 } }
+/** It only opens the payment, so a look may find that nothing was paid. */
+const opensA = (op: Op, refund: Refund) => charge(refund, { delivery: 'at-least-once' })(op).then(reject)
+const INVALID = { call: () => Response.json({}, { status: 400 }) }
+const refused = call('refund', { ...MONEY_BACK, ...INVALID })
+const credit = (op: Op) => op.transaction('refund', () => {})
 
 const REFUNDS = {
-  refunds: inOrder(look, call('createRefund')),
-  'refunds later': inOrder(look, nap, call('give-back', MONEY)),
-  'credits a wallet': inOrder(look, (op) => op.transaction('refund', () => {})),
+  refunds: inOrder(look, call('give-back', { facts: { direction: 'refund' } })),
+  'refunds later': inOrder(look, nap, call('give-back', MONEY_BACK)),
+  'credits a wallet': credit,
+  'looks and writes': inOrder(look, credit),
+  'makes an undeclared call': call('refund'),
+  'catches the refusal of an undeclared call': (op: Op) => call('x', INVALID)(op).catch(() => null),
   'refunds in two parts': inOrder(call('first', half), call('second', half)),
   'refunds too little': call('refund', half),
   'is refused': refused,
   'catches a refusal': (op: Op) => refused(op).catch(() => null),
   'is declined': (op: Op) => call('refund', { declined: () => true })(op).catch(reject),
   'looks once': look,
-  'looks with the amount': call('look', { ...MONEY, delivery: 'at-least-once' }),
   'looks with a key': inOrder(call('close'), call('check-refundable'), call('refund-mail', { mayStay: true })),
   'looks and naps': inOrder(look, nap),
   rejects: reject,
@@ -50,7 +56,10 @@ const STORIES: readonly (readonly [keyof typeof REFUNDS, string, string])[] = [
   ['catches a refusal', 'work', `succeeded, ${UNDONE}`],
   ['is declined', 'work', `rejected, ${UNDONE}`],
   ['refunds', 'cancel work', `rejected, ${UNDONE}`],
-  ['looks with the amount', 'A work', `succeeded, ${LISTED}`],
+  ['looks and writes', 'A work', `succeeded, ${LISTED}`],
+  ['makes an undeclared call', 'A work', `succeeded, ${LISTED}`],
+  ['makes an undeclared call', 'work A', 'succeeded, throws notRefunded'],
+  ['catches the refusal of an undeclared call', 'work', `succeeded, ${UNDONE}`],
   ['rejects', 'work', `rejected, ${UNDONE}`],
   ['looks once', 'work', 'succeeded'],
   ['looks once', 'work A A', 'succeeded, throws notRefunded, throws notRefunded'],
@@ -84,7 +93,6 @@ export function refundJobCases(open: () => Shop): void {
   }
 
   test.for(STORIES)('that %s, after "%s": %s', async ([handler, story, end]) => {
-    const opensA = (op: Op, refund: Refund) => charge(refund)(op).then(reject)
     const { shop, refund, kind, key, ofA } = shopWith(opensA, REFUNDS[handler])
     const { admin } = shop.once
     await kind.run(kind.job(null))
@@ -123,7 +131,6 @@ export function refundJobCases(open: () => Shop): void {
 
   test('lists a payment that arrives between its last look and its end', async () => {
     const gate = new Gate()
-    const opensA = (op: Op, refund: Refund) => charge(refund)(op).then(reject)
     const { shop, kind, key, ofA } = shopWith(
       opensA,
       inOrder(look, () => gate.pass()),
@@ -175,9 +182,9 @@ export function refundJobCases(open: () => Shop): void {
 
   test.for<[string, (op: Op, other: Refund, made: object) => unknown]>([
     ['an undo with another kind', (op, other, made) => charge(other, made)(op)],
-    ['a refund in a step', (op, _other, made) => call('refund', made)(op)],
-    ['a caught refund', (op, _other, made) => Promise.resolve(call('refund', made)(op)).catch(() => {})],
-    ['a refund in a compensation', (op, _other, made) => undo('back', call('back', { ...MONEY, ...made }))(op)],
+    ['a refund in a step', (op, _other, made) => call('x', { ...MONEY_BACK, ...made })(op)],
+    ['a caught refund', (op, _other, made) => call('x', { ...MONEY_BACK, ...made })(op).catch(() => {})],
+    ['a refund in a compensation', (op, _other, made) => undo('back', call('back', { ...MONEY_BACK, ...made }))(op)],
   ])('stays the only one: %s is refused before the payment is read', async ([, act]) => {
     const made = { call: () => shop.apply('called') }
     const { shop, kind, key } = shopWith((op, _refund, other) => inOrder(() => act(op, other, made), reject)(op))

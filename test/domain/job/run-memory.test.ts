@@ -109,11 +109,11 @@ test('I10: changes that an attempt makes to its request are not sent by the next
   const outcome = await w.once.run({ scope: 'invoice', key: 'frozen', payload: null }, (op) =>
     op.effect('charge', {
       request: { lines: [100] },
-      call: (request: { lines: number[] }) => {
+      call: (request: { lines: number[] }, { idempotencyKey }) => {
         sent.push(request.lines.length)
         request.lines.push(1)
         if (sent.length === 1) throw Object.assign(new Error('busy'), { status: 503 })
-        return { id: 'c1' }
+        return { id: 'c1', idempotencyKey }
       },
       delivery: 'keyed',
       provider: 'stripeV1',

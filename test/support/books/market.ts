@@ -108,9 +108,7 @@ export class Market {
         const order = orderOf(ref)
         this.#crashes.follow(op.id, order)
         for (const [role, amount] of Object.entries({ charge: PRICE, ...SHARES })) {
-          // A handler that returns `rejected()` answers for what it leaves.
-          const mayForget = role !== 'charge' && !order.has('soldOut')
-          const way = order.pick(`way back of ${role}`, ['job', 'steps', 'steps', mayForget ? 'none' : 'job'])
+          const way = order.pick(`way back of ${role}`, ['job', 'steps', 'steps', 'none'])
           this.#payments.set(`${op.id} ${nameOf(role)}`, `${ref}/${role}`)
           const call = this.#call({ order, role, amount, direction: role === 'charge' ? 'in' : 'out' })
           await op.effect(nameOf(role), way === 'job' ? { ...call, undo } : call)
@@ -144,7 +142,12 @@ export class Market {
     const share = SHARES[returns as keyof typeof SHARES]
     const choices = returns === 'charge' ? [[PRICE], [6_000, 4_000], [9_900]] : [[share], [share], [share - 400]]
     for (const [at, amount] of order.pick(`parts of ${returns}`, choices).entries())
-      await send({ role: `${returns}-back-${at}`, direction: returns === 'charge' ? 'refund' : 'in', amount, returns })
+      await send({
+        role: `${returns}-back-${at}`,
+        direction: returns === 'charge' ? 'refund' : 'reversal',
+        amount,
+        returns,
+      })
   }
 
   /** The provider refuses with a 402, whichever way the money moves, and repeats its answer to a key. */
@@ -197,9 +200,10 @@ export class Market {
           order.faults.add(`${role}: ${restOf(role)} are left, and it is listed ${causesOf(role).length} times`)
       }
       const fees = total(({ role }) => role === 'fee')
-      const moneyIn = total(({ direction }) => direction === 'in')
+      const comesIn = ({ direction }: Movement) => direction === 'in' || direction === 'reversal'
+      const moneyIn = total(comesIn)
       const kept = fees + sum(this.#lines.filter((line, at) => line.order === order && committed.has(at)))
-      const moneyOut = total(({ direction }) => direction !== 'in')
+      const moneyOut = total((one) => !comesIn(one))
       const open = sum(listed.map((role) => ({ amount: role === 'charge' ? restOf(role) : -restOf(role) })))
       if (moneyIn !== kept + moneyOut + open)
         order.faults.add(`in ${moneyIn}, kept ${kept}, paid out or refunded ${moneyOut}, listed ${open}`)

@@ -46,12 +46,13 @@ export class Steps {
     const added = order.has('changedRequest') && isDeployed && { description: 'Ticket' }
     const isShortRefund = fields.refunds !== undefined && order.has('shortRefund')
     const amount = isShortRefund ? 4_000 : fields.cents
+    const direction = fields.refunds !== undefined ? 'refund' : amount === undefined ? undefined : 'in'
     let calls = 0
     return {
       request: { ...fields, ...added, ...order.job(this.#edition).payload },
       delivery: order.delivery === 'keyed with reconcile' ? 'keyed' : order.delivery,
       provider: 'stripeV1',
-      facts: amount === undefined ? undefined : { amount, currency: 'EUR', reference: order.ref },
+      facts: direction && { direction, reference: order.ref, ...(amount !== undefined && { amount, currency: 'EUR' }) },
       timeoutMs: LONG_MS,
       settleAfterMs: SETTLE_MS,
       patienceMs: this.#patienceMs,

@@ -7,6 +7,7 @@
 import type { LeftCause, UnaccountedEffect } from '../effect/unaccounted-calls.ts'
 import { type NewStep, REJECTION_POSITION } from '../job/job-store.ts'
 import type { StepRow } from './step-row-transitions.ts'
+import { isEndOfWait } from './wait-names.ts'
 
 export type LeftEntry = Pick<UnaccountedEffect, 'effect' | 'providerKey' | 'applied' | 'cause'>
 
@@ -29,4 +30,9 @@ export function leftEntries(id: string, steps: readonly StepRow[], unjudged?: Le
 /** Whether it is a call of the handler that a rejection has to answer for. */
 export function mustNotStay({ position, effect }: Pick<NewStep, 'position' | 'effect'>): boolean {
   return position < REJECTION_POSITION && effect !== undefined && effect.delivery !== 'at-least-once' && !effect.mayStay
+}
+
+/** A signal, or a call that may have returned an open payment. */
+export function mayStayAfterSuccess(step: { readonly type: string; readonly position: number }): boolean {
+  return step.type === 'effect' || isEndOfWait(step)
 }

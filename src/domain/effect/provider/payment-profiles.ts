@@ -34,6 +34,7 @@ const STRIPE_PAYMENT_INTENT: PaymentObject = {
   title: 'PaymentIntent',
   idPrefix: 'pi_',
   paidStatus: 'succeeded',
+  heldStatus: 'requires_capture',
   openStatuses: ['requires_action', 'processing'],
   statusFields: ['status', 'client_secret', 'next_action', 'amount_received'],
 }
@@ -216,6 +217,7 @@ export const mollie: ProviderProfile = {
     title: 'Mollie payment',
     idPrefix: 'tr_',
     paidStatus: 'paid',
+    heldStatus: 'authorized',
     openStatuses: ['open', 'pending'],
     statusFields: ['status', '_links'],
   },

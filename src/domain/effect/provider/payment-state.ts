@@ -14,6 +14,8 @@ export interface PaymentState {
   readonly status: string
   /** It can still succeed or fail. */
   readonly isOpen: boolean
+  /** It has neither taken nor reserved money, like a new checkout. */
+  readonly isUnpaid: boolean
   readonly object: PaymentObject
 }
 
@@ -25,5 +27,7 @@ export function paymentStateOf(result: unknown): PaymentState | undefined {
   const { id, status } = result as Record<string, unknown>
   if (typeof id !== 'string' || typeof status !== 'string') return undefined
   const object = PAYMENT_OBJECTS.find(({ idPrefix }) => id.startsWith(idPrefix))
-  return object && { id, status, isOpen: object.openStatuses.includes(status), object }
+  if (object === undefined) return undefined
+  const isUnpaid = status !== object.paidStatus && status !== object.heldStatus
+  return { id, status, isOpen: object.openStatuses.includes(status), isUnpaid, object }
 }

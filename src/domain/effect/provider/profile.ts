@@ -107,6 +107,8 @@ export interface PaymentObject {
   readonly title: string
   readonly idPrefix: string
   readonly paidStatus: string
+  /** The money is reserved, and waits for its capture. */
+  readonly heldStatus: string
   /** In these states the payment can still succeed or fail. */
   readonly openStatuses: readonly string[]
   /** A handler that reads one of these knows that the payment may be open. Copying or returning the object reads them too. */

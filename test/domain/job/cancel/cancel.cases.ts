@@ -19,6 +19,7 @@ import {
   type Warning,
 } from '../../../../src/index.ts'
 import { keyOf } from '../../../support/scenes/card.ts'
+import { sendingKey } from '../sending-key.ts'
 
 export const ACT = { actor: 'ada', reason: 'the customer called' }
 export const CANCELLED = { state: 'rejected', rejection: { code: 'CANCELLED' } } as const
@@ -70,10 +71,14 @@ export class Shop {
   /** Charges, does `between`, and ships. */
   order(between: Handler = () => {}, charge: Charge = {}): Handler {
     return async (op) => {
-      const call = () => this.apply('charge')
-      const id = await op.effect('charge', { request: null, delivery: 'keyed', patienceMs: 0, call, ...charge })
+      const call = sendingKey(charge.call ?? (() => this.apply('charge')))
+      const id = await op.effect('charge', { request: null, delivery: 'keyed', patienceMs: 0, ...charge, call })
       op.onRejected('refund', () =>
-        op.effect('refund', { request: id, delivery: 'keyed', call: (of) => this.apply(`refund of ${of}`) }),
+        op.effect('refund', {
+          request: id,
+          delivery: 'keyed',
+          call: sendingKey((of) => this.apply(`refund of ${of}`)),
+        }),
       )
       await between(op)
       return await op.transaction('ship', () => this.apply('ship'))

@@ -2,10 +2,10 @@
 import { expect, test } from 'vitest'
 import { notApplied, rejected } from '../../../../src/index.ts'
 import { ACT, CANCELLED, down, type Shop } from '../cancel/cancel.cases.ts'
-import { call, idOf, inOrder, listed, MONEY, undo } from './left.cases.ts'
+import { call, idOf, inOrder, listed, MONEY, MONEY_BACK, undo } from './left.cases.ts'
 
 const NO_ANSWER = Object.assign(new Error('no answer'), { status: 503 })
-const DEARER = { facts: { amount: 4900, currency: 'EUR' } }
+const DEARER = { facts: { ...MONEY.facts, amount: 4900 } }
 
 export function changedCases(open: () => Shop): void {
   test('with equal facts, a charged operation goes forward', async () => {
@@ -21,7 +21,7 @@ export function changedCases(open: () => Shop): void {
     ['no facts', {}, {}],
   ])('with %s it does not go forward; a cancel refunds, and a person checks that', async (_name, before, after) => {
     const shop = open()
-    const refund = undo('refund', call('refund', { call: () => shop.apply('refund') }))
+    const refund = undo('refund', call('refund', { ...MONEY_BACK, call: () => shop.apply('refund') }))
     await expect(shop.once.run(shop.job, inOrder(call('charge', before), refund, down))).rejects.toThrow()
     const deployed = () => shop.once.run(shop.job, inOrder(call('charge', { ...after, request: 'new' }), refund))
     await expect(deployed()).rejects.toMatchObject({ code: 'STEP_CHANGED' })
@@ -68,8 +68,10 @@ export function changedCases(open: () => Shop): void {
     const send = (request: unknown, { idempotencyKey }: { idempotencyKey: string }) =>
       sent.push([request, idempotencyKey]) === 1 ? Promise.reject(NO_ANSWER) : 'refunded'
     const release = (request: string) =>
-      inOrder(call('charge', { ...MONEY, request }), undo('refund', call('refund', { request, call: send })), () =>
-        rejected('no'),
+      inOrder(
+        call('charge', { ...MONEY, request }),
+        undo('refund', call('refund', { ...MONEY_BACK, request, call: send })),
+        () => rejected('no'),
       )
     await expect(shop.once.run(shop.job, release('old'))).rejects.toBe(NO_ANSWER)
     expect(await shop.once.run(shop.job, release('new'))).toMatchObject({ rejection: 'no' })

@@ -15,6 +15,7 @@ import { lateRepeat } from '../../effect/two-results.cases.ts'
 import { ACT, down, Shop } from '../cancel/cancel.cases.ts'
 import { changedCases } from './changed.cases.ts'
 import { call, cancelAfter, idOf, inOrder, leftCases, listed, MONEY } from './left.cases.ts'
+import { moneyCases } from './money.cases.ts'
 
 const LONG_AGO = new Date('2020-01-01')
 let setup: JobSetup
@@ -32,6 +33,7 @@ afterAll(async () => {
 function allCases(store: () => unknown, expire: (id: string) => Promise<unknown>, isEncrypted = false): void {
   const open = () => new Shop(store() as Store<unknown>, isEncrypted)
   leftCases(open)
+  moneyCases(open)
   changedCases(open)
 
   test('the purge spares an expired operation while its call is listed', async () => {
@@ -81,6 +83,14 @@ async function cli(...words: string[]): Promise<string> {
   const io = { out: print, err: print, env: { DATABASE_URL: setup.url }, cwd: import.meta.dirname, signal }
   return `${await run(words, '0.0.0', io)} ${lines.join('\n')}`
 }
+
+test('the list has the order and the amount of an open payment that was booked', async () => {
+  await pool.query('delete from effectively_once.unaccounted')
+  const shop = new Shop(postgres(pool) as Store<unknown>)
+  const opens = call('charge', { ...MONEY, call: () => ({ id: 'pi_1', status: 'requires_action' }) })
+  await shop.define(inOrder(opens, (op) => op.transaction('book', () => {}))).run(shop.job)
+  expect(await cli('list')).toContain(`${shop.name.key}, 42.00 EUR`)
+})
 
 test('the command names the order of a listed call, and closes the calls of an effect or of an operation', async () => {
   await pool.query('delete from effectively_once.unaccounted')

@@ -4,20 +4,22 @@ import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
 import { type EffectOptions, type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
 import { ACT, down, Gate, type Shop } from '../cancel/cancel.cases.ts'
+import { sendingKey } from '../sending-key.ts'
 
 type Op = LiveOp<unknown>
 type Step = (op: Op) => unknown
 type More = Partial<EffectOptions<unknown, unknown>>
 
-export const MONEY = { facts: { amount: 4200, currency: 'EUR' } }
+export const MONEY = { facts: { amount: 4200, currency: 'EUR', direction: 'in' } } as const
+export const MONEY_BACK = { facts: { amount: 4200, currency: 'EUR', direction: 'refund' } } as const
 const MAIL = { delivery: 'at-least-once' } as const
 const refusal = (status: number, code: string) => ({ call: () => Response.json({ error: { code } }, { status }) })
 const DECLINED = refusal(402, 'card_declined')
 const INVALID = refusal(400, 'parameter_missing')
 
 export function call(name: string, more: More = {}): (op: Op) => Promise<unknown> {
-  const usual = { request: null, delivery: 'keyed', provider: 'stripeV1', patienceMs: 0, call: () => name } as const
-  return (op) => op.effect(name, { ...usual, ...more })
+  const usual = { request: null, delivery: 'keyed', provider: 'stripeV1', patienceMs: 0 } as const
+  return (op) => op.effect(name, { ...usual, ...more, call: sendingKey(more.call ?? (() => name)) })
 }
 
 /** Runs the steps one after the other. */
@@ -43,7 +45,7 @@ const together =
     Promise.all(steps.map((step) => step(op)))
 const soldOut = () => rejected('sold out')
 const CHARGE = call('charge', MONEY)
-const REFUND = undo('refund', call('refund'))
+export const REFUND: Step = undo('refund', call('refund', MONEY_BACK))
 
 export const idOf = ({ name }: Shop): string => identify(name.scope, name.key).id
 
@@ -75,24 +77,31 @@ const AFTER_CANCEL: readonly [string, Step[], string[]][] = [
   ['one refund for two charges', [call('voucher', MONEY), CHARGE, REFUND], ['voucher']],
   [
     'one work with both refunds',
-    [call('voucher', MONEY), CHARGE, undo('both', call('one', MONEY), call('two', MONEY))],
+    [call('voucher', MONEY), CHARGE, undo('both', call('one', MONEY_BACK), call('two', MONEY_BACK))],
     [],
   ],
   [
     'a work that refunds one of two charges, and writes',
-    [call('voucher', MONEY), CHARGE, undo('one', call('mail'), call('refund'))],
+    [call('voucher', MONEY), CHARGE, undo('one', call('mail'), call('refund', MONEY_BACK))],
     ['voucher'],
   ],
   ['an earlier work that also writes', [call('hold'), undo('free', call('free'), call('mail')), CHARGE], ['charge']],
-  ['a later work that also refunds', [CHARGE, call('hold'), undo('both', call('refund'), call('free'))], []],
-  ['a work that voids the charge', [CHARGE, undo('void', call('void'))], []],
+  [
+    'a later work that also refunds',
+    [CHARGE, call('hold'), undo('both', call('refund', MONEY_BACK), call('free'))],
+    [],
+  ],
+  ['a work that voids the charge', [CHARGE, undo('void', call('void', { facts: { direction: 'refund' } }))], []],
+  ['a work that only opens a ticket', [CHARGE, undo('undo', call('ticket'))], ['charge']],
+  ['a ticket that is named like a refund', [CHARGE, undo('refund', call('refund'))], ['charge']],
+  ['an undeclared call that undoes another', [call('hold'), undo('free', call('free'))], []],
   ['a refund in the first of two branches', [together(inOrder(CHARGE, REFUND), call('voucher', MONEY))], ['voucher']],
   ['a refund in the second of two branches', [together(call('voucher', MONEY), inOrder(CHARGE, REFUND))], ['voucher']],
 ]
 
 const BY_ITSELF: readonly [string, Step[], string[]][] = [
   ['a success', [CHARGE], []],
-  ["the handler's own rejection", [CHARGE, soldOut], []],
+  ["the handler's own rejection after a call without money", [call('customer'), soldOut], []],
   [
     'a refund whose refusal is caught',
     [call('pay'), undo('back', (op) => call('back', INVALID)(op).catch(() => {})), soldOut],
@@ -109,8 +118,9 @@ const BY_ITSELF: readonly [string, Step[], string[]][] = [
   ['a refusal after a refundable charge', [CHARGE, REFUND, call('ship', INVALID)], []],
 ]
 
-const money = (name: string, amount: number, currency = 'EUR') => call(name, { facts: { amount, currency } })
-const VOUCHER = money('voucher', 1000)
+const money = (name: string, amount: number, currency = 'EUR') =>
+  call(name, { facts: { amount, currency, direction: 'refund' } })
+const VOUCHER = call('voucher', { facts: { ...MONEY.facts, amount: 1000 } })
 
 const AMOUNTS: readonly [string, Step[], string[]][] = [
   ['one cent less', [CHARGE, undo('back', money('refund', 4199))], ['charge']],
@@ -126,7 +136,12 @@ const AMOUNTS: readonly [string, Step[], string[]][] = [
   ],
   [
     'a part, and the refund of a call without an amount',
-    [call('voucher'), undo('one', money('one', 1000)), CHARGE, undo('two', money('two', 4000))],
+    [
+      call('voucher', { facts: { direction: 'in' } }),
+      undo('one', money('one', 1000)),
+      CHARGE,
+      undo('two', money('two', 4000)),
+    ],
     ['charge'],
   ],
   ['a payment that may stay', [call('fee', { ...MONEY, mayStay: true }), undo('back', money('refund', 1))], []],
@@ -189,7 +204,7 @@ export function leftCases(open: () => Shop): void {
   test("a cancel during the compensation leaves the handler's own decision as it is", async () => {
     const shop = open()
     const handler = inOrder(
-      call('fee', MONEY),
+      call('customer'),
       write('hold'),
       undo('free', (op) => op.fence === 1n && down()),
       soldOut,
@@ -211,7 +226,7 @@ export function leftCases(open: () => Shop): void {
         ...after,
       ),
     )
-    const refund = undo('refund', (op) => op.fence === 1n && down(), call('refund'))
+    const refund = undo('refund', (op) => op.fence === 1n && down(), call('refund', MONEY_BACK))
     const handler = inOrder(CHARGE, refund, (op) => seats(op).catch(() => void setImmediate(gate.open)), soldOut)
     await expect(run(shop, handler)).rejects.toThrow()
     await run(shop, handler)
@@ -220,7 +235,7 @@ export function leftCases(open: () => Shop): void {
 
   test('a handler that has waited for all siblings has decided on them', async () => {
     const shop = open()
-    await run(shop, (op) => Promise.allSettled([write('first', down)(op), CHARGE(op)]).then(soldOut))
+    await run(shop, (op) => Promise.allSettled([write('first', down)(op), call('second')(op)]).then(soldOut))
     expect(await listed(shop)).toEqual([])
   })
 
@@ -300,23 +315,24 @@ export function leftCases(open: () => Shop): void {
   })
 
   test.each([
-    ['charge', false],
+    ['in', false],
     ['refund', true],
-    ['sellerPayout', true],
-  ])('a job whose %s is declined is listed: %s', async (effect, isListed) => {
+    ['out', true],
+    ['reversal', true],
+  ] as const)('a job whose call with the direction %s is declined is listed: %s', async (direction, isListed) => {
     const shop = open()
-    const kind = shop.define((op) => call(effect, DECLINED)(op))
+    const kind = shop.define((op) => call('pay', { ...DECLINED, facts: { direction } })(op))
     await kind.start(shop.job)
     await shop.work(kind)
     expect((await shop.once.admin.show(shop.name))?.refused !== undefined).toBe(isListed)
   })
 
   test.each([
-    ['refund', 'unread'],
-    ['freeSeat', 'half-done'],
-  ])('a refused job runs again only if its charge is certainly refunded: %s', async (effect, state) => {
+    ['a declared refund', MONEY_BACK, 'unread'],
+    ['an undeclared call', {}, 'half-done'],
+  ])('a refused job runs again only if its charge is certainly refunded: %s', async (_name, back, state) => {
     const shop = open()
-    const kind = shop.define((op) => inOrder(CHARGE, undo('undo', call(effect)), call('ship', INVALID))(op))
+    const kind = shop.define((op) => inOrder(CHARGE, undo('undo', call('refund', back)), call('ship', INVALID))(op))
     await kind.start(shop.job)
     await shop.work(kind)
     expect((await shop.once.admin.show(shop.name))?.refused?.state).toBe(state)

@@ -11,6 +11,7 @@ import {
   notApplied,
 } from '../../../../src/index.ts'
 import { ACT, down, Gate, Shop } from '../cancel/cancel.cases.ts'
+import { sendingKey } from '../sending-key.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -91,7 +92,7 @@ export const write: Handler = (op, seats, plan) =>
 export function callThenWrite(delivery: EffectOptions<number, string>['delivery']): Handler {
   return async (op, seats, plan) => {
     const call = async () => (plan.fails(seats) ? await Promise.reject(NO_ANSWER) : plan.shop.apply(`call ${seats}`))
-    await op.effect('call', { request: seats, delivery, provider: 'stripeV1', patienceMs: 0, call })
+    await op.effect('call', { request: seats, delivery, provider: 'stripeV1', patienceMs: 0, call: sendingKey(call) })
     await write(op, seats, plan)
   }
 }

@@ -196,7 +196,7 @@ export function compensationCases(booking: () => Booking): void {
       return rejected(SOLD_OUT)
     }
     expect([await attempt(b, handler), late, b.done]).toEqual([SOLD_OUT, 'LEASE_LOST', []])
-    expect(b.warnings.map(({ code }) => code)).toContain('compensation-too-late')
+    expect(b.warnings.map(({ code }) => code)).toContain('call-unaccounted')
   })
 
   test('a work that keeps failing parks the operation as compensating, and a redrive continues it', async () => {

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { type LiveOp, providers } from '../../../../src/index.ts'
 import { ACT, down, type Shop } from '../cancel/cancel.cases.ts'
-import { call, inOrder, listed, MONEY } from '../ending/left.cases.ts'
+import { call, inOrder, listed, MONEY, MONEY_BACK } from '../ending/left.cases.ts'
 import { orderOf, workAll } from '../refund-shop.ts'
 import { passDays, rest, stateOf } from '../wait/loop.cases.ts'
 
@@ -23,11 +23,15 @@ const CHANGES: readonly (readonly [string, string, Step, Step])[] = [
   ['a dropped transaction', CHANGED, write('a'), nothing],
   ['a changed mail', 'succeeded', ...both({})],
   ['a changed call that is at-least-once', 'succeeded', ...both({ mayStay: false, delivery: 'at-least-once' })],
-  ['a changed mail with its own profile', 'succeeded', ...both({ provider: { ...providers.generic, name: 'post' } })],
+  [
+    'a changed mail with its own profile',
+    'succeeded',
+    ...both({ provider: { ...providers.generic, name: 'acme-pay' } }),
+  ],
   ['a changed call that may not stay', CHANGED, ...both({ mayStay: false })],
   ['a changed call to a payment provider', CHANGED, ...both({ provider: 'stripeV1' })],
   ['a changed call with a copy of its profile', CHANGED, ...both({ provider: { ...providers.adyen, name: 'ours' } })],
-  ['a changed call to acme-pay', CHANGED, ...both({ provider: { ...providers.generic, name: 'acme-pay' } })],
+  ['a changed call with a direction', CHANGED, ...both({ facts: { direction: 'in' } })],
   ['a payment that becomes a mail', CHANGED, mail(1, MONEY), mail(2)],
 ]
 
@@ -73,7 +77,8 @@ export function deployCases(open: () => Shop): void {
           call(name, { ...MONEY, call: () => shop.apply('charge') })(op).catch(() =>
             call('other', { call: () => shop.apply('second provider') })(op),
           ),
-        (op) => op.onRejected(`undo-${name}`, () => call('refund', { call: () => shop.apply('refund') })(op)),
+        (op) =>
+          op.onRejected(`undo-${name}`, () => call('refund', { ...MONEY_BACK, call: () => shop.apply('refund') })(op)),
         more,
         rest,
         (op) => op.transaction('sell', () => shop.apply('sell')),

@@ -5,13 +5,21 @@ import { type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
 import { ACT, down, Gate, type Shop } from '../cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY } from '../ending/left.cases.ts'
 import { orderOf, type Refund, refundOf, workAll, YEAR_MS } from '../refund-shop.ts'
+import { sendingKey } from '../sending-key.ts'
 
 type Op = LiveOp<unknown>
 
 export const charge =
   (undo: Refund, more: object = {}) =>
   (op: Op): Promise<unknown> =>
-    op.effect('charge', { ...MONEY, request: null, delivery: 'keyed', call: () => ({ id: 'A' }), undo, ...more })
+    op.effect('charge', {
+      ...MONEY,
+      request: null,
+      delivery: 'keyed',
+      call: sendingKey(() => ({ id: 'A' })),
+      undo,
+      ...more,
+    })
 const rest = (op: Op) => op.sleep('rest', YEAR_MS)
 const refused = (status: number) => call('other', { call: () => Response.json({}, { status }) })
 

@@ -4,7 +4,7 @@ import { type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { ACT, DOWN, Gate, type Shop } from '../cancel/cancel.cases.ts'
-import { call, inOrder, listed, MONEY, undo } from '../ending/left.cases.ts'
+import { call, inOrder, listed, MONEY, MONEY_BACK, undo } from '../ending/left.cases.ts'
 import { orderOf, type Refund, refundOf, workAll } from '../refund-shop.ts'
 import { DAY_MS, event } from './wait.cases.ts'
 
@@ -30,8 +30,14 @@ const HANDLERS = {
   'never waits': nap,
   'always sells': wait,
   'always rejects': inOrder(wait, reject),
-  'refunds by itself': inOrder(wait, undo('refund', call('refund')), reject),
-  'refunds in a step': inOrder(wait, call('refund'), reject),
+  'refunds by itself': inOrder(wait, undo('refund', call('refund', MONEY_BACK)), reject),
+  'refunds in a step': inOrder(wait, call('refund', MONEY_BACK), reject),
+  'makes an undeclared call first': inOrder(call('x'), wait, reject),
+  'makes an undeclared call': inOrder(wait, call('x'), reject),
+  'makes an undeclared call, and naps': inOrder(wait, call('x'), nap),
+  'compensates with an undeclared call': inOrder(undo('back', call('x')), wait, reject),
+  'has an undeclared call refused': inOrder(wait, call('x', { call: () => Response.json({}, { status: 400 }) })),
+  'sends two mails': inOrder(wait, call('x', { mayStay: true }), call('y', { delivery: 'at-least-once' }), reject),
   'mails about the refund': inOrder(undo('mail', call('refund-mail', { mayStay: true })), sell),
   'rejects later': inOrder(wait, nap, reject),
 }
@@ -69,6 +75,14 @@ const STORIES: readonly (readonly [keyof typeof HANDLERS, string, string])[] = [
   ['always rejects', 'work signalText work A', 'rejected, throws disputed, lists paid#signal signal'],
   ['refunds by itself', 'work A work A', 'rejected, lists paid#signal signal'],
   ['refunds in a step', 'work A work A', 'rejected, lists paid#signal signal'],
+  ['makes an undeclared call first', 'work A work A', 'rejected, refunds A'],
+  ['makes an undeclared call', 'work A work A', 'rejected, lists paid#signal signal'],
+  ['makes an undeclared call', 'work day A', 'rejected, refunds A'],
+  ['makes an undeclared call, and naps', 'A work cancel', 'rejected, lists paid#signal signal, lists x cancelled'],
+  ['compensates with an undeclared call', 'work A work A', 'rejected, lists paid#signal signal'],
+  ['compensates with an undeclared call', 'work day A', 'rejected, refunds A'],
+  ['has an undeclared call refused', 'work A work A', 'rejected, refunds A'],
+  ['sends two mails', 'work A work A', 'rejected, refunds A'],
   ['mails about the refund', 'work day A', 'rejected, refunds A'],
   ['rejects later', 'work day A', 'processing, throws timedOut'],
   ['rejects later', 'work day A day A', 'rejected, throws timedOut, refunds A'],

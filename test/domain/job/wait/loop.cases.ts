@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { EffectRefused, type LiveOp, rejected } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { ACT, type Shop } from '../cancel/cancel.cases.ts'
-import { call, inOrder, listed, MONEY } from '../ending/left.cases.ts'
+import { call, inOrder, listed, MONEY, MONEY_BACK } from '../ending/left.cases.ts'
 import { orderOf, refundOf, workAll } from '../refund-shop.ts'
 import { DAY_MS, UNREAD } from './wait.cases.ts'
 
@@ -61,11 +61,10 @@ export function loopCases(open: () => Shop): void {
     const { shop, kind } = await started((op, { done }) =>
       repeated(4, async (_op, round) => {
         const made = (what: string) => ({
-          ...MONEY,
           call: (_: unknown, { idempotencyKey }: { idempotencyKey: string }) => done.push(`${what} ${idempotencyKey}`),
         })
-        await call('charge', made(`charge ${round}`))(op)
-        op.onRejected('refund', () => call('refund', made(`refund ${round}`))(op))
+        await call('charge', { ...MONEY, ...made(`charge ${round}`) })(op)
+        op.onRejected('refund', () => call('refund', { ...MONEY_BACK, ...made(`refund ${round}`) })(op))
         await rest(op)
       })(op),
     )

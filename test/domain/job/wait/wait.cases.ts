@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { found, type LiveKind, type LiveOp, notApplied, rejected, type SignalName } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { ACT, CANCELLED, down, Gate, type Shop } from '../cancel/cancel.cases.ts'
-import { call, idOf, inOrder, listed, MONEY, undo } from '../ending/left.cases.ts'
+import { call, idOf, inOrder, listed, MONEY, REFUND, undo } from '../ending/left.cases.ts'
 
 type Op = LiveOp<unknown>
 type Kind = LiveKind<unknown, null, unknown>
@@ -14,7 +14,8 @@ export const PAID: SignalName<{ id: string; cents?: number }> = 'paid'
 export const PAYMENT = { id: 'pi_1', cents: 42 }
 export const UNREAD: string[] = ['paid#signal signal']
 const opened = (id: string) => call('charge', { ...MONEY, call: () => ({ id }) })
-const REFUND = undo('refund', call('refund'))
+const opening = call('open', { ...MONEY, delivery: 'at-least-once' })
+const TICKET = undo('undo', call('ticket'))
 
 export const event = (): Shop['job'] => ({ scope: 'hooks', key: randomUUID(), payload: null })
 
@@ -140,6 +141,11 @@ export function waitCases(open: () => Shop): void {
     ['a refund of the call before the wait', [call('charge', MONEY), REFUND, awaitPayment], []],
     ['a refund of the payment that it names', [opened('pi_1'), REFUND, awaitPayment], []],
     ['a refund of another payment', [opened('pi_0'), REFUND, awaitPayment], UNREAD],
+    ['a refund of the opened payment', [opening, REFUND, awaitPayment], []],
+    ['a refund after the wait for an opened payment', [opening, awaitPayment, REFUND], []],
+    ['a ticket for the opened payment', [opening, TICKET, awaitPayment], UNREAD],
+    ['a ticket after the wait for an opened payment', [opening, awaitPayment, TICKET], UNREAD],
+    ['a ticket for the charge', [call('charge', MONEY), TICKET, awaitPayment], ['charge cancelled']],
     ['a work that only frees the seat', [call('seat'), undo('free', call('free')), awaitPayment], UNREAD],
   ])('a cancel after a delivered signal lists it unless it is compensated: %s', async (_name, steps, left) => {
     const shop = open()
