@@ -43,7 +43,7 @@ test('children.md: all travellers pay for a trip, or none', async () => {
       const charge = shop.once.define('charge', {
         handler(op: Shop, reference: string) {
           const request = { reference, amount: 4200 }
-          const facts = { ...request, currency: 'EUR' }
+          const facts = { ...request, currency: 'EUR', direction: 'in' }
           return op.effect('charge', { request, facts, ...shop.viaProvider, undo: shop.refund })
         },
       })

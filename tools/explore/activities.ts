@@ -6,6 +6,8 @@
 
 import { inspect } from 'node:util'
 import { isOfRefundJob } from '../../src/admin/inspection/unaccounted-calls.ts'
+import type { FactFields } from '../../src/domain/effect/options.ts'
+import { MissingDirection } from '../../src/domain/effect/payment-facts.ts'
 import { type ProviderProfile, providers } from '../../src/domain/effect/provider/index.ts'
 import type { OnceEvent, Part } from '../../src/shared/events/event.ts'
 import type { Span, Tracer } from '../../src/shared/events/tracer.ts'
@@ -29,6 +31,7 @@ export interface Effect {
   calls: number
   /** By its `facts.direction`, a debt remains if the provider refuses it. */
   isOwed: boolean
+  isMoney: boolean
 }
 
 interface Activity {
@@ -97,7 +100,13 @@ export class Activities {
         if (call === undefined) return
         this.#lastCalls.set(id, place)
         const step = `${id} ${call.storedName}`
-        const { request, delivery, provider } = call.options ?? {}
+        const { request, delivery, provider, facts } = call.options ?? {}
+        const { amount, direction } = Object(facts) as FactFields
+        // The handler may catch this error, and a job would be retried for ever.
+        if (amount !== undefined && direction === undefined)
+          this.#fail(
+            new NoVerdict(`${new MissingDirection(name).message}. The call is never sent.`, { place: place() }),
+          )
         const how = { mayRepeat: delivery === 'at-least-once', storesErrors: storesErrors(provider) }
         this.#reached.set(`${id} ${name}`, { step, place, ...how })
         this.#findings.requested(step, name, request, place)
@@ -109,7 +118,7 @@ export class Activities {
         const [operationId, number] = [facts?.id ?? '', ++this.#count]
         const { step, ...reached } = this.#reached.get(`${operationId} ${name}`) ?? NOT_REACHED
         const attempt = { owner: step, number: String(number) }
-        const effect: Effect = { ...reached, operationId, name, attempt, calls: 0, isOwed: false }
+        const effect: Effect = { ...reached, operationId, name, attempt, calls: 0, isOwed: false, isMoney: false }
         if (part === 'job') this.#kinds.set(facts?.id, name)
         if (part === 'effect') this.#openEffects.add(effect)
         const activity = { part, name, id: facts?.id, process, number }
@@ -122,7 +131,7 @@ export class Activities {
           this.#openEffects.delete(effect)
           if (process.isAlive) this.#ended(part, event)
         }
-        const moves: Span['moves'] = ({ isOwed }) => void (effect.isOwed = isOwed)
+        const moves: Span['moves'] = ({ isOwed, isMoney }) => void Object.assign(effect, { isOwed, isMoney })
         return { run: (work) => withTimers(true, work), end, moves }
       },
     }

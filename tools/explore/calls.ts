@@ -100,6 +100,8 @@ export class Calls {
   count = 0
   /** What the provider has done that a handler may be unable to make good, such as to refuse a refund. */
   beyondRepair: string | undefined
+  /** A call that moves no money, such as a mail, was declined. Its job belongs on the list of refused ones. */
+  hasRefusedOther = false
   readonly #host: CallHost
   /** A provider declines only a request that it has not carried out, and gives each repeat the same answer. */
   readonly #requests = new Map<string, Answer | 'sent'>()
@@ -221,6 +223,7 @@ export class Calls {
     const { decline = DECLINED } = settings
     const undoes = effect !== undefined && (effect.isOwed || (await world.database.isCompensating(effect.operationId)))
     if (undoes) this.beyondRepair = `has refused ${name}`
+    this.hasRefusedOther ||= effect?.isMoney === false
     const answer = undoes ? NOT_UNDONE : json(decline.status, decline.body)
     story.fault(`${name} is ${undoes ? 'refused' : 'declined'} with a ${answer.status}`)
     return answer

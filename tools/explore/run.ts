@@ -443,7 +443,7 @@ export class Run {
 
   async #judge(): Promise<void> {
     const main = (this.#main ??= await this.#boot())
-    const { beyondRepair } = this.calls
+    const { beyondRepair, hasRefusedOther } = this.calls
     const isCutShort = this.#jumps >= JUMPS_MAX
     if (isCutShort)
       this.leftOut.add(`the time after ${JUMPS_MAX} jumps of the clock, in a schedule with a job that stays due`)
@@ -464,6 +464,7 @@ export class Run {
         isCutShort,
         leftMs: this.#endAtMs - this.#world.clock.nowMs,
         isBeyondRepair: beyondRepair !== undefined,
+        mayBeRefused: hasRefusedOther,
       }),
     )
     if (!isChecked) this.leftOut.add(`the books after the provider ${beyondRepair}, which is listed for a person`)

@@ -24,6 +24,8 @@ export interface Ended extends Omit<ExploredEnd<ExploredApp, ExploreProviders | 
   readonly leftMs: number
   /** The provider has refused to undo something, or hides a result, so the books may have to be wrong. */
   readonly isBeyondRepair: boolean
+  /** An entry that is `refused` needs no `accept`. */
+  readonly mayBeRefused: boolean
   /** `check` takes those out that it accepts. */
   readonly findings: Set<Finding>
   readonly parked: readonly { readonly topic: string; readonly reason: string }[]
@@ -43,7 +45,19 @@ const ACCEPT = 'If that is the right end, call accept() on this entry of `listed
  */
 export async function judge(
   { check, strict }: Settings,
-  { senders, error, isCutShort, leftMs, isBeyondRepair, findings, parked, listenedAt, placeOfListed, ...end }: Ended,
+  {
+    senders,
+    error,
+    isCutShort,
+    leftMs,
+    isBeyondRepair,
+    mayBeRefused,
+    findings,
+    parked,
+    listenedAt,
+    placeOfListed,
+    ...end
+  }: Ended,
 ): Promise<boolean> {
   const { admin } = end.app.once
   const lastError = error === undefined ? '' : ` The last error of a handler was: ${messageOf(error)}`
@@ -90,7 +104,7 @@ export async function judge(
     return false
   }
 
-  const open = new Set(listed)
+  const open = new Set(listed.filter(({ state }) => !(mayBeRefused && state === 'refused')))
   try {
     const result = await check({
       ...end,

@@ -26,12 +26,14 @@ export interface Tracer {
 export interface ReachedCall {
   /** With the number of its round. */
   readonly storedName: string
-  readonly options: { readonly request: unknown; readonly delivery: string; readonly provider?: unknown } | undefined
+  readonly options:
+    | { readonly request: unknown; readonly delivery: string; readonly provider?: unknown; readonly facts?: unknown }
+    | undefined
 }
 
 export interface Span {
   run<T>(work: () => T): T
   end(event: OnceEvent): void
   /** What the call of an effect does with money. Events do not say that. */
-  moves?(movement: { readonly isOwed: boolean }): void
+  moves?(movement: { readonly isOwed: boolean; readonly isMoney: boolean }): void
 }

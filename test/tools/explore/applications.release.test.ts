@@ -32,6 +32,7 @@ vi.setConfig({ testTimeout: 1_200_000 })
 
 test.for([
   ['out', '/pay', /^the books after the provider has refused "step"/],
+  ['reversal', '/pay', /^the books after the provider has refused "step"/],
   ['in', '/refunds', /^pairs of faults/],
 ] as const)('the result says what follows from the direction %s', async ([direction, path, first]) => {
   const facts = { amount: 4200, currency: 'EUR', direction }

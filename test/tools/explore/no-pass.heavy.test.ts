@@ -1,5 +1,6 @@
 /** `explore` passes nothing that it has not tried, and nothing that needs a person. */
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { rejected } from '../../../src/index.ts'
 import { explore } from '../../../tools/explore/explore.ts'
 import { fakeProvider } from '../../../tools/testing/provider/index.ts'
 import { CHARGING, failureOf, money, ofHandler, post } from './shop.ts'
@@ -25,6 +26,32 @@ test.for([0, 1])(
     expect(other.requests()).toHaveLength(open)
   },
 )
+
+test('a call with an amount and no direction, also if the handler catches its error', async () => {
+  const facts = { amount: 4200, currency: 'EUR' } as never
+  const undeclared = ofHandler((op, url) =>
+    op.effect('charge', { request: null, facts, delivery: 'at-most-once', call: () => post(url) }).catch(() => {}),
+  )
+  expect(await failureOf(undeclared)).toMatchObject({
+    problem: expect.stringMatching(/^op.effect\("charge"\) has facts.amount, so it needs facts.direction/),
+    place: expect.stringContaining('no-pass.heavy.test.ts'),
+  })
+})
+
+test('a handler that rejects and keeps its charge needs a person', async () => {
+  const keeping = ofHandler((op, url) => money(op, 'charge', url).then(() => rejected('SOLD_OUT')))
+  expect((await failureOf(keeping)).problem).toMatch(/^A person is needed: job is unaccounted \(The step charge/)
+})
+
+test('a refused charge needs a person, and a refused mail is only listed', async () => {
+  const refusal = { decline: { status: 422, body: {} }, strict: false }
+  expect((await failureOf({ ...CHARGING, ...refusal })).problem).toMatch(/^A person is needed: job is refused/)
+  await explore({
+    ...ofHandler((op, url) => op.effect('mail', { request: null, delivery: 'at-least-once', call: () => post(url) })),
+    ...refusal,
+    check: ({ listed, faults }) => listed.length === Number(faults.includes('decline')),
+  })
+})
 
 test('a used-up budget', async () => {
   const failure = await failureOf({ ...CHARGING, schedulesMax: 3 })
