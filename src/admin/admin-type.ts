@@ -31,7 +31,7 @@ import type { EraseReport } from './erasure/batches.ts'
 import type { EraseReference } from './erasure/erase.ts'
 import type { EraseOptions } from './erasure/options.ts'
 import type { Evidence } from './evidence/evidence.ts'
-import type { CheckedResolveAnswer, ResolveOptions } from './evidence/resolve-after-checks.ts'
+import type { ResolveOptions } from './evidence/resolve-after-checks.ts'
 import type { UnaccountedFilter, UnfinishedFilter } from './inspection/operation-and-call-lists.ts'
 import type { Overview } from './inspection/overview.ts'
 import type { ShownOperation, ShowOptions, ShowReference } from './inspection/show.ts'
@@ -172,17 +172,17 @@ export interface OnceAdmin {
   /**
    * Records the real result of an effect or operation whose result is unknown: `found(value)` or `notApplied()`.
    * For webhooks, scripts and people; written to the audit log. Every key that the provider ever got names its effect.
-   * If a person gives the proof, set `checkEvidence: true`.
+   * If a person gives the proof, set `checkEvidence: true`. `notApplied()` for a call is checked without it too.
    *
    * @returns `unaccounted` if the effect already has another result, so that this call happened in addition. See
    *   `unaccounted`. `openCall` if the reference names no effect although one has no known result, `ambiguous` if
-   *   several effects have the `providerKey`.
+   *   several effects have the `providerKey`, `againstEvidence` if the check has refused the proof.
    */
   resolve<Option extends keyof ResolveOptions>(
     reference: ResolveReference,
     proof: Reconciled<unknown>,
     act: Act & Pick<ResolveOptions, Option>,
-  ): Promise<ResolveAnswer | IfChecked<Option, CheckedResolveAnswer>>
+  ): Promise<ResolveAnswer | 'againstEvidence' | IfChecked<Option, 'changed'>>
   // Its type parameter equals that of `cancel`, or a program that calls either of the two would not compile.
   /**
    * Lets a parked operation run again, with new limits for crashes and failures. A job becomes due; a request or an

@@ -133,7 +133,7 @@ describe.each(HARNESSES)('%s', (_name, harness) => {
   test('I16: a resolved call can be undone until the operation runs again', async () => {
     const { once, admin } = await open()
     const { retry, call, providerKey } = await unknownOrder(once)
-    await admin.resolve(call, notApplied(), ANN)
+    await admin.resolve(call, notApplied(), { ...ANN, againstEvidence: true })
     expect(await admin.undo({ resolve: { providerKey } }, ANN)).toBe('undone')
     expect(await admin.unfinished()).toMatchObject([{ state: 'unknown', unknownEffects: [{ providerKey }] }])
     await admin.resolve(call, found('ch_1'), ANN)
@@ -160,7 +160,7 @@ describe.each(HARNESSES)('%s', (_name, harness) => {
   test('I11: undo never brings back a denial that a webhook has refuted', async () => {
     const { once, admin } = await open()
     const { retry, call, providerKey } = await unknownOrder(once)
-    await admin.resolve(call, notApplied(), ANN)
+    await admin.resolve(call, notApplied(), { ...ANN, againstEvidence: true })
     await admin.resolve({ providerKey }, found('ch_1'), { actor: 'provider', reason: 'evt_1' })
     expect(await admin.undo({ resolve: call }, ANN)).toBe('changed')
     expect(await retry()).toMatchObject({ value: 'ch_1' })
@@ -231,7 +231,7 @@ describe.each(HARNESSES)('%s', (_name, harness) => {
     await admin.resolve(call.call, found(1), ANN)
     await admin.resolve(whole.whole, found(1), ANN)
     await admin.resolve({ ...final.whole, final: true }, found(1), ANN)
-    await admin.resolve(unsent.call, notApplied(), ANN)
+    await admin.resolve(unsent.call, notApplied(), { ...ANN, againstEvidence: true })
     await admin.purge()
     expect(await kept()).toEqual(['call', 'whole', 'unsent'])
     await opened.advance(UNDO_MS + 1)

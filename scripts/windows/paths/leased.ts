@@ -185,7 +185,10 @@ const decidedByAPerson: DrillFile = path<FakeProvider>(
       const { data } = (await response.json()) as { readonly data: readonly { readonly id: string }[] }
       const [made] = data
       const proof = made === undefined ? notApplied() : found({ id: made.id })
-      await once.admin.resolve({ scope: 'charges', key: 'charge-1', effect: 'charge' }, proof, act)
+      await once.admin.resolve({ scope: 'charges', key: 'charge-1', effect: 'charge' }, proof, {
+        ...act,
+        againstEvidence: true,
+      })
       await ask()
     }
   },

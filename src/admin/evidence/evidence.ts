@@ -27,7 +27,7 @@ export interface Evidence {
   readonly version: string | null
   /** The call that the reference names, or all calls of the operation, if they have no result. */
   readonly calls: readonly CallEvidence[]
-  /** Why `resolve` with `checkEvidence` would refuse the proof. */
+  /** Why a checked `resolve` would refuse the proof. */
   readonly objections: readonly Objection[]
   /** Sentences about each check of the proof that was not possible. */
   readonly notCompared: readonly string[]

@@ -19,7 +19,8 @@ import { checkVersion, unlessChanged, versionOf } from './version-check.ts'
 export interface ResolveOptions extends VersionedActOptions {
   /**
    * For proofs of people: refuses one that `once.admin.evidence` objects to, lets `reconcile` check it, and makes a job due only
-   * after 30 seconds. Default false: an objection is only a warning.
+   * after 30 seconds. `notApplied()` for a call is always checked, because it allows a second call. Default false: an objection to
+   * another proof is only a warning.
    */
   readonly checkEvidence?: boolean | undefined
   /** Stores a person's proof despite objections, and without the check by `reconcile`. The audit log says so. Default false. */
@@ -28,7 +29,7 @@ export interface ResolveOptions extends VersionedActOptions {
 
 /**
  * Nothing was changed after these two:
- * - `againstEvidence`: with `checkEvidence`, the evidence speaks against the proof.
+ * - `againstEvidence`: the evidence speaks against the proof.
  * - `changed`: with `ifVersion`, the operation has another version.
  */
 export type CheckedResolveAnswer = ResolveAnswer | 'againstEvidence' | 'changed'
@@ -59,17 +60,18 @@ export async function sendChecked<Tx>(
   const { store } = engine
   const { actor, reason, ifVersion } = options
   const overrides = flagOf('once.admin.resolve againstEvidence', options.againstEvidence)
-  const checks = flagOf('once.admin.resolve checkEvidence', options.checkEvidence) || overrides
+  const allowsCall = proof.state === 'notApplied' && ('providerKey' in reference || reference.effect !== undefined)
+  const checks = flagOf('once.admin.resolve checkEvidence', options.checkEvidence) || overrides || allowsCall
   checkVersion(store, options)
   if (!checks && ifVersion === undefined) {
     // The proof of a webhook must not be lost over a warning.
     const named = await locate(engine, reference).catch(() => undefined)
-    return only(await sendAndWarn(engine, named, proof, (note) => send({ actor, reason, ...note })))
+    return only(await sendAndWarn(engine, named, proof, () => send({ actor, reason })))
   }
   const named = await locate(engine, reference)
   if (typeof named === 'string') return only(named)
   if (!checks) {
-    const act = () => sendAndWarn(engine, named, proof, (note) => send({ actor, reason, ifVersion, ...note }))
+    const act = () => sendAndWarn(engine, named, proof, () => send({ actor, reason, ifVersion }))
     return only(await unlessChanged(store, named.id, options, act))
   }
   // Without this flag the store refuses to end an operation that has an open call.
@@ -128,13 +130,12 @@ async function sendAndWarn<Tx>(
   engine: Engine<Tx>,
   named: Named | string | undefined,
   proof: EffectProof,
-  send: (note?: Pick<ProofAct, 'note'>) => Promise<ResolveAnswer>,
+  send: () => Promise<ResolveAnswer>,
 ): Promise<ResolveAnswer> {
   if (typeof named !== 'object') return await send()
   const subject = await subjectOf(engine, named).catch(() => undefined)
-  const objections = subject === undefined ? [] : objectionsOf(subject, proof)
-  const [objection] = objections
-  const answer = await send(noteOf(subject?.call, objections))
+  const [objection] = subject === undefined ? [] : objectionsOf(subject, proof)
+  const answer = await send()
   if (answer === 'resolved' && objection !== undefined) {
     const { code } = objection
     const why =

@@ -19,10 +19,11 @@ export interface Acting {
   readonly reporter: Reporter
 }
 
-/** Refusals that no repeat changes. A script that ignores the answer would believe that its act was done. */
+/** Refusals that no prompt repeat changes. A script that ignores the answer would believe that its act was done. */
 const MISTAKES: ReadonlySet<string> = new Set([
   'openCall',
   'ambiguous',
+  'againstEvidence',
   'needsRetry',
   'alreadyDue',
   'behind',

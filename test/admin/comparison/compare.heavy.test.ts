@@ -106,7 +106,7 @@ describe.each([
     const applied = await charge('applied', { ...LOST, delivery: 'reconciled', reconcile: stillUnknown })
     const unapplied = await charge('unapplied', LOST)
     await once.admin.resolve({ id: rejected, wholeOperation: true }, notApplied(), ACT)
-    await once.admin.resolve({ id: denied, effect: 'charge' }, notApplied(), ACT)
+    await once.admin.resolve({ id: denied, effect: 'charge' }, notApplied(), { ...ACT, againstEvidence: true })
     await pass(HOUR_MS)
     const rows: StatementRow[] = [
       { id: 'ch_fine', amount: '12.5', currency: 'eur' },

@@ -354,6 +354,22 @@ export function evidenceCases(open: () => Place): void {
     expect((await order.shown(true)).outcome).toBe(`{"id":"${order.chargeId}"}`)
   })
 
+  test('"not applied" from a program is refused while the call may still arrive', async () => {
+    const place = open()
+    const order = await unknownOrder(place)
+    const { admin } = order.once
+    const providerKey = (await place.store.jobs.steps(order.id))[0]?.effect?.providerKey ?? ''
+    for (const call of [order.charge, { providerKey }]) {
+      expect(await admin.resolve(call, notApplied(), ACT)).toBe('againstEvidence')
+      expect(await admin.resolve(call, notApplied(), { ...ACT, checkEvidence: false })).toBe('againstEvidence')
+    }
+    expect([await order.pay(), order.calls]).toMatchObject([UNKNOWN, 1])
+    expect(order.warnings).toContain('act-refused')
+    await place.advance(SETTLE_MS)
+    expect(await admin.resolve({ providerKey }, notApplied(), ACT)).toBe('resolved')
+    expect([await order.pay(), order.calls]).toEqual([{ id: order.chargeId }, 2])
+  })
+
   test('without checkEvidence a contradiction is stored, with a warning', async () => {
     const order = await unknownOrder(open(), notApplied)
     expect(await order.once.admin.resolve(order.charge, found({ id: order.chargeId }), ACT)).toBe('resolved')
@@ -366,7 +382,7 @@ export function evidenceCases(open: () => Place): void {
   type Perform = (order: Order, act: typeof ACT & { ifVersion: string | undefined }) => Promise<string>
   test.each<[string, string, Perform]>([
     ['resolve', 'resolved', (order, act) => order.resolve(found({ id: order.chargeId }), act)],
-    ['resolve of a program', 'resolved', ({ once, charge }, act) => once.admin.resolve(charge, notApplied(), act)],
+    ['resolve of a program', 'resolved', ({ once, charge }, act) => once.admin.resolve(charge, found(1), act)],
     [
       'resolve of the whole operation',
       'resolved',

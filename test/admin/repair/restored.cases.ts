@@ -97,7 +97,7 @@ export function restoredTests(open: () => Promise<Database>): void {
     await drain()
     const id = (await once.admin.unfinished())[0]?.id ?? ''
     const deny = async () => {
-      await once.admin.resolve({ id, effect: 'charge' }, notApplied(), ACT)
+      await once.admin.resolve({ id, effect: 'charge' }, notApplied(), { ...ACT, againstEvidence: true })
       await once.admin.redrive({ id }, ACT)
     }
     await deny()

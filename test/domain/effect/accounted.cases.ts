@@ -19,7 +19,7 @@ export function accountedCases(open: () => Shop): void {
     const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 0 }), SOON)
     for (let n = 0; n < 2; n++) {
       await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
-      await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+      await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
     }
     await kind.run(shop.job, WAITS)
     const key = await keyOf(shop)
@@ -87,7 +87,7 @@ export function accountedCases(open: () => Shop): void {
     }, SOON)
     await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
     const key = await keyOf(shop)
-    await admin.resolve(key, notApplied(), ACT)
+    await admin.resolve(key, notApplied(), { ...ACT, againstEvidence: true })
     await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
     await kind.cancel(shop.name)
     expect(await kind.run(shop.job, WAITS)).toMatchObject(CANCELLED)
@@ -109,7 +109,7 @@ export function accountedCases(open: () => Shop): void {
     }
     const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 3_600_000 }))
     await expect(kind.run(shop.job)).rejects.toBeDefined()
-    await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+    await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
     await kind.run(shop.job)
     expect([closed, await listed(shop)]).toEqual([['accounted'], [false]])
   })
@@ -125,7 +125,7 @@ export function accountedCases(open: () => Shop): void {
     const kind = shop.define(shop.order(undefined, { call: readsKey(call), delivery, settleAfterMs: 0 }), SOON)
     await expect(kind.run(shop.job)).rejects.toBeDefined()
     const key = await keyOf(shop)
-    if (delivery !== 'keyed') await shop.once.admin.resolve(key, notApplied(), ACT)
+    if (delivery !== 'keyed') await shop.once.admin.resolve(key, notApplied(), { ...ACT, againstEvidence: true })
     await kind.run(shop.job, WAITS)
     expect(await listed(shop)).toHaveLength(1)
     await shop.once.admin.resolve(key, found('further'), ACT)

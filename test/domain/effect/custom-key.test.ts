@@ -125,7 +125,7 @@ describe.each(Object.entries(stores()))('%s', (_name, harness) => {
     const { once, sent, pay } = await shop('ambiguous')
     await expect(pay({ ...change, reconcile: stillUnknown })).rejects.toThrow()
     await opened.advance(2 * DAY_MS)
-    await once.admin.resolve({ ...OPERATION, effect: 'charge' }, notApplied(), ACT)
+    await once.admin.resolve({ ...OPERATION, effect: 'charge' }, notApplied(), { ...ACT, againstEvidence: true })
     expect(await pay({ ...change, reconcile: notApplied })).toMatchObject({ value: 'ch_1' })
     const [first = '', second = ''] = sent
     expect(await once.admin.resolve({ providerKey: second }, found({ id: 'ch_1' }), ACT)).toBe('decided')

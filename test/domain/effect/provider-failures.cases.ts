@@ -133,7 +133,7 @@ function proofCases(open: () => Shop): void {
       const call: Call = (_, { attempt }) => (attempt === 1 ? answer(503) : 'second')
       const kind = shop.define(shop.order(undefined, { call: readsKey(call), delivery, settleAfterMs }))
       await expect(kind.run(shop.job)).rejects.toBeDefined()
-      await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+      await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
       expect(await listed(shop)).toEqual([])
       await kind.run(shop.job)
       expect(await listed(shop)).toEqual(calls)
@@ -145,7 +145,7 @@ function proofCases(open: () => Shop): void {
     const call: Call = (_, { attempt }) => (attempt === 1 ? answer(503) : 'second')
     const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 3_600_000 }))
     await expect(kind.run(shop.job)).rejects.toBeDefined()
-    await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+    await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
     await kind.run(shop.job)
     for (const calls of [[true], []]) {
       expect(await shop.once.admin.accountFor(await keyOf(shop), ACT)).toBe('accounted')
@@ -164,7 +164,7 @@ function proofCases(open: () => Shop): void {
     const call: Call = () => (++made < last ? answer(503) : 'stored')
     const kind = shop.define(shop.order(undefined, { call, delivery, settleAfterMs: 0 }), SOON)
     await kind.run(shop.job).catch(async () => {
-      await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+      await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
       await kind.run(shop.job, WAITS)
     })
     await shop.once.admin.resolve(await keyOf(shop), found('stored'), ACT)
@@ -182,7 +182,7 @@ function proofCases(open: () => Shop): void {
     const call: Call = () => (++made < last ? answer(503) : 'stored')
     const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 0 }), SOON)
     await kind.run(shop.job).catch(async () => {
-      await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+      await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
       await kind.run(shop.job, WAITS)
     })
     const key = await keyOf(shop)

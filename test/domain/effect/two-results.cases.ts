@@ -24,7 +24,7 @@ export async function lateRepeat(shop: Shop, delivery: Delivery, id: string): Pr
     SOON,
   )
   await expect(kind.run(shop.job)).rejects.toBeDefined()
-  await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+  await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
   await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
   return {
     finish: () => kind.run(shop.job, WAITS),

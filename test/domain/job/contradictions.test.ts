@@ -51,7 +51,9 @@ test('I11, I16: a person who knows better lets it be called again', async () => 
   await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   const act = { actor: 'ann', reason: 'not in the book of the provider' }
   const { scope, key } = operation
-  expect(await once.admin.resolve({ scope, key, effect: 'charge' }, notApplied(), act)).toBe('resolved')
+  expect(
+    await once.admin.resolve({ scope, key, effect: 'charge' }, notApplied(), { ...act, againstEvidence: true }),
+  ).toBe('resolved')
   await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   expect(keys).toHaveLength(2)
 })

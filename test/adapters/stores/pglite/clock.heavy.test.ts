@@ -25,7 +25,7 @@ async function cancelledAfterTwoAttempts(): Promise<Shop> {
   })
   await kind.start(shop.job)
   await shop.work(kind)
-  await shop.once.admin.resolve(await keyOf(shop), notApplied(), ACT)
+  await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
   await shop.work(kind)
   await kind.cancel(shop.name)
   await shop.work(kind)

@@ -65,7 +65,7 @@ async function useOperations(once: Once<pg.PoolClient>): Promise<void> {
   await schedule.stop()
   await drained(once.worker({ kinds: [pay], onEvent() {} }))
   const call = { scope: NAME, key: named('resolved').key, effect: 'charge' }
-  await once.admin.resolve(call, notApplied(), ACT)
+  await once.admin.resolve(call, notApplied(), { ...ACT, againstEvidence: true })
   await once.admin.undo({ resolve: call }, ACT)
   await once.admin.resolve(call, found(MARKER), ACT)
   await pay.start(named('cancelled'))

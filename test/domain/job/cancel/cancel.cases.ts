@@ -206,7 +206,7 @@ export function cancelCases(open: () => Shop): void {
     })
     await kind.run(shop.job).catch(() => {})
     await kind.cancel(shop.name)
-    await shop.once.admin.resolve(charge, notApplied(), ACT)
+    await shop.once.admin.resolve(charge, notApplied(), { ...ACT, againstEvidence: true })
     await shop.work(kind)
     expect([await kind.run(shop.job), shop.done]).toMatchObject([CANCELLED, ['call', 'unaccounted']])
   })
