@@ -1,10 +1,10 @@
 /** A person accounts for extra charges under one provider key. The cases hold on every store. */
 
 import { expect, test } from 'vitest'
-import { found, notApplied } from '../../../src/index.ts'
+import { found } from '../../../src/index.ts'
 import { readsKey } from '../../support/reads-key.ts'
 import { ACT, CANCELLED, down, type Shop } from '../job/cancel/cancel.cases.ts'
-import { answer, type Call, keyOf, listed, prove, SOON, stateOf, WAITS } from './failure-setup.ts'
+import { answer, type Call, deny, keyOf, listed, prove, SOON, stateOf, WAITS } from './failure-setup.ts'
 
 /** The cases of a store share its list. */
 const chargesWith = (key: { providerKey: string }) => ({
@@ -19,7 +19,7 @@ export function accountedCases(open: () => Shop): void {
     const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 0 }), SOON)
     for (let n = 0; n < 2; n++) {
       await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
-      await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
+      await deny(shop)
     }
     await kind.run(shop.job, WAITS)
     const key = await keyOf(shop)
@@ -87,7 +87,7 @@ export function accountedCases(open: () => Shop): void {
     }, SOON)
     await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
     const key = await keyOf(shop)
-    await admin.resolve(key, notApplied(), { ...ACT, againstEvidence: true })
+    await deny(shop)
     await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
     await kind.cancel(shop.name)
     expect(await kind.run(shop.job, WAITS)).toMatchObject(CANCELLED)
@@ -109,7 +109,7 @@ export function accountedCases(open: () => Shop): void {
     }
     const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 3_600_000 }))
     await expect(kind.run(shop.job)).rejects.toBeDefined()
-    await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
+    await deny(shop)
     await kind.run(shop.job)
     expect([closed, await listed(shop)]).toEqual([['accounted'], [false]])
   })
@@ -125,7 +125,7 @@ export function accountedCases(open: () => Shop): void {
     const kind = shop.define(shop.order(undefined, { call: readsKey(call), delivery, settleAfterMs: 0 }), SOON)
     await expect(kind.run(shop.job)).rejects.toBeDefined()
     const key = await keyOf(shop)
-    if (delivery !== 'keyed') await shop.once.admin.resolve(key, notApplied(), { ...ACT, againstEvidence: true })
+    if (delivery !== 'keyed') await deny(shop)
     await kind.run(shop.job, WAITS)
     expect(await listed(shop)).toHaveLength(1)
     await shop.once.admin.resolve(key, found('further'), ACT)

@@ -1,5 +1,5 @@
 /** The shared setup of the cases with a failing provider. */
-import { type EffectOptions, found } from '../../../src/index.ts'
+import { type EffectOptions, found, notApplied } from '../../../src/index.ts'
 import { ACT, type Shop } from '../job/cancel/cancel.cases.ts'
 
 export type Call = EffectOptions<null, string>['call']
@@ -15,6 +15,12 @@ export const stateOf = (shop: Shop): Shown => shop.once.admin.show(shop.name)
 
 export async function keyOf(shop: Shop): Promise<{ providerKey: string }> {
   return { providerKey: (await shop.steps())[0]?.effect?.providerKey ?? '' }
+}
+
+/** A person insists that the call was not applied, and lets the job continue at once. */
+export async function deny(shop: Shop): Promise<void> {
+  await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
+  await shop.once.admin.redrive(shop.name, ACT)
 }
 
 /** Delivers the webhook of the charge `event`. */

@@ -7,7 +7,7 @@ import { readsKey } from '../../support/reads-key.ts'
 import { ACT, CANCELLED, down, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
 import { accountedCases } from './accounted.cases.ts'
 import { declinedCases } from './declined.cases.ts'
-import { answer, type Call, keyOf, listed, POLL, prove, SOON, stateOf, WAITS } from './failure-setup.ts'
+import { answer, type Call, deny, keyOf, listed, POLL, prove, SOON, stateOf, WAITS } from './failure-setup.ts'
 import { returnedFailureCases } from './returned-failures.cases.ts'
 import { twoResultsCases } from './two-results.cases.ts'
 
@@ -133,7 +133,7 @@ function proofCases(open: () => Shop): void {
       const call: Call = (_, { attempt }) => (attempt === 1 ? answer(503) : 'second')
       const kind = shop.define(shop.order(undefined, { call: readsKey(call), delivery, settleAfterMs }))
       await expect(kind.run(shop.job)).rejects.toBeDefined()
-      await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
+      await deny(shop)
       expect(await listed(shop)).toEqual([])
       await kind.run(shop.job)
       expect(await listed(shop)).toEqual(calls)
@@ -145,7 +145,7 @@ function proofCases(open: () => Shop): void {
     const call: Call = (_, { attempt }) => (attempt === 1 ? answer(503) : 'second')
     const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 3_600_000 }))
     await expect(kind.run(shop.job)).rejects.toBeDefined()
-    await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
+    await deny(shop)
     await kind.run(shop.job)
     for (const calls of [[true], []]) {
       expect(await shop.once.admin.accountFor(await keyOf(shop), ACT)).toBe('accounted')
@@ -164,7 +164,7 @@ function proofCases(open: () => Shop): void {
     const call: Call = () => (++made < last ? answer(503) : 'stored')
     const kind = shop.define(shop.order(undefined, { call, delivery, settleAfterMs: 0 }), SOON)
     await kind.run(shop.job).catch(async () => {
-      await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
+      await deny(shop)
       await kind.run(shop.job, WAITS)
     })
     await shop.once.admin.resolve(await keyOf(shop), found('stored'), ACT)
@@ -182,7 +182,7 @@ function proofCases(open: () => Shop): void {
     const call: Call = () => (++made < last ? answer(503) : 'stored')
     const kind = shop.define(shop.order(undefined, { call, delivery: 'at-most-once', settleAfterMs: 0 }), SOON)
     await kind.run(shop.job).catch(async () => {
-      await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
+      await deny(shop)
       await kind.run(shop.job, WAITS)
     })
     const key = await keyOf(shop)

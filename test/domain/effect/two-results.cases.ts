@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { found, notApplied, stillUnknown } from '../../../src/index.ts'
 import { readsKey } from '../../support/reads-key.ts'
 import { ACT, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
-import { answer, type Call, keyOf, listed, POLL, prove, SOON, WAITS } from './failure-setup.ts'
+import { answer, type Call, deny, keyOf, listed, POLL, prove, SOON, WAITS } from './failure-setup.ts'
 
 type Delivery = 'keyed' | 'at-most-once'
 
@@ -24,7 +24,7 @@ export async function lateRepeat(shop: Shop, delivery: Delivery, id: string): Pr
     SOON,
   )
   await expect(kind.run(shop.job)).rejects.toBeDefined()
-  await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
+  await deny(shop)
   await expect(kind.run(shop.job, WAITS)).rejects.toBeDefined()
   return {
     finish: () => kind.run(shop.job, WAITS),

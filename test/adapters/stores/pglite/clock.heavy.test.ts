@@ -2,8 +2,8 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { found, notApplied } from '../../../../src/index.ts'
-import { answer, type Call, keyOf, listed } from '../../../domain/effect/failure-setup.ts'
+import { found } from '../../../../src/index.ts'
+import { answer, type Call, deny, keyOf, listed } from '../../../domain/effect/failure-setup.ts'
 import { ACT, CANCELLED, Shop } from '../../../domain/job/cancel/cancel.cases.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 
@@ -25,7 +25,7 @@ async function cancelledAfterTwoAttempts(): Promise<Shop> {
   })
   await kind.start(shop.job)
   await shop.work(kind)
-  await shop.once.admin.resolve(await keyOf(shop), notApplied(), { ...ACT, againstEvidence: true })
+  await deny(shop)
   await shop.work(kind)
   await kind.cancel(shop.name)
   await shop.work(kind)

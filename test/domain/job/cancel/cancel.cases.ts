@@ -207,6 +207,7 @@ export function cancelCases(open: () => Shop): void {
     await kind.run(shop.job).catch(() => {})
     await kind.cancel(shop.name)
     await shop.once.admin.resolve(charge, notApplied(), { ...ACT, againstEvidence: true })
+    await shop.once.admin.redrive(shop.name, ACT)
     await shop.work(kind)
     expect([await kind.run(shop.job), shop.done]).toMatchObject([CANCELLED, ['call', 'unaccounted']])
   })
