@@ -218,6 +218,7 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
     },
   },
   grammy: {
+    hangsOnCut: true,
     takesKeys: false,
     reply: replies(400, { ok: true, result: { message_id: 1 } }, (status) => ({
       ok: false,

@@ -37,6 +37,8 @@ export interface Client {
   readonly hidesCause?: true
   /** A 200 whose body breaks off is a success without data. */
   readonly ignoresCut?: true
+  /** The client waits for the rest of such a body until `timeoutMs`. */
+  readonly hangsOnCut?: true
   readonly connect: (connection: Connection) => Call
 }
 

@@ -54,7 +54,7 @@ export function returnedFailureCases(open: () => Shop): void {
 
   test('a handler can catch a returned refusal, also in a replay', async () => {
     const shop = open()
-    const [call, goOn] = [inTurn(failure(422)), vi.fn((error: unknown) => error instanceof EffectRefused)]
+    const [call, goOn] = [inTurn(failure(422)), vi.fn((error: unknown): unknown => error instanceof EffectRefused)]
     goOn.mockImplementationOnce(down)
     const kind = shop.define((op) => effect(op, 'charge', { call }).catch(goOn), SOON)
     await expect(kind.run(shop.job, WAITS)).rejects.toBe(DOWN)
