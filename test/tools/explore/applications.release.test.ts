@@ -45,7 +45,7 @@ test.for([
       call: (_request, { idempotencyKey }) => post(url + path, idempotencyKey),
     }),
   )
-  expect((await explore(options as unknown as Options)).leftOut[0]).toMatch(first)
+  expect((await explore({ ...(options as unknown as Options), strict: false })).leftOut[0]).toMatch(first)
 })
 
 test('effects that run side by side, a sleep in the handler and a limit are repeatable', async () => {

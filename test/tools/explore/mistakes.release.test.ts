@@ -19,8 +19,13 @@ import {
 // An exploration is many runs.
 vi.setConfig({ testTimeout: 1_200_000 })
 
-test.for<[Mistake, typeof booked, string, RegExp]>([
-  ['a charge outside of op.effect', booked, '2 kept', /crashes|response is lost/],
+test.for<[Mistake, (mistake: Mistake) => object, string, RegExp]>([
+  [
+    'a charge outside of op.effect',
+    (mistake) => ({ ...booked(mistake), strict: false }),
+    '2 kept',
+    /crashes|response is lost/,
+  ],
   ['a step name from the clock', booked, 'parked (STEP_CHANGED)', /crashes|throttled/],
   ['a decision by a read outside a step', booked, 'reads outside a step', /crashes/],
   ['a write outside a step', booked, '2 tickets', /crashes/],
@@ -43,11 +48,11 @@ test('a story shows a write outside a step, and a key that changes', async () =>
       request: null,
       delivery: 'keyed',
       provider: 'stripeV1',
-      call: () => post(url, randomUUID()),
+      call: (_request, { idempotencyKey }) => post(url, idempotencyKey + randomUUID()),
     })
   })
   const check: Options['check'] = ({ provider }) => provider.count() < 2
-  const { story } = await failureOf({ ...careless, check })
+  const { story } = await failureOf({ ...careless, check, strict: false })
   expect(story.join('\n')).toMatch(/job: a write outside of a step.*"charge" is sent again, with another key/s)
 })
 
@@ -114,7 +119,7 @@ test('a deploy shows a migration that fails on the rows of a running job', async
     await given.pool.query('alter table seats add column since int not null')
     return ORDERED.app(given)
   }
-  const { problem, story } = await failureOf({ ...ORDERED, next })
+  const { problem, story } = await failureOf({ ...ORDERED, next, strict: false })
   expect([problem, story.at(-1)]).toEqual([
     expect.stringMatching(/^`next` fails: .*null values/),
     '! the next release is deployed',

@@ -60,9 +60,7 @@ test('each statement fails in one schedule, also a prepared one, and aborts its 
           })
       }
     })
-  await explore({
-    ...withoutCalls(handler),
-    check: async ({ query }) => (await query('select from tickets')).length === 3,
-  } as unknown as Options)
+  const check: Options['check'] = async ({ query }) => (await query('select from tickets')).length === 3
+  await explore({ ...withoutCalls(handler), check } as unknown as Options)
   expect(errors).toEqual(['57014', '25P02', '57014', '25P02', '57014', '25P02'])
 })
