@@ -68,7 +68,7 @@ test('null does not switch off the encryption of createOnce', async () => {
 
 test('waiting jobs of an encrypted and of a plain kind finish after encryption has moved to createOnce', async () => {
   const store = memory()
-  const done: unknown[] = []
+  const done: string[] = []
   const options = { key: String, handler: (_op: unknown, order: string) => void done.push(order) }
   const [before, after] = [app(undefined, store), app(encryption, store)]
   await before.define('pay', { ...options, encryption }).add('paid')

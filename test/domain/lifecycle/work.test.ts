@@ -38,12 +38,12 @@ test.for([{}, { forMs: 5_000 }])('with %j it refuses to start while a name has t
   await kinds.define('mail', 'shipped').start(job())
   kinds.define('mail', 'cancelled')
   for (let tries = 0; tries < 2; tries++)
-    await expect(kinds.once.work(options)).rejects.toThrow(/^The kind "mail" is defined twice.*Rename/)
+    await expect(kinds.once.work(options as never)).rejects.toThrow(/^The kind "mail" is defined twice.*Rename/)
   expect([kinds.ran, await kinds.parts()]).toEqual([[], []])
 
   const { once, define } = appOn(memory())
   for (const name of ['report', 'backup']) once.schedule('yearly', { ...YEARLY, kind: define(name) })
-  await expect(once.work(options)).rejects.toThrow(/^The schedule "yearly" is defined twice/)
+  await expect(once.work(options as never)).rejects.toThrow(/^The schedule "yearly" is defined twice/)
 })
 
 test('a reload may stop the work, define its kinds and schedules again, and start it again', async () => {
