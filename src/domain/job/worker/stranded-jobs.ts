@@ -11,7 +11,6 @@ import type { JobPages, JobQueue, PagedJob } from '../../../contracts/store/admi
 import type { ProcessRow } from '../../../contracts/store/process-rows.ts'
 import { controlName, withoutScope } from '../../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../../contracts/store/store.ts'
-import { ALL_RUNNING, processes } from '../../process/read.ts'
 import type { Finding } from '../../standstill/finding.ts'
 import { hasKind, timedWorkersIn } from '../../standstill/timed-workers.ts'
 
