@@ -15,7 +15,7 @@ export const refundMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/job/owner/settle-refund.ts', {
     'look-counts-as-refund': ['if (hasRefunded)', 'if (true)', TEST, 'looks once'],
-    'caught-refusal-settles': ["last === undefined || last.end === 'done'", 'true', TEST, 'catches a refusal'],
+    'caught-refusal-settles': ['last !== undefined && hasFailed(last)', 'false', TEST, 'catches a refusal'],
     'small-refund-settles': ['!isTooLittle(own, paid)', 'true', TEST, 'refunds too little'],
   }),
   ...inFile('src/domain/job/refund-claim.ts', {
@@ -23,7 +23,7 @@ export const refundMutants: readonly Mutant[] = [
     'second-undo-refunds-again': ['paying.kind !== kind', 'false', TEST, 'are two refunds'],
   }),
   ...inFile('src/domain/effect/payment-direction.ts', {
-    'refund-undoes-a-transfer': ["isDeclared && undone === 'out'", 'false', TEST, 'a refund undoes no transfer'],
+    'refund-undoes-a-transfer': ["undone === 'out'", 'false', TEST, 'a refund undoes no transfer'],
   }),
   ...inFile('src/domain/job/step/other-refunds.ts', {
     'other-refund-allowed': [

@@ -338,6 +338,7 @@ function createEngine<Tx>(options: OnceOptions<Tx>): Engine<Tx> {
     parts,
     traits,
     secrets: withDerivedSecrets(secrets, ring),
+    givenSecrets: secrets,
     ring,
     outcomeBytesMax,
     jobPayloadBytesMax,

@@ -104,8 +104,8 @@ export interface EffectOptions<Request, Result> {
    */
   readonly settleAfterMs?: number | undefined
   /**
-   * How many times `reconcile` must return `notApplied()` before the call is repeated. Default 2 if `facts` have a
-   * direction or an amount, and otherwise 1; 1 to 5.
+   * How many times `reconcile` must return `notApplied()` before the call is repeated. Default 1, or 2 if `facts`
+   * have a direction; 1 to 5.
    */
   readonly looks?: number | undefined
   /** Time limit of one call, milliseconds. Default 30_000; 1 to 3_600_000. */

@@ -28,6 +28,8 @@ export interface Engine<Tx> {
   readonly parts: Parts
   readonly traits: StoreTraits
   readonly secrets: FingerprintSecrets | undefined
+  /** `secrets` of createOnce, without those that are derived from encryption keys. */
+  readonly givenSecrets: FingerprintSecrets | undefined
   /** `encryption` of createOnce. With it, `store` encrypts and decrypts (../encrypted/store.ts). */
   readonly ring: KeyRing | undefined
   /** Largest encoded outcome, bytes. */

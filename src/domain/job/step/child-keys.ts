@@ -24,8 +24,9 @@ export async function seedOf<Tx>(engine: OwnerEngine<Tx>, id: string, key: strin
   // A store of the application does not give that time.
   const run = isOnlyRun ? '' : ((await engine.store.jobs.find(id))?.startedAtMs ?? randomUUID())
   const value = hash('sha256', JSON.stringify([id, run, step]), 'buffer')
-  // Without a secret, the id of a child would confirm a guess of its encrypted payload.
-  return Buffer.from(storedFingerprint({ value, mode: 'canonical' }, engine.secrets).value).toString('hex')
+  // Without a secret, the id of a child would confirm a guess of its encrypted payload. A derived secret would change the keys with
+  // each new encryption key, and a restore across that change would pay twice.
+  return Buffer.from(storedFingerprint({ value, mode: 'canonical' }, engine.givenSecrets).value).toString('hex')
 }
 
 export function childKeys(seed: string, payloads: readonly unknown[]): string[] {

@@ -16,6 +16,7 @@ import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import type { Delivery } from '../../effect/options.ts'
+import { showsMoney } from '../../effect/payment-facts.ts'
 import { OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { pathOf } from './failure-rows.ts'
 import { REJECTION_POSITION } from './rejection-row.ts'
@@ -137,7 +138,10 @@ export class StepHistory {
     await nextTurn()
     // The steps that were stored before a failure was forgotten only cleaned up after it.
     const forgottenAt = this.#forgotten.get(name) ?? -1n
-    const skipped = [...(this.#unreached ?? [])].find(({ fence }) => fence > forgottenAt)
+    // Release 0.6.0 also forgot a failure that a refund had followed.
+    const skipped = [...(this.#unreached ?? [])].find(
+      ({ fence, state, effect }) => fence > forgottenAt || (state === 'done' && showsMoney(effect?.facts)),
+    )
     if (skipped !== undefined) throw this.#skips(name, position, skipped)
   }
 
