@@ -4,7 +4,7 @@
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFileSync, existsSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { MongoClient } from 'mongodb'
 import pg from 'pg'
@@ -19,16 +19,23 @@ import { startPostgres } from '../../tools/services/postgres.ts'
 const folder = join('test/released', PREVIOUS, 'data')
 const project = await projectWith(PREVIOUS)
 
-const FILES = { 'rows.sql': onPostgres, 'mongodb.jsonl': onMongo, 'cosmos.jsonl': onCosmos }
+const FILES = {
+  'rows.sql': () => onPostgres('write.mjs'),
+  'mongodb.jsonl': () => onMongo('write.mjs'),
+  'cosmos.jsonl': onCosmos,
+  'halfway.sql': () => onPostgres('write-halfway.mjs'),
+  'halfway.jsonl': () => onMongo('write-halfway.mjs'),
+}
+for (const name of readdirSync(folder)) if (name.endsWith('.mjs')) copyFileSync(join(folder, name), join(project, name))
 for (const [name, dump] of Object.entries(FILES)) {
   if (!existsSync(join(folder, name))) writeFileSync(join(folder, name), await dump())
 }
 
-async function onPostgres(): Promise<string> {
+async function onPostgres(program: string): Promise<string> {
   const server = await startPostgres({ forgetful: true, settings: { wal_level: 'logical' } })
   const client = new pg.Client({ connectionString: server.url })
   try {
-    await run('write.mjs', server.url)
+    await run(program, server.url)
     await client.connect()
     return await dumpPostgres(client)
   } finally {
@@ -37,11 +44,11 @@ async function onPostgres(): Promise<string> {
   }
 }
 
-async function onMongo(): Promise<string> {
+async function onMongo(program: string): Promise<string> {
   const server = await startMongo()
   const client = new MongoClient(server.url)
   try {
-    await run('write.mjs', server.url)
+    await run(program, server.url)
     return await dumpMongo(client.db())
   } finally {
     await client.close()
@@ -60,7 +67,6 @@ async function onCosmos(): Promise<string> {
 }
 
 async function run(program: string, DATABASE_URL: string): Promise<void> {
-  copyFileSync(join(folder, program), join(project, program))
   const env = { ...process.env, DATABASE_URL }
   const child = spawn(process.execPath, [program], { cwd: project, env, stdio: 'inherit', timeout: 600_000 })
   const [code, signal] = await once(child, 'exit')

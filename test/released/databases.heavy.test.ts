@@ -7,10 +7,9 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createLedger, transfer } from '../../src/adapters/ledger/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { runMigrations } from '../../src/adapters/stores/postgres/schema/migrate.ts'
-import { shippedMigrations } from '../../src/adapters/stores/postgres/schema/schema.ts'
 import { createOnce } from '../../src/index.ts'
 import { createDatabase, type Database } from '../support/database.ts'
+import { loadPostgres } from '../support/frozen/postgres.ts'
 import { firstInCi } from '../support/sized.ts'
 import { databaseCases, ownEncryptionCase } from './database.cases.ts'
 import { ACT, AGE_MS, type Loaded, shopOn } from './shop.ts'
@@ -70,15 +69,7 @@ describe.each(firstInCi(3, RELEASES))('the database of $commit', ({ commit, mino
   beforeAll(async () => {
     database = await createDatabase()
     pool = new pg.Pool({ connectionString: database.url })
-    const files = (await shippedMigrations()).filter(({ version }) => version <= newestFile)
-    await runMigrations(pool, files)
-    // The rows replace those of the table `migration`, so `migrate` compares today's files with the released checksums.
-    await pool.query(`
-      set local session_replication_role = replica;
-      truncate effectively_once.migration, effectively_once.outbox_lane${isFirstRelease ? '' : ', effectively_once.secret'};
-      create function pg_temp.at(ms bigint) returns timestamptz return now() + (ms - ${AGE_MS}) * interval '1 millisecond';
-      ${rows}
-      ${minor >= 6 ? movedParentStarts(writtenAt) : ''}`)
+    await loadPostgres(pool, minor >= 6 ? rows + movedParentStarts(writtenAt) : rows, newestFile, AGE_MS)
     loaded = shopOn(() => postgres(pool), writtenAt)
     expect(await loaded.once.migrate()).toMatchObject({ before: newestFile })
   })

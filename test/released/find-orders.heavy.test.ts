@@ -3,7 +3,7 @@ import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce } from '../../src/index.ts'
+import { type CallFacts, createOnce } from '../../src/index.ts'
 import { pay } from '../admin/search/orders.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { freshDatabase, sharedMongo } from '../support/mongodb.ts'
@@ -34,7 +34,11 @@ test.for(['PostgreSQL', 'MongoDB'] as const)(
     const named = { hits: [], unsearched: [expect.stringContaining('an earlier release stored')] }
 
     await pay(once, 'order-1', { id: 'ch_1' })
-    await pay(old, 'order-2', undefined)
+    // 0.3.0 knows no direction.
+    const facts = { amount: 1250, currency: 'EUR', reference: 'order-2' } as CallFacts
+    await old.run({ scope: 'acme', key: 'b', payload: null }, (op) =>
+      op.effect('charge', { request: null, delivery: 'keyed', facts, call() {} }),
+    )
     expect(await once.admin.find('order-2')).toMatchObject(named)
     const { hits } = await once.admin.find({ scope: 'acme' })
     expect(new Set(hits.map(({ calls }) => calls?.[0]?.reference))).toEqual(new Set(['order-1', 'order-2']))

@@ -72,7 +72,13 @@ export function longLivedCases(by: () => LiveOnce<unknown>, suffix: string): voi
   test('a delivered payment is used, and an undone or late one is refunded once', async () => {
     const refunded: string[] = []
     const refund = by().defineRefund(`refund${suffix}`, {
-      handler: (op, { id }) => keyed(op, 'refund', () => refunded.push(id)),
+      handler: (op, { id }) =>
+        op.effect('refund', {
+          request: null,
+          delivery: 'keyed',
+          facts: { direction: 'refund' },
+          call: () => refunded.push(id),
+        }),
     })
     const sale = by().define(`sale${suffix}`, {
       key: (order: string) => order,

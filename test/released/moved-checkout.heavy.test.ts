@@ -6,7 +6,7 @@ import ts from 'typescript'
 import { expect, onTestFinished, test } from 'vitest'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type LiveKind, type LiveOp, rejected } from '../../src/index.ts'
+import { type CallFacts, createOnce, type LiveKind, type LiveOp, rejected } from '../../src/index.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { codeOf, PREVIOUS } from '../support/released-code.ts'
 import { advance } from '../support/tables.ts'
@@ -47,11 +47,12 @@ async function openShop({ page = PAGE, refundsInJob = false } = {}) {
     sell: write(`update seats set state = 'sold' where owner = $1`),
   }
   const refunds: string[] = []
-  const createPayment = (order: Order) => callWith(() => ({ id: order.id }))
+  const createPayment = (order: Order, code = today) =>
+    callWith(code === ancient ? undefined : 'in', () => ({ id: order.id }))
   const refundNow = (op: LiveOp<unknown>, id: string) =>
     op.effect(
       'refund',
-      callWith(() => void refunds.push(id)),
+      callWith('refund', () => void refunds.push(id)),
     )
 
   /** The checkout in the README of 0.4.0. */
@@ -64,7 +65,7 @@ async function openShop({ page = PAGE, refundsInJob = false } = {}) {
       await op.transaction('reserve', ({ tx }) => seats.reserve(tx, order))
       op.onRejected('release', () => op.transaction('release', ({ tx }) => seats.release(tx, order)))
       if (!refundsInJob) {
-        const { id } = await op.effect('open', { ...createPayment(order), mayStay: true })
+        const { id } = await op.effect('open', { ...createPayment(order, code), mayStay: true })
         op.onRejected('refund', () => op.transaction('refund', () => startRefund(id)))
       }
       const paid = await op.waitFor<{ id: string }>('paid', { timeoutMs: HOLD_MS })
@@ -149,8 +150,10 @@ async function openShop({ page = PAGE, refundsInJob = false } = {}) {
   return { ancient: oldProgram(ancient), old: oldProgram(released), moved, oldProgram, trade, audit }
 }
 
-function callWith<Result>(call: () => Result) {
-  return { request: null, delivery: 'keyed', facts: { amount: 900, currency: 'EUR' }, call } as const
+/** 0.4.0 refuses a direction. */
+function callWith<Result>(direction: 'in' | 'refund' | undefined, call: () => Result) {
+  const facts = { amount: 900, currency: 'EUR', ...(direction && { direction }) } as CallFacts
+  return { request: null, delivery: 'keyed', facts, call } as const
 }
 
 function evaluate(page: string, given: object): { checkout: Checkout; unused: Checkout; onPaidWebhook: Pay } {

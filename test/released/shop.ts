@@ -107,7 +107,7 @@ export function charged(op: Op<unknown>): Promise<unknown> {
     request: null,
     delivery: 'keyed',
     call: again,
-    facts: { amount: 4200, currency: 'EUR' },
+    facts: { amount: 4200, currency: 'EUR', direction: 'in' },
   })
 }
 

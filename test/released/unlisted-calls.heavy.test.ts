@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, notApplied, type Once, type Op, rejected } from '../../src/index.ts'
+import { type CallFacts, createOnce, notApplied, type Once, type Op, rejected } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
 import { openDatabase, sharedMongo } from '../support/mongodb.ts'
 import { codeOf } from '../support/released-code.ts'
@@ -51,7 +51,8 @@ const PLACES = {
 const refuse = () => Promise.reject(Object.assign(new Error('refused'), { status: 400 }))
 
 function pay(op: Op<unknown>, name: string, call: () => unknown = () => ({ id: `${name}_1` })) {
-  const facts = { amount: 4200, currency: 'EUR', reference: 'order-7' }
+  // 0.3.0 knows no direction.
+  const facts = { amount: 4200, currency: 'EUR', reference: 'order-7' } as CallFacts
   return op.effect(name, { request: null, delivery: 'keyed', facts, call })
 }
 

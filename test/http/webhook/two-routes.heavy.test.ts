@@ -11,7 +11,7 @@ import { columnsWith } from '../../support/dump.ts'
 import { eventually } from '../../support/eventually.ts'
 import { reusedDatabase, sharedMongo } from '../../support/mongodb.ts'
 import { bulkCases, twoRoutesCases } from './two-routes.cases.ts'
-import { CARD, type Code, servicesOn } from './two-routes.ts'
+import { CARD, servicesOn } from './two-routes.ts'
 
 async function onPostgres({ onTestFinished }: TestContext) {
   const database = await migratedDatabase()

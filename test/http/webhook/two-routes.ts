@@ -12,20 +12,10 @@ import { createOnce } from '../../../src/index.ts'
 export const ACT = { actor: 'ann', reason: 'checked' }
 export const CARD = '4242424242424242'
 
-export interface Code {
-  readonly createOnce: typeof createOnce
-  readonly webhook: typeof webhook
-  readonly stripe: typeof stripe
-}
-
-const today: Code = { createOnce, webhook, stripe }
-
 export interface ServiceOptions extends Omit<WebhookOptions, 'from'> {
   readonly secrets?: WebhookSecrets
   /** Gives the service keys of its own for encryption and fingerprints. */
   readonly hasKeys?: boolean
-  readonly code?: Code
-  readonly store?: Store<unknown>
 }
 
 interface Service {
@@ -46,19 +36,19 @@ interface Services {
   readonly onAll: (act: 'redrive' | 'cancel') => Promise<void>
 }
 
-export function servicesOn(shared: Store<unknown>, { onTestFinished }: TestContext): Services {
+export function servicesOn(store: Store<unknown>, { onTestFinished }: TestContext): Services {
   const ran: string[] = []
   const warned: string[] = []
   const broken = new Set<string>()
-  const { admin } = createOnce({ store: shared, quiet: true })
+  const { admin } = createOnce({ store, quiet: true })
 
   /** Its posts are signed with `whsec_NAME`. */
   function service(name: string, options: ServiceOptions = {}) {
-    const { secrets = `whsec_${name}`, hasKeys = false, code = today, store = shared, ...rest } = options
+    const { secrets = `whsec_${name}`, hasKeys = false, ...rest } = options
     const keys = hasKeys ? { current: name, keys: { [name]: Buffer.alloc(32, name) } } : undefined
-    const once = code.createOnce({ store, encryption: keys, secrets: keys, onEvent: (one) => warned.push(one.code) })
+    const once = createOnce({ store, encryption: keys, secrets: keys, onEvent: (one) => warned.push(one.code) })
     onTestFinished(() => once.stop())
-    const route = code.webhook(once, { from: code.stripe({ secrets }), writes: 'none', ...rest }, ({ id }) => {
+    const route = webhook(once, { from: stripe({ secrets }), writes: 'none', ...rest }, ({ id }) => {
       if (broken.has(name)) throw new Error('broken')
       ran.push(`${name} ${id}`)
     })

@@ -1,6 +1,6 @@
 /**
- * The files of examples/ as the last release had them. They are read from the history of git, and written into folders of
- * `test/released/COMMIT` that git ignores:
+ * The files of examples/ as the last release had them, after the upgrade steps. They are read from the history of git, and
+ * written into folders of `test/released/COMMIT` that git ignores:
  *
  * - `run`: the programs of examples/snippets. `examples`: those of examples/frameworks.
  * - `starters`, `drills`: the starters, and the drills of the checkout.
@@ -9,6 +9,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { UPGRADE_STEPS } from '../../released/upgrade-steps.ts'
 import { PREVIOUS } from '../released-code.ts'
 
 export const FROZEN: string = `test/released/${PREVIOUS}`
@@ -30,7 +31,7 @@ export function restoreExamples(): boolean {
     if (process.env['CI'] === 'true') throw new Error(NEEDS_HISTORY)
     return false
   }
-  for (const [place, bytes] of releasedExamples()) write(`${FROZEN}/${place}`, bytes)
+  for (const [place, bytes] of upgraded(releasedExamples())) write(`${FROZEN}/${place}`, bytes)
   return true
 }
 
@@ -50,6 +51,16 @@ function releasedExamples(): ReadonlyMap<string, Buffer> {
   }
   const imported = [...files.values()].flatMap((bytes) => bytes.toString().match(IMPORT_FROM_TEST) ?? [])
   return new Map([...files, ...readAll(`${PREVIOUS}:`, imported)])
+}
+
+function upgraded(released: ReadonlyMap<string, Buffer>): ReadonlyMap<string, Buffer> {
+  const files = new Map(released)
+  for (const [file, from, to] of UPGRADE_STEPS.flatMap(({ edits }) => edits)) {
+    const parts = files.get(file)?.toString().split(from) ?? []
+    if (parts.length !== 2) throw new Error(`an upgrade step needs ${from} exactly once in ${file}`)
+    files.set(file, Buffer.from(parts.join(to)))
+  }
+  return files
 }
 
 function placeOf(path: string): string | undefined {

@@ -1,5 +1,7 @@
-/** The rows of a whole PostgreSQL database as SQL, which test/released/databases.heavy.test.ts loads. */
+/** The rows of a whole PostgreSQL database as SQL. */
 import pg from 'pg'
+import { runMigrations } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
+import { shippedMigrations } from '../../../src/adapters/stores/postgres/schema/schema.ts'
 
 export async function dumpPostgres(client: pg.Client): Promise<string> {
   const writtenAt = new Date().toISOString()
@@ -29,6 +31,19 @@ export async function dumpPostgres(client: pg.Client): Promise<string> {
      from pg_sequences where schemaname = 'effectively_once' and last_value is not null order by 1`,
   )
   return `${[...lines, ...sequences.map(({ line }) => line)].join('\n')}\n`
+}
+
+/** Fills an empty database with the tables up to the migration `newestFile`, and with rows that are `ageMs` old. */
+export async function loadPostgres(pool: pg.Pool, rows: string, newestFile: number, ageMs: number): Promise<void> {
+  const files = (await shippedMigrations()).filter(({ version }) => version <= newestFile)
+  await runMigrations(pool, files)
+  const secret = rows.includes('into effectively_once.secret') ? ', effectively_once.secret' : ''
+  // The rows replace those of the table `migration`, so `migrate` compares today's files with the released checksums.
+  await pool.query(`
+    set local session_replication_role = replica;
+    truncate effectively_once.migration, effectively_once.outbox_lane${secret};
+    create function pg_temp.at(ms bigint) returns timestamptz return now() + (ms - ${ageMs}) * interval '1 millisecond';
+    ${rows}`)
 }
 
 /** An expression that gives the SQL for a column's value. */
