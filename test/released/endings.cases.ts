@@ -1,7 +1,7 @@
 /** Refused work, the calls that a rejection leaves, and open calls, since release 0.4.0. */
 import { expect, test } from 'vitest'
-import { type LiveOnce, type LiveOp, notApplied, rejected } from '../../src/index.ts'
-import { ACT, accounted, again, charged, jobOf, keyed, type Loaded, named, operation } from './shop.ts'
+import { type CallContext, type LiveOnce, type LiveOp, notApplied, rejected } from '../../src/index.ts'
+import { ACT, accounted, again, charged, jobOf, keyed, type Loaded, named, operation, refunded } from './shop.ts'
 
 export function endingCases(by: () => LiveOnce<unknown>, suffix: string): void {
   const listedAs = async (name: string) =>
@@ -37,10 +37,10 @@ export function endingCases(by: () => LiveOnce<unknown>, suffix: string): void {
   ] as const)('the job %s is parked, and a redrive sends its call with a new key', async ([name, effect, end]) => {
     const sent: string[] = []
     const handler = async (op: LiveOp<unknown>) => {
-      const send = () => keyed(op, effect, (_, { idempotencyKey }) => sent.push(idempotencyKey))
+      const send = (_: null, { idempotencyKey }: CallContext) => sent.push(idempotencyKey)
       await charged(op)
-      if (effect === 'ship') return await send()
-      op.onRejected('refund', send)
+      if (effect === 'ship') return await keyed(op, effect, send)
+      op.onRejected('refund', () => refunded(op, send))
       return rejected('sold out')
     }
     const { kind, work } = jobOf(by(), name + suffix, handler, { whenRefused: 'park' })
@@ -91,10 +91,11 @@ export function openCallCases(loaded: () => Loaded): void {
   test('a call that a cancel has withheld waits for a person, and is never sent', async () => {
     const { once } = loaded()
     let calls = 0
-    const { work } = jobOf(once, 'withheld', (op) => keyed(op, 'charge', () => ++calls))
+    const { work, outcome } = jobOf(once, 'withheld', (op) => keyed(op, 'charge', () => ++calls))
     expect(await work()).toBe('unknown')
     await once.admin.resolve({ ...named('withheld'), effect: 'charge' }, notApplied(), ACT)
-    expect([await work(), calls]).toEqual(['rejected', 0])
+    // A worker would wait 30 seconds after this proof.
+    expect([await outcome(), calls]).toMatchObject([{ state: 'rejected' }, 0])
   })
 
   test('a call is listed if it is repeated after too early a "not applied"', async () => {

@@ -74,7 +74,8 @@ const FATES: Readonly<Record<string, readonly [upgraded: Fate, unchanged?: Fate]
   'open-then-paid': [ends('booked', 'intent')],
   'open-then-abandoned': [ends('rejected', 'intent')],
   'open-and-may-stay': [ends('rejected', 'intent')],
-  'open-but-booked': [listed('booked', 'intent')],
+  // A stored result is not judged again.
+  'open-but-booked': [ends('booked', 'intent')],
 
   'crashed-once': [ends('booked', 'charge')],
   'crashed-thrice': [ends('booked', 'charge')],

@@ -1,7 +1,7 @@
 /** Loops, polls, children, batches, turns and refund kinds, since release 0.5.0. */
 import { expect, test } from 'vitest'
 import { type LiveOnce, rejected } from '../../src/index.ts'
-import { again, DAY_MS, drained, jobOf, keyed, named } from './shop.ts'
+import { again, DAY_MS, drained, jobOf, keyed, named, refunded } from './shop.ts'
 
 export function longLivedCases(by: () => LiveOnce<unknown>, suffix: string): void {
   test('a caught error has its class after the wait', async () => {
@@ -70,15 +70,9 @@ export function longLivedCases(by: () => LiveOnce<unknown>, suffix: string): voi
   })
 
   test('a delivered payment is used, and an undone or late one is refunded once', async () => {
-    const refunded: string[] = []
+    const ids: string[] = []
     const refund = by().defineRefund(`refund${suffix}`, {
-      handler: (op, { id }) =>
-        op.effect('refund', {
-          request: null,
-          delivery: 'keyed',
-          facts: { direction: 'refund' },
-          call: () => refunded.push(id),
-        }),
+      handler: (op, { id }) => refunded(op, () => ids.push(id)),
     })
     const sale = by().define(`sale${suffix}`, {
       key: (order: string) => order,
@@ -91,6 +85,6 @@ export function longLivedCases(by: () => LiveOnce<unknown>, suffix: string): voi
     await sale.deliver('unpaid', 'paid', 'pi_5')
     await drained(by().worker({ kinds: [sale, refund] }))
     expect(await sale.run(sale.job('paid'))).toMatchObject({ value: { id: 'pi_6' } })
-    expect(refunded.toSorted()).toEqual(['ch_5', 'pi_5'])
+    expect(ids.toSorted()).toEqual(['ch_5', 'pi_5'])
   })
 }

@@ -101,6 +101,10 @@ export function keyed(
   return op.effect(name, { request: null, delivery: 'keyed', call })
 }
 
+export function refunded(op: Op<unknown>, call: (request: null, context: CallContext) => unknown): Promise<unknown> {
+  return op.effect('refund', { request: null, delivery: 'keyed', call, facts: { direction: 'refund' } })
+}
+
 /** Replays a payment. */
 export function charged(op: Op<unknown>): Promise<unknown> {
   return op.effect('charge', {

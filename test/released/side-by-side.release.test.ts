@@ -2,7 +2,7 @@
 import pg from 'pg'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type Op, type WorkerEvent } from '../../src/index.ts'
+import { createOnce, type Once, type Op, rejected, type WorkerEvent } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
 import { codeOf, PREVIOUS, type Release } from '../support/released-code.ts'
@@ -115,4 +115,43 @@ test('it runs each job once that a dead worker had prefetched', async () => {
   await advance(pool, HOUR_MS)
   await work(old, kind)
   expect((await notes()).map(Number).sort((a, b) => a - b)).toEqual(numbers(9))
+})
+
+test("after a rollback it lists what today's code has listed, and finishes a reversal that is in doubt", async () => {
+  const { pool, old, today } = await migrated()
+  const facts = { amount: 4200, currency: 'EUR' }
+  const payment = { request: null, delivery: 'keyed', provider: 'stripeV1', patienceMs: 0 } as const
+  const charge = (op: Op<Tx>, result: unknown) =>
+    op.effect('charge', { ...payment, facts: { ...facts, direction: 'in' }, call: () => result })
+  const keys: string[] = []
+  const reverse = (direction: 'in' | 'reversal') => (op: Op<Tx>) =>
+    op.effect('reverse', {
+      ...payment,
+      facts: { ...facts, direction },
+      call: (_, { idempotencyKey }) => (keys.push(idempotencyKey) === 1 ? new Response(null, { status: 504 }) : null),
+    })
+  const handlers: Record<string, (op: Op<Tx>) => unknown> = {
+    rejected: (op) => charge(op, { id: 'ch_1' }).then(() => rejected('sold out')),
+    open: (op) => charge(op, { id: 'pi_1', status: 'requires_action' }).then(() => noting(op, 'booked')),
+    unkeyed: (op) => charge(op, new Response(null, { status: 504 })),
+    reversal: reverse('reversal'),
+  }
+  for (const [key, handler] of Object.entries(handlers)) {
+    await today
+      .define(key, { handler })
+      .run({ ...JOB, key })
+      .catch(() => {})
+  }
+  await advance(pool, HOUR_MS)
+
+  await work(old, old.define('reversal', { handler: reverse('in') }))
+  expect(keys).toEqual([keys[0], keys[0]])
+  expect(await old.admin.unfinished({ states: ['processing', 'unknown', 'parked'] })).toMatchObject([
+    { kind: 'unkeyed', state: 'unknown' },
+  ])
+  const entries = await old.admin.unaccounted()
+  expect(entries.map(({ kind }) => String(kind)).sort()).toEqual(['open', 'rejected'])
+  for (const { providerKey } of entries)
+    await old.admin.accountFor({ providerKey }, { actor: 'ann', reason: 'checked' })
+  expect(await today.admin.unaccounted()).toEqual([])
 })

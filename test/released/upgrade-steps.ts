@@ -8,11 +8,11 @@ export interface UpgradeStep {
 
 export const UPGRADE_STEPS: readonly UpgradeStep[] = [
   {
-    step: 'A call with an amount needs a direction, so the type of that direction must not include `undefined`.',
+    step: '`facts.amount` without `direction` does not compile. Add `direction`.',
     edits: [['run/payouts.ts', "= CallFacts['direction']", "= NonNullable<CallFacts['direction']>"]],
   },
   {
-    step: 'Set `publicOnly: false` for an internal receiver.',
+    step: 'Set `publicOnly: false` for an internal receiver or a local stand-in.',
     edits: [
       ['run/send-webhook.ts', 'publicOnly: true', 'publicOnly: false'],
       ['starters/checkout/merchant.ts', 'publicOnly: true', 'publicOnly: false'],

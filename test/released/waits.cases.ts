@@ -1,7 +1,7 @@
 /** Waits and signals, since release 0.4.0. Today's handlers ask for other times, so only the stored deadlines give these results. */
 import { expect, test } from 'vitest'
 import type { LiveOnce } from '../../src/index.ts'
-import { accounted, charged, DAY_MS, jobOf, keyed, named } from './shop.ts'
+import { accounted, charged, DAY_MS, jobOf, keyed, named, refunded } from './shop.ts'
 
 const PAYMENT = { timedOut: false, value: { id: 'pi_1' } }
 
@@ -50,7 +50,7 @@ export function waitCases(by: () => LiveOnce<unknown>, suffix: string): void {
     let refunds = 0
     const { kind, work } = jobOf(by(), `late${suffix}`, async (op) => {
       await charged(op)
-      op.onRejected('refund', () => keyed(op, 'refund', () => ++refunds))
+      op.onRejected('refund', () => refunded(op, () => ++refunds))
     })
     expect(await kind.signal(named(kind.name), 'paid', PAYMENT.value)).toBe('ended')
     expect([await work(), refunds]).toEqual(['rejected', 1])
