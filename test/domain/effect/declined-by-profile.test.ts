@@ -117,8 +117,8 @@ test.for<[string, Options]>([
 
 test('a stored result is replayed, because its handler has built on it', async () => {
   const shop = new Shop(memory())
-  const run = (provider: ProviderName, next: (payment: unknown) => unknown) =>
-    shop.once.run(shop.job, (op) => op.effect('pay', { ...CHARGE, provider, call: () => FAILED }).then(next))
+  const run = (provider: ProviderName, use: (payment: unknown) => unknown) =>
+    shop.once.run(shop.job, (op) => op.effect('pay', { ...CHARGE, provider, call: () => FAILED }).then(use))
   await expect(run('generic', down)).rejects.toBe(DOWN)
   expect(await run('mollie', (payment) => payment)).toMatchObject({ value: FAILED })
 })

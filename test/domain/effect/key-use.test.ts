@@ -1,9 +1,11 @@
 /** A provider can recognise a repeat only by a key that the call has sent. */
+
 import { runInNewContext } from 'node:vm'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { cannotReadKey } from '../../../src/domain/effect/key-use.ts'
 import { type CallContext, type EffectOptions, found, notApplied } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
+import { readsKey } from '../../support/reads-key.ts'
 import { ACT, Gate, Shop } from '../job/cancel/cancel.cases.ts'
 import { answer, type Call, keyOf, listed, POLL, SOON, WAITS } from './failure-setup.ts'
 
@@ -109,9 +111,10 @@ describe('after a takeover', () => {
     ],
     [
       '(request, context = {})',
-      (send) =>
-        (request, context: Partial<CallContext> = {}) =>
-          send(request, context.signal),
+      (send) => {
+        const call = (request: null, context: Partial<CallContext> = {}) => send(request, context.signal)
+        return call
+      },
     ],
     ['a context that goes to a helper', (send) => (_, context) => helper(send, context)],
   ])('I10: a call with %s is not repeated', async ([, callWith]) => {
@@ -125,7 +128,7 @@ describe('after a takeover', () => {
     const pay = (call: Call) =>
       shop.once.run(shop.job, (op) => op.effect('charge', { request: null, delivery: 'keyed', patienceMs: 0, call }))
     // An attempt that reads its key leaves the same step as an owner that dies before its write.
-    await expect(pay((_, { idempotencyKey: _key }) => lost())).rejects.toBeDefined()
+    await expect(pay(readsKey(lost))).rejects.toBeDefined()
     const send = vi.fn(() => 'charge')
     await expect(pay(() => send())).rejects.toMatchObject(UNKNOWN)
     expect(send).not.toHaveBeenCalled()
