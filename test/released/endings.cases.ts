@@ -91,11 +91,12 @@ export function openCallCases(loaded: () => Loaded): void {
   test('a call that a cancel has withheld waits for a person, and is never sent', async () => {
     const { once } = loaded()
     let calls = 0
-    const { work, outcome } = jobOf(once, 'withheld', (op) => keyed(op, 'charge', () => ++calls))
+    const { work } = jobOf(once, 'withheld', (op) => keyed(op, 'charge', () => ++calls))
     expect(await work()).toBe('unknown')
     await once.admin.resolve({ ...named('withheld'), effect: 'charge' }, notApplied(), ACT)
-    // A worker would wait 30 seconds after this proof.
-    expect([await outcome(), calls]).toMatchObject([{ state: 'rejected' }, 0])
+    // The job would wait 30 seconds after this proof.
+    await once.admin.redrive(named('withheld'), ACT)
+    expect([await work(), calls]).toEqual(['rejected', 0])
   })
 
   test('a call is listed if it is repeated after too early a "not applied"', async () => {
