@@ -77,7 +77,9 @@ type Kinds = Readonly<Record<string, LiveKind<unknown, unknown, unknown>>>
 
 /** Returns a function that deploys the shop, lets an hour pass, and gives the fate of each job. */
 export async function shopAt(place: Place): Promise<(isUpgraded: boolean) => Promise<Record<string, Fate>>> {
-  const { defineJobs } = (await import(resolve(DATA, 'halfway-shop.mjs'))) as { defineJobs(...given: unknown[]): Kinds }
+  const { defineJobs } = (await import(resolve(DATA, 'halfway-shop.mjs'))) as {
+    defineJobs: (...given: unknown[]) => Kinds
+  }
   const open = () => createOnce({ store: place.store(), quiet: true, purge: false })
   const reader = open()
   const effects = [...(await sentBefore(reader)).effects]
