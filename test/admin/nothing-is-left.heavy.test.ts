@@ -265,7 +265,8 @@ async function holdingPrefetched({ once, kinds, scope, data }: Customer, { store
 /** @param onSeen - Called if the search finds the marker before the erasure. */
 async function check(drawn: Case, place: Place, onSeen: () => unknown): Promise<void> {
   count += 1
-  const cards = { ann: `card-of-ann-${count}-end`, bob: `card-of-bob-${count}-end` }
+  // A marker is also the id of a key. The id of its derived secret stays after an erasure, and has only its first 19 characters.
+  const cards = { ann: `card-number-of-ann-${count}-end`, bob: `card-number-of-bob-${count}-end` }
   const keys = { [cards.ann]: keyOf(1), [cards.bob]: keyOf(2) }
   const [ann, bob] = Object.entries(cards).map(([id, current]) => {
     const encryption = drawn.isEncrypted ? { current, keys } : undefined
