@@ -8,7 +8,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { Market } from '../support/books/market.ts'
-import type { Feature, Order } from '../support/books/order.ts'
+import type { Order } from '../support/books/order.ts'
 import { type EmptyPlace, inMemory, onMongo, onPglite, onPostgres } from '../support/books/places.ts'
 import { Season } from '../support/books/season.ts'
 import type { Plan } from '../support/books/world.ts'

@@ -8,7 +8,7 @@ const FAULTS: Record<string, (account: Account) => boolean> = {
   'money kept, not booked, not listed': (account) =>
     account.payments.some((call) => account.surplus(call) > 0 && !account.isListed(call)),
   'booked without money': (account) =>
-    account.payments.some((call) => account.surplus(call) < 0) ||
+    (account.payments.some((call) => account.surplus(call) < 0) && !account.hasListedErasedChild) ||
     account.linesOf('payment').some(({ item }) => !account.payments.some(({ id }) => id === item)),
   'paid twice': ({ kept }) => new Set(kept.map(({ name, edition }) => `${name} ${edition}`)).size < kept.length,
   'refunded twice': (account) => account.payments.some((call) => account.refunds(call) > 1),
@@ -59,10 +59,11 @@ function isOwed(order: Order): boolean {
   return !order.saw('cancel', 'closed', 'caller got a failure', 'erasure')
 }
 
-function needsPerson(account: Account, { effect, providerKey, state }: Order['listed'][number]): boolean {
+function needsPerson(account: Account, { effect, providerKey, state, cause }: Order['listed'][number]): boolean {
   const { order } = account
   if (order.saw('wrong proof')) return true
   if (state !== 'rejected') return false
+  if (cause === 'children') return account.hasListedErasedChild && sum(account.linesOf('payment')) > 0
   if (effect === 'seat') return order.shape === 'lateSeat' && account.seats > 0
   if (isSignal(effect)) return account.kept.length > 0
   const call = account.calls.find(({ key }) => key === providerKey)
@@ -92,6 +93,11 @@ class Account {
     this.kept = this.payments.filter((call) => this.refunds(call) === 0)
     this.partlyRefunded = order.has('shortRefund') ? this.payments.filter((call) => this.refunds(call) > 0) : []
     this.seats = sum(this.linesOf('seat'))
+  }
+
+  /** The `undo` of a child needs its result, so an erasure leaves its booking to a person. */
+  get hasListedErasedChild(): boolean {
+    return this.order.saw('erasure') && this.order.listed.some(({ cause }) => cause === 'children')
   }
 
   linesOf(account: Line['account']): readonly Line[] {

@@ -1,7 +1,7 @@
 /** I17: money that has moved is returned or listed, however its handler ends. The cases hold on every store. */
 import { expect, test } from 'vitest'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
-import { type CallFacts, type LiveOp, rejected } from '../../../../src/index.ts'
+import { type CallFacts, type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { ACT, DOWN, down, type Shop } from '../cancel/cancel.cases.ts'
 import { orderOf, refundOf, workAll } from '../refund-shop.ts'
@@ -175,6 +175,21 @@ export function moneyCases(open: () => Shop): void {
     },
   )
 
+  test('I12: a failure that is thrown again after the start of a refund job parks too, also after a redrive', async () => {
+    const shop = open()
+    const refund = refundOf(shop)
+    const kind = shop.define(booking(shop, (op) => op.transaction('give-back', () => refund.add({ id: 'A' }))))
+    await expect(kind.run(shop.job)).rejects.toBe(DOWN)
+    for (const _redrive of [1, 2]) {
+      expect(await stateOf(shop)).toBe('parked')
+      await shop.once.admin.redrive(shop.name, ACT)
+      await workAll(shop)
+    }
+    expect([await stateOf(shop), shop.done]).toEqual(['parked', ['A']])
+    // Other tests redrive the parked jobs of this store.
+    await shop.once.admin.resolve(shop.name, notApplied(), ACT)
+  })
+
   test.for<[string, Step]>([
     ['moves no money', write('unlock')],
     ['has its refund refused', (op) => call('x', { ...MONEY_BACK, ...refusal(400) })(op).catch(() => {})],
@@ -222,7 +237,11 @@ export function moneyCases(open: () => Shop): void {
     await shop.once.run(shop.job, async (op) => {
       await write('hold')(op)
       const late = woken.then(() => op.onRejected('free', () => shop.apply('free')))
-      op.onRejected('wake', () => Promise.all([wake(), late]))
+      op.onRejected('wake', () =>
+        Promise.resolve()
+          .then(wake)
+          .then(() => late),
+      )
       return soldOut()
     })
     expect([shop.done, await listed(shop)]).toEqual([[], ['hold sibling']])

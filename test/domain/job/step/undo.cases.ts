@@ -5,7 +5,6 @@ import { type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
 import { ACT, down, Gate, type Shop } from '../cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY } from '../ending/left.cases.ts'
 import { orderOf, type Refund, refundOf, workAll, YEAR_MS } from '../refund-shop.ts'
-import { sendingKey } from '../sending-key.ts'
 
 type Op = LiveOp<unknown>
 
@@ -16,7 +15,7 @@ export const charge =
       ...MONEY,
       request: null,
       delivery: 'keyed',
-      call: sendingKey(() => ({ id: 'A' })),
+      call: (_request: null, { idempotencyKey }: { readonly idempotencyKey: string }) => ({ id: 'A', idempotencyKey }),
       undo,
       ...more,
     })
