@@ -38,7 +38,7 @@ export function declineOf(effect: Effect, result: unknown): Refusing | undefined
   return declineWith(result)
 }
 
-/** Only for a new response: an earlier release may have stored such a result, and its handler has built on it. */
+/** Only for a new response or proof: an earlier release may have stored such a result, and its handler has built on it. */
 export function declineByProfile(effect: ProfiledEffect, response: unknown): Refusing | undefined {
   const rule = declineRuleOf(effect)
   if (rule === undefined) return undefined

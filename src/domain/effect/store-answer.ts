@@ -33,18 +33,25 @@ import { reportContradiction } from './warnings.ts'
 const GIVEN_UP = { status: undefined, codes: ['NOT_APPLIED'] }
 
 /**
- * For a decline that is stored as a result. The store replaces that of a proof. The answer that code without `declined` has
- * stored stays "done", and is judged again in every attempt.
+ * For a decline that is stored as a result. The answer that code without `declined` has stored stays "done", and is judged again in
+ * every attempt.
  */
 export async function refuseStored(port: EffectPort, name: string, decline: Refusing): Promise<never> {
+  await refuseProof(port, name, decline)
+  // Without a verdict, a cancel would list the call for a refund.
+  await writeVerdicts(port, new Map([[name, 'settled']]))
+  throw new EffectRefused(name, refusalOf(decline, port.resultBytesMax).refusal)
+}
+
+/** Replaces the result of a proof. Returns if the result is the call's own answer. @throws {EffectRefused} */
+export async function refuseProof(port: EffectPort, name: string, decline: Refusing): Promise<void> {
   const { refusal, result } = refusalOf(decline, port.resultBytesMax)
   const overProofOf = (await readAgain(port, name)).effect?.providerKey
   const change = { to: 'refused', result, resultVersion: OUTCOME_VERSION, overProofOf } as const
   // `changeEffect` would count each replay as progress.
   const answer = await untilAnswered(port, () => port.store.changeEffect(port.held.lease, name, change))
-  // Without a verdict, a cancel would list the call for a refund.
-  if (answer === 'decided') await writeVerdicts(port, new Map([[name, 'settled']]))
-  throw new EffectRefused(name, refusal)
+  // After a lost answer, the repeated write finds its own refusal.
+  if (answer !== 'decided' || (await readAgain(port, name)).state === 'refused') throw new EffectRefused(name, refusal)
 }
 
 export class Answers<Request, Result> {

@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest'
 import { type EffectOptions, found, type ProviderName } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
-import { DOWN, down, Shop } from '../job/cancel/cancel.cases.ts'
-import { answer, listed, SOON, WAITS } from './failure-setup.ts'
+import { ACT, DOWN, down, Shop } from '../job/cancel/cancel.cases.ts'
+import { answer, keyOf, listed, SOON, WAITS } from './failure-setup.ts'
 
 type Options = Partial<EffectOptions<null, unknown>>
 
@@ -121,4 +121,15 @@ test('a stored result is replayed, because its handler has built on it', async (
     shop.once.run(shop.job, (op) => op.effect('pay', { ...CHARGE, provider, call: () => FAILED }).then(use))
   await expect(run('generic', down)).rejects.toBe(DOWN)
   expect(await run('mollie', (payment) => payment)).toMatchObject({ value: FAILED })
+})
+
+test.for([
+  ['failed', DECLINED],
+  ['paid', BOOKED],
+] as const)('after a lost response, the status %s from a webhook is judged too', async ([status, outcome]) => {
+  const shop = new Shop(memory())
+  const run = () => shop.once.run(shop.job, (op) => op.effect('pay', { ...CHARGE, call: down }).then(() => 'booked'))
+  await expect(run()).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  await shop.once.admin.resolve(await keyOf(shop), found({ id: 'tr_1', status }), ACT)
+  expect(await run()).toMatchObject(outcome)
 })
