@@ -102,6 +102,8 @@ export const WHY_LISTED = {
   children: 'Its child jobs stay',
   signal: 'Signal not acted on',
   refused: 'Another call was refused',
+  rejected: 'The handler rejected the operation, and kept the payment',
+  open: 'The payment was booked while it was still open',
   sibling: 'It ended after the rejection',
   partial: 'Its refunds add up to less than its amount',
   changed: 'Its request has changed, and it may be refunded already',

@@ -12,6 +12,7 @@ import { DETAILS_PLACE, encryptedDetails } from '../../encryption/error-details.
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, hasKeyOf, isEncrypted, keyNameOf, opens } from '../../encryption/text.ts'
 import { ERRORS } from '../../shared/errors.ts'
+import { isFinalFailureReason } from '../../shared/final-failure-reason.ts'
 import { bareRefusal } from '../../shared/refused-reason.ts'
 
 const PLACE = 'error'
@@ -40,6 +41,7 @@ export function encryptedReason(reason: string, ring: KeyRing): string {
   // A process without the keys has to keep refused work out of a bulk redrive.
   const refusal = bareRefusal(reason)
   if (refusal !== undefined) return refusal
+  if (isFinalFailureReason(reason)) return reason
   // A character that is cut in two would grow to the three bytes of U+FFFD.
   return encryptedError(
     Buffer.from(reason)

@@ -22,13 +22,16 @@ interface Firm {
   readonly paid: Map<string, string>
   readonly release?: Release
   readonly afterStart?: () => void
+  readonly currentKey?: 'old' | 'new'
 }
 
 /** The payroll has one department as a child, whose children pay. */
-async function payrollAt({ url }: { readonly url: string }, { payees, paid, release = TODAY, afterStart }: Firm) {
+async function payrollAt({ url }: { readonly url: string }, firm: Firm) {
+  const { payees, paid, release = TODAY, afterStart, currentKey } = firm
+  const encryption = currentKey && { current: currentKey, keys: { old: Buffer.alloc(32, 1), new: Buffer.alloc(32, 2) } }
   const pool = new pg.Pool({ connectionString: url })
   onTestFinished(() => pool.end())
-  const once = release.createOnce({ store: release.postgres(pool), quiet: true })
+  const once = release.createOnce({ store: release.postgres(pool), quiet: true, encryption })
   await once.migrate()
   const payout = once.define('payout', {
     handler: (op, request: string) =>
@@ -57,13 +60,14 @@ async function payrollAt({ url }: { readonly url: string }, { payees, paid, rele
 }
 
 test.for([
-  ['that waited in the backup', 'march', true],
-  ['of a tick that is started again', 'payroll@2027-03-31T00:00:00.000Z', false],
+  ['that waited in the backup', 'march', true, false],
+  ['whose encryption key has changed', 'march', true, true],
+  ['of a tick that is started again', 'payroll@2027-03-31T00:00:00.000Z', false, false],
 ] as const)(
   'after a restore, a parent %s pays nobody twice, although its list has shifted',
-  async ([, key, isInBackup]) => {
+  async ([, key, isInBackup, isEncrypted]) => {
     const [server, paid] = [await database(), new Map<string, string>()]
-    const before = await payrollAt(server, { payees: ['b', 'c', 'c'], paid })
+    const before = await payrollAt(server, { payees: ['b', 'c', 'c'], paid, ...(isEncrypted && { currentKey: 'old' }) })
     if (isInBackup) await before.payroll.start({ ...MARCH, key })
     const backup = await takeBackup(server)
     await before.payroll.start({ ...MARCH, key })
@@ -71,7 +75,11 @@ test.for([
 
     const restored = await backup.restore()
     onTestFinished(() => restored.stop())
-    const after = await payrollAt(restored, { payees: ['a', 'c', 'b', 'c'], paid })
+    const after = await payrollAt(restored, {
+      payees: ['a', 'c', 'b', 'c'],
+      paid,
+      ...(isEncrypted && { currentKey: 'new' }),
+    })
     await after.payroll.start({ ...MARCH, key })
     await after.work()
     expect([...paid.values()].sort()).toEqual(['a', 'b', 'c', 'c'])
