@@ -1,7 +1,7 @@
 /** Loops, polls, children, batches, turns and refund kinds, since release 0.5.0. */
 import { expect, test } from 'vitest'
 import { type LiveOnce, rejected } from '../../src/index.ts'
-import { again, DAY_MS, drained, jobOf, keyed, named, refunded } from './shop.ts'
+import { again, DAY_MS, drained, jobOf, named, refunded } from './shop.ts'
 
 export function longLivedCases(by: () => LiveOnce<unknown>, suffix: string): void {
   test('a caught error has its class after the wait', async () => {

@@ -1,7 +1,7 @@
 /** Waits and signals, since release 0.4.0. Today's handlers ask for other times, so only the stored deadlines give these results. */
 import { expect, test } from 'vitest'
 import type { LiveOnce } from '../../src/index.ts'
-import { accounted, charged, DAY_MS, jobOf, keyed, named, refunded } from './shop.ts'
+import { accounted, charged, DAY_MS, jobOf, named, refunded } from './shop.ts'
 
 const PAYMENT = { timedOut: false, value: { id: 'pi_1' } }
 

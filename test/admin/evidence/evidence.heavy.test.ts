@@ -5,7 +5,7 @@ import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/ind
 import { migrate } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
-import { createOnce, found, notApplied, type Once, stillUnknown } from '../../../src/index.ts'
+import { createOnce, notApplied, type Once, stillUnknown } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { pglitePool } from '../../support/harnesses/pglite.ts'
@@ -14,7 +14,7 @@ import { codeOf } from '../../support/released-code.ts'
 import { keyOf } from '../../support/scenes/card.ts'
 import { advance } from '../../support/tables.ts'
 import { actCases, DAY_MS, daysLeft, rowCases } from './acts.cases.ts'
-import { ACT, evidenceCases, Order, type Place, SETTLE_MS, unknownOrder } from './evidence.cases.ts'
+import { ACT, evidenceCases, Order, type Place, unknownOrder } from './evidence.cases.ts'
 
 let database: { readonly url: string; drop(): Promise<void> }
 let pool: pg.Pool

@@ -6,7 +6,6 @@ import { type MongoTx, mongodb } from '../../../src/adapters/stores/mongodb/inde
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { PartialStore } from '../../../src/contracts/store/partial-store.ts'
 import { startPostgres } from '../../../tools/services/postgres.ts'
-import { migratedDatabase } from '../../support/database.ts'
 import { freshDatabase, openDatabase, ownCollections } from '../../support/mongodb.ts'
 import { takeBackup } from '../../support/services/standby.ts'
 

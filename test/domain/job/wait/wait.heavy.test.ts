@@ -4,23 +4,16 @@ import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import {
-  createOnce,
-  isOnceError,
-  type LiveOp,
-  notApplied,
-  rejected,
-  type TransactionOptions,
-} from '../../../../src/index.ts'
+import { createOnce, isOnceError, rejected, type TransactionOptions } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
-import { ACT, Gate, Shop } from '../cancel/cancel.cases.ts'
-import { idOf, inOrder, listed } from '../ending/left.cases.ts'
+import { Gate, Shop } from '../cancel/cancel.cases.ts'
+import { idOf, inOrder } from '../ending/left.cases.ts'
 import { storeCases } from './store.cases.ts'
-import { awaitPayment, DAY_MS, event, PAID, PAYMENT, UNREAD, waiting } from './wait.cases.ts'
+import { awaitPayment, DAY_MS, event, PAID, PAYMENT, waiting } from './wait.cases.ts'
 
 let setup: JobSetup
 let pool: pg.Pool
