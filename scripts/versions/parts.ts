@@ -20,7 +20,6 @@ const below = (folder: string, ...names: readonly string[]) => names.map((name) 
 
 /** These files test the repository or its scripts, not the package. */
 const OF_REPOSITORY = [
-  'released/examples.',
   'scripts/',
   ...below('package', 'boundary.', 'core-size.', 'docs.', 'layout.', 'types.'),
 ]
