@@ -9,7 +9,7 @@ const START = 'it has moved money after the failure of step'
 const REASON = /^(?:compensating: )?it has moved money after the failure of step "/
 
 export function finalFailureReason(step: string): string {
-  return `${START} "${step}"`
+  return `${START} "${step}"; return rejected() there instead of throwing, or cancel it`
 }
 
 export function isFinalFailureReason(reason: string | null | undefined): boolean {

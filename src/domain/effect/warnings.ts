@@ -67,6 +67,7 @@ function outageOf(reporter: Reporter, { name }: Effect, code: string): string {
 
 function cureOf({ failure, error, receivers }: CallFailure): string {
   const { kind, status, codes } = failure
+  if (codes.includes('PRIVATE_ADDRESS')) return 'If the receiver belongs in your own network, set publicOnly: false'
   if (receivers === 'one') return "The receiver's owner has to mend that; a job retries the call meanwhile"
   if (receivers === 'many') return 'Several receivers fail and none succeeds, so check your network and your signer'
   if (isDenied(failure)) return 'Check the API key that call sends, and its permissions'

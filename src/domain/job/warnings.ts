@@ -38,15 +38,9 @@ export function reportWaiting(
     reporter.failed('job-parked', message, `${subject.kind} ${release.reason}`, factsOf(subject, cause))
     return
   }
-  if (state === 'parked' && isFinalFailureReason(release.reason)) reportFinalFailure(reporter, subject, release, cause)
-  else if (state === 'parked') reportParked(reporter, subject, whyStopped(cause) + advice, cause)
-  else reportGivenUp(reporter, subject, whyStopped(cause), cause)
-}
-
-function reportFinalFailure(reporter: Reporter, subject: Subject, { reason }: Release, error: unknown): void {
-  const cause = `${named(subject)} is parked, because ${reason}, and then thrown that error again`
-  const next = `Let the handler return rejected() there, and run ${commandOf(`redrive ${subject.id}`)}. Or cancel it`
-  reporter.failed('job-parked', `${cause}. ${next}`, `${subject.kind} ${reason}`, factsOf(subject, error))
+  const why = isFinalFailureReason(release.reason) ? String(release.reason) : whyStopped(cause)
+  if (state === 'parked') reportParked(reporter, subject, why + advice, cause)
+  else reportGivenUp(reporter, subject, why, cause)
 }
 
 function whyStopped(cause: unknown): string {

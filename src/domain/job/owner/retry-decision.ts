@@ -66,6 +66,7 @@ function withoutFailure(cause: unknown, { job, settings, reporter }: Releasing):
 
 function reasonOf(cause: unknown, { finalFailure }: HeldLease): string {
   if (finalFailure !== undefined) return stored(finalFailureReason(finalFailure))
+  if (cause instanceof MissingDirection) return stored(cause.message)
   return cause instanceof Suspended ? stored(cause.reason) : nameOfError(cause)
 }
 

@@ -103,6 +103,21 @@ export function moneyCases(open: () => Shop): void {
     expect([await stateOf(shop), await listed(shop)]).toEqual(['rejected', left])
   })
 
+  test.for([
+    ['pi_1', []],
+    ['pi_2', ['charge cancelled']],
+  ] as const)('a cancel refunds the delivered payment %s, and lists of the opened pi_1: %j', async ([id, left]) => {
+    const shop = open()
+    const handler = inOrder(intent('requires_action'), waitFor('unused'), waitFor('shipped'))
+    const kind = orderOf(shop, handler, { whenUnused: { unused: refundOf(shop) } })
+    await kind.add(null)
+    await kind.deliver(shop.name.key, 'unused', id)
+    await workAll(shop)
+    await kind.cancel(shop.name.key)
+    await workAll(shop)
+    expect([shop.done, await listed(shop)]).toEqual([[id], left])
+  })
+
   test('an open payment is listed if its handler rejects after the signal', async () => {
     const shop = open()
     const kind = orderOf(shop, inOrder(intent('processing'), waitFor('paid'), soldOut))
@@ -221,7 +236,9 @@ export function moneyCases(open: () => Shop): void {
     await passTime(shop.once, DAY_MS)
     await expect(kind.run(shop.job)).rejects.toThrow('needs facts.direction')
     const { standstills } = await shop.once.admin.standstills({ stillMs: 0, limit: 1_000 })
-    expect(standstills.filter(({ name }) => name === kind.name)).toMatchObject([{ state: 'job-fails' }])
+    expect(standstills.filter(({ name }) => name === kind.name)).toMatchObject([
+      { state: 'job-fails', first: { lastError: expect.stringContaining('facts.direction') } },
+    ])
     expect([await stateOf(shop), shop.done, await shop.steps()]).toEqual(['processing', [], []])
     await passTime(shop.once, DAY_MS)
     await shop.work(deploy(MONEY.facts))
