@@ -129,7 +129,7 @@ test.skipIf(amqpUrl === null).for([{ pipeline: false }, { pipeline: true }])(
 
     const pay = once.define('order.pay', {
       async handler(op) {
-        await op.effect('charge', { request: 1, call: () => 'ch_1', delivery: 'keyed' })
+        await op.effect('charge', { request: 1, call: (_, { idempotencyKey }) => idempotencyKey, delivery: 'keyed' })
         await op.transaction('book', async ({ tx, outbox }) => {
           await tx.query("select 'book', $1::int", [1])
           await outbox.add({ topic: 'order.paid', payload: {} })

@@ -8,7 +8,7 @@ import { type Data, latch, lostCharge } from './scene.ts'
 
 vi.setConfig({ maxConcurrency: 20 })
 
-const { scene, boss, open, close } = await startBoss(7)
+const { scene, boss, open, close } = await startBoss(8)
 afterAll(close)
 
 test.concurrent('R37: a second job of the same intent is completed with the stored result, and nothing is charged', async () => {

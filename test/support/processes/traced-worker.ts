@@ -6,6 +6,7 @@ import pg from 'pg'
 import { openTelemetry } from '../../../src/adapters/otel/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/index.ts'
+import { readsKey } from '../reads-key.ts'
 
 new NodeTracerProvider().register()
 const once = createOnce({ store: postgres(new pg.Pool({ connectionString: process.argv[2] })), quiet: true })
@@ -16,7 +17,7 @@ const pay = once.define('order.pay', {
       writeSync(1, `${api.trace.getActiveSpan()?.spanContext().traceId} ${op.id}`)
       process.kill(process.pid, 'SIGKILL')
     }
-    await op.effect('charge', { request: 1, call, delivery: 'keyed' })
+    await op.effect('charge', { request: 1, call: readsKey(call), delivery: 'keyed' })
   },
 })
 await once.worker({ kinds: [pay] }).start()
