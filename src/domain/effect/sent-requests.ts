@@ -39,7 +39,7 @@ const REQUEST_TIMEOUT = 408
 export class SentRequests {
   static #isSubscribed = false
   readonly #all: Sent[] = []
-  /** A timer or a socket that the call has created keeps its async context for good. */
+  /** A timer or a socket that the call has created keeps its async context after the call has ended. */
   #isOver = false
 
   async watch<T>(call: () => T): Promise<Awaited<T>> {

@@ -58,7 +58,8 @@ export async function advance<Tx>(
   }
   try {
     const { replayed } = await runTransaction(
-      engine,
+      // Processes without encryption keys advance the package's streams too, and the record has no payload to protect.
+      { ...engine, secrets: engine.givenSecrets },
       operation,
       step,
       {

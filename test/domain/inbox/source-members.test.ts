@@ -153,6 +153,22 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
     expect(await second.positions?.reached('orders')).toEqual({ 0: 7, 1: 4, 2: 9 })
   })
 
+  test('a process without keys stores its positions after one with keys has overtaken it', async () => {
+    const first = await owner({}, { encryption: { current: 'a', keys: { a: randomBytes(32) } } })
+    let overtake: (() => unknown) | undefined
+    const read = async (id: string) => {
+      const [record, now] = [await opened.store.progress.read(id), overtake]
+      overtake = undefined
+      await now?.()
+      return record
+    }
+    const store = Object.create(opened.store, { progress: { value: { ...opened.store.progress, read } } })
+    const second = await owner({ name: 'renamed' }, { store })
+    overtake = () => first.positions?.reach('invoices', { 0: 7 })
+    await second.positions?.reach('invoices', { 2: 9 })
+    expect(await first.positions?.reached('invoices')).toEqual({ 0: 7, 2: 9 })
+  })
+
   test('a takeover that cannot be recorded is suspected, with a warning', async () => {
     const progress = { ...opened.store.progress, read: () => Promise.reject(new Error('permission denied')) }
     const store = Object.create(opened.store, { progress: { value: progress } })
