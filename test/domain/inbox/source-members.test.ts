@@ -162,7 +162,8 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
       await now?.()
       return record
     }
-    const store = Object.create(opened.store, { progress: { value: { ...opened.store.progress, read } } })
+    const advanceIn = opened.store.progress.advanceIn.bind(opened.store.progress)
+    const store = Object.create(opened.store, { progress: { value: { read, advanceIn } } })
     const second = await owner({ name: 'renamed' }, { store })
     overtake = () => first.positions?.reach('invoices', { 0: 7 })
     await second.positions?.reach('invoices', { 2: 9 })
