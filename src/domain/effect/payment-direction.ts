@@ -45,7 +45,7 @@ export function movementOf({ direction, hasAmount, mayStay, hasUndo = false, giv
     isMoney,
     mayBeMoney: isMoney || hasUndo || (givesBack && !mayStay),
     // Money that comes back after it went out, as from a seller, is no customer's payment.
-    isOwed: direction === 'in' ? givesBack : isMoney,
+    isOwed: givesBack || (isMoney && direction !== 'in'),
     isUndeclared: direction === undefined && !hasUndo && (hasAmount || !mayStay),
   }
 }
