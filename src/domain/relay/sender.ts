@@ -12,6 +12,7 @@ import type { LeaseTracker } from './lease-tracker.ts'
 import type { RelaySettings } from './options.ts'
 import type { Outage } from './outage.ts'
 import type { Follow } from './stopped-keys.ts'
+import { LANE_LOST } from './warnings.ts'
 import type { Window } from './window.ts'
 
 /** A row is quarantined after this many owners crashed while they sent it alone. */
@@ -78,6 +79,7 @@ export class Sender {
     publisher.publish(message, (result) => {
       if (result.kind === 'disconnected') this.#settings.warnings?.unsent(result)
       if (!own.isLost) this.#report(flight, window.answer(flight, result, followOf(result)))
+      if (result === LANE_LOST) own.answered('lost', performance.now())
     })
   }
 

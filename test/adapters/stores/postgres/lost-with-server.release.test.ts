@@ -45,7 +45,7 @@ async function openScene() {
     await eventually('the job has ended', async () => (await promoted.rows(text).catch(() => [])).length > 0)
     return { ...(await promoted.rows(text))[0], seats: (await promoted.rows('select from seats')).length }
   }
-  return { once, promoted, lag: () => standby.lag(), failOver, ended }
+  return { once, url: address.through(primary.url), promoted, lag: () => standby.lag(), failOver, ended }
 }
 
 test('I7, I8: a relay neither deletes nor skips the rows that get the numbers of lost ones', async () => {
@@ -81,6 +81,36 @@ test('I7, I8: a relay neither deletes nor skips the rows that get the numbers of
   for (const confirm of held) confirm()
   await relay.drain()
   expect([...new Set(bodies().filter(isNew))]).toEqual(Array.from({ length: 100 }, (_, n) => `"new ${n}"`))
+})
+
+test('a listener does not apply an event that the relay read before its commit was lost', async () => {
+  const { once, url, promoted, lag, failOver } = await openScene()
+  const pool = new pg.Pool({ connectionString: url }).on('error', () => {})
+  const store = postgres(pool)
+  let moved: Promise<void> | undefined
+  const inbox = withOverrides(store.inbox, {
+    async wait(rows, lease) {
+      await (moved ??= failOver())
+      // The first tries meet the connections that were reset.
+      await eventually('the new server answers', () => pool.query('select').then(Boolean, () => false))
+      return await store.inbox.wait(rows, lease)
+    },
+  })
+  const shop = createOnce({ store: withOverrides(store, { inbox }), quiet: true })
+  onTestFinished(() => shop.close().then(() => pool.end()))
+  const sold: unknown[] = []
+  const listeners = await shop.listen({ sales: { topics: ['paid'], handle: ({ message }) => sold.push(message.body) } })
+  const pay = (writer: typeof once, key: string) =>
+    writer.transaction({ ...JOB, key }, ({ outbox }) => outbox.add({ topic: 'paid', payload: key }))
+  await listeners.drain()
+  await lag()
+  await pay(once, 'lost')
+  await eventually('the relay has read the event', () => moved !== undefined)
+  await moved
+  await pay(promoted.once, 'new')
+  await eventually('a sale', () => sold.includes('new'), 60_000)
+  await listeners.drain()
+  expect(sold).toEqual(['new'])
 })
 
 test.for([

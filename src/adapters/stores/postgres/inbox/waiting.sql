@@ -8,12 +8,20 @@
 --
 -- Updates name their ids in an array. If the table was empty when it was analysed, a join would walk the whole index.
 
+-- name: inbox.lane_held
+-- prepared: no
+-- The fence of ../outbox/rows.sql. It takes no lock, so it does not wait for the lane's own statements.
+select from :schema.outbox_lane
+where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint and lease_until > pg_catalog.clock_timestamp()
+  and (:server::text <> extract(epoch from pg_catalog.pg_postmaster_start_time())::text) is not true;
+
 -- name: inbox.wait
 -- prepared: no
 -- columns: id
 -- The wait for locks is limited, because a frozen consumer may hold the row of the same message.
 -- The last part returns nothing. It wakes the rows that were to sleep behind a message that was not inserted.
-with stored as (
+-- For listeners, inbox.lane_held fills `held`: a consumer's role may not read the lanes. A null id means that the lane is lost.
+with held as (select), stored as (
   insert into :schema.inbox_waiting (
     id, consumer, source, message_id, fingerprint, member_digests, reason, attempts, due_at,
     queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history, wakes
@@ -39,12 +47,13 @@ with stored as (
     attempts, queue, topic, type, content_type, ordering_key,
     sent_at_ms, transport, body, error, due_in_ms, member_digests, sleeps, wakes, position
   )
-  where (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
+  where (select pg_catalog.set_config('lock_timeout', '2s', true) from held) is not null
   order by position
   on conflict (id) do nothing
   returning id, wakes
 )
 select id from stored
+union all select null where not exists (select from held)
 union all
 select null where case when (select pg_catalog.count(*) from stored) < pg_catalog.cardinality(:ids::uuid[]) then
   :schema.inbox_wake(array(
