@@ -74,6 +74,51 @@ as $function$
   where operation_id = p_id and name = '#restored' and result is not null
 $function$;
 
+-- From 0061_new_server.sql
+-- Puts the messages and ticks in doubt that may have started a job in a lost window. p_tick_ids is a list.
+create or replace function :schema.doubt_starters(p_from_ms bigint, p_to_ms bigint, p_tick_ids json)
+  returns void
+  language plpgsql
+as $function$
+begin
+  perform :schema.doubt_add(name, p_from_ms, p_to_ms, false)
+    from (
+      select pg_catalog.to_json(id)::text
+      from (
+        select id::text from :schema.outbox
+        union select id::text from :schema.outbox_parked
+        union select id::text from :schema.outbox_quarantine
+        union select id::text from :schema.outbox_kept
+        union select message_id from :schema.inbox_waiting
+        union select message_id from :schema.inbox_quarantine where message_id is not null
+      ) message
+      union all
+      select 'tick ' || id::uuid from pg_catalog.json_array_elements_text(p_tick_ids) id
+    ) starter (name);
+end
+$function$;
+
+-- From 0061_new_server.sql
+-- Puts all work in doubt that may have run in a lost window.
+create or replace function :schema.doubt_window(p_from_ms bigint, p_to_ms bigint, p_tick_ids json)
+  returns void
+  language plpgsql
+as $function$
+begin
+  perform :schema.job_doubt(id, p_from_ms, p_to_ms, false)
+    from :schema.operation job
+    where expires_at = 'infinity' and :schema.job_may_have_run(job, p_from_ms, p_to_ms);
+  -- Counts the attempt that may have been lost, which outdates all evidence. A negative `looks` says that the call was applied.
+  update :schema.step
+    set looks = least(looks, 0), attempts = least(attempts + 1, 32767),
+      first_attempt_at = least(first_attempt_at, pg_catalog.to_timestamp(p_from_ms / 1000.0)),
+      last_attempt_at = greatest(last_attempt_at, pg_catalog.to_timestamp(p_to_ms / 1000.0))
+    where operation_id in (select id from :schema.operation where expires_at = 'infinity')
+      and delivery is not null and state in ('intended', 'unknown');
+  perform :schema.doubt_starters(p_from_ms, p_to_ms, p_tick_ids);
+end
+$function$;
+
 -- From 0021_moves.sql
 -- Runs as the owner, because an application's role need not have rights on every table. A locked table is no finding,
 -- and neither is one that was given to another owner.

@@ -6,6 +6,7 @@ import { functionKey } from './comments.ts'
 const PARTS: Readonly<Record<string, RegExp>> = {
   repair: /^(audit|undo|repair|provisional)(_|$)|^(operation|require)_version$/,
   move: /^(renumber|cluster_id|doubt)|sequence/,
+  server: /^server_/,
   operation: /^(operation|route|secret|gate|claim|fit)(_|$)/,
   job: /^job_/,
   step: /^(step|effect|unaccounted)(_|$)/,

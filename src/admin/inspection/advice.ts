@@ -104,9 +104,12 @@ export const GROUP_STEPS_ON_MONGO: typeof GROUP_STEPS = {
   'other-cluster': [COPY_ON_MONGO, actCommand('adopt')],
 }
 
-export function lossStep(from = 'FROM', to = 'TO'): NextStep {
+export function lossStep(from = 'FROM', to = 'TO', possible = false): NextStep {
+  const cause = possible
+    ? 'A standby was promoted, and no process could tell whether it had the commits of this window. Nothing is stopped. If it had them all, accept this entry. Otherwise, calls may have repeated, and so may serial ids'
+    : 'A fail-over or a restore has taken back the commits of this window. The calls that may have been made in it are put in doubt, but new rows can get the serial ids of lost ones'
   return [
-    `A fail-over or a restore has taken back the commits of this window. Work goes on, but calls of that time have no record and may repeat, and so may serial ids. Follow all steps of docs/operate/restore.md, with the window from ${from} to ${to}. The next command repairs nothing: run it only after the last step, to accept the loss`,
+    `${cause}. Follow all steps of docs/operate/restore.md, with the window from ${from} to ${to}. The next command repairs nothing: run it only after the last step, to accept the loss`,
     actCommand(`account --lost-until ${to}`),
   ]
 }
@@ -189,7 +192,7 @@ export function adviceFor({ standstills, findings = [] }: Standstills, storeName
       ...(storeName === 'mongodb' ? GROUP_STEPS_ON_MONGO : GROUP_STEPS),
       ...FINDING_STEPS,
       'no-handler': (of === 'operations' ? FINDING_STEPS : GROUP_STEPS)['no-handler'],
-      'commits-lost': lossStep(loss?.from ?? undefined, loss?.to),
+      'commits-lost': lossStep(loss?.from ?? undefined, loss?.to, loss?.possible),
       unknown: inFull(resolveStep()),
       parked: parkedStep(standstills),
       refused: inFull(refusedStep()),

@@ -9,11 +9,11 @@ import type { Finding } from '../../domain/standstill/finding.ts'
 
 export async function lostCommitFindings(store: Store<unknown>): Promise<Finding[]> {
   const losses = (await (await store.lostCommits?.())?.open()) ?? []
-  return losses.map(({ from, to, ageMs }) => ({
+  return losses.map(({ from, to, possible, ageMs }) => ({
     of: 'operations',
     state: 'commits-lost',
     name: `from ${from ?? 'the backup'} to ${to}`,
     oldestMs: ageMs,
-    loss: { from, to },
+    loss: { from, to, ...(possible && { possible }) },
   }))
 }

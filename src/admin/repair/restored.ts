@@ -6,14 +6,9 @@
 
 import type { RestorePlan } from '../../contracts/store/admin/after-database-move.ts'
 import type { Act } from '../../contracts/store/admin-act.ts'
-import type { LostWindow } from '../../contracts/store/job/lost-window.ts'
 import type { Store } from '../../contracts/store/store.ts'
-import { tickKey } from '../../domain/job/tick-key.ts'
-import { identify } from '../../domain/operation/identity.ts'
 import { nowOf } from '../../domain/operation/optional-store-methods.ts'
-import { lastTick } from '../../domain/schedule/catch-up.ts'
-import { storedSchedules } from '../../domain/schedule/lateness.ts'
-import { positionOf, readable } from '../../domain/schedule/position.ts'
+import { lostTicks } from '../../domain/schedule/lost-ticks.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct, flagOf } from '../actor-and-reason.ts'
 import { periodOf } from '../period.ts'
@@ -35,8 +30,6 @@ const WHERE = 'once.admin.restored'
 const OPTIONS = ['actor', 'reason', 'fromMs', 'toMs', 'skipSequences', 'keepSequences', 'confirm']
 /** How far the clock that gave the window's end may be ahead. */
 const CLOCK_MS = 60_000
-/** Bounds the ticks that were overdue before the window, because a removed schedule has any number of them. */
-const OVERDUE_MAX = 1_000
 
 export async function restored(store: Store<unknown>, options: RestoredOptions): Promise<RestorePlan> {
   checkAct(options)
@@ -53,19 +46,4 @@ export async function restored(store: Store<unknown>, options: RestoredOptions):
   if (prepare === undefined) throw new TypeError(`${WHERE} needs PostgreSQL or MongoDB, not the store ${store.name}`)
   const tickIds = await lostTicks(store, window)
   return await prepare({ actor, reason }, { window, tickIds, skipSequences, keepSequences, confirm })
-}
-
-/** The ids of the jobs that the stored schedules may have started in the window. */
-async function lostTicks(store: Store<unknown>, { fromMs, toMs }: LostWindow): Promise<string[]> {
-  return (await storedSchedules(store)).flatMap((line) => {
-    const position = positionOf(line)
-    const schedule = position?.times && readable(position.times)
-    if (position === undefined || schedule === undefined) return []
-    const from = new Date(Math.max(fromMs, position.at.getTime()))
-    const ticks = [...schedule.between(position.at, from, OVERDUE_MAX), ...lastTick(schedule, position.at, from)]
-    for (let tick = schedule.next(from); tick && tick.at.getTime() <= toMs; tick = schedule.next(tick.at))
-      ticks.push(tick)
-    const [, ...scope] = JSON.parse(line.scope) as string[]
-    return [...new Set(ticks.map(({ at }) => identify(scope, tickKey(line.name, at.toISOString())).id))]
-  })
 }

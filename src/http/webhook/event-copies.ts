@@ -78,7 +78,7 @@ export class EventCopies<Tx> {
   async release({ id, token: former }: JobRecord, release: Release): Promise<boolean> {
     const { jobs } = this.#engine.store
     const token = randomUUID()
-    const taken = await jobs.takeOver({ id, former, token, leaseMs: LEASE_MS, claimsMax: 1_000 })
+    const taken = await jobs.takeOver({ id, former, token, leaseMs: LEASE_MS, claimsMax: 1_000, onlyStores: true })
     return taken.kind === 'claimed' && (await jobs.release({ id, token, fence: taken.fence }, release)) === 'stored'
   }
 

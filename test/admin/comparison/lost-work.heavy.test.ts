@@ -3,9 +3,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, type TestContext, test } from 'vitest'
-import type { PostgresLostCommits } from '../../../src/adapters/stores/postgres/lost-commits/store.ts'
 import { createOnce, type LiveOnce, type LiveOp, type StatementRow } from '../../../src/index.ts'
 import { onPostgres } from '../../support/scenes/list.ts'
+import { listLoss } from '../../support/scenes/lost-commits.ts'
 
 const ACT = { actor: 'ann', reason: 'test' }
 const HOUR_MS = 3_600_000
@@ -78,9 +78,8 @@ test.for(['listed', 'accepted', 'restored'])(
     expect(await compare()).toMatchObject({ matched: 5, total: 0 })
 
     const [from = '', to = ''] = Object.values(period()).map((ms) => new Date(ms).toJSON())
-    const losses = (await kept.store.lostCommits?.()) as PostgresLostCommits
     if (loss === 'restored') await restored()
-    else await losses.add({ from, to }, 1, 1)
+    else await listLoss(kept.pool, { from, to })
     if (loss === 'accepted')
       expect((await kept.cli('account', '--lost-until', to, '--actor', 'ann', '--reason', 'test')).code).toBe(0)
     const { differences, matched } = await compare()

@@ -22,6 +22,8 @@ export interface Copy extends Primary {
   urlOf(database: string): string
   /** Ends it at once, and keeps its folder until `stop`. */
   kill(): Promise<void>
+  /** Shuts it down cleanly, and starts it on another port. */
+  reboot(): Promise<Copy>
   stop(): Promise<void>
 }
 
@@ -85,7 +87,7 @@ async function copyOf(primary: Primary) {
   const asOwner = process.getuid?.() === 0 ? { uid: owner.uid, gid: owner.gid } : {}
   const common = ['listen_addresses=127.0.0.1', 'unix_socket_directories=', 'max_connections=300', 'fsync=off']
 
-  return async (settings: readonly string[], readyLine: string, signalFile?: string): Promise<Copy> => {
+  return async function start(settings: readonly string[], readyLine: string, signalFile?: string): Promise<Copy> {
     if (signalFile !== undefined) await writeFile(join(dataDir, signalFile), '')
     if (asOwner.uid !== undefined) await once(spawn('chown', ['-R', `${owner.uid}:${owner.gid}`, dataDir]), 'exit')
     const port = await freePort()
@@ -110,6 +112,7 @@ async function copyOf(primary: Primary) {
       dataDir,
       urlOf: (database) => Object.assign(new URL(url), { pathname: database }).href,
       kill: () => end('SIGQUIT'),
+      reboot: () => end('SIGINT').then(() => start([], 'ready to accept connections')),
       stop: () =>
         end('SIGTERM')
           .then(() => rm(folder, { recursive: true, force: true, maxRetries: 5 }))

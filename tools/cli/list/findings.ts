@@ -41,9 +41,14 @@ export function lossTable(findings: readonly Finding[]): Table {
   const losses = findings.flatMap(({ loss }) => loss ?? [])
   return {
     title: `Lost commits: ${losses.length}`,
-    columns: ['STATE', 'FROM', 'TO'],
-    rows: losses.map(({ from, to }) => ['commits-lost', from ?? 'the time of the backup', to]),
-    next: losses.map(({ from, to }) => lossStep(from ?? undefined, to)),
+    columns: ['STATE', 'FROM', 'TO', 'LOSS'],
+    rows: losses.map(({ from, to, possible }) => [
+      'commits-lost',
+      from ?? 'the time of the backup',
+      to,
+      possible ? 'possible' : 'certain',
+    ]),
+    next: losses.map(({ from, to, possible }) => lossStep(from ?? undefined, to, possible)),
   }
 }
 

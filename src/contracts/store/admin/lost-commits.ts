@@ -8,10 +8,12 @@ import type { Act } from '../admin-act.ts'
 
 /** The window of one loss, in ISO 8601 and by the database's clock. */
 export interface Loss {
-  /** The last commit that has survived. Null after the restore of a backup that does not show it. */
+  /** The last time that the database is known to have stored. Null in some entries of release 0.6.0. */
   readonly from: string | null
-  /** When a process first saw the new server. */
+  /** The first attempt to claim work on the new server. */
   readonly to: string
+  /** A standby was promoted, and no process could tell whether it had every commit. No call is in doubt. */
+  readonly possible?: true
 }
 
 /** An optional part of a store. @internal */

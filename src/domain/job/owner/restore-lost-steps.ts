@@ -91,7 +91,7 @@ async function leaseOn(jobs: Jobs, job: JobRecord, leaseMs: number, tokens: stri
   if (tokens.includes(former) && (job.leaseLeftMs ?? 0) > 0) return { id, token: former, fence: job.fence }
   const token = randomUUID()
   tokens.push(token)
-  const taken = await jobs.takeOver({ id, former, token, leaseMs, claimsMax: CLAIMS_MAX })
+  const taken = await jobs.takeOver({ id, former, token, leaseMs, claimsMax: CLAIMS_MAX, onlyStores: true })
   requireStored(taken.kind)
   return taken.kind === 'claimed' ? { id, token, fence: taken.fence } : undefined
 }

@@ -82,7 +82,8 @@ async function offer<Tx>(
       if (job?.token === owned.token && (job.leaseLeftMs ?? 0) > 0) break
       const token = randomUUID()
       tokens.push(token)
-      const taken = await jobs.takeOver({ id: record.id, former: owned.token, token, leaseMs, claimsMax: CLAIMS_MAX })
+      const again = { id: record.id, former: owned.token, token, leaseMs, claimsMax: CLAIMS_MAX, onlyStores: true }
+      const taken = await jobs.takeOver(again)
       if (taken.kind === 'claimed') {
         owned = { id: record.id, token, fence: taken.fence }
         isLast = false

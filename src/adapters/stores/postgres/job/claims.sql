@@ -16,7 +16,7 @@ select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode,
   extract(epoch from r_turn_at - pg_catalog.now()) * 1000 as turn_in_ms
 from :schema.job_claim(
   :kind::text[], :version::integer[], :leaseMs::bigint[], :claimsMax::integer[], :mayAhead::boolean[],
-  :limit::integer, :ahead::integer, :aheadBytesMax::integer, :sparesLast::boolean,
+  case when :schema.server_is_checked() then :limit::integer end, :ahead::integer, :aheadBytesMax::integer, :sparesLast::boolean,
   coalesce(pg_catalog.to_timestamp(:floorAtMs::float8 / 1000), '-infinity'),
   coalesce(pg_catalog.now() + :sightMs::integer * interval '1 millisecond', 'infinity'),
   :headStartMs::bigint[], :limitOf::integer[], :limited::text[], :everyMs::float8[], :concurrency::integer[],

@@ -28,11 +28,13 @@ left join :schema.operation job on job.id = any(:ids::uuid[]) and job.state in (
 -- name: job.take_over
 -- columns: state, fence, claims
 -- Parks the operation instead if too many of its owners have died. Returns no row if it is held, locked, paused or has changed.
+-- An owner that only stores what it has done need not wait for the check of a new server.
 with free as materialized (
   select job.id, job.claims >= :claimsMax::integer as parks
   from :schema.operation job
   where job.id = :id::uuid and job.token = :former::uuid and job.state in ('processing', 'unknown')
     and (job.lease_until is null or job.lease_until <= pg_catalog.clock_timestamp()) and :schema.job_is_paused(job.kind) is not true
+    and (:onlyStores::boolean or :schema.server_is_checked())
   for no key update skip locked
 ), taken as (
   update :schema.operation job

@@ -1,36 +1,33 @@
--- Lost commits. A loss is a row of `progress`, which is never purged. Its id ends with the start of the new server, so that all processes
--- write the same row. No hash of a stream begins with so many zeros.
+-- Lost commits. The functions are in schema/server.sql. A loss is a row of `progress`, which is never purged. Its id ends with the start of
+-- the new server, so that all processes write the same row. No hash of a stream begins with so many zeros.
 
--- name: lost.look
--- prepared: no
--- It needs no rights. A standby cannot say how far it has flushed.
-select (select system_identifier from pg_catalog.pg_control_system())::text as cluster,
-  pg_catalog.floor(extract(epoch from pg_catalog.pg_postmaster_start_time()) * 1000)::bigint::text as started_ms,
-  pg_catalog.floor(extract(epoch from pg_catalog.clock_timestamp()) * 1000)::bigint::text as at_ms,
-  pg_catalog.floor(extract(epoch from pg_catalog.pg_last_xact_replay_timestamp()) * 1000)::bigint::text as last_replayed_ms,
-  case when not pg_catalog.pg_is_in_recovery() then (pg_catalog.pg_current_wal_flush_lsn() - '0/0')::text end as flushed,
-  (pg_catalog.pg_last_wal_replay_lsn() - '0/0')::text as replayed,
-  pg_catalog.pg_current_snapshot()::text as snapshot,
-  pg_catalog.current_setting('wal_block_size') as page_bytes,
-  pg_catalog.current_setting('synchronous_standby_names') <> ''
-    and pg_catalog.current_setting('synchronous_commit') not in ('off', 'local') as waits_for_standby;
+-- name: lost.raise
+-- A counter that a mere crash can take back would prove nothing.
+select r_started_ms::text as started_ms, r_counter::text as counter, r_at_ms::text as at_ms, r_loss as loss,
+  case when pg_catalog.current_setting('synchronous_commit') = 'off'
+    then pg_catalog.set_config('synchronous_commit', 'local', true) end
+from :schema.server_raise(:id::uuid, :startedMs::bigint, :counter::bigint, :atMs::bigint, :calls::text::json, :hasWritten::boolean);
 
--- name: lost.add
+-- name: lost.check
 -- prepared: no
--- The first report stays, unless this process has seen the old server commit after its end.
-insert into :schema.progress as stored (id, scope, name, number, position)
-values (('00000000000000000001' || pg_catalog.lpad(pg_catalog.to_hex(:startedMs::bigint), 12, '0'))::uuid,
-  'effectively-once', 'commits-lost', 1, :loss::json::text)
-on conflict (id) do update set position = excluded.position
-where (stored.position::json ->> 'to')::timestamptz < pg_catalog.to_timestamp(:seenMs::bigint / 1000.0);
+select r_answer as answer, r_from_ms::text as from_ms, r_to_ms::text as to_ms, r_loss as loss
+from :schema.server_check(:tickIds::text::json, :isLast::boolean);
 
 -- name: lost.open
 -- prepared: no
-select position as loss, (extract(epoch from pg_catalog.clock_timestamp() - advanced_at) * 1000)::bigint::text as age_ms
-from :schema.progress
-where id between '00000000-0000-0000-0001-000000000000' and '00000000-0000-0000-0001-ffffffffffff'
-  and position not like '%"accepted"%'
-order by id;
+-- A restored server has no entry until its check, but an operator who is about to start the processes needs it most.
+select loss, (extract(epoch from pg_catalog.clock_timestamp() - at) * 1000)::bigint::text as age_ms
+from (
+  select position, advanced_at
+  from :schema.progress
+  where id between '00000000-0000-0000-0001-000000000000' and '00000000-0000-0000-0001-ffffffffffff'
+    and position not like '%"accepted"%'
+  union all
+  select :schema.server_loss(server, coalesce(claimed_at, pg_catalog.clock_timestamp())), seen_at
+  from :schema.server_now() server
+  where checked_at is null and not is_lost and :schema.server_verdict(server) = 'lost'
+) found (loss, at)
+order by at;
 
 -- name: lost.accept
 -- prepared: no

@@ -1,97 +1,139 @@
 /**
- * Watch: looks at the log a second after a write or a new connection, and reports the commits that a new server lacks.
+ * Watch: raises this process's counter a second after it has written, and holds claims back until a new server is checked.
  *
- * A look causes no further look, so an idle process sends nothing. All stores of a pool share one watch.
+ * A raise causes no further raise, so an idle process sends nothing. All stores of a pool and a schema share one watch.
  *
  * @module
  */
 
-import type { Loss } from '../../../../contracts/store/admin/lost-commits.ts'
 import { mayCheckInBackground } from '../../../../domain/standstill/background-checks-allowed.ts'
-import { LIST } from '../../../../shared/cli-command.ts'
 import { detached } from '../../../../shared/detach-async-context.ts'
 import type { Reporter } from '../../../../shared/reporter.ts'
+import { sqlState } from '../connection/classify.ts'
 import { isEmbedded } from '../connection/database-address.ts'
 import type { PgPool } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
-import { hasLost, type Seen, seenAfter } from './positions.ts'
+import type { Attempt, Witness } from './witness.ts'
 
-const LOOK_MS = 1_000
-/** The first looks after a fail-over may meet dead connections. */
-const RETRIES_MAX = 3
-/** Not for ever, because the address may later lead to another kind of server. */
-const REFUSED_MS = 3_600_000
+/** How soon a claim that had to wait asks again. */
+export const UNCHECKED_RETRY_MS = 500
+/** Raised by `server_is_checked`. */
+const UNCHECKED = 'EO017'
+const RAISE_MS = 1_000
+/** A fail-over may take a minute. */
+const RETRIES_MAX = 60
+/** A standby lacks the last commits first. Their answers may arrive in another order, so the very last would not do. */
+const ATTEMPTS_KEPT = 100
+/** A frozen function may hold an older attempt, whose operation has been purged since. */
+const ATTEMPT_MS = 1_800_000
+/** A new server waits only for the writers of the last minute, and a database that goes to sleep also breaks connections. */
+const RECENT_MS = 120_000
 
-const watches = /* @__PURE__ */ new WeakMap<PgPool, Watch>()
+const watches = /* @__PURE__ */ new WeakMap<PgPool, Map<string, Watch>>()
 
-export function watchForLostCommits(pool: PgPool, settings: PostgresSettings, reporter: Reporter): void {
-  if (isEmbedded({ pool })) return
-  const watch = watches.get(pool) ?? new Watch(pool)
-  watches.set(pool, watch)
-  watch.stores.set(settings.schema, { settings, reporter })
-  settings.wrote = () => watch.lookSoon()
-}
-
-class Watch {
-  /** The newest of each schema, because an application may create a store for each request. */
-  readonly stores = new Map<string, { readonly settings: PostgresSettings; readonly reporter: Reporter }>()
-  readonly #pool: PgPool
-  /** Entries for `list` that are not stored yet. */
-  readonly #unlisted = new Set<() => Promise<unknown>>()
-  #seen: Seen | undefined
-  #isDue = false
-  #looking: Promise<void> | undefined
-  #failures = 0
-  #refusedUntilMs = 0
-
-  constructor(pool: PgPool) {
-    this.#pool = pool
-    // So a worker without work notices a new server too.
-    if ('on' in pool && typeof pool.on === 'function') pool.on('connect', () => this.#looking ?? this.lookSoon())
-  }
-
-  lookSoon(): void {
-    if (this.#isDue || performance.now() < this.#refusedUntilMs || !mayCheckInBackground()) return
-    this.#isDue = true
-    detached(() => setTimeout(() => void this.#lookInTurn(), LOOK_MS).unref())
-  }
-
-  async #lookInTurn(): Promise<void> {
-    await this.#looking
-    this.#isDue = false
-    if (!mayCheckInBackground()) return
-    this.#looking = this.#look()
-      // Other parts report an outage, and a program may have ended its pool.
-      .catch(() => {
-        if (++this.#failures <= RETRIES_MAX) this.lookSoon()
-      })
-      .finally(() => {
-        this.#looking = undefined
-      })
-  }
-
-  async #look(): Promise<void> {
-    const { lostCommits } = await import('./store.ts')
-    const [first] = this.stores.values()
-    const look = first === undefined ? 'standby' : await lostCommits(this.#pool, first.settings).look()
-    if (look === 'refused') this.#refusedUntilMs = performance.now() + REFUSED_MS
-    if (typeof look === 'string') return
-    const seen = this.#seen
-    this.#seen = seenAfter(seen, look)
-    if (seen !== undefined && hasLost(seen, look)) {
-      const from = look.lastReplayedMs === null ? null : new Date(look.lastReplayedMs).toJSON()
-      const loss = { from, to: new Date(Math.max(look.atMs, seen.look.atMs)).toJSON() }
-      for (const { settings, reporter } of this.stores.values()) {
-        reporter.report('commits-lost', warningOf(loss))
-        this.#unlisted.add(() => lostCommits(this.#pool, settings).add(loss, look.startedMs, seen.look.atMs))
-      }
+export function watchOf(pool: PgPool, settings: PostgresSettings): Watch {
+  const bySchema = watches.get(pool) ?? new Map<string, Watch>()
+  if (!watches.has(pool) && 'on' in pool && typeof pool.on === 'function') {
+    // A new or a broken connection may mean a new server, also for a process that has no more work.
+    const raiseIfRecent = () => {
+      for (const watch of bySchema.values()) watch.raiseIfRecent()
     }
-    for (const add of this.#unlisted) await add().then(() => this.#unlisted.delete(add))
-    this.#failures = 0
+    pool.on('connect', raiseIfRecent)
+    pool.on('error', raiseIfRecent)
+  }
+  const watch = bySchema.get(settings.schema) ?? new Watch(pool, settings)
+  watches.set(pool, bySchema.set(settings.schema, watch))
+  return watch
+}
+
+export class Watch {
+  /** That of the newest store, because an application may create one for each request. */
+  reporter: Reporter | undefined
+  readonly #pool: PgPool
+  readonly #settings: PostgresSettings
+  #witness: Promise<Witness> | undefined
+  /** Confirmed since the last raise, which the counter does not cover yet. */
+  #attempts: Attempt[] = []
+  #hasWritten = false
+  #wroteAtMs = 0
+  #isDue = false
+  #failures = 0
+  #raising: Promise<void> | undefined
+  #checking: Promise<boolean> | undefined
+
+  constructor(pool: PgPool, settings: PostgresSettings) {
+    this.#pool = pool
+    this.#settings = settings
+  }
+
+  wrote(): void {
+    if (this.#hasWritten && this.#isDue) return
+    this.#hasWritten = true
+    this.#wroteAtMs = Date.now()
+    this.#raiseSoon()
+  }
+
+  attempted(attempt: Attempt): void {
+    this.wrote()
+    if (this.#isDue && this.#attempts.push(attempt) > 2 * ATTEMPTS_KEPT) this.#attempts.splice(0, ATTEMPTS_KEPT)
+  }
+
+  raiseIfRecent(): void {
+    if (this.#raising === undefined && Date.now() - this.#wroteAtMs < RECENT_MS) this.#raiseSoon()
+  }
+
+  /** Sends a statement that calls `server_is_checked`. Returns undefined if it has to wait. */
+  async afterCheck<T>(send: () => Promise<T>): Promise<T | undefined> {
+    const sent = await send().catch(unlessUnchecked)
+    if (sent !== undefined) return sent
+    this.#checking ??= detached(() => this.#check()).finally(() => {
+      this.#checking = undefined
+    })
+    return (await this.#checking) ? await send().catch(unlessUnchecked) : undefined
+  }
+
+  #load(): Promise<Witness> {
+    const warn = (message: string) => this.reporter?.report('commits-lost', message)
+    this.#witness ??= import('./witness.ts').then(({ Witness }) => new Witness(this.#pool, this.#settings, warn))
+    return this.#witness
+  }
+
+  async #check(): Promise<boolean> {
+    await this.#raise()
+    return await (await this.#load()).check()
+  }
+
+  #raiseSoon(): void {
+    if (this.#isDue || !mayCheckInBackground() || isEmbedded({ pool: this.#pool })) return
+    this.#isDue = true
+    const raise = () => {
+      this.#isDue = false
+      // Other parts report an outage, and a program may have ended its pool.
+      if (mayCheckInBackground()) this.#raise().catch(() => ++this.#failures <= RETRIES_MAX && this.#raiseSoon())
+    }
+    detached(() => setTimeout(raise, RAISE_MS).unref())
+  }
+
+  async #raise(): Promise<void> {
+    while (this.#raising !== undefined) await this.#raising.catch(() => {})
+    const attempts = Date.now() - this.#wroteAtMs < ATTEMPT_MS ? this.#attempts : []
+    const hasWritten = this.#hasWritten
+    this.#attempts = []
+    this.#hasWritten = false
+    this.#raising = this.#load().then((witness) => witness.raise(attempts, hasWritten))
+    try {
+      await this.#raising
+      this.#failures = 0
+    } catch (error) {
+      this.#attempts.unshift(...attempts.slice(-ATTEMPTS_KEPT))
+      this.#hasWritten ||= hasWritten
+      throw error
+    } finally {
+      this.#raising = undefined
+    }
   }
 }
 
-function warningOf({ from, to }: Loss): string {
-  const cause = `The database has lost commits from ${from ?? 'the time of its backup'} to ${to}, in a fail-over or a restore`
-  return `${cause}. Calls of that time have no record and may repeat, and so may serial ids. Follow docs/operate/restore.md. ${LIST} shows the loss until you accept it`
+function unlessUnchecked(error: Error): undefined {
+  if (sqlState(error.cause ?? error) !== UNCHECKED) throw error
 }

@@ -38,7 +38,7 @@ set owner = :owner::uuid,
   wanted_until = null,
   system_identifier = coalesce(control.system_identifier, lane.system_identifier)
 from :schema.cluster_id() control (system_identifier)
-where lane.lane = :lane::smallint
+where lane.lane = :lane::smallint and :schema.server_is_checked()
   and (lane.lease_until is null or lane.lease_until < pg_catalog.clock_timestamp())
   and (lane.wanted_by is null or lane.wanted_by = :owner::uuid or lane.wanted_until < pg_catalog.clock_timestamp())
   and (lane.system_identifier <> control.system_identifier) is not true

@@ -31,6 +31,9 @@ test('a server that ends as a connection becomes ready does not end the process'
 
 test('a pool with many stores is listened to once', () => {
   const pool = new pg.Pool()
+  const listeners = () => [pool.listenerCount('error'), pool.listenerCount('connect')]
+  postgres(pool)
+  const ofOne = listeners()
   for (let tenant = 0; tenant < 20; tenant += 1) postgres(pool, { schema: `tenant_${tenant}` })
-  expect([pool.listenerCount('error'), pool.listenerCount('connect')]).toEqual([1, 1])
+  expect(listeners()).toEqual(ofOne)
 })

@@ -1,21 +1,17 @@
-/** The entry of a loss, from its report to its acceptance. ./watch.release.test.ts causes real losses. */
+/** The entry of a loss, from its report to its acceptance. ./new-server.heavy.test.ts causes real losses. */
 import { Registry } from 'prom-client'
 import { expect, test, vi } from 'vitest'
 import { prometheus } from '../../../../../src/adapters/prometheus/index.ts'
-import type { PostgresLostCommits } from '../../../../../src/adapters/stores/postgres/lost-commits/store.ts'
 import { attention } from '../../../../../tools/console/reads/attention.ts'
 import { onPostgres, UNTIL } from '../../../../support/scenes/list.ts'
+import { listLoss } from '../../../../support/scenes/lost-commits.ts'
 
-const [FROM, TO, LATER] = ['2026-03-01T09:30:00.000Z', '2026-03-01T09:31:00.000Z', '2026-03-01T09:40:00.000Z']
-const STARTED_MS = Date.parse('2026-02-01')
+const [FROM, TO] = ['2026-03-01T09:30:00.000Z', '2026-03-01T09:31:00.000Z']
 const BY = ['--actor', 'ann', '--reason', 'compared']
 
 test('a loss is one entry in list, the console and the gauges until a person accepts it', async (context) => {
-  const { once, store, cli } = await onPostgres(context)
-  const losses = (await store.lostCommits?.()) as PostgresLostCommits
-  const reportByAnother = () => losses.add({ from: FROM, to: LATER }, STARTED_MS, Date.parse(FROM))
-  await losses.add({ from: FROM, to: TO }, STARTED_MS, Date.parse(FROM))
-  await reportByAnother()
+  const { once, pool, cli } = await onPostgres(context)
+  await listLoss(pool, { from: FROM, to: TO })
   await once.admin.purge()
 
   const { out } = await cli('list')
@@ -41,16 +37,21 @@ test('a loss is one entry in list, the console and the gauges until a person acc
     out: expect.stringMatching(/^accounted\n/),
   })
   expect((await cli('account', '--lost-until', TO, ...BY)).code).toBe(1)
-  await reportByAnother()
   expect((await cli('list')).out).toMatch(/^Nothing needs attention/)
   expect(await once.admin.audit()).toMatchObject([{ act: 'database.account', actor: 'ann' }])
 })
 
-test('an accepted loss is listed again if the old server has committed after its end', async (context) => {
-  const { once, store, cli } = await onPostgres(context)
-  const losses = (await store.lostCommits?.()) as PostgresLostCommits
-  await losses.add({ from: null, to: TO }, STARTED_MS, Date.parse(FROM))
-  await cli('account', '--lost-until', TO, ...BY)
-  await losses.add({ from: null, to: LATER }, STARTED_MS, Date.parse(TO) + 1_000)
-  expect((await once.admin.standstills()).findings).toMatchObject([{ loss: { from: null, to: LATER } }])
+test('an accepted loss is listed again only if the old server has committed after its end', async (context) => {
+  const { once, pool, cli } = await onPostgres(context)
+  const prove = (at: string) =>
+    pool.query('select effectively_once.server_list(server, $1) from effectively_once.server_start server', [at])
+  const losses = async () => ((await once.admin.standstills()).findings ?? []).flatMap(({ loss }) => loss ?? [])
+  await prove(FROM)
+  const [first] = await losses()
+  expect((await cli('account', '--lost-until', String(first?.to), ...BY)).code).toBe(0)
+  await prove(FROM)
+  expect(await losses()).toEqual([])
+  const later = new Date(Date.now() + 60_000).toJSON()
+  await prove(later)
+  expect(await losses()).toEqual([{ from: first?.from, to: later }])
 })

@@ -1,181 +1,209 @@
-/** Real fail-overs, restores, restarts and moves under processes that write, as a role that owns nothing. */
-import { randomUUID } from 'node:crypto'
+/** The rarer fail-overs, restores, restarts and moves. ./new-server.heavy.test.ts has the usual ones. */
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import pg from 'pg'
 import connect from 'postgres'
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
-import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { postgresJs } from '../../../../../src/adapters/stores/postgres-js/index.ts'
 import type { Store } from '../../../../../src/contracts/store/store.ts'
-import { createOnce } from '../../../../../src/index.ts'
-import { startPostgres } from '../../../../../tools/services/postgres.ts'
-import { movingAddress } from '../../../../support/services/moving-address.ts'
+import { memoryBroker } from '../../../../../tools/memory/broker/index.ts'
+import {
+  ask,
+  openShop,
+  raised,
+  settled,
+  startPrimary,
+  stopped,
+  UNTIL,
+} from '../../../../support/scenes/lost-commits.ts'
 import { canStartPgBouncer, startPgBouncer } from '../../../../support/services/pgbouncer.ts'
 import { startStandby, takeBackup } from '../../../../support/services/standby.ts'
 import { doctor } from '../../../../tools/cli/doctor.ts'
 
-const UNTIL = { timeout: 60_000, interval: 100 }
-
-beforeEach(() => void vi.stubEnv('NODE_ENV', 'production'))
-afterEach(() => void vi.unstubAllEnvs())
-
-async function ask(connectionString: string, text: string) {
-  const client = new pg.Client({ connectionString })
-  await client.connect()
-  try {
-    return (await client.query(text)).rows
-  } finally {
-    await client.end()
-  }
-}
-
-function stopped<Server extends { stop(): Promise<void> }>(server: Server): Server {
-  onTestFinished(() => server.stop())
-  return server
-}
-
-async function startPrimary() {
-  const server = stopped(await startPostgres({ settings: { fsync: 'off' } }))
-  const pool = new pg.Pool({ connectionString: server.url })
-  await postgres(pool).migrate()
-  await pool.query(`create role app login password 'secret';
-    grant usage on schema effectively_once to app;
-    grant select, insert, update, delete on all tables in schema effectively_once to app`)
-  await pool.end()
-  return server
-}
-
-async function openShop() {
-  const primary = await startPrimary()
-  const address = await movingAddress(primary)
-  onTestFinished(() => address.close())
-  const url = Object.assign(new URL(address.through(primary.url)), { username: 'app', password: 'secret' }).href
-  const moveTo = (server: { readonly port: number }) => {
-    address.moveTo(server)
-    address.reset()
-  }
-  return { primary, url, moveTo }
-}
-
-function processOn(store: Store<unknown>) {
-  const warnings: string[] = []
-  const once = createOnce({ store, onEvent: ({ code, message }) => code === 'commits-lost' && warnings.push(message) })
-  const commit = () => once.transaction({ scope: 'shop', key: randomUUID(), payload: null }, () => null)
-  const losses = async () => ((await once.admin.standstills()).findings ?? []).flatMap(({ loss }) => loss ?? [])
-  return { once, warnings, losses, write: () => vi.waitFor(commit, UNTIL) }
-}
-
-/** Counts the answered looks. */
-function processAt(connectionString: string, options: pg.PoolConfig = {}) {
-  const pool = new pg.Pool({ connectionString, ...options })
-  onTestFinished(() => pool.end())
-  const counted = { looks: 0 }
-  pool.on('connect', (client) => {
-    const { stream } = Reflect.get(client, 'connection') as { stream: NodeJS.ReadableStream }
-    stream.on('data', (bytes: Buffer) => bytes.includes('waits_for_standby') && counted.looks++)
-  })
-  const running = processOn(postgres(pool) as Store<unknown>)
-  /** Looks take turns, so the second one shows that the first is judged. */
-  async function writeAndLook(): Promise<void> {
-    for (let round = 0; round < 2; round++) {
-      await running.write()
-      const { looks } = counted
-      await vi.waitUntil(async () => counted.looks > looks || void (await running.write()), UNTIL)
-    }
-  }
-  return { ...running, counted, writeAndLook }
-}
+vi.setConfig({ testTimeout: 120_000 })
+const BY = { actor: 'ann', reason: 'compared' }
 
 test('a fail-over with lag is one warning in each process and one entry, whose window has the lost commits', async () => {
-  const { primary, url, moveTo } = await openShop()
+  const { primary, url, start, processOn, moveTo } = await openShop()
   const standby = stopped(await startStandby(primary))
   const pooler = canStartPgBouncer ? stopped(await startPgBouncer(url)) : undefined
-  const [direct, pooled] = [processAt(url), processAt(pooler?.through(url) ?? url)]
   const sql = connect(url)
   onTestFinished(() => sql.end())
-  const other = processOn(postgresJs(sql) as Store<unknown>)
-  const idle = processAt(url)
-  const all = [direct, pooled, other, idle]
+  const [busy, idle] = [[start(), start(pooler?.through(url)), processOn(postgresJs(sql) as Store<unknown>)], start()]
+  const all = [...busy, idle]
   await standby.lag()
-  await other.write()
-  await Promise.all([direct, pooled, idle].map((one) => one.writeAndLook()))
-  const [lost] = await ask(primary.url, 'select min(created_at), max(created_at) from effectively_once.operation')
+  await Promise.all(all.map((one) => one.write()))
+  await raised(primary, all.length)
+  const [lost] = await ask(primary, 'select min(created_at), max(created_at) from effectively_once.operation')
   await standby.promote()
   moveTo(standby)
 
-  await Promise.all([direct, pooled, other].map((one) => one.write()))
-  await vi.waitFor(() => idle.once.check(), UNTIL)
+  await Promise.all(busy.map((one) => one.write()))
   await vi.waitUntil(() => all.every(({ warnings }) => warnings.length > 0), UNTIL)
-  await direct.writeAndLook()
-  const [loss, ...more] = await processAt(url).losses()
+  const [loss, ...more] = await start().losses()
   expect(more).toEqual([])
   expect(Date.parse(loss?.from ?? '')).toBeLessThanOrEqual(lost.min.getTime())
   expect(Date.parse(loss?.to ?? '')).toBeGreaterThan(lost.max.getTime())
   for (const { warnings } of all) expect(warnings).toEqual([expect.stringContaining(`from ${loss?.from} to `)])
-}, 120_000)
-
-test.for(['snapshot', 'point-in-time'] as const)('a restore of a %s is reported', { timeout: 120_000 }, async (as) => {
-  const { primary, url, moveTo } = await openShop()
-  const backup = await takeBackup(primary)
-  const shop = processAt(url)
-  await shop.writeAndLook()
-  moveTo(stopped(await backup.restore(as)))
-  await shop.writeAndLook()
-  const losses = await shop.losses()
-  expect([shop.warnings.length, losses.length]).toEqual([1, 1])
-  const by = { actor: 'ann', reason: 'compared' }
-  expect(await shop.once.admin.accountFor({ lostUntil: losses[0]?.to ?? '' }, by)).toBe('accounted')
-  expect(await shop.losses()).toEqual([])
 })
 
-test('a restart, a crash, a fail-over without lag and a move to another cluster report nothing', async () => {
-  const { primary, url, moveTo } = await openShop()
-  const shop = processAt(url)
-  await shop.writeAndLook()
-  await primary.restart()
-  await shop.writeAndLook()
+test('a promotion that no process has survived is listed as a possible loss, and stops no job', async () => {
+  const { primary, start, letters, moveTo } = await openShop()
+  const standby = stopped(await startStandby(primary))
+  const before = start()
+  await before.letter.add('ann')
+  await raised(primary)
+  await before.end()
+  await standby.caughtUp()
+  await standby.promote()
+  moveTo(standby)
 
+  const after = start()
+  await after.once.work()
+  expect([await settled(standby), letters]).toEqual([['succeeded'], ['ann']])
+  const losses = await after.losses()
+  expect([losses, after.warnings]).toMatchObject([[{ possible: true }], [expect.stringContaining('may have lost')]])
+  expect(await after.once.admin.accountFor({ lostUntil: losses[0]?.to ?? '' }, BY)).toBe('accounted')
+  expect(await after.losses()).toEqual([])
+})
+
+test.for([
+  { lags: false, survives: true, state: 'succeeded' },
+  { lags: true, survives: true, state: 'unknown' },
+  { lags: false, survives: false, state: 'unknown' },
+])('a standby that is rebooted after its promotion, as on RDS: %o', async ({ lags, survives, state }) => {
+  const { primary, start, moveTo, cutOff } = await openShop()
+  const standby = stopped(await startStandby(primary))
+  const shop = start()
+  await shop.letter.add('ann')
+  if (lags) await standby.lag()
+  await shop.write()
+  await raised(primary)
+  if (!survives) await shop.end()
+  cutOff()
+  if (!lags) await standby.caughtUp()
+  await standby.promote()
+  const rebooted = stopped(await standby.reboot())
+  moveTo(rebooted)
+
+  const worker = survives ? shop : start()
+  await vi.waitFor(() => worker.once.work(), UNTIL)
+  expect(await settled(rebooted)).toEqual([state])
+  expect(await worker.losses()).toHaveLength(state === 'unknown' ? 1 : 0)
+})
+
+test('a surviving process proves the restore of a snapshot, which looks like a restart', async () => {
+  const { primary, start, letters, moveTo } = await openShop()
+  const shop = start()
+  await shop.letter.add('ann')
+  const backup = await takeBackup(primary)
+  await shop.once.work()
+  await settled(primary)
+  const restored = stopped(await backup.restore('snapshot'))
+  moveTo(restored)
+  expect([await settled(restored), letters]).toEqual([['unknown'], ['ann']])
+  expect([shop.warnings.length, (await shop.losses()).length]).toEqual([1, 1])
+})
+
+test('a server that hides its timeline, as Aurora does, still shows a loss by its data, and doctor names the limit', async () => {
+  const { primary, url, start, letters, moveTo } = await openShop()
+  expect((await doctor(url)).out).toMatch(/^Passed: .*report of lost commits/m)
+  await ask(primary, 'alter function pg_catalog.pg_current_wal_lsn rename to hidden')
+  await primary.restart()
+  const shop = start()
+  await shop.letter.add('ann')
+  expect((await doctor(url)).out).toContain('Not checked: report of lost commits. The server hides its timeline')
+  const copy = await takeBackup(primary)
+  await shop.once.work()
+  await settled(primary)
+  expect(await shop.losses()).toEqual([])
+  const restored = stopped(await copy.restore('point-in-time'))
+  moveTo(restored)
+  expect([await settled(restored), letters]).toEqual([['unknown'], ['ann']])
+})
+
+test('a crash, a purged counter and a move to a fresh database report nothing', async () => {
+  const { primary, start, moveTo } = await openShop()
+  const shop = start()
+  await shop.write()
+  await raised(primary)
   const pid = Number.parseInt(await readFile(join(primary.dataDir, 'postmaster.pid'), 'utf8'), 10)
   process.kill(pid, 'SIGQUIT')
   await vi.waitFor(() => expect(() => process.kill(pid, 0)).toThrow(), UNTIL)
   await primary.start()
-  await shop.writeAndLook()
-  expect(await ask(primary.url, 'select where pg_last_wal_replay_lsn() is not null')).toHaveLength(1)
+  await shop.write()
+  await raised(primary)
 
-  const standby = stopped(await startStandby(primary))
-  await shop.writeAndLook()
-  await standby.caughtUp()
-  await standby.promote()
-  moveTo(standby)
-  await shop.writeAndLook()
+  const dayAgo = `(extract(epoch from now() - interval '25 hours') * 1000)::bigint`
+  await ask(primary, `update effectively_once.server_start set seen_at = now() - interval '2 days'`)
+  const purged = `select r_loss from effectively_once.server_raise(gen_random_uuid(),
+    (select min(started_ms) from effectively_once.server_start), 7, ${dayAgo}, '[]', true)`
+  expect([await ask(primary, purged), await shop.losses()]).toEqual([[{ r_loss: null }], []])
 
-  // Its log is shorter.
-  moveTo(await startPrimary())
-  await shop.writeAndLook()
+  const fresh = await startPrimary()
+  moveTo(fresh)
+  await shop.write()
+  await raised(fresh)
   expect([shop.warnings, await shop.losses()]).toEqual([[], []])
-}, 120_000)
+})
 
-test('an idle process stops looking, also if each look needs a new connection', async () => {
-  const { url } = await openShop()
-  const [idle, busy] = [processAt(url, { maxUses: 1 }), processAt(url)]
+test('the retry of a request takes its operation over only after the check, and repeats no call', async () => {
+  const { primary, start, letters, moveTo } = await openShop()
+  const send = ({ once }: ReturnType<typeof start>, fails = false) =>
+    once.run({ scope: 'shop', key: 'ann', payload: null }, (op) => {
+      if (fails) throw new Error('not yet')
+      return op.effect('post', { request: 'ann', delivery: 'at-most-once', call: () => ({ id: letters.push('ann') }) })
+    })
+  const before = start()
+  await expect(send(before, true)).rejects.toThrow('not yet')
+  const backup = await takeBackup(primary)
+  await send(before)
+  await before.end()
+  moveTo(stopped(await backup.restore('point-in-time')))
+  await expect(send(start())).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  expect(letters).toEqual(['ann'])
+})
+
+test('after `restored`, the first claim does not put the calls in doubt again', async () => {
+  const { primary, start, moveTo } = await openShop()
+  const restored = stopped(await (await takeBackup(primary)).restore('point-in-time'))
+  moveTo(restored)
+  const shop = start()
+  await shop.once.admin.restored({ fromMs: Date.now() - 60_000, toMs: Date.now(), confirm: true, ...BY })
+  await shop.letter.add('ann')
+  await shop.once.work()
+  expect(await settled(restored)).toEqual(['succeeded'])
+})
+
+test("a relay's role checks a restored server before it publishes, and a role that only reads cannot", async () => {
+  const { primary, start } = await openShop()
+  await start().letter.add('ann')
+  await ask(
+    primary,
+    `create role relay login password 'secret'; create role reader login password 'secret';
+    grant usage on schema effectively_once to relay, reader;
+    set search_path = effectively_once;
+    grant select, insert, update, delete on outbox, outbox_parked, outbox_lane, outbox_quarantine, process to relay;
+    grant select on audit, migration, progress to relay, reader`,
+  )
+  const restored = stopped(await (await takeBackup(primary)).restore('point-in-time'))
+  const as = (username: string) => Object.assign(new URL(restored.url), { username, password: 'secret' }).href
+  const check = 'select effectively_once.server_check(null, false)'
+  await expect(ask({ url: as('reader') }, check)).rejects.toThrow('permission denied')
+
+  await start(as('relay')).once.relay({ broker: memoryBroker() }).start()
+  const owned = 'select from effectively_once.outbox_lane where owner is not null'
+  await vi.waitUntil(async () => (await ask(restored, owned)).length > 0, UNTIL)
+  expect(await ask(restored, 'select name from effectively_once.step')).toEqual([{ name: '#restored' }])
+})
+
+test('an idle process stops raising its counter, also if each raise needs a new connection', async () => {
+  const { primary, url, start } = await openShop()
+  const [idle, busy] = [start(url, { maxUses: 1 }), start()]
+  let connections = 0
+  idle.pool.on('connect', () => connections++)
   await idle.write()
-  await vi.waitUntil(() => idle.counted.looks > 0, UNTIL)
-  await busy.writeAndLook()
-  const { looks } = idle.counted
-  await busy.writeAndLook()
-  expect(idle.counted.looks).toBe(looks)
-}, 120_000)
-
-test('if the server refuses the functions, work goes on and doctor says that the check is off', async () => {
-  const { primary, url } = await openShop()
-  expect((await doctor(url)).out).toMatch(/^Passed: .*report of lost commits/m)
-  const clock = processAt(primary.url)
-  await ask(primary.url, 'revoke execute on function pg_last_wal_replay_lsn from public')
-  const shop = processAt(url)
-  await shop.write()
-  await clock.writeAndLook()
-  await shop.write()
-  expect([shop.warnings, await shop.losses()]).toEqual([[], []])
-  expect((await doctor(url)).out).toContain('Not checked: report of lost commits. It is off')
-}, 120_000)
+  await raised(primary)
+  const before = connections
+  for (let round = 0; round < 3; round++) await busy.write().then(() => raised(primary))
+  expect(connections).toBe(before)
+})

@@ -54,3 +54,7 @@ where pronamespace in (select relnamespace from ours) and proname = any(:functio
 -- name: checks.other_cluster
 -- prepared: no
 select exists (select from :schema.outbox_lane where system_identifier <> :schema.cluster_id()) as is_other;
+
+-- name: checks.hidden_timeline
+-- prepared: no
+select 1 as one from :schema.server_now() where timeline is null;

@@ -14,7 +14,6 @@ import { otherEnvironment, readOnly } from '../../connection/errors.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
 import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { owned } from '../../connection/type-parsers.ts'
-import { lostCommits } from '../../lost-commits/store.ts'
 import { lackingIndexes } from '../../schema/concurrent-indexes.ts'
 import { checkSchema, shippedMigrations, withClient } from '../../schema/schema.ts'
 import { statements as moveStatements } from '../move/move.sql.ts'
@@ -24,7 +23,7 @@ import { statements } from './checks.sql.ts'
 const CONNECTIONS = { limit: 1, acquireTimeoutMs: 15_000, waitersMax: 1 }
 const STOPS = 'The application cannot start or store anything.'
 const NO_REPORT =
-  'It is off: the server refuses the functions that show its log, as Aurora does. After a fail-over or a restore, look for a loss yourself.'
+  'The server hides its timeline, as Aurora does, so only a process that survives a restore can notice it. Run `restored` after each restore.'
 
 export function postgresChecks(
   pool: PgPool,
@@ -102,8 +101,8 @@ export function postgresChecks(
     },
     ...onServer({
       name: 'report of lost commits',
-      needs: 'primary',
-      run: async () => ((await lostCommits(pool, settings).look()) === 'refused' ? { unchecked: NO_REPORT } : []),
+      needs: 'schema',
+      run: async () => ((await ask(sql.hiddenTimeline())).length > 0 ? { unchecked: NO_REPORT } : []),
     }),
     ...onServer({ name: 'pooler', needs: 'connection', run: pooler }),
     ...onServer({

@@ -39,6 +39,16 @@ select :actor::text, 'outbox.adopt', 'lane ' || adopted.lane, :reason::text,
   pg_catalog.json_build_object('systemIdentifier', adopted.before::text)::text
 from adopted;
 
+-- name: move.trust_server
+-- prepared: no
+-- An operator has dealt with the loss, so no later check or proof puts the calls in doubt again.
+update :schema.server_start set checked_at = coalesce(checked_at, pg_catalog.clock_timestamp()), is_lost = true
+where checked_at is null or started_ms = :schema.server_started_ms();
+
+-- name: move.see_server
+-- prepared: no
+select :schema.server_see() is null;
+
 -- name: move.audit
 -- prepared: no
 insert into :schema.audit (actor, act, subject, reason, detail)

@@ -8,39 +8,10 @@ where expires_at = 'infinity' and :schema.job_may_have_run(job, :fromMs::bigint,
 group by kind
 order by kind;
 
--- name: restore.doubt_operations
--- prepared: no
-select pg_catalog.count(:schema.job_doubt(id, :fromMs::bigint, :toMs::bigint, false))
-from :schema.operation job
-where expires_at = 'infinity' and :schema.job_may_have_run(job, :fromMs::bigint, :toMs::bigint);
-
--- name: restore.doubt_calls
--- prepared: no
--- Counts the attempt that may have been lost, which outdates all evidence. A negative `looks` says that the call was applied.
-update :schema.step
-set looks = least(looks, 0), attempts = least(attempts + 1, 32767),
-  first_attempt_at = least(first_attempt_at, pg_catalog.to_timestamp(:fromMs::bigint / 1000.0)),
-  last_attempt_at = greatest(last_attempt_at, pg_catalog.to_timestamp(:toMs::bigint / 1000.0))
-where operation_id in (select id from :schema.operation where expires_at = 'infinity')
-  and delivery is not null and state in ('intended', 'unknown');
-
--- name: restore.doubt_starters
+-- name: restore.doubt
 -- prepared: no
 -- The ids of the ticks are a JSON list.
-select pg_catalog.count(:schema.doubt_add(name, :fromMs::bigint, :toMs::bigint, false))
-from (
-  select pg_catalog.to_json(id)::text
-  from (
-    select id::text from :schema.outbox
-    union select id::text from :schema.outbox_parked
-    union select id::text from :schema.outbox_quarantine
-    union select id::text from :schema.outbox_kept
-    union select message_id from :schema.inbox_waiting
-    union select message_id from :schema.inbox_quarantine where message_id is not null
-  ) message
-  union all
-  select 'tick ' || id::uuid from pg_catalog.json_array_elements_text(:tickIds::text::json) id
-) starter (name);
+select :schema.doubt_window(:fromMs::bigint, :toMs::bigint, :tickIds::text::json);
 
 -- name: restore.sequences
 -- prepared: no

@@ -27,9 +27,7 @@ export async function planRestore(
     return { name, skips: keepSequences.includes(name) ? 0 : Math.min(skipSequences, skipsMax), skipsMax }
   })
   const carryOut = async () => {
-    await send(sql.doubtOperations(window))
-    await send(sql.doubtCalls(window))
-    await send(sql.doubtStarters({ ...window, tickIds: JSON.stringify(tickIds) }))
+    await send(sql.doubt({ ...window, tickIds: JSON.stringify(tickIds) }))
     // Last, because a rollback does not undo it.
     for (const [at, { name, skips: count }] of sequences.entries())
       if (count > 0) await send(sql.skip({ name, count, step: String(rows[at]?.['step']) }))

@@ -99,6 +99,7 @@ export class PostgresMoves implements MoveStore, MoveChecks {
       if (row['in_use'] === true) return { answer: 'inUse', ...counts }
       if (dryRun) return { answer: 'dryRun', ...counts }
       await send(this.#sql.deleteUnfinished())
+      await this.#trustServer(send)
       await this.#adopt(send, act, environment)
       await send(this.#sql.audit({ ...act, act: 'database.reset', detail: JSON.stringify(counts) }))
       return { answer: 'reset', ...counts }
@@ -120,6 +121,7 @@ export class PostgresMoves implements MoveStore, MoveChecks {
       if (row['in_use'] === true) return { answer: 'inUse', ...plan }
       if (!confirm) return { answer: 'planned', ...plan }
       await this.#adopt(send, act, undefined)
+      await this.#trustServer(send)
       await send(this.#sql.audit({ ...act, act: 'database.restored', detail: JSON.stringify({ ...window, ...plan }) }))
       await carryOut()
       return { answer: 'restored', ...plan }
@@ -144,6 +146,11 @@ export class PostgresMoves implements MoveStore, MoveChecks {
       await send(this.#sql.audit({ ...act, act: 'database.adopt', detail }))
     }
     return { answer: isChanged || lanes > 0 ? 'adopted' : 'unchanged', lifted, renumbered }
+  }
+
+  async #trustServer(send: Send): Promise<void> {
+    await send(this.#sql.seeServer())
+    await send(this.#sql.trustServer())
   }
 
   #act<T>(doing: string, work: (send: Send) => Promise<T>): Promise<T | 'busy'> {

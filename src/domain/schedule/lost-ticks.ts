@@ -1,0 +1,34 @@
+/**
+ * Lost ticks: those whose jobs may have run in a lost window.
+ *
+ * @module
+ */
+
+import type { LostWindow } from '../../contracts/store/job/lost-window.ts'
+import type { Store } from '../../contracts/store/store.ts'
+import { tickKey } from '../job/tick-key.ts'
+import { identify } from '../operation/identity.ts'
+import { lastTick } from './catch-up.ts'
+import { storedSchedules } from './lateness.ts'
+import { positionOf, readable } from './position.ts'
+
+/** Bounds the ticks that were overdue before the window, because a removed schedule has any number of them. */
+const OVERDUE_MAX = 1_000
+
+/** The ids of the jobs that the stored schedules may have started in the window. */
+export async function lostTicks(
+  store: Pick<Store<unknown>, 'progress'>,
+  { fromMs, toMs }: LostWindow,
+): Promise<string[]> {
+  return (await storedSchedules(store)).flatMap((line) => {
+    const position = positionOf(line)
+    const schedule = position?.times && readable(position.times)
+    if (position === undefined || schedule === undefined) return []
+    const from = new Date(Math.max(fromMs, position.at.getTime()))
+    const ticks = [...schedule.between(position.at, from, OVERDUE_MAX), ...lastTick(schedule, position.at, from)]
+    for (let tick = schedule.next(from); tick && tick.at.getTime() <= toMs; tick = schedule.next(tick.at))
+      ticks.push(tick)
+    const [, ...scope] = JSON.parse(line.scope) as string[]
+    return [...new Set(ticks.map(({ at }) => identify(scope, tickKey(line.name, at.toISOString())).id))]
+  })
+}
