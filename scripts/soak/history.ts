@@ -56,7 +56,15 @@ interface Warned {
   readonly message: string
 }
 
-export type Entry = Asked | Answered | Disturbed | Acted | Warned
+/** A process has begun a call to a provider. */
+interface Called {
+  readonly kind: 'called'
+  readonly at: number
+  readonly by: string
+  readonly reference: string
+}
+
+export type Entry = Asked | Answered | Disturbed | Acted | Warned | Called
 
 export class History {
   readonly entries: Entry[] = []

@@ -1,5 +1,6 @@
 /**
- * One process of the fail-over soak: an API, a worker, a relay with a listener, or a consumer. It prints each warning as a line of JSON.
+ * One process of the fail-over soak: an API, a worker, a relay with listeners, or a consumer. It prints each warning as a line of JSON,
+ * and each call.
  *
  * Environment: NAME (its role and a number), PORT (api), DATABASE_URL, BROKER_ADDRESS, PROVIDERS (`Providers` as JSON). Unlike in
  * ../child.ts, most leases outlast a fault, because a lease that is still valid on the new server is the danger.
@@ -11,15 +12,18 @@ import type pg from 'pg'
 import { idempotency, type NodeListener } from '../../../src/adapters/frameworks/node/index.ts'
 import type { Op } from '../../../src/index.ts'
 import { pause } from '../../../src/shared/waiting.ts'
-import { type At, chargeEffect } from '../../../test/support/scenes/charge.ts'
+import { type At, type Change, chargeEffect } from '../../../test/support/scenes/charge.ts'
 // The bundle has the files of `--broker` and `--store` in the place of these two.
 import { brokerAt, sourceAt } from '../brokers/rabbitmq.ts'
 import type { Route } from '../history.ts'
 import { PROJECTION, SCOPE, TOPIC } from '../names.ts'
 import { applicationAt } from './postgres-application.ts'
 import {
+  type Call,
   HOLDS_MS,
   type Mark,
+  PAID,
+  type Paid,
   type Payment,
   type ProviderName,
   providerOf,
@@ -54,6 +58,12 @@ const job = once.define('job', {
     return await pay(op, payment)
   },
 })
+const mail = once.define('mail', {
+  ...SHORT_LEASE,
+  ...RETRIES,
+  // A look-up would hide a provider key that has changed.
+  handler: (op, { body }: { readonly body: unknown }) => call(op, (body as Paid).receipt, { reconcile: undefined }),
+})
 
 const roles: Readonly<Record<string, () => unknown>> = {
   api: serve,
@@ -69,6 +79,8 @@ const roles: Readonly<Record<string, () => unknown>> = {
             for (const { body } of messages) await write(tx, { ...(body as Mark), step: 'heard', by })
           },
         },
+        sales: { ...RETRIES, topics: [PAID], attemptsMax: 1_000, handle: forPaid('sale') },
+        receipts: { ...RETRIES, topics: [PAID], attemptsMax: 1_000, job: mail },
       },
       { broker: brokerAt(address), brokerTopics: [TOPIC], relay: RETRIES },
     ),
@@ -79,7 +91,10 @@ const roles: Readonly<Record<string, () => unknown>> = {
         name: PROJECTION,
         source: sourceAt(address),
         attemptsMax: 1_000,
-        handlers: { [TOPIC]: ({ tx, message }) => write(tx, { ...(message.body as Mark), step: 'applied', by }) },
+        handlers: {
+          [TOPIC]: ({ tx, message }) => write(tx, { ...(message.body as Mark), step: 'applied', by }),
+          [PAID]: forPaid('shipped'),
+        },
         otherTypes: 'ignore',
       })
       .start(),
@@ -96,16 +111,35 @@ async function mark({ tx, outbox }: Pick<Context, 'tx' | 'outbox'>, key: string,
   return n
 }
 
-async function pay(op: Op<Tx>, { reference, delivery, pace }: Payment): Promise<number> {
+function forPaid(step: Mark['step']) {
+  return ({ tx, message }: { readonly tx: Tx; readonly message: { readonly body: unknown } }) =>
+    write(tx, { key: (message.body as Paid).order, step, n: 0, by })
+}
+
+async function pay(op: Op<Tx>, payment: Payment): Promise<number> {
+  const { reference, pace, receipt } = payment
   await op.transaction('reserve', (context) => mark(context, reference, 'reserve'))
-  const name = providerOf(delivery)
-  // The judge reads the facts, because the request is erased with the answer.
-  await op.effect(
-    name,
-    chargeEffect(providers[name], { reference, delivery, settleAfterMs: SETTLE_MS }, { facts: { reference } }),
-  )
+  await call(op, payment)
   if (pace === 'holds') await pause(HOLDS_MS, op.signal)
-  return await op.transaction('book', (context) => mark(context, reference, 'book'))
+  return await op.transaction('book', async (context) => {
+    const payload = { order: reference, receipt }
+    if (receipt !== undefined) await context.outbox.add({ topic: PAID, orderingKey: reference, payload })
+    return await mark(context, reference, 'book')
+  })
+}
+
+async function call(op: Op<Tx>, { reference, delivery }: Call, change?: Change): Promise<void> {
+  const name = providerOf(delivery)
+  const effect = chargeEffect(providers[name], { reference, delivery, settleAfterMs: SETTLE_MS }, change)
+  await op.effect(name, {
+    ...effect,
+    // The judge reads the facts, because the request is erased with the answer.
+    facts: { reference },
+    call(request, context) {
+      console.log(`called ${reference}`)
+      return effect.call(request, context)
+    },
+  })
 }
 
 function serve(): void {

@@ -1,12 +1,10 @@
 /** A database whose primary the soak replaces. Its data is read without our adapters. */
-import type { LiveOnce } from '../../../src/index.ts'
 import type { Fault } from './faults.ts'
 import type { Mark } from './work.ts'
 
 /** The stored step of a call. */
 export interface CallRecord {
   readonly operationId: string
-  readonly effect: string
   readonly reference: string
   readonly attempts: number
 }
@@ -17,9 +15,11 @@ export interface Loss {
   readonly isNone: boolean
   readonly marks: readonly Mark[]
   readonly calls: readonly CallRecord[]
+  /** The ids of those operations of `calls` of which nothing is left. */
+  readonly operations: readonly string[]
 }
 
-export const NO_LOSS: Loss = { isNone: true, marks: [], calls: [] }
+export const NO_LOSS: Loss = { isNone: true, marks: [], calls: [], operations: [] }
 
 export interface Replacing {
   /** Resolves after the load has gone on for the fault's `lagMs`. */
@@ -29,24 +29,21 @@ export interface Replacing {
 }
 
 export interface Cluster {
-  readonly canRestore: boolean
+  /** It has no restores and no restarts. */
+  readonly onlyPromotes: boolean
   /** Between two operations of a caller. A backlog would hide how long a recovery takes. */
   readonly restMs: number
   /** The processes get it as DATABASE_URL. */
   readonly url: string
-  /** Of the present primary. */
-  admin(): LiveOnce<unknown>['admin']
   /** Resolves when the new primary takes writes at the same address. */
   replace(fault: Fault, replacing: Replacing): Promise<Loss>
   /** Brings the old primary back as a secondary, and returns a remark for the run's line. */
   rejoin?(): Promise<string>
-  /** The charge of each order that was keyed by a sequence. */
-  readonly invoices?: readonly string[]
   /** @param since - Milliseconds since 1970. */
   marks(since: number): Promise<readonly Mark[]>
-  /** The open calls of operations that are `unknown`. */
-  unknownCalls(): Promise<readonly CallRecord[]>
-  /** Operations without an outcome, and messages that are not published, not applied, parked or quarantined. */
+  /** The references of the open calls of jobs that are `unknown`, and that no worker will take again. */
+  unknownCalls(): Promise<readonly string[]>
+  /** Other operations without an outcome, and messages that are not published, not applied, parked or quarantined. */
   left(): Promise<readonly string[]>
   stop(): Promise<void>
 }

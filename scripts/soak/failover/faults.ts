@@ -1,8 +1,11 @@
 /** Faults: the ways in which a primary is replaced, and their order in a run. Pure. */
 
 export interface Fault {
-  /** What happens to the connections to the old primary. The processes are stopped during a restore. */
-  readonly kind: 'reset' | 'silent' | 'restore'
+  /**
+   * `reset`, `silent`: a standby is promoted, and this happens to the old connections. `restart`: the server comes back after a crash.
+   * `restore`: the processes are stopped, and start on a restore to a point in time.
+   */
+  readonly kind: 'reset' | 'silent' | 'restart' | 'restore'
   /** For so long the old primary commits what its successor never gets. */
   readonly lagMs: number
 }
@@ -14,20 +17,24 @@ export const REPORTED_LAG_MS = 2_500
 const FIRST: readonly Fault[] = [
   { kind: 'reset', lagMs: 0 },
   { kind: 'reset', lagMs: REPORTED_LAG_MS },
-  { kind: 'silent', lagMs: REPORTED_LAG_MS },
+  { kind: 'restart', lagMs: 0 },
+  { kind: 'reset', lagMs: 300 },
   { kind: 'restore', lagMs: 3_000 },
   { kind: 'silent', lagMs: 0 },
+  { kind: 'silent', lagMs: REPORTED_LAG_MS },
 ]
 const RESTORES = 0.06
-const SILENT = 0.25
+const RESTARTS = 0.07
+const SILENT = 0.2
 
-export function faultsOf(count: number, random: () => number, canRestore: boolean): readonly Fault[] {
-  const first = FIRST.filter(({ kind }) => canRestore || kind !== 'restore')
+export function faultsOf(count: number, random: () => number, onlyPromotes: boolean): readonly Fault[] {
+  const first = FIRST.filter(({ kind }) => !onlyPromotes || kind === 'reset' || kind === 'silent')
   return Array.from({ length: count }, (_, at): Fault => {
-    const [kind, lag, length] = [random(), random(), Math.round(random() * 1_000)]
+    const [kind, lag, length] = [random(), random(), Math.round(random() * 998)]
     if (first[at] !== undefined) return first[at]
-    if (kind < RESTORES && canRestore) return { kind: 'restore', lagMs: 2_000 + 2 * length }
+    if (kind < RESTORES && !onlyPromotes) return { kind: 'restore', lagMs: 1 + 4 * length }
+    if (kind < RESTORES + RESTARTS && !onlyPromotes) return { kind: 'restart', lagMs: 0 }
     const lagMs = lag < 0.3 ? 0 : lag < 0.65 ? 1 + length : REPORTED_LAG_MS + length
-    return { kind: kind < RESTORES + SILENT ? 'silent' : 'reset', lagMs }
+    return { kind: kind < RESTORES + RESTARTS + SILENT ? 'silent' : 'reset', lagMs }
   })
 }

@@ -15,7 +15,7 @@ interface FleetOptions {
 export class Fleet {
   /** The code of each warning. */
   readonly warnings: string[] = []
-  /** For each warning of lost commits, the start of its window in milliseconds since 1970. */
+  /** For each warning of a proven loss, the start of its window in milliseconds since 1970. */
   readonly lostFrom: number[] = []
   /** The processes that have ended by themselves. */
   readonly crashed: string[] = []
@@ -34,10 +34,12 @@ export class Fleet {
       let starts = 0
       return new Slot(name, script, { ...env, NAME: name, PORT: String(ports[at]) }, (line) => {
         if (line === 'ready' && ++starts > 1) this.crashed.push(name)
+        const [word, reference = ''] = line.split(' ')
+        if (word === 'called') history.add({ kind: 'called', at: performance.now(), by: name, reference })
         if (!line.startsWith('{')) return
         const { code, message } = JSON.parse(line) as { code: string; message: string }
         this.warnings.push(code)
-        if (code === 'commits-lost')
+        if (code === 'commits-lost' && !message.includes('may have lost'))
           this.lostFrom.push(Date.parse(/from (\S+Z)/.exec(message)?.[1] ?? '') || Date.now())
         history.add({ kind: 'warned', at: performance.now(), by: name, code, message })
       })

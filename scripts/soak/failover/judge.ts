@@ -1,92 +1,125 @@
 /**
- * Judge: compares the final state with the requests, and excuses only what follows from a commit that the database itself has lost. Pure.
+ * Judge: compares the final state with the orders, and excuses only what no process could have known after a lost commit. Pure.
+ *
+ * An order's start is lost if the new server has no trace of its request. The caller's repeat is then a new order to the database.
  *
  * | Always | Unless |
  * | --- | --- |
- * | each step has one row, and each row's event is published and heard once | |
+ * | each step has one row, and each row's event is published and heard once | the order waits at an `unknown` call |
+ * | a booked order has one sale, and the listener has heard no other events | |
  * | the consumer applies each event once | its own commit was lost: the broker had its acknowledgement |
+ * | the consumer ships an order at most once | the order's start was lost |
  * | an answer names a stored row | that row was lost |
- * | a `keyed` call is made once | it is a child's, and the start of the parent was lost |
- * | another call is made once | its record was lost; in a restore, only if the start of its work was lost too |
- * | no two orders with serial numbers share a charge | |
- * | `compare` names the window's calls of lost work, and no call of finished work | that call was repeated |
+ * | the order's own `keyed` call is made once | |
+ * | another call is made once, also by a child or a listener's job | its record was lost together with the order's start |
+ * | no job ends `unknown` | commits were lost while its order was under way |
  */
 import type { Loss } from './cluster.ts'
 import { type Fault, REPORTED_LAG_MS } from './faults.ts'
-import { type Mark, type Payment, type Request, workOf } from './work.ts'
+import { type Call, type Mark, orderOf, type Request, workOf } from './work.ts'
 
 export interface Replacement extends Fault {
   readonly loss: Loss
-  /** Whether a process has warned of commits that were lost here. */
+  /** Whether a process has warned that commits were lost here. A loss that is only possible does not count. */
   readonly isReported: boolean
 }
 
-/** The result of `compare` for the windows of all restores. */
-export interface Compared {
-  readonly rows: readonly { readonly reference: string; readonly isNamed: boolean }[]
-  /** At that time, before the callers have repeated their lost requests. */
-  readonly marks: readonly Mark[]
+export interface Order extends Request {
+  /** The numbers that its answers have named. */
+  readonly answers: readonly number[]
+  /** From how many replacements the processes had recovered when it was first asked for. */
+  readonly after: number
 }
 
 export interface Facts {
-  /** Each with the numbers that its answers have named. */
-  readonly requests: readonly (Request & { readonly answers: readonly number[] })[]
+  readonly orders: readonly Order[]
   readonly replacements: readonly Replacement[]
   readonly marks: readonly Mark[]
   /** The numbers of the events that reached the broker. */
   readonly published: ReadonlySet<number>
   /** How many calls the providers have applied, by reference. */
   readonly calls: ReadonlyMap<string, number>
-  /** The charge of each order that was keyed by a sequence. */
-  readonly invoices: readonly string[]
-  readonly compared: Compared
+  /** The calls at which a job has ended `unknown`, by reference: how many replacements came before that. */
+  readonly unknown: ReadonlyMap<string, number>
   /** Otherwise a missing result may still come. */
   readonly isFinished: boolean
 }
 
 export function judge(facts: Facts): readonly string[] {
-  return [...ofRequests(facts), ...ofEvents(facts), ...ofReports(facts), ...ofRestores(facts)]
+  return [...ofSteps(facts), ...ofCalls(facts), ...ofUnknown(facts), ...ofEvents(facts), ...ofReports(facts)]
 }
 
 export function mustBeReported({ kind, lagMs, loss }: Omit<Replacement, 'isReported'>): boolean {
-  return kind !== 'restore' && lagMs >= REPORTED_LAG_MS && loss.marks.length > 0
+  return kind === 'restore' || (lagMs >= REPORTED_LAG_MS && loss.marks.length > 0)
 }
 
-function* ofRequests({ requests, replacements, marks, calls, isFinished }: Facts): Iterable<string> {
+function* ofSteps({ orders, replacements, marks, unknown, isFinished }: Facts): Iterable<string> {
   const rows = countsOf(marks.map(({ key, step }) => `${step} of ${key}`))
   const known = new Set([...marks, ...replacements.flatMap(({ loss }) => loss.marks)].filter(isOwn).map(({ n }) => n))
-  for (const request of requests) {
-    const { key, route, answers } = request
-    const { payment, children } = workOf(request)
-    const payments = payment === undefined ? [] : [payment, ...children]
-    const steps = payments.flatMap(({ reference }) => [`reserve of ${reference}`, `book of ${reference}`])
-    for (const step of route === 'charge' ? steps : [`order of ${key}`, ...steps]) {
+  for (const order of orders) {
+    const { key, route, answers } = order
+    const { payment, children } = workOf(order)
+    const steps = route === 'charge' ? [] : [`order of ${key}`]
+    for (const { reference } of payment === undefined ? [] : [payment, ...children]) {
+      steps.push(`reserve of ${reference}`, ...(unknown.has(reference) ? [] : [`book of ${reference}`]))
+    }
+    for (const step of steps) {
       const count = rows.get(step) ?? 0
       if (count > 1 || (count === 0 && isFinished)) yield `steps: ${step} has ${count} rows`
     }
     for (const n of new Set(answers)) if (!known.has(n)) yield `answers: ${key} got ${n}, which no server has committed`
-    for (const one of payments) {
-      const count = calls.get(one.reference) ?? 0
-      if (count === 0 ? !isFinished : count === 1 || count <= 1 + repeatsOf(request, one, replacements)) continue
-      yield `calls: the ${one.delivery} call of ${one.reference} was made ${count} times; ${lossesOf(key, replacements)}`
+    const [booked = 0, sales = 0, shipped = 0] = ['book', 'sale', 'shipped'].map((one) => rows.get(`${one} of ${key}`))
+    if (sales > booked || (sales < booked && isFinished))
+      yield `sales: ${key} has ${booked} bookings and ${sales} sales; ${lossesOf(key, replacements)}`
+    if (shipped > 1 && shipped > 1 + lostStarts(order, replacements).length)
+      yield `shipments: ${key} was shipped ${shipped} times; ${lossesOf(key, replacements)}`
+  }
+}
+
+function* ofCalls({ orders, replacements, calls, unknown, isFinished }: Facts): Iterable<string> {
+  for (const order of orders) {
+    const { payment, children } = workOf(order)
+    if (payment === undefined) continue
+    for (const call of [payment, ...children, ...(payment.receipt === undefined ? [] : [payment.receipt])]) {
+      const { reference, delivery } = call
+      const count = calls.get(reference) ?? 0
+      const mayLack = !isFinished || unknown.has(reference) || (call === payment.receipt && unknown.has(order.key))
+      if (count === 0 ? mayLack : count === 1 || count <= 1 + repeatsOf(order, call, replacements)) continue
+      yield `calls: the ${delivery} call of ${reference} was made ${count} times; ${lossesOf(order.key, replacements)}`
     }
   }
 }
 
-/** How often a call may be repeated. */
-function repeatsOf({ key, route }: Request, payment: Payment, replacements: readonly Replacement[]): number {
-  const first = route === 'charge' ? 'reserve' : 'order'
-  return replacements.filter(({ kind, loss }) => {
-    if (!loss.calls.some(({ reference }) => reference === payment.reference)) return false
-    const isStartLost = loss.marks.some((mark) => mark.key === key && mark.step === first)
-    if (payment.delivery === 'keyed') return payment.reference !== key && isStartLost
-    return kind !== 'restore' || isStartLost
-  }).length
+/** How often a call may be repeated. Only the provider key of the order's own call follows from the caller's key. */
+function repeatsOf(order: Order, { reference, delivery }: Call, replacements: readonly Replacement[]): number {
+  if (delivery === 'keyed' && reference === order.key) return 0
+  return lostStarts(order, replacements).filter(({ calls }) => calls.some((one) => one.reference === reference)).length
+}
+
+/** A route's operation is stored before its first row. */
+function lostStarts({ key, route }: Order, replacements: readonly Replacement[]): readonly Loss[] {
+  const isStartLost = ({ marks, calls, operations }: Loss) =>
+    route === 'charge'
+      ? calls.some(({ reference, operationId }) => reference === key && operations.includes(operationId))
+      : marks.some((mark) => mark.key === key && mark.step === 'order')
+  return replacements.map(({ loss }) => loss).filter(isStartLost)
+}
+
+function* ofUnknown({ orders, replacements, unknown }: Facts): Iterable<string> {
+  for (const [reference, before] of unknown) {
+    const after = orders.find(({ key }) => key === orderOf(reference))?.after ?? before
+    if (replacements.slice(after, before).every(({ loss }) => loss.isNone))
+      yield `unknown: the job of ${reference} needs a person after number ${before}, although nothing was lost`
+  }
 }
 
 function* ofEvents({ marks, replacements, published, isFinished }: Facts): Iterable<string> {
   const copies = countsOf(marks.map(({ step, n }) => `${step} ${n}`))
   const lost = new Set(replacements.flatMap(({ loss }) => loss.marks).map(({ step, n }) => `${step} ${n}`))
+  const own = new Set(marks.filter(isOwn).map(({ n }) => n))
+  for (const { key, step, n } of marks) {
+    if (step === 'heard' && !own.has(n)) yield `listener: an event of ${key} was heard, which the database has lost`
+  }
   for (const { key, step, n } of marks.filter(isOwn)) {
     const event = `the event of ${step} of ${key}`
     const [heard = 0, applied = 0] = [copies.get(`heard ${n}`), copies.get(`applied ${n}`)]
@@ -105,38 +138,22 @@ function* ofReports({ replacements }: Facts): Iterable<string> {
   }
 }
 
-function* ofRestores({ invoices, compared: { rows, marks }, calls }: Facts): Iterable<string> {
-  for (const [charge, count] of countsOf(invoices))
-    if (count > 1) yield `sequences: ${count} orders have the charge ${charge}`
-  for (const { reference, isNamed } of rows) {
-    const progress = progressOf(reference, marks)
-    if (progress === 'lost' && !isNamed) yield `compare: the call of the lost work ${reference} is not named`
-    if (progress === 'finished' && isNamed && calls.get(reference) === 1)
-      yield `compare: the only call of ${reference} is named as unknown`
-  }
-}
-
-/** A child is `lost` only with its parent, which would otherwise start it again. */
-export function progressOf(reference: string, marks: readonly Mark[]): 'lost' | 'begun' | 'finished' {
-  if (marks.some(({ key, step }) => key === reference && step === 'book')) return 'finished'
-  return marks.some((mark) => mark.key === reference.split('/')[0] && isOwn(mark)) ? 'begun' : 'lost'
-}
-
 /** For the search of a cause. */
 function lossesOf(key: string, replacements: readonly Replacement[]): string {
-  const losses = replacements.flatMap(({ kind, loss }, at) => {
+  const losses = replacements.flatMap(({ kind, lagMs, isReported, loss }, at) => {
     const lost = [
-      ...loss.marks.filter(isOwn).map((mark) => [mark.key, mark.step]),
+      ...loss.marks.filter(({ step }) => step !== 'heard' && step !== 'applied').map((mark) => [mark.key, mark.step]),
       ...loss.calls.map(({ reference }) => [reference, 'call']),
-    ].filter(([name]) => name?.split('/')[0] === key)
-    return lost.length === 0 ? [] : [`number ${at + 1} (${kind}) lost ${lost.map((one) => one.join(' ')).join(', ')}`]
+    ].filter(([name = '']) => orderOf(name) === key)
+    const fault = `number ${at + 1} (${kind}, ${lagMs} ms, ${isReported ? 'reported' : 'not reported'})`
+    return lost.length === 0 ? [] : [`${fault} lost ${lost.map((one) => one.join(' ')).join(', ')}`]
   })
   return losses.join('; ') || 'nothing of it was lost'
 }
 
-/** False for the copy that the listener or the consumer has made. */
+/** False for the rows that listeners and the consumer write. */
 export function isOwn({ step }: Mark): boolean {
-  return step !== 'heard' && step !== 'applied'
+  return step === 'order' || step === 'reserve' || step === 'book'
 }
 
 export function countsOf(names: readonly string[]): ReadonlyMap<string, number> {

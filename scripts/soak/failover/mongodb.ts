@@ -19,6 +19,7 @@ import type { Mark } from './work.ts'
 const WITHIN_MS = 120_000
 const LOOK_MS = 500
 const PRIMARY = 1
+const NEEDS_PERSON = { state: 'unknown', 'job.kind': { $ne: null }, 'job.dueAt': null }
 
 export async function startCluster(): Promise<Cluster> {
   const deployment = await startMongo('three', {}, await memoryOr(tmpdir()))
@@ -26,8 +27,7 @@ export async function startCluster(): Promise<Cluster> {
   const patience = { heartbeatFrequencyMS: 500, connectTimeoutMS: 2_000 }
   const client = new MongoClient(url, { readConcernLevel: 'majority', ...patience })
   const db = client.db()
-  const once = createOnce({ store: mongodb(db), quiet: true })
-  await once.migrate()
+  await createOnce({ store: mongodb(db), quiet: true }).migrate()
   await db.collection('marks').createIndex({ at: 1 })
   await db.createCollection('probe')
   await checkpoints(db, deployment.nodes)
@@ -35,9 +35,8 @@ export async function startCluster(): Promise<Cluster> {
 
   return {
     url,
-    canRestore: false,
+    onlyPromotes: true,
     restMs: 1_200,
-    admin: () => once.admin,
     async replace({ kind, lagMs }) {
       const old = await deployment.primary()
       const others = deployment.nodes.filter((node) => node !== old)
@@ -61,17 +60,15 @@ export async function startCluster(): Promise<Cluster> {
     rejoin: () => rejoin(),
     marks: (since) => all<Mark>(db, 'marks', { at: { $gte: new Date(since) } }),
     async unknownCalls() {
-      const ids = (await all(db, OPERATIONS.name, { state: 'unknown' })).map(({ _id }) => _id)
+      const ids = (await all(db, OPERATIONS.name, NEEDS_PERSON)).map(({ _id }) => _id)
       const steps = await all(db, STEPS.name, { operation: { $in: ids }, type: 'effect', result: null })
-      return steps.map(({ operation, name, effect }) => ({
-        operationId: operation,
-        effect: name,
-        reference: JSON.parse(effect.facts).reference,
-        attempts: effect.attempts,
-      }))
+      return steps.map(({ effect }) => JSON.parse(effect.facts).reference)
     },
     async left() {
-      const unfinished = await all(db, OPERATIONS.name, { state: { $exists: true, $ne: 'succeeded' } })
+      const unfinished = await all(db, OPERATIONS.name, {
+        state: { $exists: true, $ne: 'succeeded' },
+        $nor: [NEEDS_PERSON],
+      })
       return [
         ...unfinished.map(({ _id, state }) => `operation ${_id} is ${state}`),
         ...(await unfinishedMessagesIn(db)),

@@ -1,6 +1,7 @@
 /**
  * `npm run soak -- --failovers N`: replaces the primary under load (./faults.ts), and waits each time until every process has
  * committed on the new one. In the end the callers repeat all requests, so work that was lost runs again, and ./judge.ts decides.
+ * No operator acts at any time.
  */
 import { join } from 'node:path'
 import { pause } from '../../../src/shared/waiting.ts'
@@ -16,18 +17,8 @@ import { WaitLimit } from '../wait-limit.ts'
 import type { Cluster } from './cluster.ts'
 import { type Fault, faultsOf } from './faults.ts'
 import { Fleet, NAMES } from './fleet.ts'
-import {
-  type Compared,
-  countsOf,
-  type Facts,
-  isOwn,
-  judge,
-  mustBeReported,
-  progressOf,
-  type Replacement,
-} from './judge.ts'
-import { Operator } from './operator.ts'
-import { Statements } from './statements.ts'
+import { countsOf, type Facts, isOwn, judge, mustBeReported, type Replacement } from './judge.ts'
+import { orderOf } from './work.ts'
 
 interface Options {
   readonly failovers: number
@@ -64,7 +55,6 @@ export async function soakFailovers(options: Options): Promise<number> {
     cluster,
     broker,
     providers: [withKeys, withoutKeys],
-    statements: new Statements({ withKeys, withoutKeys }),
     fleet,
     history,
     ports,
@@ -86,7 +76,6 @@ interface Parts extends Options {
   readonly cluster: Cluster
   readonly broker: BrokerServer
   readonly providers: readonly FakeProvider[]
-  readonly statements: Statements
   readonly fleet: Fleet
   readonly history: History
   readonly ports: readonly number[]
@@ -94,6 +83,8 @@ interface Parts extends Options {
 
 interface Caused extends Omit<Replacement, 'isReported'> {
   readonly replacedAt: number
+  /** How many orders had been asked for when the processes had recovered. */
+  readonly orders: number
   readonly isReported: () => boolean
 }
 
@@ -101,14 +92,14 @@ class Run {
   readonly replacements: Caused[] = []
   readonly #parts: Parts
   readonly #callers: Callers
-  readonly #operator: Operator
+  /** For each call at which a job has ended `unknown`, how many replacements came before that. */
+  #unknown: ReadonlyMap<string, number> = new Map()
   readonly #waitLimit = new WaitLimit(() => performance.now())
 
   constructor(parts: Parts) {
     this.#parts = parts
     const givesUp = () => this.#waitLimit.state !== 'waiting'
     this.#callers = new Callers({ ...parts, random: seededRandom(parts.seed), givesUp, restMs: parts.cluster.restMs })
-    this.#operator = new Operator(parts.cluster, parts.providers)
   }
 
   async findings(): Promise<readonly string[]> {
@@ -119,30 +110,28 @@ class Run {
     let hasStopped = false
     void load.then(() => (hasStopped = true))
     let stalled = await this.#stalled(0)
-    for (const fault of faultsOf(failovers, seededRandom(seed + 1), cluster.canRestore)) {
+    for (const fault of faultsOf(failovers, seededRandom(seed + 1), cluster.onlyPromotes)) {
       if (stalled.length === 0) stalled = await this.#cause(fault)
     }
     isStopped = true
     this.#waitLimit.begin(stalled.length === 0 ? waitMsMax : 0)
     await until(() => hasStopped, RECOVERS_WITHIN_MS)
-    const compared = await this.#compare()
     const left = await this.#settle(load.then(() => this.#callers.repeatAll(2 * CALLERS)))
     await fleet.stop()
     return [
       ...stalled.map((name) => `I12: ${name} commits nothing after fail-over ${this.replacements.length}`),
       ...left.map((what) => `I12: ${what}`),
       ...fleet.crashed.map((name) => `crashes: ${name} has ended by itself`),
-      ...judge(await this.#facts(compared, left.length === 0)),
+      ...judge(await this.#facts(left.length === 0)),
     ]
   }
 
   /** Returns the processes that have not recovered. */
   async #cause(fault: Fault): Promise<readonly string[]> {
-    const { cluster, fleet, history, statements } = this.#parts
-    await this.#operator.resolve()
-    const replace = () =>
-      cluster.replace(fault, { lagging: () => this.#lagging(fault.lagMs), stopProcesses: () => fleet.stop() })
-    const loss = await (fault.kind === 'restore' ? statements.during(replace) : replace())
+    const { cluster, fleet, history } = this.#parts
+    await this.#noteUnknown()
+    const lagging = () => this.#lagging(fault.lagMs)
+    const loss = await cluster.replace(fault, { lagging, stopProcesses: () => fleet.stop() })
     const replacedAt = Date.now()
     const what = `${this.replacements.length + 1}: ${fault.kind}, ${fault.lagMs} ms of lag`
     history.add({ kind: 'disturbed', at: performance.now(), what })
@@ -154,7 +143,7 @@ class Run {
     const since = this.replacements.at(-1)?.replacedAt ?? 0
     const isReported = () => fleet.lostFrom.some((from) => from > since && from <= replacedAt)
     if (mustBeReported({ ...fault, loss })) await until(isReported, WARNS_WITHIN_MS)
-    this.replacements.push({ ...fault, loss, replacedAt, isReported })
+    this.replacements.push({ ...fault, loss, replacedAt, isReported, orders: this.#callers.keys.length })
     const lost = `lost ${loss.marks.length} rows and ${loss.calls.length} records of calls`
     console.log(`${what}, ${lost}, ${stalled.length > 0 ? 'stalled' : 'recovered'} after ${seconds} s${remark}`)
     return stalled
@@ -179,20 +168,9 @@ class Run {
     return missing
   }
 
-  /** As the runbook says, when no job in doubt is left. A request in doubt stays unfinished until its caller repeats it. */
-  async #compare(): Promise<Compared> {
-    const { cluster, statements } = this.#parts
-    const ofRoutes = new Set(this.#callers.keys.flatMap(({ key, route }) => (route === 'charge' ? key : [])))
-    await until(async () => {
-      await this.#operator.resolve()
-      const marks = await cluster.marks(0)
-      return statements.references.every((one) => ofRoutes.has(one) || progressOf(one, marks) !== 'begun')
-    }, RECOVERS_WITHIN_MS)
-    const compared = await statements.compare(cluster)
-    const named = compared.rows.filter(({ isNamed }) => isNamed)
-    if (cluster.canRestore)
-      console.log(`compare: ${named.length} of ${compared.rows.length} calls in the windows of restores are unknown`)
-    return compared
+  async #noteUnknown(): Promise<void> {
+    const references = await this.#parts.cluster.unknownCalls()
+    this.#unknown = new Map(references.map((one) => [one, this.#unknown.get(one) ?? this.replacements.length]))
   }
 
   /** Waits until `asking` has ended and no work is left, or the run gives up. Returns what is left. */
@@ -202,7 +180,6 @@ class Run {
     void asking.then(() => (hasEnded = true))
     // The consumer's progress shows only in its rows.
     for (let [quietLooks, rows] = [0, 0]; ; await pause(4 * LOOK_MS)) {
-      await this.#operator.resolve()
       const [left, { length }] = [[...(await cluster.left())], await cluster.marks(0)]
       if (!hasEnded) left.push('callers have no answer')
       if (length !== rows || (await broker.holdsMessages?.()) === true) left.push('messages are on their way')
@@ -213,26 +190,34 @@ class Run {
     }
   }
 
-  async #facts(compared: Compared, isFinished: boolean): Promise<Facts> {
+  async #facts(isFinished: boolean): Promise<Facts> {
     const { cluster, broker, providers, history, fleet } = this.#parts
     const answers = answersIn(history.entries)
-    const requests = this.#callers.keys.map((request) => ({ ...request, answers: answers.get(request.key) ?? [] }))
+    const orders = this.#callers.keys.map((request, at) => ({
+      ...request,
+      answers: answers.get(request.key) ?? [],
+      after: this.replacements.filter((one) => one.orders <= at).length,
+    }))
+    await this.#noteUnknown()
     const published = new Set((await broker.arrivals()).flatMap((one) => (one.key === undefined ? [] : [one.n])))
     const calls = countsOf(providers.flatMap((one) => one.effects()).map(({ reference = '' }) => reference))
-    const repeated = [...calls.values()].filter((count) => count > 1).length
+    const repeated = [...calls].flatMap(([reference, count]) => (count > 1 ? orderOf(reference) : []))
+    const answeredTwice = repeated.filter((key) => new Set(answers.get(key)).size > 1)
     console.log(`warnings: ${[...countsOf(fleet.warnings)].map(([code, count]) => `${count} ${code}`).join(', ')}`)
     console.log(
-      `${requests.length} operations, ${published.size} events, ${calls.size} calls, of which ${repeated} were repeated and ${this.#operator.resolved} looked up by the operator`,
+      `${orders.length} orders, ${published.size} events, ${calls.size} calls, ${this.#unknown.size} unknown jobs`,
+    )
+    console.log(
+      `${repeated.length} calls were repeated, ${answeredTwice.length} of them for a request that was answered, lost and sent again`,
     )
     const replacements = this.replacements.map((one) => ({ ...one, isReported: one.isReported() }))
     return {
-      requests,
+      orders,
       replacements,
       marks: await cluster.marks(0),
       published,
       calls,
-      invoices: cluster.invoices ?? [],
-      compared,
+      unknown: this.#unknown,
       isFinished,
     }
   }
