@@ -13,6 +13,7 @@ import { audit } from './audit/audit.ts'
 import { accountForAll } from './bulk/account-for-all.ts'
 import { bulk } from './bulk/bulk.ts'
 import { matching } from './bulk/list-matching-items.ts'
+import { resolveAll } from './bulk/resolve-all.ts'
 import { accountForRows, compare, effectNames } from './comparison/compare.ts'
 import { erase } from './erasure/erase.ts'
 import { evidence } from './evidence/evidence.ts'
@@ -75,6 +76,7 @@ export function createAdminMethods<Tx>(
     history: (reference) => listing(() => history(engine, reference)),
     evidence: (...given) => reading(() => evidence(engine, ...given)),
     resolve: onOperation('resolve', resolve) as LiveAdmin['resolve'],
+    resolveAll: onOperation('resolveAll', (_, ...given) => reading(() => resolveAll(engine, ...given))),
     redrive: onOperation('redrive', redrive) as LiveAdmin['redrive'],
     finish: onOperation('finish', finish) as LiveAdmin['finish'],
     signal: onOperation('signal', signal),

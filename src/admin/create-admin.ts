@@ -20,6 +20,7 @@ const LATER = [
   'history',
   'evidence',
   'resolve',
+  'resolveAll',
   'redrive',
   'finish',
   'cancel',

@@ -263,6 +263,7 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'once.admin.refused': reads(() => admin.refused()),
     'once.admin.jobs': reads(() => admin.jobs()),
     'once.admin.accountForAll': act(() => admin.accountForAll({ effect: 'charge' }, by)),
+    'once.admin.resolveAll': act(() => admin.resolveAll({ kind: 'missing', effect: 'send' }, notApplied(), by)),
     'once.admin.accountForRows': act(() => admin.accountForRows({ id: randomUUID(), effect: 'charge', rows: 1 }, by)),
     'once.admin.pause': act(() => admin.pause({ kind: 'missing' }, { ...by, forMs: 1, onNotice() {} })),
     'once.admin.resume': act(() => admin.resume({ kind: 'missing' }, by)),

@@ -51,8 +51,8 @@ export function printList(listed: Listed, json: boolean, io: CliIo, view: View =
     tableText(pauseTable(findings, view.limit, view.pausedJobs)),
     ...ENTRY_LISTS.map((of) => entriesText(listed, of, view)),
     refusedText(listed.refused ?? [], standstills, view.limit),
-    ...groupTables(standstills, view.isOnMongo).map(tableText),
-    tableText(findingTable(findings, view.limit)),
+    ...groupTables(standstills, listed.advice).map(tableText),
+    tableText(findingTable(findings, view.limit, listed.advice)),
     unread
       .map(
         ({ of, source, cause }) => `The list is incomplete. Could not inspect the ${source ?? of}: ${flattened(cause)}`,

@@ -41,8 +41,10 @@ const UNKNOWN =
   'No call has the key, id or reference of this row. If it belongs to a listed call in doubt, resolve that call. ' +
   'Otherwise find out at the provider who made it, and refund or book it, unless that customer was erased.'
 
-export function unknownRow(row: StatementRow): Difference {
-  return { kind: 'unknown', call: null, row, sentence: UNKNOWN, command: `${CLI} list` }
+const LOST = 'The row lies in a window whose commits a restore or a fail-over has lost, perhaps with its order. '
+
+export function unknownRow(row: StatementRow, isLost = false): Difference {
+  return { kind: 'unknown', call: null, row, sentence: isLost ? LOST + UNKNOWN : UNKNOWN, command: `${CLI} list` }
 }
 
 export function repeatedRow(row: StatementRow, firstLine: number): Difference {

@@ -67,10 +67,11 @@ function lacking(...notCompared: string[]): Compared {
 export function plainText<Tx>(
   engine: Engine<Tx>,
   name: string,
-  { id, result }: FoundResults['results'][number],
+  { id, result }: Pick<FoundResults['results'][number], 'id' | 'result'>,
+  part: 'result' | 'facts' = 'result',
 ): string | null | undefined {
   if (!isEncrypted(result)) return result ?? undefined
-  const place = stepPlace('result', id, name)
+  const place = stepPlace(part, id, name)
   const ring = [engine.ring, ...knownKeyRings(engine)].find((one) => one !== undefined && opens(result, place, one))
   return ring && decryptText(result, place, ring)
 }

@@ -122,6 +122,7 @@ test('the command shows such an order after any number of lost payments, and say
     'now',
   )
   expect(out).toMatch(/^unknown: operation .* ch_22 34 .*\n.*comes from lost work/m)
+  expect(out.match(/a restore or a fail-over has lost/g)).toHaveLength(1)
   expect(out).toContain('Calls in the period: 1. Rows: 22.')
   expect(out).not.toContain('No row names a call')
   const { notes } = await compare(rows.map((row) => ({ ...row, isDay: true })))

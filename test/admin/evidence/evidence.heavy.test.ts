@@ -15,6 +15,7 @@ import { keyOf } from '../../support/scenes/card.ts'
 import { advance } from '../../support/tables.ts'
 import { actCases, DAY_MS, daysLeft, rowCases } from './acts.cases.ts'
 import { ACT, evidenceCases, Order, type Place, unknownOrder } from './evidence.cases.ts'
+import { lettersInDoubt, resolveAllCases } from './resolve-all.cases.ts'
 
 let database: { readonly url: string; drop(): Promise<void> }
 let pool: pg.Pool
@@ -31,7 +32,7 @@ afterAll(async () => {
 const on = (used: pg.Pool): Place => ({ store: postgres(used) as Store<unknown>, advance: (ms) => advance(used, ms) })
 
 function allCases(open: () => Place): void {
-  for (const cases of [evidenceCases, actCases, rowCases]) cases(open)
+  for (const cases of [evidenceCases, actCases, rowCases, resolveAllCases]) cases(open)
 }
 
 describe('a guarded pool, encrypted', () => {
@@ -140,6 +141,21 @@ test('the command stops an invented result, the charge of another order and a ha
   }
   const undo = ['undo', 'resolve', order.id, '--effect', 'charge']
   expect(await cli(...undo, '--if-version', version, ...PERSON)).toEqual(ends(1, 'changed: '))
+})
+
+test('the command settles the calls of a kind only with the count of its dry run', async () => {
+  const { admin, calls } = await lettersInDoubt(on(pool), ['ann', 'bob', 'amount'])
+  const settle = (...words: string[]) =>
+    cli('resolve', '--kind', calls.kind, '--effect', 'send', '--found', '{"id":null}', ...words, ...PERSON)
+  expect((await settle()).text).toMatch(/ann.*bob.*Nothing was changed.*Left out: 1.*an amount.*--confirm 2/s)
+  expect(await settle('--confirm', '2', '--dry-run')).toEqual(ends(0, 'Nothing was changed'))
+  expect(await settle('--confirm', '3')).toEqual(ends(1, 'Nothing was changed'))
+  expect(await settle('--confirm', '2', '--against-evidence')).toEqual(ends(2, 'takes only'))
+  expect(await settle('--confirm', '2')).toEqual(ends(0, 'Resolved: 2 of 2'))
+  const subject = `${identify(calls.kind, 'bob').id}/send`
+  expect(await admin.audit({ act: 'effect.resolve', limit: 1_000 })).toContainEqual(
+    expect.objectContaining({ subject, actor: 'ann', reason: 'ticket 7' }),
+  )
 })
 
 test('list shows a proof that reconcile contradicts', async () => {

@@ -5,6 +5,7 @@ import { memory } from '../../../tools/memory/store/index.ts'
 import { keyOf } from '../../support/scenes/card.ts'
 import { actCases } from './acts.cases.ts'
 import { ACT, evidenceCases, type Place, unknownOrder } from './evidence.cases.ts'
+import { resolveAllCases } from './resolve-all.cases.ts'
 
 function inMemory(): Place {
   const store = memory()
@@ -13,6 +14,7 @@ function inMemory(): Place {
 
 describe('memory', () => evidenceCases(inMemory))
 describe('acts in memory', () => actCases(inMemory))
+describe('many calls in memory', () => resolveAllCases(inMemory))
 
 test('a store without evidence still refuses a hasty proof, names what it cannot compare, and takes no version', async () => {
   const place = inMemory()

@@ -13,7 +13,9 @@ import { losesDigits } from '../../../src/shared/exact-json.ts'
 import { type ActFlags, actOnOne, actOptions, IF_VERSION } from '../act.ts'
 import { type CliIo, ToldError, UsageError } from '../io.ts'
 import { withOnce } from '../load-once.ts'
-import { flattened, jsonLine } from '../table.ts'
+import { withProgress } from '../rate-flags.ts'
+import { flattened, jsonLine, paragraphs, tableText } from '../table.ts'
+import { wholeNumber } from '../whole-number.ts'
 
 interface ResolveFlags extends ActFlags {
   readonly effect?: string
@@ -24,6 +26,8 @@ interface ResolveFlags extends ActFlags {
   readonly notApplied?: boolean
   readonly againstEvidence?: boolean
   readonly dryRun?: boolean
+  readonly kind?: string
+  readonly confirm?: number
 }
 
 export function resolve(program: Command, io: CliIo): void {
@@ -36,14 +40,42 @@ export function resolve(program: Command, io: CliIo): void {
     .option('--final', 'for a whole operation: no undo, and earlier releases return the result at once')
     .option('--against-evidence', 'store it despite objections, and without a check by reconcile; audited')
     .option('--dry-run', 'show the evidence and the objections, change nothing')
+    .option('--kind <kind>', 'instead of an id, with --effect: a dry run for all calls in doubt that move no money')
+    .option('--confirm <count>', 'with --kind: resolve them, if they are as many as in the dry run', wholeNumber)
     .option(...IF_VERSION)
     .action(async (id: string | undefined, flags: ResolveFlags) => {
+      if ((flags.kind ?? flags.confirm) !== undefined) return await resolveAll(id, flags, io)
       const reference = referenceOf(id, flags)
       const proof = proofOf(flags)
       if (flags.dryRun === true) return await dryRun(reference, proof, flags, io)
       const checks = { checkEvidence: true, againstEvidence: flags.againstEvidence }
       await actOnOne('resolved', flags, io, (admin, act) => admin.resolve(reference, proof, { ...act, ...checks }))
     })
+}
+
+async function resolveAll(id: string | undefined, flags: ResolveFlags, io: CliIo): Promise<void> {
+  const { kind, effect, actor, reason, providerKey, wholeOperation, final, againstEvidence, ifVersion } = flags
+  const forOne = id ?? providerKey ?? wholeOperation ?? final ?? againstEvidence ?? ifVersion
+  if (kind === undefined || effect === undefined || forOne !== undefined)
+    throw new UsageError('For many calls, resolve takes only --kind, --effect, --found or --not-applied, and --confirm')
+  const [proof, confirm] = [proofOf(flags), flags.dryRun === true ? undefined : flags.confirm]
+  const report = await withOnce(flags, io, ({ admin }) =>
+    withProgress({}, io, ({ onProgress, signal }) =>
+      admin.resolveAll({ kind, effect }, proof, { actor, reason, confirm, onProgress, signal }),
+    ),
+  )
+  const { answer, total, done, sample, refused, leftOut, stopped } = report
+  const rows = answer === 'resolved' ? [] : sample.map((call) => [call.id, call.scope, call.key])
+  const next = flags.found === undefined ? 'have each of them made now' : 'count them as made'
+  const lines = [
+    answer === 'resolved' ? `Resolved: ${done} of ${total}.` : `Nothing was changed. Calls that match: ${total}.`,
+    ...Object.entries(refused).map(([why, count]) => `Not resolved: ${count} ${why}. Repeat the dry run.`),
+    ...Object.values(leftOut).map(({ count, message }) => `Left out: ${count}. ${flattened(message)}`),
+    ...(rows.length === 0 || stopped ? [] : [`To ${next}, use --confirm ${total}.`]),
+  ]
+  const table = tableText({ title: `The first ${rows.length}`, columns: ['ID', 'SCOPE', 'KEY'], rows })
+  io.out(flags.json === true ? jsonLine(report) : paragraphs([table, lines.join('\n')]))
+  if (stopped || (confirm !== undefined && (answer === 'changed' || done < total))) throw new ToldError()
 }
 
 async function dryRun(

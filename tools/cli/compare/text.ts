@@ -33,14 +33,21 @@ export function reportText(
     const alike = undecided.filter(({ sentence }) => sentence === reason).slice(0, UNDECIDED_MAX)
     return [`not checked: ${reason}`, ...alike.map(({ call }) => callText(call))].join('\n  ')
   })
-  return paragraphs([...shown.map(differenceText), ...open, [summary, ...more, ...notes].join('\n')])
+  return paragraphs([...differenceTexts(shown), ...open, [summary, ...more, ...notes].join('\n')])
 }
 
-function differenceText({ kind, call, row, sentence, command }: Difference): string {
+/** Differences with the same advice get it once. */
+function differenceTexts(shown: readonly Difference[]): string[] {
+  const adviceOf = ({ sentence, command }: Difference) => `\n  ${flattened(sentence)}\n  ${command}`
+  const alike = (advice: string) => shown.filter((one) => adviceOf(one) === advice)
+  return [...new Set(shown.map(adviceOf))].map((advice) => alike(advice).map(differenceText).join('\n') + advice)
+}
+
+function differenceText({ kind, call, row }: Difference): string {
   const cells = [row?.id ?? row?.providerKey, row?.reference, row?.amount, row?.currency]
   const dated = row?.atMs === undefined ? '' : `row of ${new Date(row.atMs).toJSON()} in `
   const sides = [call && callText(call), row && `${dated}line ${row.line}: ${cellsText(cells)}`]
-  return [`${kind}: ${sides.filter(Boolean).join('; ')}`, flattened(sentence), command].join('\n  ')
+  return `${kind}: ${sides.filter(Boolean).join('; ')}`
 }
 
 function callText({ id, atMs, providerId, providerKey, reference, amount, currency }: ComparedCall): string {

@@ -9,16 +9,22 @@ import { type WaitingJobs, waitingJobs } from '../../../src/admin/pause/waiting-
 import type { HeldJobs } from '../../../src/contracts/store/job/limits.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import type { Finding } from '../../../src/domain/standstill/finding.ts'
+import type { StateAdvice } from '../../../src/domain/standstill/standstills.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
+import { stepsOf } from './groups.ts'
 
 export type PausedJobs = ReadonlyMap<string, WaitingJobs | undefined>
 
-export function findingTable(all: readonly Finding[], limit: number | undefined): Table {
+export function findingTable(
+  all: readonly Finding[],
+  limit: number | undefined,
+  advice: readonly StateAdvice[] = [],
+): Table {
   const findings = all.filter(({ pause, loss }) => (pause ?? loss) === undefined)
   const ageOf = (ms: number | undefined) => (ms === undefined ? undefined : age(ms))
   const countOf = (state: string) => findings.filter((finding) => finding.state === state).length
-  const steps = Object.entries(FINDING_STEPS).filter(([state]) => countOf(state) > 0)
-  const more: NextStep[] = steps.some(([state]) => countOf(state) === limit)
+  const states = Object.keys(FINDING_STEPS)
+  const more: NextStep[] = states.some((state) => countOf(state) === limit)
     ? [['Rows may be left out. To see more', command('list --limit 1000')]]
     : []
   return {
@@ -33,7 +39,7 @@ export function findingTable(all: readonly Finding[], limit: number | undefined)
       process,
       reportedMs === undefined ? undefined : `${age(reportedMs)} ago`,
     ]),
-    next: [...more, ...steps.map(([state, [task, ...commands]]): NextStep => [`${state}: ${task}`, ...commands])],
+    next: [...more, ...states.flatMap((state) => stepsOf(advice, findings, state))],
   }
 }
 

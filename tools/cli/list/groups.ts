@@ -4,9 +4,10 @@
  * @module
  */
 
-import { GROUP_STEPS, GROUP_STEPS_ON_MONGO } from '../../../src/admin/inspection/advice.ts'
+import { adviceFor, GROUP_STEPS } from '../../../src/admin/inspection/advice.ts'
 import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/admin/inspector.ts'
 import { withPlace } from '../../../src/contracts/store/rules/failure-text.ts'
+import type { StateAdvice } from '../../../src/domain/standstill/standstills.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
 import { stepsForGroups } from './bulk-commands.ts'
 
@@ -81,17 +82,29 @@ const LAYOUTS: readonly Layout[] = [
 
 export const isEntryGroup = ({ state }: Standstill): boolean => !(state in GROUP_STEPS)
 
-export function groupTables(standstills: readonly Standstill[], isOnMongo = false): Table[] {
+/** The advice for this state, if one of the rows has it. */
+export function stepsOf(
+  advice: readonly StateAdvice[],
+  rows: readonly Pick<StateAdvice, 'of' | 'state'>[],
+  state: string,
+): NextStep[] {
+  const of = rows.find((row) => row.state === state)?.of
+  const told = advice.find((one) => one.state === state && one.of === of)
+  return told === undefined ? [] : [[`${state}: ${told.text.slice(0, -1)}`, ...told.commands]]
+}
+
+export function groupTables(
+  standstills: readonly Standstill[],
+  advice: readonly StateAdvice[] = adviceFor({ standstills, unread: [] }, ''),
+): Table[] {
   return LAYOUTS.map(([of, title, columns]) => {
     const groups = standstills.filter(
       (group) => !isEntryGroup(group) && of === (LAYOUTS.some(([own]) => own === group.state) ? group.state : group.of),
     )
-    const next = Object.entries(isOnMongo ? GROUP_STEPS_ON_MONGO : GROUP_STEPS)
-      .filter(([state]) => groups.some((group) => group.state === state))
-      .flatMap(([state, [task, ...commands]]): NextStep[] => [
-        [`${state}: ${task}`, ...commands],
-        ...stepsForGroups(groups, state),
-      ])
+    const next = Object.keys(GROUP_STEPS).flatMap((state) => [
+      ...stepsOf(advice, groups, state),
+      ...stepsForGroups(groups, state),
+    ])
     return tableOf(title, columns, groups, next)
   })
 }
