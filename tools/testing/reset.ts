@@ -75,8 +75,9 @@ export async function refuseUnlessForTests(
   if (environment !== undefined && !environment.startsWith('test')) {
     throw new TypeError(`${caller} refuses this database, because its environment is "${environment}" and not "test"`)
   }
-  const rows = (await (await store.processes?.())?.read(IN_USE_MS, 1)) ?? []
-  if (rows.length > 0) {
+  const rows = (await (await store.processes?.())?.read(IN_USE_MS, 100_000)) ?? []
+  // The relays and schedules of a test leave rows too, which have `names`.
+  if (rows.some(({ sample }) => !('names' in JSON.parse(sample)))) {
     throw new TypeError(
       `${caller} refuses this database, because a process outside tests used it in the last 5 minutes`,
     )

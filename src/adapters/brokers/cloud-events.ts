@@ -54,6 +54,7 @@ export function asCloudEvents(broker: Broker, options: CloudEventsOptions): Brok
   const headerPrefix = mode === 'structured' ? undefined : (prefix ?? PREFIXES.get(broker.name) ?? 'ce-')
   return {
     name: broker.name,
+    destinations: broker.destinations,
     nameFor: (topic) => broker.nameFor?.(topic) ?? broker.name,
     burstMax: broker.burstMax,
     refusesAtMostOnce: (message) => broker.refusesAtMostOnce?.(message) ?? false,

@@ -49,12 +49,14 @@ export function routeByTopic(routes: Readonly<Record<string, Broker>>, otherwise
     return { broker, label: hasNamesake ? `${broker.name} ${index + 1}: ` : `${broker.name}: ` }
   })
   const bursts = brokers.flatMap(({ burstMax }) => burstMax ?? [])
+  const named = brokers.map(({ destinations }) => destinations ?? [])
   const brokerOf = (topic: string) => byTopic.get(topic) ?? otherwise
   // The name of a queue does not say which of two such brokers has it.
   const [keeper, another] = brokers.filter((broker) => broker.openDeadLetters !== undefined)
   return {
     ...(keeper?.openDeadLetters && !another && { openDeadLetters: keeper.openDeadLetters.bind(keeper) }),
     name: brokers.map(({ name }) => name).join(' and '),
+    destinations: named.every(({ length }) => length > 0) ? named.flat() : [],
     nameFor: (topic) => brokerOf(topic).nameFor?.(topic) ?? brokerOf(topic).name,
     burstMax: bursts.length === 0 ? undefined : Math.min(...bursts),
     refusesAtMostOnce: (message) => brokerOf(message.topic).refusesAtMostOnce?.(message) ?? false,

@@ -86,6 +86,8 @@ export interface Publisher {
 /** A broker that a relay publishes to. */
 export interface Broker {
   readonly name: string
+  /** Where it sends. A relay that shares none with a living relay is refused. They are stored, so name no secret and no host. */
+  readonly destinations?: readonly string[] | undefined
   /** @internal If it stands for several brokers: the name of the one that gets this topic. */
   nameFor?(topic: string): string
   /**

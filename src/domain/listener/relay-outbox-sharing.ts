@@ -14,6 +14,7 @@ import { conflictOf, readSubscriptions, type Subscriptions } from './subscriptio
 /** For the relay of `once.listen`. */
 export function listenerRouting<Tx>(host: FanOutHost<Tx>): Routing {
   return {
+    engine: host.engine,
     check: async () => {},
     async publisherFor(publisher, timeoutMs) {
       const { stored } = await readSubscriptions(host.engine)
@@ -29,6 +30,7 @@ export function listenerRouting<Tx>(host: FanOutHost<Tx>): Routing {
 export function relayRouting<Tx>(engine: Engine<Tx>): Routing {
   const withListeners = listenerRouting({ engine, hasBroker: true, retired: [], brokerTopics: [], wake: () => {} })
   return {
+    engine,
     async check() {
       const conflict = conflictOf(await subscriptionsIfAllowed(engine), true)
       if (conflict !== undefined) throw new TypeError(`relay.start: ${conflict}`)

@@ -11,6 +11,7 @@ import type { Store } from '../../contracts/store/store.ts'
 import type { ProgressRecord } from '../../contracts/store/stream-and-schedule-progress.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import type { Wake } from '../../shared/wakeable-sleep.ts'
+import { type Announce, presence } from '../process/presence.ts'
 import { YieldWhenBusy } from './yield-when-busy.ts'
 
 /** Schedules that use the store at once. With one, a tick that waits for a lock would hold up all others. */
@@ -19,8 +20,8 @@ export const TURNS_MAX = 2
 const SPACING_MS = 200
 /** The clocks of the database and of the process may move apart by this much between two looks. */
 const JUMP_MS = 1_000
-
-type LimitedStore = Pick<Store<unknown>, 'check'> & { readonly progress: Pick<Store<unknown>['progress'], 'read'> }
+/** The schedules of a crashed process count as living for this long. */
+const LIFE_MS = 30_000
 
 interface Waiter {
   resolve(hasTurn: boolean): void
@@ -29,7 +30,7 @@ interface Waiter {
 
 const limits = new WeakMap<object, ConcurrencyLimit>()
 
-export function concurrencyLimitOf(engine: { readonly store: LimitedStore }): ConcurrencyLimit {
+export function concurrencyLimitOf(engine: { readonly store: Store<unknown> }): ConcurrencyLimit {
   const limit = limits.get(engine) ?? new ConcurrencyLimit(engine.store)
   limits.set(engine, limit)
   return limit
@@ -37,7 +38,8 @@ export function concurrencyLimitOf(engine: { readonly store: LimitedStore }): Co
 
 /** A schedule is known by the `Wake` of its loop. */
 export class ConcurrencyLimit {
-  readonly #store: LimitedStore
+  readonly announce: Announce
+  readonly #store: Store<unknown>
   readonly #running = new Set<Wake>()
   readonly #failing = new Set<Wake>()
   readonly #waiters = new Map<Wake, Waiter>()
@@ -49,8 +51,9 @@ export class ConcurrencyLimit {
   /** The database's clock minus that of the process lies in this range. */
   #offset: { readonly minMs: number; readonly maxMs: number } | undefined
 
-  constructor(store: LimitedStore) {
+  constructor(store: Store<unknown>) {
     this.#store = store
+    this.announce = presence(store, 'schedules', LIFE_MS)
   }
 
   /** A check that has passed counts as long as a schedule runs and none fails. */

@@ -16,7 +16,7 @@ export interface Position {
   readonly started?: string | undefined
   /** The times of the process that was started last. Earlier releases do not store them, and drop them. */
   readonly times?: Times | undefined
-  /** The kind of its jobs, for the advice on a pause. Release 0.4.0 does not store it. */
+  /** The kind of its last job. A schedule with another kind waits while this one lives. Release 0.4.0 does not store it. */
   readonly kind?: string | undefined
 }
 

@@ -13,12 +13,16 @@ export function memoryProcesses(database: MemoryDatabase): ProcessStore {
   const since = (periodMs: number) => rows.filter(({ atMs }) => atMs > database.now() - periodMs)
   const aged = (periodMs: number) => since(periodMs).map((row) => ({ ...row, ageMs: database.now() - row.atMs }))
   return {
-    async write(id, sample, keepMs) {
-      const atMs = database.now()
-      rows = [{ id, atMs, sample }, ...since(keepMs)]
+    async write(id, sample, keepMs, aheadMs = 0) {
+      const atMs = database.now() + aheadMs
+      const kept = since(keepMs).filter((row) => row.id !== id || row.atMs <= database.now())
+      rows = [{ id, atMs, sample }, ...kept]
       return atMs
     },
-    read: async (periodMs, limit) => aged(periodMs).slice(0, limit),
+    read: async (periodMs, limit) =>
+      aged(periodMs)
+        .filter(({ ageMs }) => periodMs === 0 || ageMs >= 0)
+        .slice(0, limit),
     ends: async (periodMs) => aged(periodMs),
   }
 }

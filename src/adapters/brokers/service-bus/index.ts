@@ -57,6 +57,7 @@ export function serviceBus(client: BusClient, options: ServiceBusOptions): Broke
   }
   return {
     name: 'service-bus',
+    destinations: typeof target.entity === 'string' ? [`service-bus "${target.entity.toLowerCase()}"`] : undefined,
     openPublisher: (publisherOptions) => openPublisher(client, target, publisherOptions),
     refusesAtMostOnce: () => !neverRetries(client),
     advise: (reason) => advise(reason, !neverRetries(client)),

@@ -9,7 +9,7 @@ import { batchPublisher, type Sender } from '../kit/batch-publisher.ts'
 import { type IsUnread, SubscriptionChecks } from '../kit/subscription-checks.ts'
 import { advise, type Failure, failureOf, failuresIn, type Request } from './classify-error.ts'
 import { type AwsBatchResult, type AwsCallOptions, type AwsClient, BATCH_MAX, callWithin, sendsOnce } from './client.ts'
-import { toWire, type Wire } from './message.ts'
+import { nameOf, toWire, type Wire } from './message.ts'
 import { checkedAddress } from './options.ts'
 import { sendUntilDone } from './retry-failed-entries.ts'
 
@@ -87,6 +87,7 @@ export function awsBroker(
   })
   return {
     name: service.name,
+    destinations: fixed === undefined ? undefined : [`${service.name} "${nameOf(fixed)}"`],
     advise,
     refusesAtMostOnce: () => !isOnce,
     openPublisher(options) {

@@ -12,6 +12,7 @@
  */
 
 import type { Act } from '../admin-act.ts'
+import type { ProcessStore } from '../process-rows.ts'
 import type { PurgeBatch, Purged } from '../purge.ts'
 import type { CaptureStore, Slot } from './debezium-capture.ts'
 
@@ -241,6 +242,8 @@ export interface OutboxStore {
   readonly advice?: OutboxAdvice | undefined
   /** @internal The default of a relay's `batchMax`, for a store on which a step of 1,000 messages can outlast the lease. */
   readonly batchMax?: number | undefined
+  /** @internal For a store without `processes`: keeps only the rows that are dated ahead. */
+  readonly presence?: ProcessStore | undefined
 
   /**
    * Called before a relay works. Repairs what a move of the database has left behind.

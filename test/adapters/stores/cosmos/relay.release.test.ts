@@ -7,6 +7,7 @@ import { isRealAccount } from '../../../support/azure/cosmos/account.ts'
 import { type Fault, failure, type Request } from '../../../support/azure/cosmos/stand-in.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { type CosmosOnce, cosmosScene, isCommit, onceOn } from '../../../support/scenes/cosmos.ts'
+import { RELAY_CLAIMS } from '../../../support/scenes/two-services.ts'
 import { expectOneTrace, ONE_TRACE } from '../../otel/through-broker.ts'
 
 /** A relay whose polls take longer than `pollMs` does nothing else, and a busy machine is that slow. */
@@ -65,6 +66,10 @@ test('I7, I8: the relay sends each message once and in order, also encrypted, on
   expect([sent.length, of('o-1'), of('o-4')]).toEqual([259, range(253), [0, 1]])
   const ids = (await database.documents('o-1', 'ours')).map(({ id }) => String(id))
   expect(ids.filter((id) => id.includes('messages'))).toEqual([])
+})
+
+test.for(RELAY_CLAIMS)('%s', async ([, claim], context) => {
+  await claim((await cosmosScene(context)).another)
 })
 
 test(ONE_TRACE, async (context) => {

@@ -70,7 +70,7 @@ async function expectClosed(pool: pg.Pool, statements: readonly string[]): Promi
 
 test("a relay's role publishes, parks, quarantines and keeps a history, and reads no operation or message of the inbox", async () => {
   const { once, pool, until, end } = processOf('shop_relay')
-  const broker = memoryBroker({ messageBytesMax: 100 })
+  const broker = Object.assign(memoryBroker({ messageBytesMax: 100 }), { destinations: ['orders'] })
   broker.queue('orders', { topics: ['order'] })
   await add(
     { topic: 'order', payload: 1 },

@@ -25,7 +25,8 @@ const timeText = (ms: number): string => new Date(ms).toISOString()
 export function mongoProcesses(database: MongoDatabase): ProcessStore {
   const rowsOf = async (periodMs: number, stages: readonly Document[]) => {
     const nowMs = (await database.now()).getTime()
-    const pipeline = [{ $match: { _id: { $gt: timeText(nowMs - periodMs) } } }, { $sort: { _id: -1 } }, ...stages]
+    const period = { $gt: timeText(nowMs - periodMs), ...(periodMs > 0 && { $lt: timeText(nowMs + 1) }) }
+    const pipeline = [{ $match: { _id: period } }, { $sort: { _id: -1 } }, ...stages]
     const found = await database.run('reading the rows of processes', () =>
       database.collection(PROCESSES).aggregate(pipeline).toArray(),
     )
@@ -35,14 +36,16 @@ export function mongoProcesses(database: MongoDatabase): ProcessStore {
     })
   }
   return {
-    async write(id, sample, keepMs) {
-      const atMs = (await database.now()).getTime()
+    async write(id, sample, keepMs, aheadMs = 0) {
+      const nowMs = (await database.now()).getTime()
+      const _id = `${timeText(nowMs + aheadMs)} ${id}`
       await database.run('writing the row of this process', async () => {
         const rows = database.collection(PROCESSES)
-        await rows.deleteMany({ _id: { $lt: timeText(atMs - keepMs) } })
-        await rows.updateOne({ _id: `${timeText(atMs)} ${id}` }, { $set: { format: 1, sample } }, { upsert: true })
+        await rows.updateOne({ _id }, { $set: { format: 1, sample } }, { upsert: true })
+        const replaced = { $gt: timeText(nowMs), $ne: _id, $regex: `${id}$` }
+        await rows.deleteMany({ $or: [{ _id: { $lt: timeText(nowMs - keepMs) } }, { _id: replaced }] })
       })
-      return atMs
+      return nowMs + aheadMs
     },
     read: (periodMs, $limit) => rowsOf(periodMs, [{ $limit }]),
     ends: (periodMs) =>

@@ -11,9 +11,9 @@ with removed as (
     order by at
     limit 1000
     for update skip locked))
-)
-insert into :schema.process (id, sample)
-values (:id::uuid, :sample::text)
+), replaced as (delete from :schema.process where at > pg_catalog.now() and id = :id::uuid)
+insert into :schema.process (at, id, sample)
+values (pg_catalog.clock_timestamp() + :aheadMs::bigint * interval '1 millisecond', :id::uuid, :sample::text)
 returning (extract(epoch from at) * 1000)::bigint::text as at_ms;
 
 -- name: process.read
@@ -23,6 +23,7 @@ select id::text as id, sample, (extract(epoch from at) * 1000)::bigint::text as 
   (pg_catalog.date_part('epoch', pg_catalog.clock_timestamp() - at) * 1000)::bigint::text as age_ms
 from :schema.process
 where at > pg_catalog.now() - :periodMs::bigint * interval '1 millisecond'
+  and (:periodMs::bigint = 0 or at <= pg_catalog.clock_timestamp())
 order by at desc
 limit :limit::int;
 

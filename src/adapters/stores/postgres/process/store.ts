@@ -25,8 +25,8 @@ export function processStore(pool: PgPool, settings: PostgresSettings): ProcessS
       sample: String(row['sample']),
     }))
   return {
-    async write(id, sample, keepMs) {
-      const { rows } = await runner.ask(sql.write({ id, sample, keepMs }), 'writing the row of this process')
+    async write(id, sample, keepMs, aheadMs = 0) {
+      const { rows } = await runner.ask(sql.write({ id, sample, keepMs, aheadMs }), 'writing the row of this process')
       return Number(rows[0]?.['at_ms'])
     },
     read: (periodMs, limit) => rowsOf(sql.read({ periodMs, limit })),
