@@ -239,7 +239,8 @@ shorter than \`horizonMs\`, than the \`horizon\` of \`createOnce\`, or than the 
 
   WRONG_ENVIRONMENT: `
 **Cause.** The option \`environment\` of \`postgres()\` differs from the name that the database remembers. Either the process is
-connected to the wrong database, or the database is a copy, whose events and jobs belong to the original.
+connected to the wrong database, or the database is a copy, whose events and jobs belong to the original. Background parts
+also report this code, without that option, while they wait in a dump that is not adopted.
 
 **What to do.** Check the connection settings. Then see [Moving and copying the database](operate/moving-the-database.md).`,
 }

@@ -5,7 +5,7 @@ import { functionKey } from './comments.ts'
 /** The first match decides. An index or a trigger stands with its table. */
 const PARTS: Readonly<Record<string, RegExp>> = {
   repair: /^(audit|undo|repair|provisional)(_|$)|^(operation|require)_version$/,
-  move: /^(renumber|cluster_id|doubt)|sequence/,
+  move: /^(renumber|cluster_id|origin|copy|is_copy|is_original|refuse_copy|doubt)|sequence/,
   server: /^server_/,
   operation: /^(operation|route|secret|gate|claim|fit)(_|$)/,
   job: /^job_/,

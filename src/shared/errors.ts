@@ -261,7 +261,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorFacts>> = {
     false,
     false,
     null,
-    'The database belongs to another `environment` than this process.',
+    'The database is a copy, or belongs to another `environment`.',
     'Check the connection settings. In a copy, run `npx --no effectively-once reset-copy`.',
   ),
   HORIZON_TOO_SHORT: facts(

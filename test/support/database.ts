@@ -6,6 +6,12 @@ import pg from 'pg'
 import { inject } from 'vitest'
 import { clientsClosed } from '../../tools/services/closing-clients.ts'
 
+/** Gives a database the state of a loaded dump: its origin names another table. */
+export const BECOME_COPY = `update effectively_once.progress set position = '{"table": "0"}' where name = 'origin'`
+/** A copy without unfinished work would adopt itself. */
+export const ADD_EVENT = `insert into effectively_once.outbox (lane, id, topic, payload, encoding, content_type, headers)
+  values (0, gen_random_uuid(), 't', '1', 'text', 'application/json', '{}')`
+
 export interface Database {
   /** Its connection string. */
   readonly url: string

@@ -30,7 +30,7 @@ export interface InstalledPostgresOptions {
 }
 
 /** The account that runs the server, which must not be root. */
-interface Account {
+export interface Account {
   readonly uid?: number
   readonly gid?: number
 }
@@ -119,7 +119,7 @@ export class InstalledPostgres {
   }
 }
 
-async function serverAccount(): Promise<Account> {
+export async function serverAccount(): Promise<Account> {
   return process.getuid?.() === 0 ? await accountOf('postgres') : {}
 }
 

@@ -62,13 +62,14 @@ export const housekeepingPaths: Paths = {
         const scheduler = once.schedule('daily', { everyMs: DAY_MS, kind, payload: null, pollMs: 50 })
         await scheduler.start()
         for (;;) {
-          const { rowCount } = await pool.query('select from effectively_once.progress')
+          const { rowCount } = await pool.query(`select from effectively_once.progress where name = 'daily'`)
           if (rowCount === 1) break
         }
         await scheduler.stop()
         await pool.query(
           `update effectively_once.progress set position = json_build_object('at',
-             to_char((position::json ->> 'at')::timestamptz at time zone 'utc' - interval '49 hours', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'))`,
+             to_char((position::json ->> 'at')::timestamptz at time zone 'utc' - interval '49 hours', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'))
+           where name = 'daily'`,
         )
       },
       effects: {

@@ -57,7 +57,7 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
     'A relay holds these events but publishes none: its broker is away, a transaction blocks it, or it has just died. Read its log',
   ],
   'other-cluster': [
-    'This database was moved, upgraded or copied. If the original still publishes, see reset-copy --help. If this one replaces it',
+    'This database is a copy, so its jobs, schedules and messages wait. If the original still runs, see reset-copy --help. If this one replaces it',
     actCommand('adopt'),
   ],
   'no-queue': [

@@ -64,7 +64,7 @@ async function round(engine: Engine<unknown>, { historyMs, signal }: Rounds): Pr
   await store.moves?.requireAllRows()
   if ((await store.outbox.isForeign?.()) === true) {
     const next = `If it replaces the original, run ${commandOf('adopt')}.`
-    warn(engine, 'foreign', `This database was moved, upgraded or copied. ${next}`)
+    warn(engine, 'foreign', `This database was moved or copied. ${next}`)
     return EVERY_MS
   }
   const take = (from: number) => advance(engine, line, { number: from }, async () => ({ position: '1' }))

@@ -20,8 +20,8 @@ type Work = Pick<Dispatcher<unknown>, 'isSuspended' | 'suspend'>
 
 interface OutageHost {
   readonly pollMs: number
-  /** Rejects while the store is unavailable. */
-  probe(): Promise<void>
+  /** Rejects while the store is unavailable after this failure. */
+  probe(failure: unknown): Promise<void>
   /** Stops or resumes the broker's deliveries. */
   setFlow(mayFlow: boolean): Promise<void>
   paused(reason: string, cause: string): void
@@ -70,16 +70,16 @@ export class StoreOutages {
       return
     }
     this.#report(error)
-    void this.#pauseUntilStoreIsBack(signal)
+    void this.#pauseUntilStoreIsBack(error, signal)
   }
 
-  async #pauseUntilStoreIsBack(signal: AbortSignal): Promise<void> {
+  async #pauseUntilStoreIsBack(failure: unknown, signal: AbortSignal): Promise<void> {
     await this.#host.setFlow(false)
     for (let round = 1; !signal.aborted; round += 1) {
       await pause(lookAgainMs(round, this.#host.pollMs), signal)
       if (signal.aborted) return
       try {
-        await this.#host.probe()
+        await this.#host.probe(failure)
         break
       } catch (error) {
         this.#report(error)

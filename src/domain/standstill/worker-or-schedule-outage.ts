@@ -12,6 +12,7 @@ import { isOnceError } from '../../shared/errors.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { WARN_AFTER_MS } from '../transaction/slow-work-watchdog.ts'
 import { watched } from '../transaction/watch-promises-and-queues.ts'
+import { blamesCopy } from './copied-database.ts'
 
 const CODES = { Jobs: 'jobs-unavailable', Schedules: 'schedules-unavailable' } as const
 
@@ -60,6 +61,7 @@ export class Outage {
     if (this.#failures === 1) return
     if (this.#unheard.blamesHandlers(error)) return
     this.#failure = isOnceError(error) ? error.code : 'STORE_UNAVAILABLE'
+    if (blamesCopy(this.#unheard, error)) return
     if (isOnceError(error)) this.#report(this.#unheard, nameOfError(error.cause ?? error), causeOf(error), error)
     else this.#report(this.#unheard, nameOfError(error), `${causeOf(error)}. Check the log of the database`, error)
   }

@@ -17,8 +17,10 @@ export async function dumpPostgres(client: pg.Client): Promise<string> {
   ]
   for (const { name, columns, types } of tables) {
     const values = columns.map((column, at) => literalOf(column, types[at], writtenAt))
+    // With the writer's origin, the loaded database would be a copy.
+    const kept = name === 'progress' ? `where (scope, name) <> ('effectively-once', 'origin')` : ''
     const { rows } = await client.query<{ row: string }>(
-      `select concat_ws(',', ${values.join(', ')}) as row from effectively_once.${name}`,
+      `select concat_ws(',', ${values.join(', ')}) as row from effectively_once.${name} ${kept}`,
     )
     if (rows.length === 0) continue
     lines.push(

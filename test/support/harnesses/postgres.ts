@@ -2,7 +2,7 @@ import pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import type { OpenStore, StoreHarness } from '../../../tools/conformance/store/harness.ts'
-import { migratedDatabase } from '../database.ts'
+import { ADD_EVENT, BECOME_COPY, migratedDatabase } from '../database.ts'
 import { advance, empty } from '../tables.ts'
 
 export type PgTx = pg.PoolClient
@@ -76,7 +76,7 @@ export async function openOn(users: pg.Pool, close: () => Promise<void>): Promis
       return rows
     },
     async moveToAnotherCluster() {
-      await users.query('update effectively_once.outbox_lane set system_identifier = 1')
+      await users.query(`${BECOME_COPY}; ${ADD_EVENT}`)
     },
     advance: (ms) => advance(users, ms),
     close,

@@ -8,6 +8,7 @@ import { postgresJs } from '../../../src/adapters/stores/postgres-js/index.ts'
 import { createOnce } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { freePort, type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
+import { ADD_EVENT, BECOME_COPY } from '../../support/database.ts'
 import { writeRow } from '../../support/process-rows.ts'
 import { canStartPgBouncer, startPgBouncer } from '../../support/services/pgbouncer.ts'
 import { startStandby } from '../../support/services/standby.ts'
@@ -203,11 +204,9 @@ test('another environment fails, and doctor neither stores an environment nor li
   expect((await doctor(url)).out).toContain('Not checked: environment. The database belongs to production')
 })
 
-test('an outbox of another cluster fails', async () => {
+test('a copy with unfinished work fails', async () => {
   const { url, root } = await scene()
-  await root.query(
-    'insert into effectively_once.outbox_lane (lane, system_identifier) values (0, 1) on conflict (lane) do update set system_identifier = 1',
-  )
+  await root.query(`${BECOME_COPY}; ${ADD_EVENT}`)
   expect(await found(url)).toEqual(['error other-cluster'])
 })
 

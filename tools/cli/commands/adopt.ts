@@ -1,5 +1,5 @@
 /**
- * `effectively-once adopt`: confirms that a moved or upgraded database replaces the original.
+ * `effectively-once adopt`: confirms that a moved database replaces the original.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { type CliIo, ToldError } from '../io.ts'
 import { withOnce } from '../load-once.ts'
 
 export function adopt(program: Command, io: CliIo): void {
-  const what = 'confirm that this database replaces the original, after a move or an upgrade'
+  const what = 'confirm that this database replaces the original, after a move by dump or logical replication'
   actOptions(program.command('adopt').description(what))
     .option('--environment <name>', 'give the database to this environment')
     .action(async (flags: ActFlags & { readonly environment?: string }) => {

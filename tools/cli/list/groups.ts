@@ -13,7 +13,7 @@ import { stepsForGroups } from './bulk-commands.ts'
 
 type Columns = Record<string, (group: Standstill) => string | number | undefined>
 /** A state with its own layout is left out of the table of its place. */
-type Layout = readonly [of: StandstillPlace | StandstillState, title: string, columns: Columns]
+type Layout = readonly [of: StandstillPlace | StandstillState | 'copy', title: string, columns: Columns]
 
 export const NO_KIND = 'request or once.run'
 /** Processes poll, so an attempt is not overdue before this many milliseconds. */
@@ -31,12 +31,11 @@ const TRIES: Columns = {
 }
 const MESSAGE: Columns = { 'OLDEST ID': ({ first }) => first.id, 'ORDERING KEY': ({ first }) => first.key, ...TRIES }
 
+const DATABASE: Columns = { STATE: ({ state }) => state, DATABASE: ({ first }) => first.id, CAUSE: ({ name }) => name }
+
 const LAYOUTS: readonly Layout[] = [
-  [
-    'read-only',
-    'Databases that refuse writes',
-    { STATE: ({ state }) => state, DATABASE: ({ first }) => first.id, CAUSE: ({ name }) => name },
-  ],
+  ['copy', 'Copies that wait for adopt or reset-copy', DATABASE],
+  ['read-only', 'Databases that refuse writes', DATABASE],
   [
     'operations',
     'Jobs and calls that stand still',
@@ -98,15 +97,18 @@ export function groupTables(
   advice: readonly StateAdvice[] = adviceFor({ standstills, unread: [] }, ''),
 ): Table[] {
   return LAYOUTS.map(([of, title, columns]) => {
-    const groups = standstills.filter(
-      (group) => !isEntryGroup(group) && of === (LAYOUTS.some(([own]) => own === group.state) ? group.state : group.of),
-    )
+    const groups = standstills.filter((group) => !isEntryGroup(group) && of === layoutOf(group))
     const next = Object.keys(GROUP_STEPS).flatMap((state) => [
       ...stepsOf(advice, groups, state),
       ...stepsForGroups(groups, state),
     ])
     return tableOf(title, columns, groups, next)
   })
+}
+
+function layoutOf({ of, state }: Standstill): Layout[0] {
+  if (of === 'transactions' && state === 'other-cluster') return 'copy'
+  return LAYOUTS.some(([own]) => own === state) ? state : of
 }
 
 /** Sums up a list of single entries that was cut off. */

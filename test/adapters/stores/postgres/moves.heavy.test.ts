@@ -4,6 +4,7 @@ import { createLedger, transfer } from '../../../../src/adapters/ledger/index.ts
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
+import { BECOME_COPY } from '../../../support/database.ts'
 import { ACT, add, application, eachOf, MOVE, relayOf } from './moves.ts'
 
 const FROM_20 = eachOf('S', 'alter sequence %s restart with 20')
@@ -36,7 +37,7 @@ test('I8: messages that were written between a move and its adoption follow the 
   expect(await published(once, 5)).toEqual([1, 2, 3, 4, 5])
   expect(await once.admin.adopt(ACT)).toEqual({ answer: 'unchanged', lifted: [], renumbered: 0 })
   const { rows } = await root.query(`select act from effectively_once.audit where actor = 'ann' order by seq`)
-  expect(rows).toEqual([{ act: 'outbox.adopt' }, { act: 'database.adopt' }])
+  expect(rows).toEqual([{ act: 'database.adopt' }])
 })
 
 test('I8: the order is restored after the sequence has passed the older messages', async () => {
@@ -61,15 +62,15 @@ test('I8: a new message that has the number of a parked one follows it', async (
   expect(await published(once, 2)).toEqual([1, 2])
 })
 
-test('after an upgrade health names the command, and the adoption keeps an order that the clock contradicts', async () => {
+test('after a dump health names the command, and the adoption keeps an order that the clock contradicts', async () => {
   const { root, once } = await application()
   await add(once, 1)
   await root.query(`update effectively_once.outbox set created_at = created_at + interval '1 hour';
-    update effectively_once.outbox_lane set system_identifier = 1`)
+    ${BECOME_COPY}`)
   await add(once, 2)
   const { relay, sent } = await relayOf(once)
   await relay.start()
-  await expect.poll(async () => (await relay.health()).reason, { timeout: 30_000 }).toMatch(/pg_upgrade.* adopt/)
+  await expect.poll(async () => (await relay.health()).reason, { timeout: 30_000 }).toMatch(/copy.* adopt/)
   expect(await relay.health()).toMatchObject({ state: 'storeUnavailable' })
   expect(await once.admin.adopt(ACT)).toEqual({ answer: 'adopted', lifted: [], renumbered: 0 })
   await expect.poll(() => sent, { timeout: 30_000 }).toEqual([1, 2])

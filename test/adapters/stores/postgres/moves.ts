@@ -5,7 +5,7 @@ import { onTestFinished } from 'vitest'
 import { type PostgresOptions, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type Once, type Relay } from '../../../../src/index.ts'
 import { type MemoryBroker, memoryBroker } from '../../../../tools/memory/broker/index.ts'
-import { migratedDatabase } from '../../../support/database.ts'
+import { BECOME_COPY, migratedDatabase } from '../../../support/database.ts'
 
 export const ACT = { actor: 'ann', reason: 'moved' }
 
@@ -17,7 +17,7 @@ export function eachOf(kind: 'r' | 'S', statement: string): string {
 }
 
 /** The state after a move by logical replication. */
-export const MOVE: string = `${eachOf('S', 'alter sequence %s restart')}; update effectively_once.outbox_lane set system_identifier = 1`
+export const MOVE: string = `${eachOf('S', 'alter sequence %s restart')}; ${BECOME_COPY}`
 
 interface Application {
   readonly root: pg.Pool

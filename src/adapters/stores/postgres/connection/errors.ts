@@ -28,6 +28,7 @@ export function actError(error: unknown, doing: string, address: DatabaseAddress
 export function toOnceError(error: unknown, doing: string, address: DatabaseAddress): unknown {
   if (error instanceof OnceError) return error
   if (isNumberTaken(error, address)) return sequenceBehind(error, address)
+  if (sqlState(error) === 'EO020') return notAdopted(error, address)
   switch (classify(error)) {
     case 'connection':
       return unavailable(`No answer from ${serverAt(address)} while ${doing}`, error, address)
@@ -103,6 +104,11 @@ export function otherEnvironment(stored: string, own: string, address: DatabaseA
   const message = `${serverAt(address)} belongs to the environment ${stored}, but this process runs in ${own}`
   const hint = `Check the connection settings. If the database is a copy for ${own}, run ${actCommand(`reset-copy --environment ${own}`, address)}. If it replaces the original, run ${actCommand(`adopt --environment ${own}`, address)}.`
   return new OnceError('WRONG_ENVIRONMENT', message, { hint })
+}
+
+function notAdopted(cause: unknown, address: DatabaseAddress): OnceError {
+  const hint = `If it replaces the original, run ${actCommand('adopt', address)}. If the original still runs, run ${actCommand('reset-copy --environment NAME', address)}.`
+  return new OnceError('WRONG_ENVIRONMENT', `${serverAt(address)} is a copy of another database`, { cause, hint })
 }
 
 /** Primary keys whose numbers only a sequence gives. */

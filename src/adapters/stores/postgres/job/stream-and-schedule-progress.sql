@@ -2,13 +2,15 @@
 
 -- name: job.progress_read
 -- prepared: no
+-- A schedule reads its row before each tick, so this is where it waits in a copy.
 select server.standby, server.now_ms, progress.number::text as number, progress.position,
   extract(epoch from pg_catalog.clock_timestamp() - progress.advanced_at) * 1000 as age_ms,
   extract(epoch from pg_catalog.pg_postmaster_start_time())::text as started
 from (
   select pg_catalog.pg_is_in_recovery() as standby, extract(epoch from pg_catalog.clock_timestamp()) * 1000 as now_ms
 ) server
-left join :schema.progress on progress.id = :id::uuid;
+left join :schema.progress on progress.id = :id::uuid
+where case when progress.scope like '["schedule",%' then :schema.refuse_copy() else true end;
 
 -- name: job.progress_first
 -- prepared: no

@@ -8,5 +8,5 @@ import type { OutboxAdvice } from '../../../../contracts/store/outbox/outbox-sto
 
 export const ADVICE_ON_POSTGRES: OutboxAdvice = {
   foreign:
-    'this database is a copy of another one, or was moved or upgraded (pg_upgrade). If it replaces the original, run npx --no effectively-once adopt. If the original still runs, run reset-copy instead',
+    'this database is a copy of another one. Jobs, schedules and listeners wait too. If it replaces the original, run npx --no effectively-once adopt. If the original still runs, run reset-copy instead',
 }

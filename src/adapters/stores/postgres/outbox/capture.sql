@@ -8,7 +8,9 @@ select r_gap as gap, r_slot as slot from :schema.outbox_gap(:slot::text, :isOnSt
 -- name: capture.first_kept
 -- prepared: no
 -- A process that names no slot may see that of another reader, so it leaves the rows that wait for a named one.
-select lane from :schema.outbox_kept where slot is null or :isDeclared::boolean order by lane, seq, id limit 1;
+select lane from :schema.outbox_kept
+where (slot is null or :isDeclared::boolean) and (select :schema.is_original())
+order by lane, seq, id limit 1;
 
 -- name: capture.insert_kept
 -- prepared: no

@@ -17,9 +17,10 @@ with added as (
   returning lane
 )
 select lane,
-  case when lease_until > pg_catalog.clock_timestamp() then owner::text end as owner,
+  -- In a copy, a lease is the original's, and would only delay the warning.
+  case when lease_until > pg_catalog.clock_timestamp() and (select :schema.is_original()) then owner::text end as owner,
   pg_catalog.ceil(pg_catalog.date_part('epoch', lease_until - pg_catalog.clock_timestamp()) * 1000)::bigint::text as left_ms,
-  system_identifier <> (select :schema.cluster_id()) as foreign
+  not (select :schema.is_original()) as foreign
 from :schema.outbox_lane
 where :schema.sees_outbox()
 union all
@@ -27,8 +28,8 @@ select lane, null, null, null from added
 order by lane;
 
 -- name: outbox.acquire
--- A previous owner that did not release the lane counts as a death. Another system identifier means a restored copy,
--- whose rows the original may have published.
+-- A previous owner that did not release the lane counts as a death. In a copy, the original may have published the rows.
+-- Only relays of 0.6.0 read the system identifier.
 update :schema.outbox_lane lane
 set owner = :owner::uuid,
   fence = lane.fence + 1,
@@ -41,17 +42,17 @@ from :schema.cluster_id() control (system_identifier)
 where lane.lane = :lane::smallint and :schema.server_is_checked()
   and (lane.lease_until is null or lane.lease_until < pg_catalog.clock_timestamp())
   and (lane.wanted_by is null or lane.wanted_by = :owner::uuid or lane.wanted_until < pg_catalog.clock_timestamp())
-  and (lane.system_identifier <> control.system_identifier) is not true
+  and (select :schema.is_original())
 returning lane.fence::text as fence, lane.deaths, extract(epoch from pg_catalog.pg_postmaster_start_time())::text as server,
   case when pg_catalog.current_setting('synchronous_commit') = 'off'
     then pg_catalog.set_config('synchronous_commit', 'local', true) end;
 
 -- name: outbox.refused
 -- Why `acquire` returned no row.
-select lane.system_identifier <> control.system_identifier as foreign,
+select :schema.is_copy() as foreign,
   pg_catalog.ceil(pg_catalog.date_part('epoch',
     greatest(lane.lease_until, lane.wanted_until) - pg_catalog.clock_timestamp()) * 1000)::bigint::text as left_ms
-from :schema.outbox_lane lane, :schema.cluster_id() control (system_identifier)
+from :schema.outbox_lane lane
 where lane.lane = :lane::smallint;
 
 -- name: outbox.renew

@@ -24,8 +24,8 @@ export const FOUND: Readonly<
   otherCluster: {
     code: 'other-cluster',
     level: 'error',
-    fact: 'The outbox comes from another cluster, as after a move, an upgrade or a restore.',
-    consequence: 'Relays publish nothing.',
+    fact: 'This database is a copy of another one, from a dump or by logical replication.',
+    consequence: 'Workers, schedules, relays, listeners and consumers wait.',
     cure: ADOPT,
   },
   pooler: {

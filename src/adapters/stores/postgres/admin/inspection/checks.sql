@@ -53,7 +53,7 @@ where pronamespace in (select relnamespace from ours) and proname = any(:functio
 
 -- name: checks.other_cluster
 -- prepared: no
-select exists (select from :schema.outbox_lane where system_identifier <> :schema.cluster_id()) as is_other;
+select :schema.copy_waits() as is_other;
 
 -- name: checks.hidden_timeline
 -- prepared: no

@@ -44,7 +44,7 @@ export function postgresChecks(
   }
   const tables = async (): Promise<Finding[]> => {
     await checkSchema(pool, { schema: schemaName, signal: inTime() })
-    const [look] = await ask(moves.look({ tables: '%' }))
+    const [look] = await ask(moves.look({ tables: '%', renews: false }))
     return look?.['behind'] === true ? [FOUND.sequenceBehind] : []
   }
   const ownEnvironment: Check['run'] = async () => {

@@ -1,4 +1,4 @@
--- A database that was moved, upgraded or copied. The functions are in sql/postgres/0021_moves.sql.
+-- A database that was moved, upgraded or copied. The functions are in schema/move.sql.
 -- The name of the environment is the row of `progress` with the id zero, which no hash of a stream has.
 
 -- name: move.visible
@@ -7,7 +7,9 @@ select :schema.refuse_hidden_rows(:tables::text);
 
 -- name: move.look
 -- prepared: no
-select :schema.refuse_hidden_rows(:tables::text), :schema.has_sequence_behind() as behind;
+-- With `renews`, a copy without work adopts itself before the application adds some.
+select :schema.refuse_hidden_rows(:tables::text), :schema.has_sequence_behind() as behind,
+  case when :renews::boolean then :schema.origin_renew() is null end;
 
 -- name: move.limit
 -- prepared: no
@@ -25,19 +27,9 @@ from :schema.lift_sequences();
 -- For sequences that were copied by hand after the application had begun to write.
 select :schema.renumber_outbox(null)::text as renumbered;
 
--- name: move.adopt_lanes
+-- name: move.adopt
 -- prepared: no
--- The self-join provides the previous system identifier for the audit row.
-with adopted as (
-  update :schema.outbox_lane lane set system_identifier = control.system_identifier
-  from :schema.cluster_id() control (system_identifier), :schema.outbox_lane former
-  where former.lane = lane.lane and lane.system_identifier <> control.system_identifier
-  returning lane.lane, former.system_identifier as before
-)
-insert into :schema.audit (actor, act, subject, reason, detail)
-select :actor::text, 'outbox.adopt', 'lane ' || adopted.lane, :reason::text,
-  pg_catalog.json_build_object('systemIdentifier', adopted.before::text)::text
-from adopted;
+select :schema.origin_adopt() as was_copy;
 
 -- name: move.trust_server
 -- prepared: no
@@ -72,14 +64,15 @@ returning position::json #>> '{}' as environment;
 -- name: move.unfinished
 -- prepared: no
 -- An idle worker or consumer holds no lease, but its last look for work is usually still the statement of a session.
+-- In a copy they only wait.
 select exists (select from :schema.outbox_lane where lease_until > pg_catalog.clock_timestamp())
     or exists (select from :schema.operation where expires_at = 'infinity' and lease_until > pg_catalog.clock_timestamp())
-    or exists (
+    or not :schema.is_copy() and exists (
       select from pg_catalog.pg_stat_activity
       where datname = pg_catalog.current_database() and state_change > pg_catalog.clock_timestamp() - interval '30 seconds'
         and query ~ '^.. effectively-once.(job|inbox)[.](claim_due|due_consumers) '
         and pg_catalog.strpos(query, :quotedSchema::text) > 0
-    ) as in_use,
+    ) as in_use, :schema.is_copy() as is_copy,
   ((select pg_catalog.count(*) from :schema.outbox) + (select pg_catalog.count(*) from :schema.outbox_parked)
     + (select pg_catalog.count(*) from :schema.outbox_quarantine)
     + (select pg_catalog.count(*) from :schema.outbox_kept))::text as outbox,

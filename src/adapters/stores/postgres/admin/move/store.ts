@@ -1,7 +1,7 @@
 /**
  * Moves on PostgreSQL: the checks before a part of the application starts to work, and the acts after a move or a copy.
  *
- * A physical copy has the same system identifier as its original, and a new host and timeline, exactly like a standby after
+ * The database itself recognises a dump (`is_copy` in schema/move.sql). A physical copy looks exactly like a standby after
  * a fail-over. Only the application knows the difference, so it names its environment.
  *
  * @module
@@ -55,7 +55,7 @@ export class PostgresMoves implements MoveStore, MoveChecks {
 
   /** `admit` for any environment. */
   async prepare(tables: Tables): Promise<void> {
-    const { rows } = await this.#runner.ask(this.#sql.look({ tables }), 'checking the tables')
+    const { rows } = await this.#runner.ask(this.#sql.look({ tables, renews: true }), 'checking the tables')
     if (rows[0]?.['behind'] !== true) return
     await this.transaction((send) => send(this.#sql.lift())).catch((error: unknown) => {
       throw toStoreError(error, 'lifting sequences that are behind their tables', this.#settings)
@@ -89,14 +89,17 @@ export class PostgresMoves implements MoveStore, MoveChecks {
   async resetCopy(act: Act, environment: string, dryRun: boolean): Promise<CopyReset> {
     const nothing = { outbox: 0, inbox: 0, operations: 0 }
     const result = await this.#act('resetting a copy', async (send): Promise<CopyReset> => {
-      if (nameIn(await send(this.#sql.environment())) === environment) return { answer: 'unchanged', ...nothing }
       const [row = {}] = (await send(this.#sql.unfinished({ quotedSchema: this.#settings.schema }))).rows
+      // A dump brings the name and the leases of its original.
+      const mayBeOriginal = row['is_copy'] !== true
+      const hasName = nameIn(await send(this.#sql.environment())) === environment
+      if (mayBeOriginal && hasName) return { answer: 'unchanged', ...nothing }
       const counts = {
         outbox: Number(row['outbox']),
         inbox: Number(row['inbox']),
         operations: Number(row['operations']),
       }
-      if (row['in_use'] === true) return { answer: 'inUse', ...counts }
+      if (mayBeOriginal && row['in_use'] === true) return { answer: 'inUse', ...counts }
       if (dryRun) return { answer: 'dryRun', ...counts }
       await send(this.#sql.deleteUnfinished())
       await this.#trustServer(send)
@@ -136,16 +139,16 @@ export class PostgresMoves implements MoveStore, MoveChecks {
     const [late = {}] = (await send(this.#sql.renumber())).rows
     const lifted = String(lift['lifted']).split(',').filter(Boolean)
     const renumbered = Number(lift['renumbered']) + Number(late['renumbered'])
-    const lanes = (await send(this.#sql.adoptLanes(act))).rowCount ?? 0
+    const wasCopy = (await send(this.#sql.adopt())).rows[0]?.['was_copy'] === true
     const former = nameIn(await send(this.#sql.environment()))
     const isRenamed = environment !== undefined && environment !== former
     if (isRenamed) await send(this.#sql.nameEnvironment({ environment, replace: true }))
-    const isChanged = isRenamed || lifted.length > 0 || renumbered > 0
+    const isChanged = wasCopy || isRenamed || lifted.length > 0 || renumbered > 0
     if (isChanged) {
       const detail = JSON.stringify({ lifted, renumbered, environment, formerEnvironment: former })
       await send(this.#sql.audit({ ...act, act: 'database.adopt', detail }))
     }
-    return { answer: isChanged || lanes > 0 ? 'adopted' : 'unchanged', lifted, renumbered }
+    return { answer: isChanged ? 'adopted' : 'unchanged', lifted, renumbered }
   }
 
   async #trustServer(send: Send): Promise<void> {
