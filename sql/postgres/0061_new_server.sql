@@ -280,16 +280,18 @@ create function :schema.doubt_window(p_from_ms bigint, p_to_ms bigint, p_tick_id
   language plpgsql
 as $function$
 begin
-  perform :schema.job_doubt(id, p_from_ms, p_to_ms, false)
-    from :schema.operation job
-    where expires_at = 'infinity' and :schema.job_may_have_run(job, p_from_ms, p_to_ms);
   -- Counts the attempt that may have been lost, which outdates all evidence. A negative `looks` says that the call was applied.
+  -- An operation that is already in doubt for this window has counted it, so its evidence is newer.
   update :schema.step
     set looks = least(looks, 0), attempts = least(attempts + 1, 32767),
       first_attempt_at = least(first_attempt_at, pg_catalog.to_timestamp(p_from_ms / 1000.0)),
       last_attempt_at = greatest(last_attempt_at, pg_catalog.to_timestamp(p_to_ms / 1000.0))
     where operation_id in (select id from :schema.operation where expires_at = 'infinity')
-      and delivery is not null and state in ('intended', 'unknown');
+      and delivery is not null and state in ('intended', 'unknown')
+      and not exists (select from :schema.doubt_of(step.operation_id) where r_from_ms <= p_from_ms and r_to_ms >= p_to_ms);
+  perform :schema.job_doubt(id, p_from_ms, p_to_ms, false)
+    from :schema.operation job
+    where expires_at = 'infinity' and :schema.job_may_have_run(job, p_from_ms, p_to_ms);
   perform :schema.doubt_starters(p_from_ms, p_to_ms, p_tick_ids);
 end
 $function$;
