@@ -74,6 +74,40 @@ as $function$
   where operation_id = p_id and name = '#restored' and result is not null
 $function$;
 
+-- From 0062_same_events.sql
+-- The events of this transaction that had the same id in the lost window (src/domain/job/step/event-ids.ts). Nothing shows their
+-- lost content, so it counts as the same only if the lost run had each of its values too: a time or a serial id would differ.
+create or replace function :schema.doubt_same_events(p_id uuid, p_from_ms bigint)
+  returns uuid[]
+  language plpgsql
+as $function$
+declare
+  v_from timestamptz := pg_catalog.to_timestamp((p_from_ms + 1) / 1000.0);
+  v_known text[];
+begin
+  -- An earlier release may have run the step, with random ids.
+  if (select applied_at from :schema.migration where name like '%same_events%') > v_from or exists (
+    select from :schema.process
+    where at between v_from - interval '10 minutes' and v_from and sample ~ '"version":"0\.[0-6]\.'
+  ) then
+    return '{}';
+  end if;
+  select :schema.doubt_values(payload) || :schema.doubt_values(scope) || array(
+      select pg_catalog.unnest(:schema.doubt_values(result)) from :schema.step
+      where operation_id = p_id and state = 'done' and coalesce(delivery <> 'at-least-once', created_at < v_from))
+    into v_known from :schema.operation where id = p_id and created_at < v_from;
+  -- Only the newest rows, because the outbox may have a backlog.
+  return array(
+    select id
+    from pg_catalog.generate_series(0, (select pg_catalog.max(lane) from :schema.outbox)) used (lane),
+      lateral (select * from :schema.outbox where lane = used.lane order by seq desc limit 200) newest
+    where case when created_at >= pg_catalog.now() and pg_catalog.left(id::text, 4) = pg_catalog.left(p_id::text, 4)
+      then pg_catalog.right(id::text, 6) = pg_catalog.left(pg_catalog.encode(:schema.doubt_id(pg_catalog.left(id::text, 30)), 'hex'), 6)
+        and encoding like '%text' and :schema.doubt_values(payload) <@ v_known
+        and (ordering_key is null or ordering_key = any(v_known)) end);
+end
+$function$;
+
 -- From 0061_new_server.sql
 -- Puts the messages and ticks in doubt that may have started a job in a lost window. p_tick_ids is a list.
 create or replace function :schema.doubt_starters(p_from_ms bigint, p_to_ms bigint, p_tick_ids json)
@@ -95,6 +129,22 @@ begin
       union all
       select 'tick ' || id::uuid from pg_catalog.json_array_elements_text(p_tick_ids) id
     ) starter (name);
+end
+$function$;
+
+-- From 0062_same_events.sql
+-- The texts, numbers and booleans in JSON. Null for anything else, such as encrypted text.
+create or replace function :schema.doubt_values(p_json text)
+  returns text[]
+  language plpgsql
+  immutable
+as $function$
+begin
+  return array(
+    select part #>> '{}' from pg_catalog.jsonb_path_query(p_json::jsonb, 'strict $.**') part
+    where pg_catalog.jsonb_typeof(part) in ('string', 'number', 'boolean'));
+exception when data_exception or program_limit_exceeded then
+  return null;
 end
 $function$;
 

@@ -372,20 +372,31 @@ begin
 end
 $function$;
 
--- From 0056_restore.sql
--- The events of a step in doubt may have been handled under other ids. Its links name only the first ones.
+-- From 0062_same_events.sql
+-- The events of a step in doubt may have been handled, perhaps under other ids. Its links name only the first ones.
 create or replace function :schema.step_doubt_events()
   returns trigger
   language plpgsql
   set enable_seqscan to 'off'
   set jit to 'off'
 as $function$
+declare
+  v_lost record;
+  v_same uuid[] := '{}';
 begin
   if not exists (select from :schema.doubt where id = :schema.doubt_id(new.operation_id::text)) then
     return null;
   end if;
-  perform :schema.doubt_add(pg_catalog.to_json(added.id)::text, r_from_ms, r_to_ms, true)
-    from :schema.doubt_of(new.operation_id), (
+  select * into v_lost from :schema.doubt_of(new.operation_id);
+  if not found then
+    return null;
+  end if;
+  -- In the window, this job may have been one of a whole batch, whose events have random ids.
+  if not v_lost.r_had_other_id and new.name <> 'batch' then
+    v_same := :schema.doubt_same_events(new.operation_id, v_lost.r_from_ms);
+  end if;
+  perform :schema.doubt_add(pg_catalog.to_json(added.id)::text, v_lost.r_from_ms, v_lost.r_to_ms, added.id::uuid <> all(v_same))
+    from (
       select link ->> 0 from pg_catalog.json_array_elements(new.links::json -> 1) link
       union
       select id::text from :schema.outbox

@@ -6,6 +6,7 @@
 
 import type { JobEvent, JobRecord, JobSummary } from '../../contracts/store/job/job-store.ts'
 import { withCancelFlag } from '../../contracts/store/rules/cancel.ts'
+import { hadOtherId } from '../../domain/effect/restored.ts'
 import { compensatingReason, isCompensating } from '../../domain/job/step/rejection-row.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { isOnceError } from '../../shared/errors.ts'
@@ -51,20 +52,23 @@ export async function unfinished<Tx>(
   const listed: JobSummary[] = []
   const jobs = await engine.store.jobs.list({ states, limit, after: filter.after })
   for (const job of await withPlaces(engine, jobs, ({ reason }) => reason)) {
-    listed.push(loggable(withCancelFlag({ ...job, reason: await reasonOf(engine, job) })))
+    listed.push(loggable(withCancelFlag(await withSteps(engine, job))))
   }
   return listed
 }
 
 /** An owner that gives an operation back says in the reason that it compensates. After a crash, only the steps show that. */
-async function reasonOf<Tx>({ store }: Engine<Tx>, job: JobSummary): Promise<string | null> {
-  if (job.claims === 0 || job.leaseLeftMs !== null) return job.reason
+async function withSteps<Tx>({ store }: Engine<Tx>, job: JobSummary): Promise<JobSummary> {
+  const hasCrashed = job.claims > 0 && job.leaseLeftMs === null
+  if (!hasCrashed && job.unknownEffects.length === 0) return job
   const steps = await store.jobs.steps(job.id, { mayBeStale: true }).catch((error: unknown) => {
     // A read-only role may list operations, but not read the results of their steps.
     if (isOnceError(error, 'SCHEMA_MISSING')) return []
     throw error
   })
-  return isCompensating(steps) ? compensatingReason(job.reason) : job.reason
+  const unknownEffects = job.unknownEffects.map((call) => (hadOtherId(steps) ? { ...call, providerKey: '' } : call))
+  const reason = hasCrashed && isCompensating(steps) ? compensatingReason(job.reason) : job.reason
+  return { ...job, reason, unknownEffects }
 }
 
 export async function history<Tx>(engine: Engine<Tx>, reference: OperationReference): Promise<readonly JobEvent[]> {

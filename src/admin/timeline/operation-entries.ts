@@ -174,15 +174,16 @@ function callEntries(
   const { createdAtMs, lastAttemptAtMs, formerKeys = [] } = times ?? {}
   const call = (event: string, text: string, more?: Partial<TimelineEntry>) =>
     entryOf(operation, event, text, { part: 'call', name, providerKey, ...more })
-  const [firstKey = providerKey, ...between] = formerKeys
+  const [firstKey = providerKey, ...between] = providerKey === '' ? [] : formerKeys
   // A restore counts one attempt that may have been lost, and dates it at the end of its window.
   const doubt = doubtOf(operation)
   const isAssumed = doubt !== undefined && effect.delivery !== 'at-least-once' && (createdAtMs ?? 0) >= doubt.sinceMs
   const made = isAssumed ? `may have made the call ${name} in the lost window` : `made the call ${name}`
-  const first = `${operation.noun} ${made}, with the provider key ${firstKey}`
+  const first = `${operation.noun} ${made}, with ${firstKey ? `the provider key ${firstKey}` : 'an unknown provider key'}`
   const entries = [call('called', first, { atMs: isAssumed ? undefined : createdAtMs, providerKey: firstKey })]
   if (attempts > 1) {
-    const keys = formerKeys.length === 0 ? 'the same key' : `new keys: ${[...between, providerKey].join(', ')}`
+    const keys =
+      formerKeys.length === 0 ? 'the same key' : `new keys: ${[...between, providerKey || 'unknown'].join(', ')}`
     const isLastAssumed = doubt?.toMs === Math.round(lastAttemptAtMs ?? Number.NaN)
     const again = isLastAssumed ? 'may have been made again in the lost window' : 'was made again'
     const text = `the call ${name} ${again}, ${isAssumed || isLastAssumed ? 'up to ' : ''}${attempts} times in all, with ${keys}`

@@ -18,6 +18,17 @@ export function takeLostWindow(held: HeldLease, rows: readonly StepRecord[]): re
   return memo === undefined ? rows : rows.filter((row) => row !== memo)
 }
 
+export function hadOtherId(steps: readonly StepRecord[]): boolean {
+  const window = steps.find(({ name }) => name === RESTORED_STEP)?.result
+  return (JSON.parse(window ?? '{}') as Partial<LostWindow>).hadOtherId === true
+}
+
+/** For a person, who would look such a key up, find nothing, and allow a second call. */
+export function withoutOtherKeys(steps: readonly StepRecord[]): readonly StepRecord[] {
+  if (!hadOtherId(steps)) return steps
+  return steps.map((step) => ({ ...step, effect: step.effect && { ...step.effect, providerKey: '' } }))
+}
+
 /** Ends the doubt if the lost run cannot have woken from this sleep. */
 export async function endDoubtAfter(port: EffectPort, { name, result }: StepRecord): Promise<void> {
   const slept = { name, untilAgeMs: Number(result) }

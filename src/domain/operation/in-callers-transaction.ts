@@ -189,7 +189,7 @@ function checkClaim(where: string, claim: Claim): void {
 /** One insert for the messages of one call; the caller's COMMIT makes it count. */
 async function addNow<Tx>(engine: Engine<Tx>, tx: Tx, messages: Message): Promise<string> {
   const work = workInTransaction()
-  const buffer = new OutboxBuffer(engine.outboxLimits, work?.id)
+  const buffer = new OutboxBuffer(engine.outboxLimits, work?.id, undefined, work?.buffer?.ids)
   // Nothing is awaited before `withSavepointToken`, or the caller's next statement would come first.
   const ids = buffer.outbox.add(work?.withIds?.(messages) ?? messages)
   const rows = buffer.end()

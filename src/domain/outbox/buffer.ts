@@ -11,7 +11,7 @@
 import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { usedLate } from '../../shared/used-after-end.ts'
-import { type Message, toRow } from './message.ts'
+import { type EventIds, type Message, toRow } from './message.ts'
 import type { OutboxLimits } from './options.ts'
 import { withTraceHeaders } from './trace-headers.ts'
 
@@ -48,6 +48,7 @@ export class OutboxBuffer {
   readonly outbox: Outbox
   /** Counts the rows, also those that were dropped. */
   added = 0
+  readonly ids: EventIds | undefined
   readonly #limits: OutboxLimits
   readonly #operationId: string | undefined
   readonly #callers: Callers | undefined
@@ -60,7 +61,8 @@ export class OutboxBuffer {
   #bytes = 0
   #ended = false
 
-  constructor(limits: OutboxLimits, operationId?: string, callers?: Callers) {
+  constructor(limits: OutboxLimits, operationId?: string, callers?: Callers, ids?: EventIds) {
+    this.ids = ids
     this.#callers = callers
     this.#limits = limits
     this.#operationId = operationId
@@ -83,7 +85,7 @@ export class OutboxBuffer {
     if (this.#ended) return false
     const from = this.#origins.findLastIndex(({ addedBefore }) => addedBefore < added) + 1
     if (from === this.#rows.length) return false
-    this.#rows.length = from
+    for (const { id } of this.#rows.splice(from)) this.ids?.giveBack(id)
     for (const { bytes, owners } of this.#origins.splice(from)) {
       this.#bytes -= bytes
       this.#hasRowInDoubt ||= owners?.includes(owner) !== true
@@ -134,7 +136,7 @@ export class OutboxBuffer {
     const rows: OutboxRow[] = []
     let bytes = this.#bytes
     for (const message of messages) {
-      const row = toRow(message, this.#limits, this.#operationId)
+      const row = toRow(message, this.#limits, this.#operationId, this.ids)
       bytes += bytesOf(row)
       if (bytes > bytesMax) {
         throw new TypeError(`outbox.add: more than ${bytesMax} bytes of messages in one transaction (outbox.bytesMax)`)

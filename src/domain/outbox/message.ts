@@ -23,7 +23,7 @@ export interface Message {
   readonly orderingKey?: string | undefined
   /** Headers for the broker. At most 64 with 16 KiB in total; names are visible ASCII. */
   readonly headers?: Readonly<Record<string, string>> | undefined
-  /** UUID of the message. Default: a new one. It stays the same if the message is sent again. */
+  /** UUID of the message. Default: a new one, which a step that runs again repeats for equal content. Each send has the same one. */
   readonly id?: string | undefined
   /** Default `application/json`; required if the payload is bytes. */
   readonly contentType?: string | undefined
@@ -41,6 +41,13 @@ export interface Message {
    * JSON `null`. It needs `payload: null` and an `orderingKey`, and takes no `contentType`. Default false.
    */
   readonly tombstone?: boolean | undefined
+}
+
+/** Replaces the random ids in a step (../job/step/event-ids.ts). */
+export interface EventIds {
+  take(content: unknown): string
+  /** Its message was rolled back. */
+  giveBack(id: string): void
 }
 
 const MEMBERS = [
@@ -81,14 +88,13 @@ const CONTENT_TYPE = /^[!-~]+\/[!-~](?:[ -~]*[!-~])?$/
  *   reserved or malformed headers, an id that is not a UUID, a payload that JSON cannot keep or that is over
  *   `payloadBytesMax`, bytes without a content type.
  */
-export function toRow(message: Message, limits: OutboxLimits, operationId?: string): OutboxRow {
+export function toRow(message: Message, limits: OutboxLimits, operationId?: string, ids?: EventIds): OutboxRow {
   if (typeof message !== 'object' || message === null) {
     throw new TypeError(`outbox.add takes a message or a list of messages, got ${describe(message)}`)
   }
   refuseUnknownOptions('message', message, MEMBERS)
   const topic = shortText('message.topic', message.topic)
   const orderingKey = message.orderingKey === undefined ? null : shortText('message.orderingKey', message.orderingKey)
-  const id = message.id === undefined ? newId(operationId) : uuid(message.id)
   const isOnce = choiceOption('message.delivery', message.delivery, DELIVERIES, 'at-least-once') === 'at-most-once'
   if (isOnce && orderingKey !== null) throw new TypeError('a message that is sent at most once takes no orderingKey')
   const { text, encoding, contentType, bytes } = isTombstone(message) ? TOMBSTONE : body(message)
@@ -100,6 +106,8 @@ export function toRow(message: Message, limits: OutboxLimits, operationId?: stri
       `message.payload of topic "${topic}" has ${bytes} bytes, more than ${limits.payloadBytesMax} (outbox.payloadBytesMax)`,
     )
   }
+  const content = [topic, orderingKey, encoding === 'text' ? message.payload : text]
+  const id = message.id === undefined ? (ids?.take(content) ?? newId(operationId)) : uuid(message.id)
   const row: OutboxRow = {
     id,
     lane: laneOf(orderingKey ?? id, limits.lanes),
@@ -115,7 +123,7 @@ export function toRow(message: Message, limits: OutboxLimits, operationId?: stri
 
 /**
  * A new id begins like that of its operation, so a timeline finds that by the primary key. These 16 bits leave 15 candidates among a
- * million operations, and 106 random bits.
+ * million operations, and 106 random bits, or 80 derived ones.
  */
 export const SHARED_ID_CHARS = 4
 

@@ -21,6 +21,7 @@ import { withReason } from '../../shared/error-subtype.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { isThrownSuccess, redirectAfterRollback } from '../../shared/thrown-success.ts'
 import { OutboxBuffer } from '../outbox/buffer.ts'
+import type { EventIds } from '../outbox/message.ts'
 import type { OutboxLimits } from '../outbox/options.ts'
 import { configureBluebirdIfDue } from './bluebird.ts'
 import { conflictFactsOf } from './contention.ts'
@@ -42,6 +43,7 @@ export interface TransactionHooks<
   /** The operation that the work must not claim again. With it, the record is an object and gets `links`. */
   readonly id?: string
   readonly stop?: StopSource
+  eventIds?(): EventIds
   /** Opens the store's transaction, with the question in it. */
   open(): Promise<T>
   /** Calls the user's code. `verdict` is undefined if the question travels with the first statement. */
@@ -119,7 +121,7 @@ class Flow<Tx, V extends AnyVerdict, R, T extends GuardedTransaction<Tx, V, R>> 
     this.#options = options
     this.#transaction = transaction
     this.#report = report
-    this.#outbox = new OutboxBuffer(host.outbox, hooks.id, outboxCallers)
+    this.#outbox = new OutboxBuffer(host.outbox, hooks.id, outboxCallers, hooks.eventIds?.())
     this.#context = new TransactionContext(transaction, this.#outbox.outbox, hooks.id)
   }
 

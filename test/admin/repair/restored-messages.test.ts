@@ -1,7 +1,7 @@
 /** What `restored` and the timeline of a job in doubt say to the operator. */
 import { expect, test } from 'vitest'
-import { createOnce } from '../../../src/index.ts'
-import { onPostgres } from '../../support/scenes/list.ts'
+import { createOnce, type JobMessage } from '../../../src/index.ts'
+import { onPostgres, UNTIL } from '../../support/scenes/list.ts'
 
 const RESTORED = ['restored', '--from', '1h', '--to', '1s', '--confirm', '--actor', 'ann', '--reason', 'test']
 
@@ -30,4 +30,35 @@ test('the timeline of a job in doubt tells no crash and no call that were only a
   const { out } = await cli('show', id)
   expect(out).toMatch(/continued after the restore.*may have made the call charge in the lost window/s)
   expect(out).not.toMatch(/crashed|pay made the call/)
+})
+
+test('list and show print no provider key that the lost call may not have had', async (context) => {
+  const { store, cli, pool } = await onPostgres(context)
+  const once = createOnce({ store, quiet: true })
+  context.onTestFinished(() => once.close())
+  const mail = once.define('mail', {
+    handler: (op, _message: JobMessage<number>) =>
+      op.effect('send', { request: null, delivery: 'at-most-once', call: () => null }),
+  })
+  const pay = once.define('pay', {
+    key: () => 'order',
+    handler: (op) => op.transaction('book', ({ outbox }) => outbox.add({ topic: 'paid', payload: Date.now() })),
+  })
+  await pay.add(null)
+  expect((await cli(...RESTORED)).code).toBe(0)
+  await once.listen({ mail: { topics: ['paid'], job: mail } })
+  await once.work()
+  await expect.poll(() => once.admin.unfinished(), UNTIL).toHaveLength(1)
+  const { rows } = await pool.query(
+    `select operation_id as id, provider_key as key from effectively_once.step where name = 'send'`,
+  )
+  for (const command of [
+    ['list', '--state', 'unknown'],
+    ['show', rows[0].id],
+  ]) {
+    for (const { out } of [await cli(...command), await cli(...command, '--json')]) {
+      expect(out).toContain('by your reference')
+      expect(out).not.toContain(rows[0].key)
+    }
+  }
 })

@@ -166,7 +166,7 @@ export function restoredTests(open: () => Promise<Database>): void {
     },
   )
 
-  // A waiting event keeps its id, and so its job has the same provider key. The event of a repeated step does not.
+  // A waiting event keeps its id, and so its job has the same provider key. The events of a repeated step may have changed.
   test.for<[Way, string[]]>([
     ['at-most-once', ['new']],
     ['keyed', ['new', 'waiting']],
@@ -193,6 +193,40 @@ export function restoredTests(open: () => Promise<Database>): void {
     const ended = async () => (await states()).filter((job) => /^ship (unknown|succeeded)/.test(job))
     await eventually('all jobs have ended', async () => (await ended()).length === 24)
     expect(calls.sort()).toEqual(made)
+  })
+
+  test('a key that the lost call may not have had is shown nowhere, and is kept for the next call', async () => {
+    const { database, once, restore, states } = await scene()
+    const sent: string[] = []
+    const mail = once.define('mail', {
+      handler: (op: Op, _message: JobMessage<number>) =>
+        op.effect('send', {
+          request: null,
+          delivery: 'keyed',
+          provider: 'stripeV1',
+          call: (_request, { idempotencyKey }) => ({ id: `mail-${sent.push(idempotencyKey)}` }),
+        }),
+    })
+    const handler = (op: Op) =>
+      op.transaction('book', ({ outbox }) => outbox.add({ topic: 'paid', payload: Date.now() }))
+    await once.define('pay', { key: () => 'order', handler }).add(null)
+    await restore()
+    await once.listen({ mail: { topics: ['paid'], job: mail } })
+    await once.work()
+    await eventually('the mail is unknown', async () => (await states()).includes('mail unknown'))
+    const listed = await once.admin.unfinished()
+    const id = listed[0]?.id ?? ''
+    const pages = JSON.stringify(
+      [listed, await once.admin.show({ id }), await once.admin.timeline({ id })],
+      (_, value) => (typeof value === 'bigint' ? null : value),
+    )
+    expect([sent, listed[0]?.reason]).toEqual([[], expect.stringContaining('by your reference')])
+    const stored = (await (database.store as Store<unknown>).jobs.steps(id)).find(({ name }) => name === 'send')
+    expect(pages).not.toContain(stored?.effect?.providerKey)
+    await once.admin.resolve({ id, effect: 'send' }, notApplied(), ACT)
+    await once.admin.redrive({ id }, ACT)
+    await eventually('the mail is sent', () => sent.length > 0)
+    expect(sent).toEqual([stored?.effect?.providerKey])
   })
 
   test('the ticks up to the end of the window are in doubt, and later ones are not', async () => {

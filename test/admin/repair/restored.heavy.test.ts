@@ -7,10 +7,13 @@ import { JOBS } from '../../../src/adapters/stores/mongodb/job/documents.ts'
 import { LANES } from '../../../src/adapters/stores/mongodb/outbox/documents.ts'
 import { PROGRESS } from '../../../src/adapters/stores/mongodb/progress/documents.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce } from '../../../src/index.ts'
+import { createOnce, type JobMessage } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { ACT, application } from '../../adapters/stores/postgres/moves.ts'
+import { eventIdTests } from '../../domain/job/step/event-ids.cases.ts'
+import { eventually } from '../../support/eventually.ts'
 import { advance, freshDatabase, reusedDatabase, sharedMongo } from '../../support/mongodb.ts'
+import { readsKey } from '../../support/reads-key.ts'
 import { type Database, lost, restoredTests } from './restored.cases.ts'
 
 const HOUR = 3_600_000
@@ -63,6 +66,48 @@ async function onMongo(): Promise<Database> {
 describe('PostgreSQL', () => {
   restoredTests(onPostgres)
 
+  const BEFORE = `update effectively_once.migration set applied_at = now() - interval '1 day'`
+  const OLD_PROCESS = `insert into effectively_once.process values (now() - interval '121 minutes', gen_random_uuid(), '{"version":"0.6.0"}')`
+
+  test.for<[string, string, object, string]>([
+    ['repeats for values of the job and its calls', BEFORE, {}, 'succeeded'],
+    ['waits for a value that may be new', BEFORE, { payload: { at: 1_799_000_000 } }, 'unknown'],
+    ['waits for an ordering key that may be new', BEFORE, { orderingKey: 'invoice-8' }, 'unknown'],
+    ['waits for an id of the application', BEFORE, { id: crypto.randomUUID() }, 'unknown'],
+    ['waits if the upgrade came after the window began', 'select', {}, 'unknown'],
+    ['waits if an earlier release was running', `${BEFORE}; ${OLD_PROCESS}`, {}, 'unknown'],
+  ])('the keyed call for the event of a repeated step %s', async ([, past, changed, state]) => {
+    const { root, pool } = await application()
+    const once = createOnce({ store: postgres(pool), quiet: true })
+    onTestFinished(() => once.close())
+    const call = {
+      request: null,
+      delivery: 'keyed',
+      provider: 'stripeV1',
+      call: readsKey(() => ({ id: 'ch_1' })),
+    } as const
+    const mail = once.define('mail', { handler: (op, _message: JobMessage<unknown>) => op.effect('send', call) })
+    const pay = once.define('pay', {
+      key: (order: { id: string; cents: number }) => order.id,
+      async handler(op, order) {
+        const payload = { order, charge: (await op.effect('charge', call)).id }
+        await op.transaction('book', ({ outbox }) =>
+          outbox.add({ topic: 'paid', orderingKey: order.id, payload, ...changed }),
+        )
+      },
+    })
+    await pay.add({ id: 'order-7', cents: 500 })
+    await root.query(
+      `${past}; update effectively_once.operation set created_at = now() - interval '3 hours', due_at = now() - interval '3 hours'`,
+    )
+    expect(await once.admin.restored({ ...lost(), confirm: true })).toMatchObject({ answer: 'restored' })
+    await once.listen({ mail: { topics: ['paid'], job: mail } })
+    await once.work()
+    const ended = `select state from effectively_once.operation where kind = 'mail' and state <> 'processing'`
+    await eventually('the job has ended', async () => (await root.query(ended)).rows.length > 0)
+    expect((await root.query(ended)).rows).toEqual([{ state }])
+  })
+
   test('sequences skip only when asked and confirmed, and keep half of their remaining numbers', async () => {
     const { root, role, pool } = await application()
     const once = createOnce({ store: postgres(pool), quiet: true })
@@ -90,6 +135,7 @@ describe('PostgreSQL', () => {
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   restoredTests(onMongo)
+  eventIdTests(async () => (await onMongo()).store)
 
   test('a process with a heartbeat counts as one at work, and afterwards the database is adopted', async () => {
     const { db } = await freshDatabase(sharedMongo)

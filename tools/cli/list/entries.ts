@@ -72,7 +72,10 @@ function operationTable({ operations }: Entries): Table {
       withCancelNote(job.kind ?? NO_KIND, job.cancelled),
       withPlace(reasonText(job.reason), job.place) ?? '-',
       job.unknownEffects
-        .map((effect) => `${effect.name} (${age(effect.ageMs)}, provider key ${effect.providerKey})`)
+        .map(
+          ({ name, ageMs, providerKey }) =>
+            `${name} (${age(ageMs)}, ${providerKey ? `provider key ${providerKey}` : 'search by your reference'})`,
+        )
         .join(', '),
     ]),
   }

@@ -23,6 +23,8 @@ const SCOPES_MAX = 4_000
 const STARTERS_MAX = 16
 const OF_SCOPE = 's'
 const OF_OPERATION = 'o'
+/** Begins the last mark of a job that a step's transaction has started. It names that step, and is not inherited. */
+export const RUN_MARK = 'r'
 
 /** All runs of a key have the same mark (./job-runs-per-key.ts). */
 export function operationMark(id: string): string {
@@ -90,7 +92,7 @@ export function isLivingParent(parent: Pick<Member, 'isFinished' | 'startedAtMs'
 
 /** The first starter stays, because it is the request or the message that an operator knows. */
 function inherited(marks: readonly string[]): string[] {
-  const starters = marks.filter((mark) => !mark.startsWith(OF_SCOPE))
+  const starters = marks.filter((mark) => !mark.startsWith(OF_SCOPE) && !mark.startsWith(RUN_MARK))
   const scopes = marks.filter((mark) => mark.startsWith(OF_SCOPE))
   return [...starters.slice(0, 1), ...starters.slice(-STARTERS_MAX), ...scopes.slice(-SCOPES_MAX)]
 }

@@ -4,24 +4,21 @@
  * @module
  */
 
-import type { JobRecord, Lease } from '../../../contracts/store/job/job-store.ts'
+import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
 import type { Attempt, OperationRecord } from '../../../contracts/store/operation/operation-store.ts'
 import type { OnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import type { HeldLease } from '../../lease/lease.ts'
 import type { Subject } from '../../operation/warning-subject.ts'
 import type { LeaseSettings } from '../options.ts'
+import type { ClaimedRun } from '../step/event-ids.ts'
 import type { Waiting } from '../step/suspend-for-wait.ts'
 
 /** A claimed operation. */
-export interface Claimed {
+export interface Claimed extends ClaimedRun {
   readonly attempt: Attempt
-  readonly lease: Lease
   /** Monotonic instant from before the statement that took the lease. */
   readonly startedMs: number
-  /** The operation before this claim; undefined for the first claim. */
-  readonly job: JobRecord | undefined
-  readonly key: string
   /** Set if no caller gets the end of this attempt. Takes the failures that the worker's `onEvent` gets too. */
   readonly workerReporter?: Reporter
   /** Called when only an outcome of so many characters is left to store, which waits for a returned promise. */

@@ -39,7 +39,7 @@ export function childKeys(seed: string, payloads: readonly unknown[]): string[] 
   })
 }
 
-function inOrder(_name: string, value: unknown): unknown {
+export function inOrder(_name: string, value: unknown): unknown {
   if (typeof value === 'bigint') return String(value)
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
   return Object.fromEntries(Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1)))

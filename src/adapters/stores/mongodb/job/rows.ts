@@ -71,6 +71,7 @@ export function jobRecordOf(found: ReadJob): JobRecord {
     dueInMs: job.dueAt === null ? null : Math.max(0, job.dueAt.getTime() - now.getTime()),
     ageMs: now.getTime() - job.createdAt.getTime(),
     startedAtMs: job.createdAt.getTime(),
+    life: job.life,
   }
 }
 

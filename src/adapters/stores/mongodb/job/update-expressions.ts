@@ -45,12 +45,14 @@ export function newJobFields(
   const { token, scope, kind, version, payload } = job
   refuseTooLarge('The payload of the job', [payload, job.fingerprint.memberDigests, scope], JOB_BYTES_MAX)
   const claims = leaseMs === undefined ? 0 : 1
+  // The first owner knows its token without a read.
+  const life = leaseMs === undefined ? randomUUID() : token
   const counts = { fence: claims, claims, failures: 0, eventCount: 0 }
   const empty = { reason: null, steppedAt: null, committing: [], isResolved: false, events: [] }
   return {
     ...literals({ format: OPERATION_FORMAT, token, scope, state: 'processing', fingerprint: fingerprintOf(job) }),
     job: {
-      ...literals({ kind, version, payload, behind, life: randomUUID(), revision: token, ...counts, ...empty }),
+      ...literals({ kind, version, payload, behind, life, revision: token, ...counts, ...empty }),
       ...(job.trace !== undefined && literals({ trace: job.trace })),
       ...(job.retentionMs !== undefined && literals({ retentionMs: job.retentionMs })),
       ...(job.startedBy !== undefined && literals({ startedBy: job.startedBy })),

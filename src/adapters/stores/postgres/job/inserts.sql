@@ -1,12 +1,12 @@
 -- New operations. With a leaseMs above 0 the insert is also the first claim; with 0 the job waits for a worker.
--- A claim in a paused kind is busy.
+-- A claim in a paused kind is busy. `starts` has the start of each stored operation by its id, in milliseconds.
 --
 -- A batch sends one array for each column (./parameters.ts). Each array is wrapped in a subquery to hide its length. Otherwise
 -- the server plans every small batch again, which costs more than running it. `unnest` with several arguments is syntax
 -- and always means pg_catalog's.
 
 -- name: job.insert
--- columns: flags
+-- columns: flags, starts
 -- Returns a letter for each row: s = stored, b = busy. Fails as a whole if one of the rows exists.
 with given as materialized (
   select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line,
@@ -40,12 +40,14 @@ with given as materialized (
   from given
   where free and :schema.sees_operations()
   order by place
+  returning id, created_at
 )
-select pg_catalog.string_agg(case when free then 's' else 'b' end, '' order by place) as flags
+select pg_catalog.string_agg(case when free then 's' else 'b' end, '' order by place) as flags,
+  (select pg_catalog.json_object_agg(id, pg_catalog.floor(extract(epoch from created_at) * 1000))::text from stored) as starts
 from given;
 
 -- name: job.insert_new
--- columns: flags
+-- columns: flags, starts
 -- Skips rows that exist, which is slower. Returns a letter for each row: s = stored, b = busy, x = expired, e = exists.
 with given as materialized (
   select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line,
@@ -80,7 +82,7 @@ with given as materialized (
   where free and :schema.sees_operations()
   order by place
   on conflict (id) do nothing
-  returning id
+  returning id, created_at
 )
 select pg_catalog.string_agg(
   case
@@ -88,12 +90,13 @@ select pg_catalog.string_agg(
     when not given.free then 'b'
     when (select expires_at <= pg_catalog.clock_timestamp() from :schema.operation where id = given.id) then 'x'
     else 'e'
-  end, '' order by given.place) as flags
+  end, '' order by given.place) as flags,
+  (select pg_catalog.json_object_agg(id, pg_catalog.floor(extract(epoch from created_at) * 1000))::text from stored) as starts
 from given
 left join stored on stored.id = given.id;
 
 -- name: job.insert_1
--- columns: flags
+-- columns: flags, starts
 -- Returns no row if the operation exists or its key is busy.
 insert into :schema.operation (
   id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
@@ -110,7 +113,7 @@ from (
 where :schema.sees_operations() and pg_catalog.pg_try_advisory_xact_lock_shared(:keyLock::bigint)
   and (:leaseMs::bigint = 0 or :schema.job_is_paused(:kind::text) is not true)
 on conflict (id) do nothing
-returning 's' as flags;
+returning 's' as flags, pg_catalog.json_build_object(id, pg_catalog.floor(extract(epoch from created_at) * 1000))::text as starts;
 
 -- name: job.insert_caused
 -- columns: flags

@@ -14,23 +14,23 @@ import { flagsOf } from './rows.ts'
 import { StatementBatcher } from './statement-batcher.ts'
 
 export type InsertAnswer = 'stored' | 'exists' | 'busy' | 'unresolved'
+/** A number is the start of the stored operation. */
+type Inserted = Exclude<InsertAnswer, 'stored'> | number
 
 /** Letters of the statements over several rows. */
-const INSERTED: Readonly<Record<string, InsertAnswer | 'expired'>> = {
-  s: 'stored',
-  b: 'busy',
-  e: 'exists',
-  x: 'expired',
-}
+const NOT_STORED: Readonly<Record<string, Inserted | 'expired'>> = { b: 'busy', e: 'exists', x: 'expired' }
+const CAUSED: Readonly<Record<string, InsertAnswer>> = { s: 'stored', b: 'busy', e: 'exists' }
 const CLAIMING = 'claiming operations'
 /** After a repeated key, this many batches use the slower statement that expects repeats. */
 const REPEATS = 32
+
+const startsOf = ({ rows }: PgResult) => JSON.parse(String(rows[0]?.['starts'])) as Record<string, number> | null
 
 export class JobInserts<C extends PgClient> {
   readonly #runner: StatementRunner<C>
   readonly #settings: PostgresSettings
   readonly #sql: Statements
-  readonly #batcher: StatementBatcher<JobValues, InsertAnswer | 'expired'>
+  readonly #batcher: StatementBatcher<JobValues, Inserted | 'expired'>
   readonly #caused: StatementBatcher<CausedValues, InsertAnswer>
   #repeats = 0
 
@@ -56,13 +56,11 @@ export class JobInserts<C extends PgClient> {
 
   async #insertCaused(items: readonly CausedValues[]): Promise<readonly InsertAnswer[]> {
     const result = await this.#runner.write(this.#sql.insertCaused(columnsOf(items)), 'starting jobs')
-    return items.map((_, n) =>
-      result === 'unresolved' ? result : (INSERTED[flagsOf(result)[n] ?? ''] as InsertAnswer),
-    )
+    return items.map((_, n) => (result === 'unresolved' ? result : (CAUSED[flagsOf(result)[n] ?? ''] as InsertAnswer)))
   }
 
   /** If an expired record has the key, removes it and tries once more. */
-  async insert(job: JobValues): Promise<InsertAnswer> {
+  async insert(job: JobValues): Promise<Inserted> {
     const answer = await this.#batcher.add(job)
     if (answer !== 'expired') return answer
     await this.#runner.ask(this.#sql.removeExpired(job), 'removing an expired record')
@@ -70,19 +68,19 @@ export class JobInserts<C extends PgClient> {
     return second === 'expired' ? 'exists' : second
   }
 
-  async #insert(items: readonly JobValues[]): Promise<readonly (InsertAnswer | 'expired')[]> {
+  async #insert(items: readonly JobValues[]): Promise<readonly (Inserted | 'expired')[]> {
     const [only] = items
     if (only !== undefined && items.length === 1) {
       const one = await this.#runner.write(this.#sql.insert1(only), CLAIMING)
       if (one === 'unresolved') return [one]
-      if (one.rows.length === 1) return ['stored']
+      if (one.rows.length === 1) return [Number(startsOf(one)?.[only.id])]
       // Rare: the statement for batches finds out why the row was not stored.
       this.#repeats ||= 1
     }
     const result = await this.#insertMany(items)
     if (result === 'unresolved') return items.map(() => 'unresolved')
-    const flags = flagsOf(result)
-    return items.map((_, n) => INSERTED[flags[n] ?? ''] ?? 'exists')
+    const [flags, starts] = [flagsOf(result), startsOf(result)]
+    return items.map(({ id }, n) => starts?.[id] ?? NOT_STORED[flags[n] ?? ''] ?? 'exists')
   }
 
   /** Assumes that all rows are new, which costs the server less, unless a key was repeated recently. */

@@ -20,7 +20,7 @@ test('B27: while a transaction has an uncommitted job, other callers get `busy` 
   expect(await jobs.enqueueIn(client, job, 0)).toBe('stored')
   expect(await jobs.enqueueIn(client, job, 0)).toBe('exists')
   const answers = await Promise.all([jobs.claim(job, 1_000), jobs.claim(neighbour, 1_000), jobs.enqueue(job, 0)])
-  expect(answers).toEqual([{ kind: 'busy' }, { kind: 'claimed', fence: 1n }, 'busy'])
+  expect(answers).toEqual([{ kind: 'busy' }, { kind: 'claimed', fence: 1n, life: expect.any(Number) }, 'busy'])
   await client.query('rollback')
   client.release()
   expect(await jobs.enqueue(job, 0)).toBe('stored')
@@ -37,14 +37,14 @@ test('a record whose time is over makes room for a claim, in the middle of other
     [[all[1]?.id, all[3]?.id]],
   )
   const answers = await Promise.all(all.map((job) => jobs.claim(job, 1_000)))
-  expect(answers).toEqual(all.map(() => ({ kind: 'claimed', fence: 1n })))
+  expect(answers).toEqual(all.map(() => ({ kind: 'claimed', fence: 1n, life: expect.any(Number) })))
 })
 
 test.each(['commit', 'rollback'])('B110: a step whose work gets %s past tx is not stored', async (end) => {
   const jobs = database.jobs()
   const raw = rawClients(jobs.pool)
   const job = newJob()
-  expect(await jobs.claim(job, 60_000)).toEqual({ kind: 'claimed', fence: 1n })
+  expect(await jobs.claim(job, 60_000)).toEqual({ kind: 'claimed', fence: 1n, life: expect.any(Number) })
   const opened = await jobs.openStep({ id: job.id, token: job.token, fence: 1n }, { idleTimeoutMs: 10_000 })
   await opened.tx.query('insert into business (name) values ($1)', [end])
   await raw().query(end)
