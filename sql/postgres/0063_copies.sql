@@ -1,4 +1,4 @@
--- 0062_copies.sql (postgres)
+-- 0063_copies.sql (postgres)
 -- why:        a dump that was loaded elsewhere ran the jobs of its original, and events waited for a person after pg_upgrade.
 -- lock:       none on tables.
 -- compatible: yes, the previous release ignores the new row of `progress`, and still compares the system identifier of its lanes.
