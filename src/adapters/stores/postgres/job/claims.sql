@@ -23,7 +23,8 @@ from :schema.job_claim(
   :headStartMs::bigint[], :limitOf::integer[], :limited::text[], :everyMs::float8[], :concurrency::integer[],
   :perScope::integer[]
 ) taken
-cross join lateral (select (taken.r_job).*) job;
+cross join lateral (select (taken.r_job).*) job
+where (select :schema.refuse_copy());
 
 -- name: job.claim_along
 select r_id as id, r_scope as scope, r_payload as payload, r_trace as trace, r_causes as causes, r_parent as parent,
