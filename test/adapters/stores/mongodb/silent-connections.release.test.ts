@@ -57,6 +57,20 @@ describe.skipIf(sharedMongo === undefined).concurrent('MongoDB', () => {
     context.expect(await db.collection('orders').countDocuments()).toBe(2)
   })
 
+  test('a connection that goes silent between two calls of a transaction is cut', LIMIT, async (context) => {
+    const { db, client, address, server } = await shopAtMovingAddress(context)
+    const session = client.startSession()
+    session.startTransaction()
+    await db.collection('stock').updateOne({}, { $set: { sold: 1 } }, { session })
+    address.silence()
+    address.moveTo(server)
+    await context.expect(db.collection('stock').findOne({}, { session })).rejects.toThrow()
+    // The server still has the transaction, so its time limit has not ended the wait.
+    const idle = [{ $currentOp: {} }, { $match: { 'lsid.id': session.id?.id, type: 'idleSession' } }]
+    context.expect(await client.db('admin').aggregate(idle).toArray()).toHaveLength(1)
+    await session.endSession()
+  })
+
   test('handshakes that began during the silence do not keep the pool from connecting', LIMIT, async (context) => {
     const { db, client, order, address, server } = await shopAtMovingAddress(context, { heartbeatFrequencyMS: 500 })
     await client.db('admin').command({ sleep: 1, lock: 'none', secs: 2 })

@@ -23,10 +23,13 @@ const TICK_MS = 1_000
 const SILENT_TICKS = { usual: 9, outdated: 2 }
 const ANSWER_MS = 3_000
 const ASKER = { serverSelectionTimeoutMS: ANSWER_MS, connectTimeoutMS: ANSWER_MS, socketTimeoutMS: ANSWER_MS }
-/** A user needs no right to see its own operations. */
+/** A user needs no right to see its own operations. An idle transaction would show the connection that it used last. */
 const RUNNING = {
   aggregate: 1,
-  pipeline: [{ $currentOp: { localOps: true } }, { $group: { _id: null, ids: { $addToSet: '$connectionId' } } }],
+  pipeline: [
+    { $currentOp: { localOps: true, idleSessions: false } },
+    { $group: { _id: null, ids: { $addToSet: '$connectionId' } } },
+  ],
   cursor: {},
 }
 
