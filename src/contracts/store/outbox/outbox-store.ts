@@ -218,7 +218,7 @@ export interface OutboxBell {
   /** @internal Like `ring`, after a commit that left a due job, for the workers of other processes. */
   ringJobs?(kind: string): void
   /** @internal */
-  listenJobs?(onRing: (kind: string) => void): BellListener | undefined
+  listenJobs?(onRing: (kind: string) => void, pollMs?: number): BellListener | undefined
 }
 
 export type BellState = { readonly kind: 'hearing' } | { readonly kind: 'deaf'; readonly reason: string }
