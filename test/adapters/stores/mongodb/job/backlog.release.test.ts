@@ -10,9 +10,10 @@ const PER_INSERT = 5_000
 const EXAMINED_MAX = 1_000
 
 describe.skipIf(sharedMongo === undefined)('beside 100,000 delayed jobs on MongoDB', () => {
-  test('no call of a worker walks them, with one kind or hundreds, and while a job is locked', async () => {
+  test('no call of a worker or of `list` walks them, with one kind or hundreds, and while a job is locked', async () => {
     const { db, client } = await freshDatabase(sharedMongo)
-    const { jobs } = mongodb(db, { answerTimeoutMs: 60_000 })
+    const store = mongodb(db, { answerTimeoutMs: 60_000 })
+    const { jobs } = store
     await jobs.enqueue(jobOf(), DAY_MS)
     const operations = db.collection<{ _id: string }>(JOBS.name)
     const sample = await operations.findOne()
@@ -45,6 +46,8 @@ describe.skipIf(sharedMongo === undefined)('beside 100,000 delayed jobs on Mongo
     for (const kindCount of [1, 2, 30, 300]) await work(kindCount)
     await jobs.overdue()
     await jobs.list({ states: ['processing'], limit: 100 })
+    await jobs.list({ states: ['unknown', 'parked'], limit: 100 })
+    await (await store.inspector?.())?.standstills('operations', { stillMs: 0, limit: 10 })
     await db.command({ profile: 0 })
 
     const profile = db.collection('system.profile')

@@ -1,5 +1,5 @@
 /**
- * Candidates: the operations that a look with `rowsMax` judges. Each kind of problem has its own bound, and healthy operations
+ * Candidates: the operations that a look judges. Each kind of problem has its own bound, and healthy operations
  * are left out before it applies.
  *
  * @module

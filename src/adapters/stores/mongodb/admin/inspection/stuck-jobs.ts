@@ -66,8 +66,8 @@ export function effects(look: Look): Promise<Group[]> {
 }
 
 async function judgedBy(look: Look): Promise<Document[]> {
-  const ids = look.rowsMax === undefined ? undefined : await candidateIds(look)
-  if (ids === undefined || ids.length > IDS_MAX) return [{ $match: { state: { $in: UNFINISHED } } }]
+  const ids = await candidateIds({ ...look, rowsMax: look.rowsMax ?? IDS_MAX + 1 })
+  if (ids.length > IDS_MAX) return [{ $match: { state: { $in: UNFINISHED } } }]
   // The limit keeps later conditions from choosing another index. An operation may have ended since its id was read.
   return [{ $match: { _id: { $in: ids } } }, { $limit: IDS_MAX }, { $match: { state: { $in: UNFINISHED } } }]
 }

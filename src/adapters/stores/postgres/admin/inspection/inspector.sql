@@ -2,7 +2,7 @@
 -- returns. A standstill fills a table faster than its statistics follow, so no statement leaves the join of two large sets
 -- to the planner. ../../connection/restricted-role.ts explains the columns that are marked as data.
 --
--- Each table is read by one of two branches: all rows, or the first `rowsMax` in an index. The planner removes the other.
+-- Each table of messages is read by one of two branches: all rows, or the first `rowsMax` in an index. The planner removes the other.
 
 -- name: inspection.operations
 -- prepared: no
@@ -10,7 +10,7 @@
 -- holds while a kind that runs has older due jobs. A job may run for hours, so it counts as hanging only while others wait,
 -- or if it has stored no step since a call took effect. A run of `latest` is left out while the older one runs.
 --
--- With `rowsMax`, each kind of problem has its own bound, and healthy rows are left out before it applies. Those include a
+-- Each kind of problem has its own bound of `rowsMax`, and healthy rows are left out before it applies. Those include a
 -- request that has changed nothing, which stays for good. ./backlogs.sql explains the limits in brackets.
 with recursive kinds as (
   (select kind, kind_version from :schema.operation where due_at is not null order by kind, kind_version limit 1)
@@ -54,15 +54,9 @@ with recursive kinds as (
   select id, state, kind, kind_version, created_at, due_at, failures, claims, /* data */ reason,
     coalesce(lease_until > pg_catalog.now(), false) as held,
     (select pg_catalog.now() - :stillMs::bigint * interval '1 millisecond') as still
-  from (
+  from (select distinct id as suspect from suspects) once, lateral (
     select id, state, kind, kind_version, created_at, due_at, failures, claims, lease_until, behind, /* data */ reason
-    from :schema.operation where expires_at = 'infinity' and :rowsMax::int is null
-    union all
-    select job.* from (select distinct id from suspects) suspect, lateral (
-      select id, state, kind, kind_version, created_at, due_at, failures, claims, lease_until, behind, /* data */ reason
-      from :schema.operation where id = suspect.id limit 1
-    ) job
-    where :rowsMax::int > 0
+    from :schema.operation where id = suspect limit 1
   ) seen
   where behind is null or state <> 'processing' or lease_until is not null
     or (select older.lease_until > pg_catalog.now() from :schema.operation older where older.id = seen.behind) is not true

@@ -53,8 +53,7 @@ export function inspector<C extends PgClient>(connections: Connections<C>, setti
         callFailsMs: CALL_FAILS_MS,
         sightMs: LEASE_SIGHT_MS,
       }
-      const isBounded = of === 'operations' && values.rowsMax !== null
-      const ask = isBounded ? askByIndex : (one: PgStatement) => runner.ask(one, `inspecting the ${of}`)
+      const ask = of === 'operations' ? askByIndex : (one: PgStatement) => runner.ask(one, `inspecting the ${of}`)
       const { rows } = await withDataIfAllowed(sql[of](values), ask)
       return rows.map((row) => toStandstill(of, row)).sort((one, other) => other.oldestMs - one.oldestMs)
     },
