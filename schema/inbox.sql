@@ -228,14 +228,17 @@ begin
 end
 $function$;
 
--- From 0024_inbox_sleep.sql
+-- From 0064_poll_floors.sql
 -- Reads due rows until it has claimed p_limit, and puts those to sleep that it finds behind another row. It waits for no lock.
 -- If it claims nothing, it returns one row with a null r_claimed.
 --   r_suspects   it has passed a due row that still has an owner
 --   r_more       it has stopped because it put p_sleep_max rows to sleep
+--   r_entries, r_oldest_at   those of inbox_front, which also explains the last two arguments
 create or replace function :schema.inbox_claim_due(p_consumer text, p_owner uuid,
-    p_lease_ms bigint, p_limit integer, p_except uuid[], p_types text[], p_heads_only boolean, p_sleep_max integer)
-  returns table(r_suspects boolean, r_more boolean, r_claimed :schema.inbox_waiting)
+    p_lease_ms bigint, p_limit integer, p_except uuid[], p_types text[], p_heads_only boolean, p_sleep_max integer,
+    p_floor_ms double precision default null::double precision, p_held uuid[] default null::uuid[])
+  returns table(r_suspects boolean, r_more boolean, r_claimed :schema.inbox_waiting,
+    r_entries bigint, r_oldest_at timestamptz)
   language plpgsql
   set enable_seqscan to 'off'
   set enable_bitmapscan to 'off'
@@ -246,6 +249,7 @@ as $function$
 declare
   v_now timestamptz := pg_catalog.clock_timestamp();
   v_after timestamptz := case when p_heads_only then timestamptz 'epoch' else '1900-01-01 00:00+00' end;
+  v_from timestamptz;
   v_row record;
   v_places tid[] := '{}';
   v_wakers uuid[] := '{}';
@@ -271,13 +275,15 @@ declare
         and previous.seq < waiting.seq
       order by previous.seq desc limit 1
     ) earlier on true
-    where waiting.consumer = p_consumer and waiting.due_at > v_after and waiting.due_at <= v_now and waiting.id <> all(p_except)
+    where waiting.consumer = p_consumer and waiting.due_at >= v_from and waiting.due_at <= v_now and waiting.id <> all(p_except)
       and (waiting.reason <> 'no-handler' or p_types is null or waiting.type = any(p_types))
     order by waiting.due_at;
 begin
   r_suspects := false;
   r_more := false;
   perform :schema.inbox_wake_handled(p_consumer, p_types);
+  select front.r_due_at, front.r_entries, front.r_oldest_at into v_from, r_entries, r_oldest_at
+  from :schema.inbox_front(p_consumer, p_types, v_after, v_now, p_floor_ms, p_held) front;
   open v_due;
   while pg_catalog.cardinality(v_places) < p_limit and not r_more loop
     fetch v_due into v_row;
@@ -305,7 +311,7 @@ begin
       update :schema.inbox_waiting waiting
       set due_at = pg_catalog.clock_timestamp() + p_lease_ms * interval '1 millisecond', owner = p_owner, attempts = attempts + 1
       where waiting.ctid = any(v_places)
-      returning r_suspects, r_more, waiting;
+      returning r_suspects, r_more, waiting, r_entries, least(r_oldest_at, case when wakes is not null then created_at end);
   end if;
   if v_sleepers <> '{}' then
     with linked as (
@@ -319,15 +325,18 @@ begin
 end
 $function$;
 
--- From 0026_inbox_ahead.sql
+-- From 0064_poll_floors.sql
 -- Claims the first rows of their keys among those that are due first. With `p_per_key` over 1 it adds the rows behind them.
 -- It takes no further row after `p_bytes_max`. If it claims nothing, it returns one row without `claimed`.
 --   passed    it has left the due rows to a look at all of them. With `p_may_pass` it also does so if many are in its way.
 --   checked   the row is the first of its key, and its message has no mark
+--   entries, oldest_at   those of inbox_front, which also explains the last two arguments
 create or replace function :schema.inbox_claim_next(p_consumer text, p_owner uuid,
     p_lease_ms bigint, p_limit integer, p_among integer, p_bytes_max bigint, p_per_key integer,
-    p_counted integer, p_except uuid[], p_types text[], p_may_pass boolean)
-  returns table(suspects boolean, passed boolean, checked boolean, claimed :schema.inbox_waiting)
+    p_counted integer, p_except uuid[], p_types text[], p_may_pass boolean, p_floor_ms double precision default null::double precision,
+    p_held uuid[] default null::uuid[])
+  returns table(suspects boolean, passed boolean, checked boolean, claimed :schema.inbox_waiting,
+    entries bigint, oldest_at timestamptz)
   language plpgsql
   set enable_seqscan to 'off'
   set enable_bitmapscan to 'off'
@@ -337,11 +346,14 @@ create or replace function :schema.inbox_claim_next(p_consumer text, p_owner uui
 as $function$
 declare
   v_now timestamptz := pg_catalog.clock_timestamp();
+  v_from timestamptz;
   v_firsts tid[];
   v_later tid[];
   v_bytes bigint;
 begin
   perform :schema.inbox_wake_handled(p_consumer, p_types);
+  select r_due_at, r_entries, r_oldest_at into v_from, entries, oldest_at
+  from :schema.inbox_front(p_consumer, p_types, 'epoch', v_now, p_floor_ms, p_held);
   select pg_catalog.array_agg(place) filter (where is_free and bytes - size < p_bytes_max),
     coalesce(pg_catalog.bool_or(not is_free), false), pg_catalog.max(bytes)
   into v_firsts, suspects, v_bytes
@@ -351,7 +363,7 @@ begin
       select own.*
       from (
         select w.ctid as place from :schema.inbox_waiting w
-        where w.consumer = p_consumer and w.due_at > 'epoch' and w.due_at <= v_now
+        where w.consumer = p_consumer and w.due_at >= v_from and w.due_at <= v_now
           and (w.reason <> 'no-handler' or p_types is null or w.type = any(p_types))
         order by w.due_at limit p_among
       ) front
@@ -400,7 +412,7 @@ begin
   if v_firsts is null or p_may_pass and v_later is null and pg_catalog.cardinality(v_firsts) < p_limit and v_bytes < p_bytes_max then
     passed := (
       select true from :schema.inbox_waiting w
-      where w.consumer = p_consumer and w.due_at > 'epoch' and w.due_at <= v_now
+      where w.consumer = p_consumer and w.due_at >= v_from and w.due_at <= v_now
         and (w.reason <> 'no-handler' or p_types is null or w.type = any(p_types))
       order by w.due_at offset case when v_firsts is null then 0 else p_among end limit 1
     ) is not null;
@@ -414,14 +426,52 @@ begin
     update :schema.inbox_waiting w
     set due_at = v_now + p_lease_ms * interval '1 millisecond', owner = p_owner, attempts = w.attempts + p_counted
     where w.ctid = any(v_firsts)
-    returning suspects, false, (select true from :schema.inbox mark where mark.id = w.id) is null, w;
+    returning suspects, false, (select true from :schema.inbox mark where mark.id = w.id) is null, w, entries,
+      least(oldest_at, case when w.wakes is not null or w.attempts = 0 then w.created_at end);
   if v_later is not null then
     return query
       update :schema.inbox_waiting w
       set due_at = v_now + p_lease_ms * interval '1 millisecond', owner = p_owner, attempts = w.attempts + p_counted
       where w.ctid = any(v_later)
-      returning suspects, false, false, w;
+      returning suspects, false, false, w, entries,
+        least(oldest_at, case when w.wakes is not null or w.attempts = 0 then w.created_at end);
   end if;
+end
+$function$;
+
+-- From 0064_poll_floors.sql
+-- The first row of a consumer that is due between p_after and p_now, and not before p_floor_ms. A null floor is a full look.
+-- src/adapters/stores/postgres/connection/low-water-marks.ts makes the next floor of r_entries and r_oldest_at.
+--
+-- A row that is woken or given back is due from its arrival. So r_oldest_at does not pass the arrival of a row of p_held that will
+-- wake another, or that may be given back untried.
+create or replace function :schema.inbox_front(p_consumer text, p_types text[], p_after timestamptz,
+    p_now timestamptz, p_floor_ms double precision, p_held uuid[], out r_due_at timestamptz, out r_entries bigint,
+    out r_oldest_at timestamptz)
+  returns record
+  language plpgsql
+  set plan_cache_mode to 'force_generic_plan'
+  set enable_seqscan to 'off'
+  set enable_bitmapscan to 'off'
+  set enable_sort to 'off'
+  set jit to 'off'
+as $function$
+declare
+  v_index regclass := pg_catalog.to_regclass(pg_catalog.pg_typeof(null:: :schema.inbox_waiting)::text || '_due');
+  v_after timestamptz := greatest(p_after, pg_catalog.to_timestamp(p_floor_ms / 1000));
+begin
+  -- Before the search, which then sees the follower of a held row that has just ended.
+  if p_held <> '{}' then
+    select pg_catalog.min(created_at) into r_oldest_at
+    from :schema.inbox_waiting where id = any(p_held) and (wakes is not null or attempts = 0);
+  end if;
+  r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
+  select due_at into r_due_at from :schema.inbox_waiting
+  where consumer = p_consumer and due_at > v_after and due_at <= p_now
+    and (reason <> 'no-handler' or p_types is null or type = any(p_types))
+  order by due_at limit 1;
+  r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index) - r_entries;
+  r_oldest_at := least(r_oldest_at, r_due_at, p_now);
 end
 $function$;
 

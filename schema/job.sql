@@ -153,11 +153,11 @@ as $function$
   )
 $function$;
 
--- From 0060_job_suspects.sql
+-- From 0064_poll_floors.sql
 -- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones without
 -- counting the claim (src/contracts/store/rules/job-prefetch.ts). Looks for the lease of an earlier run only if the job has one.
 -- Returns a row for each claimed or parked job, and a last row without a job.
--- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
+-- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the searches for the next one have read.
 -- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
 --
 -- A function for the sake of its settings, which also hold in the functions that it calls: plans are made once, and stay right if the
@@ -187,6 +187,7 @@ declare
   v_until timestamptz;
   v_checked record;
   v_name text;
+  v_entries bigint := 0;
   v_due_at timestamptz;
   v_places integer[];
   v_allowed record;
@@ -219,6 +220,7 @@ begin
     p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, v_name, null), 'finish:' || v_name, null);
   end loop;
   for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
+    v_entries := v_entries - pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
     select pg_catalog.min(oldest.due_at), pg_catalog.array_agg(place) filter (where oldest.due_at <= v_now) into v_due_at, v_places
     from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place
     cross join lateral (
@@ -226,6 +228,7 @@ begin
       where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_ceiling
       order by job.due_at limit 1
     ) oldest;
+    v_entries := v_entries + pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
     r_limited_since := least(r_limited_since, v_due_at);
     v_room[v_of] := 0;
     v_opens_at[v_of] := v_due_at;
@@ -358,7 +361,7 @@ begin
     where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between p_floor and p_ceiling
     order by job.due_at limit 1
   ) waiting;
-  r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index) - r_entries;
+  r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index) - r_entries + v_entries;
   return next;
 end
 $function$;
@@ -1041,6 +1044,52 @@ begin
     update :schema.operation set state = 'processing' where id = p_id;
   end if;
   return :schema.job_end(p_id, p_token, 'rejected', p_outcome_version, p_outcome, p_retention_ms, p_by);
+end
+$function$;
+
+-- From 0064_poll_floors.sql
+-- The oldest due job of each kind and version, and a last row without a kind, which has the dead index entries that were read.
+-- A full look jumps through the index from one kind and version to the next. With p_floor_ms it asks only for the given ones,
+-- because a jump lands on the oldest entry.
+create or replace function :schema.job_overdue(p_floor_ms double precision, p_kind text[],
+    p_version integer[])
+  returns table(r_kind text, r_version integer, r_due_at timestamptz, r_entries bigint)
+  language plpgsql
+  set plan_cache_mode to 'force_generic_plan'
+  set enable_seqscan to 'off'
+  set enable_bitmapscan to 'off'
+  set enable_sort to 'off'
+  set jit to 'off'
+as $function$
+declare
+  v_index regclass := pg_catalog.to_regclass(pg_catalog.pg_typeof(null:: :schema.operation)::text || '_due');
+  v_entries bigint := pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
+  v_floor timestamptz := pg_catalog.to_timestamp(p_floor_ms / 1000);
+  v_now timestamptz := pg_catalog.clock_timestamp();
+begin
+  if v_floor is null then
+    select kind, kind_version, due_at into r_kind, r_version, r_due_at
+    from :schema.operation where due_at is not null
+    order by kind, kind_version, due_at limit 1;
+    while r_kind is not null loop
+      v_entries := v_entries + 1;
+      if r_due_at <= v_now then
+        return next;
+      end if;
+      select kind, kind_version, due_at into r_kind, r_version, r_due_at
+      from :schema.operation where due_at is not null and (kind, kind_version) > (r_kind, r_version)
+      order by kind, kind_version, due_at limit 1;
+    end loop;
+  else
+    return query
+      select sent.kind, sent.version, oldest.due_at, null::bigint
+      from unnest(p_kind, p_version) as sent (kind, version), lateral (
+        select job.due_at from :schema.operation job
+        where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between v_floor and v_now
+        order by job.due_at limit 1
+      ) oldest;
+  end if;
+  return query select null::text, null::integer, v_now, pg_catalog.pg_stat_get_xact_tuples_returned(v_index) - v_entries;
 end
 $function$;
 

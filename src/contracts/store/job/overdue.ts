@@ -16,6 +16,10 @@ export interface OverdueKind {
 }
 
 export interface Overdue {
-  /** One entry for each kind and version with due jobs. Reads one row for each kind and version, however many jobs wait. */
-  overdue(): Promise<readonly OverdueKind[]>
+  /**
+   * One entry for each kind and version with due jobs. Reads one row for each kind and version, however many jobs wait.
+   *
+   * @param mayOverlook - The caller keeps polling, so a kind that is costly to find may be left to a later call.
+   */
+  overdue(mayOverlook?: boolean): Promise<readonly OverdueKind[]>
 }

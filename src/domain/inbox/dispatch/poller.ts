@@ -73,6 +73,7 @@ export class Poller {
   #sharedLook: Promise<boolean> | undefined
   #nextPurgeMs: number
   #purgeFailures = 0
+  #purgedUntil: string | undefined
   #isBusy = false
   /** When a look at all rows last found nothing, by the monotonic clock. */
   #foundNothingMs = Number.NEGATIVE_INFINITY
@@ -94,10 +95,10 @@ export class Poller {
   }
 
   /** Claims due rows. @returns how many, or undefined if the store was not asked or did not answer. */
-  async claimNow(): Promise<number | undefined> {
+  async claimNow(mayOverlook = false): Promise<number | undefined> {
     // A look that began before this call may have missed a row.
     if (this.#claiming !== undefined) await this.#claiming
-    this.#claiming ??= this.#claim().finally(() => {
+    this.#claiming ??= this.#claim(mayOverlook).finally(() => {
       this.#claiming = undefined
     })
     return await this.#claiming
@@ -107,7 +108,7 @@ export class Poller {
     const { store, loop, holder } = this.#host
     const shared = store.dueConsumers && SharedPoll.of(store, this.#settings.pollMs, store.dueConsumers.bind(store))
     while (!loop.signal.aborted) {
-      const claimed = await this.claimNow()
+      const claimed = await this.claimNow(true)
       if (performance.now() >= this.#nextPurgeMs && !loop.signal.aborted) await this.purgeNow()
       // The shared look shows the start of a pause, but not its end.
       if (this.#host.pause?.isOn() === true) await loop.wake.sleep(withJitter(this.#settings.pollMs))
@@ -130,13 +131,13 @@ export class Poller {
     } while (performance.now() < this.#nextPurgeMs)
   }
 
-  async #claim(): Promise<number | undefined> {
+  async #claim(mayOverlook: boolean): Promise<number | undefined> {
     const { holder, storeFailed } = this.#host
     const wasPaused = this.#host.pause?.isOn() === true
     const options = wasPaused ? this.#host.pause?.emptyClaim() : holder.nextClaim()
     if (options === undefined) return undefined
     const askedAtMs = performance.now()
-    const due = await this.#claimRows(options)
+    const due = await this.#claimRows({ ...options, mayOverlook })
       .then(async (all) => ({ ...all, claimed: (await this.#host.readable?.(all.claimed)) ?? all.claimed }))
       .catch(storeFailed)
     if (due === undefined) return undefined
@@ -144,7 +145,7 @@ export class Poller {
     const isPaused = due.paused === true
     if (isPaused !== wasPaused) this.#host.pause?.set(isPaused)
     holder.addClaimed(due, askedAtMs)
-    return wasPaused && !isPaused ? await this.#claim() : due.claimed.length
+    return wasPaused && !isPaused ? await this.#claim(mayOverlook) : due.claimed.length
   }
 
   /**
@@ -190,7 +191,8 @@ export class Poller {
     const { store, purged, storeFailed } = this.#host
     const { graceMs, purgeEveryMs, purgeMax } = this.#settings
     try {
-      const { removed, after } = await store.purgeMarks({ graceMs, limit: purgeMax })
+      const { removed, after } = await store.purgeMarks({ graceMs, limit: purgeMax, after: this.#purgedUntil })
+      this.#purgedUntil = after
       if (removed > 0) purged(removed)
       this.#purgeFailures = 0
       // If marks are left, the next poll goes on with them.

@@ -54,7 +54,8 @@ export class RowClaims<Tx> implements ClaimHolder {
     const limit = Math.max(0, this.#settings.concurrency - (this.prefetch ?? this.#queue).claimCount)
     const ahead = this.prefetch?.request(running)
     if (limit === 0 && ahead === undefined) return undefined
-    return { ...this.#filter(), limit, ...(this.prefetch && { checks: true, ahead }) }
+    const held = [...this.claims(), ...(this.prefetch?.returning ?? [])].map(({ id }) => id)
+    return { ...this.#filter(), limit, held, ...(this.prefetch && { checks: true, ahead }) }
   }
 
   emptyClaim(): ClaimDueOptions {

@@ -5,7 +5,7 @@
 select paused, suspects, passed, checked, (claimed).id, (claimed).consumer, (claimed).source, (claimed).message_id,
   (claimed).fingerprint, (claimed).reason, (claimed).attempts, (claimed).override, (claimed).queue, (claimed).topic,
   (claimed).type, (claimed).content_type, (claimed).ordering_key, extract(epoch from (claimed).sent_at) * 1000 as sent_at_ms,
-  (claimed).transport, (claimed).body, (claimed).seq
+  (claimed).transport, (claimed).body, (claimed).seq, entries::float8, extract(epoch from oldest_at) * 1000 as oldest_at_ms
 from (
   select exists (
     select from :schema.control where part = 'consumer' and name = :consumer::text and paused_until > pg_catalog.now()
@@ -13,5 +13,5 @@ from (
 ) control, :schema.inbox_claim_next(
   :consumer::text, :owner::uuid, :leaseMs::bigint, case when paused then 0 else :limit::int end,
   :among::int, :bytesMax::bigint, :perKey::int,
-  :counted::int, :except::uuid[], :types::text[], :mayPass::boolean
+  :counted::int, :except::uuid[], :types::text[], :mayPass::boolean, :floorAtMs::float8, :held::uuid[]
 );

@@ -86,34 +86,32 @@ select :schema.inbox_claim(
 -- name: inbox.claim_due
 -- 0024_inbox_sleep.sql explains the answer. If it claims nothing, it returns one row with a null id.
 select paused, r_suspects as suspects, r_more as more, id, consumer, source, message_id, fingerprint, reason, attempts, override,
-  queue, topic, type, content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq
+  queue, topic, type, content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq,
+  r_entries::float8 as entries, extract(epoch from r_oldest_at) * 1000 as oldest_at_ms
 from (
-  select paused, r_suspects, r_more, (r_claimed).*
+  select paused, r_suspects, r_more, r_entries, r_oldest_at, (r_claimed).*
   from (
     select exists (
       select from :schema.control where part = 'consumer' and name = :consumer::text and paused_until > pg_catalog.now()
     ) as paused offset 0
   ) control, :schema.inbox_claim_due(
     :consumer::text, :owner::uuid, :leaseMs::bigint, case when paused then 0 else :limit::int end,
-    :except::uuid[], :types::text[], :headsOnly::boolean, :sleepMax::int
+    :except::uuid[], :types::text[], :headsOnly::boolean, :sleepMax::int, :floorAtMs::float8, :held::uuid[]
   )
 ) claimed;
 
 -- name: inbox.due_consumers
 -- prepared: no
 -- Rows that sleep count too, because a claim may wake or take them.
--- On a standby, or in another environment (../admin/move/move.sql), all are returned, so that their claims report the error.
-select given.consumer
-from unnest(:consumers::text[]) as given(consumer)
-where pg_catalog.current_setting('transaction_read_only') = 'on' or :environment::text is not null and :environment::text is distinct from (
-  select position::json #>> '{}' from :schema.progress where id = '00000000-0000-0000-0000-000000000000'
-) or (
-  select waiting.due_at from :schema.inbox_waiting waiting
-  where waiting.consumer = given.consumer
-  order by waiting.due_at limit 1
-) <= pg_catalog.clock_timestamp() or given.consumer = any(array(
-  select name from :schema.control where part = 'consumer' and paused_until > pg_catalog.now()
-));
+-- On a standby, or in another environment (../admin/move/move.sql), all are due, so that their claims report the error.
+select given.consumer, r_entries::float8 as entries, extract(epoch from r_oldest_at) * 1000 as oldest_at_ms,
+  pg_catalog.current_setting('transaction_read_only') = 'on' or :environment::text is not null and :environment::text is distinct from (
+    select position::json #>> '{}' from :schema.progress where id = '00000000-0000-0000-0000-000000000000'
+  ) or r_due_at is not null or given.consumer = any(array(
+    select name from :schema.control where part = 'consumer' and paused_until > pg_catalog.now()
+  )) as is_due
+from unnest(:consumers::text[], :floorsAtMs::float8[]) as given(consumer, floor_at_ms),
+  :schema.inbox_front(given.consumer, null, '-infinity', pg_catalog.clock_timestamp(), floor_at_ms, null);
 
 -- name: inbox.claim_suspect
 -- prepared: no

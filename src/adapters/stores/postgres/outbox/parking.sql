@@ -123,7 +123,8 @@ select (select pg_catalog.count(*) from held)::int as held,
 -- prepared: no
 -- Only the lowest row of a key can be due (SC28). The outer join returns `next_in_ms` even if no row is.
 -- An index can use the clock only through a subquery.
-select page.*, (
+with front as materialized (select * from :schema.outbox_parked_front(:lane::smallint, :floorAtMs::float8))
+select page.*, r_entries::float8 as entries, extract(epoch from r_oldest_at) * 1000 as oldest_at_ms, (
   select pg_catalog.ceil(pg_catalog.date_part('epoch', next_at - pg_catalog.clock_timestamp()) * 1000)::bigint
   from :schema.outbox_parked
   where lane = :lane::smallint and next_at > (select pg_catalog.clock_timestamp())
@@ -131,7 +132,7 @@ select page.*, (
   order by next_at
   limit 1
 )::text as next_in_ms, extract(epoch from pg_catalog.pg_postmaster_start_time())::text as server
-from (select 1) one
+from front
 left join (
   select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, 'text') as encoding,
     nullif(content_type, 'application/json') as content_type, nullif(headers, '{}') as headers,
@@ -143,7 +144,7 @@ left join (
     select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at,
       attempts, next_at as due
     from :schema.outbox_parked parked
-    where lane = :lane::smallint and next_at <= (select pg_catalog.clock_timestamp())
+    where lane = :lane::smallint and next_at between (select r_oldest_at from front) and (select pg_catalog.clock_timestamp())
       and (next_at is not null or -1 in (select lane from pg_catalog.generate_series(1, 100000)))
       and not seq <@ :inFlight::pg_catalog.int8multirange
       and not exists (

@@ -119,7 +119,6 @@ test('statements of outbox and inbox find their rows by key, also after an ANALY
   expect(wide).toMatchInlineSnapshot(`
     {
       "inbox.claim_suspect": "inbox_waiting_due",
-      "inbox.due_consumers": "inbox_waiting_due",
       "inbox.hasten": "inbox_waiting_due",
       "inbox.list_waiting": "inbox_waiting_oldest",
       "inbox.set_aside": "inbox_waiting_due, inbox_waiting_unhandled",
