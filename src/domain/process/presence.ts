@@ -12,7 +12,7 @@ import { backgroundPause } from '../../shared/fake-timer-safe-waits.ts'
 import { bounded } from '../../shared/waiting.ts'
 import { KEEP_MS } from './read.ts'
 
-/** Sets the names of `holder`. Never rejects, and does not wait long for a silent database. */
+/** Sets the names of `holder`. Never rejects. Without names it does not wait long for a silent database, because it is part of a stop. */
 export type Announce = (holder: object, names: readonly string[]) => Promise<void>
 export type Present = { readonly id: string; readonly atMs: number; readonly names: readonly string[] }
 
@@ -41,7 +41,7 @@ export function presence(store: Store<unknown>, format: 'relay' | 'schedules', l
     else held.delete(holder)
     // Thousands of schedules may start at once, so they share a write.
     if (!isQueued) queue()
-    await bounded(last, WAIT_MS)
+    await (names.length > 0 ? last : bounded(last, WAIT_MS))
   }
 }
 
