@@ -1,5 +1,8 @@
 /** What `restored` and the timeline of a job in doubt say to the operator. */
+import { randomUUID } from 'node:crypto'
+import pg from 'pg'
 import { expect, test } from 'vitest'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type JobMessage } from '../../../src/index.ts'
 import { onPostgres, UNTIL } from '../../support/scenes/list.ts'
 
@@ -61,4 +64,16 @@ test('list and show print no provider key that the lost call may not have had', 
       expect(out).not.toContain(rows[0].key)
     }
   }
+
+  const reader = `reader_${randomUUID().slice(0, 8)}`
+  const { rows: columns } = await pool.query(`select table_name, string_agg(quote_ident(column_name), ',') as names
+    from information_schema.columns where table_schema = 'effectively_once' and table_name in ('operation', 'step')
+      and column_name not in ('payload', 'result') group by 1`)
+  await pool.query(`create role ${reader}; grant usage on schema effectively_once to ${reader}`)
+  for (const { table_name, names } of columns)
+    await pool.query(`grant select (${names}) on effectively_once.${table_name} to ${reader}`)
+  const restricted = new pg.Pool({ connectionString: pool.options.connectionString, options: `-c role=${reader}` })
+  context.onTestFinished(() => restricted.end())
+  const listed = await postgres(restricted).jobs.list({ states: ['unknown'], limit: 1 })
+  expect(listed).toMatchObject([{ unknownEffects: [{ name: 'send', providerKey: '' }] }])
 })
