@@ -30,13 +30,15 @@ $function$;
 -- Whether rows may still arrive: a restore builds the indexes after it has loaded the rows.
 create or replace function :schema.copy_is_loading()
   returns boolean
-  language sql
+  language plpgsql
   stable
 as $function$
-  select exists (
+begin
+  return exists (
     select from pg_catalog.pg_class
     where oid in (':schema.progress'::regclass, ':schema.operation'::regclass, ':schema.outbox'::regclass, ':schema.inbox_waiting'::regclass)
-      and (not relhasindex or oid in (select srrelid from pg_catalog.pg_subscription_rel)))
+      and (not relhasindex or oid in (select srrelid from pg_catalog.pg_subscription_rel)));
+end
 $function$;
 
 -- From 0063_copies.sql

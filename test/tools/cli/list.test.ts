@@ -4,6 +4,7 @@ import type pg from 'pg'
 import { expect, test, vi } from 'vitest'
 import { GROUP_STEPS } from '../../../src/admin/inspection/advice.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
+import { BECOME_COPY } from '../../support/database.ts'
 import { hanging, onPostgres, type Scene, UNTIL } from '../../support/scenes/list.ts'
 
 const NOW = ['--still-ms', '0']
@@ -44,11 +45,12 @@ test.concurrent('list names a copied database, and the transaction that holds ev
   await client.query('begin')
   await once.in(client).outbox.add({ topic: 'sent', payload: null })
   expect((await cli('list', ...NOW)).out).toMatch(new RegExp(`^left-open +${pid} `, 'm'))
-  await client.query('update effectively_once.outbox_lane set system_identifier = 1')
+  await client.query('update effectively_once.outbox_lane set deaths = 0')
   const blocked = store.outbox.acquire(0, crypto.randomUUID(), 1_000)
   await vi.waitFor(async () => expect((await cli('list', ...NOW)).out).toContain(`\nblocking  ${pid} `), UNTIL)
   await client.query('commit')
   await blocked
+  await client.query(BECOME_COPY)
   expect((await cli('list', ...NOW)).out).toMatch(/^other-cluster +1 .* paid .*effectively-once adopt/ms)
 })
 

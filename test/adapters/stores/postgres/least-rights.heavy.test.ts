@@ -189,15 +189,24 @@ test('the read-only role counts stuck work', async () => {
   ])
 })
 
-test("the read-only role can write no table, and call no function that writes with its owner's rights", async () => {
+test("the read-only role can write no table, also not through a function that has its owner's rights", async () => {
   const { rows } = await pools.read.query(
     `select relname as name from pg_class where relnamespace = 'effectively_once'::regnamespace
        and (has_any_column_privilege(oid, 'insert, update') or has_table_privilege(oid, 'delete, truncate'))
      union all
      select proname from pg_proc where pronamespace = 'effectively_once'::regnamespace
-       and prosecdef and has_function_privilege(oid, 'execute')`,
+       and prosecdef and has_function_privilege(oid, 'execute')
+     order by 1`,
   )
-  expect(rows).toEqual([{ name: 'has_sequence_behind' }])
+  const reading = ['has_sequence_behind', 'server_is_checked', 'server_now']
+  const guarded = ['origin_renew', 'server_check', 'server_raise', 'server_see']
+  expect(rows.map(({ name }) => name)).toEqual([...reading, ...guarded].sort())
+  for (const call of ['server_see()', 'server_check(null, false)', 'server_raise(null, null, null, null, null, false)'])
+    await expect(pools.read.query(`select effectively_once.${call}`), call).rejects.toMatchObject(DENIED)
+  const origin = `effectively_once.progress where name = 'origin'`
+  await pools.root.query(`delete from ${origin}`)
+  await pools.read.query('select effectively_once.origin_renew()')
+  expect((await pools.root.query(`select from ${origin}`)).rowCount).toBe(0)
 })
 
 test('list shows the read-only role the same work as the application, without keys and error texts', async () => {

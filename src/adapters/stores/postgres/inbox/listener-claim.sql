@@ -9,7 +9,7 @@ select paused, suspects, passed, checked, (claimed).id, (claimed).consumer, (cla
 from (
   select exists (
     select from :schema.control where part = 'consumer' and name = :consumer::text and paused_until > pg_catalog.now()
-  ) as paused offset 0
+  ) as paused where :schema.refuse_copy() offset 0
 ) control, :schema.inbox_claim_next(
   :consumer::text, :owner::uuid, :leaseMs::bigint, case when paused then 0 else :limit::int end,
   :among::int, :bytesMax::bigint, :perKey::int,

@@ -93,7 +93,7 @@ from (
   from (
     select exists (
       select from :schema.control where part = 'consumer' and name = :consumer::text and paused_until > pg_catalog.now()
-    ) as paused offset 0
+    ) as paused where :schema.refuse_copy() offset 0
   ) control, :schema.inbox_claim_due(
     :consumer::text, :owner::uuid, :leaseMs::bigint, case when paused then 0 else :limit::int end,
     :except::uuid[], :types::text[], :headsOnly::boolean, :sleepMax::int, :floorAtMs::float8, :held::uuid[]

@@ -113,7 +113,8 @@ with recursive kinds as (
         select from :schema.control
         where part = 'kind' and backlog.kind in (name, 'finish:' || name) and next_at > pg_catalog.now() - interval '3 seconds'))
 )
-select ranked.state, ranked.kind as name, ranked.kind_version as version, count, groups, effect, provider_key,
+select case when ranked.state = 'no-worker' and (select :schema.copy_waits()) then 'other-cluster' else ranked.state end as state,
+  ranked.kind as name, ranked.kind_version as version, count, groups, effect, provider_key,
   job.id, scope, payload, failures + claims as attempts, reason as last_error,
   case when lease_until is null then extract(epoch from due_at - pg_catalog.now()) * 1000 end as due_in_ms,
   extract(epoch from pg_catalog.now() - coalesce(first_attempt_at, since)) * 1000 as oldest_ms
@@ -177,7 +178,7 @@ with parked as not materialized (
   group by lane, topic
 ), grouped as (
   select coalesce(state, case
-      when system_identifier <> (select :schema.cluster_id()) then 'other-cluster'
+      when (select :schema.copy_waits()) then 'other-cluster'
       when lease_until > pg_catalog.now() then 'relay-stalled'
       else 'no-relay'
     end) as state,
@@ -264,7 +265,7 @@ with recursive consumers as (
       when blocker < seq and reason <> 'failed' and not held then 'key-stopped'
       when created_at > (select since from still) then null
       when due_at <= (select since from still) and consumer <> all(array(select distinct consumer from waiting where held))
-        then 'no-consumer'
+        then case when (select :schema.copy_waits()) then 'other-cluster' else 'no-consumer' end
       when reason = 'failed' then 'handler-fails'
       when held then 'handler-hangs'
     end as state
@@ -317,8 +318,8 @@ cross join lateral (
 -- name: inspection.transactions
 -- prepared: no
 -- Sessions that block a user of our tables, hang in a handler, are idle with uncommitted events, or have held back vacuum
--- for an hour; and a database that refuses writes. A gate leaves an exclusive advisory lock: of one number (objsubid 1) for
--- an operation, of two for a message. A migration holds such a lock too.
+-- for an hour; and a database that is a copy or refuses writes. A gate leaves an exclusive advisory lock: of one number
+-- (objsubid 1) for an operation, of two for a message. A migration holds such a lock too.
 -- Every role may read pg_locks. The times of another role's session are null without pg_read_all_stats.
 -- The text of a query may contain data, so it is not read.
 with ours as (
@@ -362,6 +363,8 @@ with ours as (
   where state is not null
 )
 select state, pid::text as id, 1 as count, groups, name, oldest_ms from ranked where place <= :limit::int
+union all
+select 'other-cluster', pg_catalog.current_database()::text, 1, 1, 'a dump or logical replication', 0 where :schema.copy_waits()
 union all
 select 'read-only', pg_catalog.current_database()::text, 1, 1,
   case when pg_catalog.pg_is_in_recovery() then 'the server is a standby' else name || ' is on (source: ' || source || ')' end, 0
