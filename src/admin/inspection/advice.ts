@@ -57,7 +57,7 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
     'A relay holds these events but publishes none: its broker is away, a transaction blocks it, or it has just died. Read its log',
   ],
   'other-cluster': [
-    'This database is a copy, so its jobs, schedules and messages wait. If the original still runs, see reset-copy --help. If this one replaces it',
+    'This database is a copy, so its jobs, schedules and messages wait. If the original still runs, see reset-copy --help. After the restore of an older backup, follow docs/operate/restore.md. If this one replaces the original with every commit',
     actCommand('adopt'),
   ],
   'no-queue': [
@@ -97,7 +97,7 @@ export const GROUP_STEPS: Record<Exclude<StandstillState, EntryState>, NextStep>
 }
 
 const COPY_ON_MONGO =
-  'This database was restored or copied. If the original still publishes, run no relay here. If this one replaces it'
+  'This database was restored or copied. If the original still publishes, run no relay here. After the restore of an older backup, follow docs/operate/restore.md. If this one replaces the original with every commit'
 
 export const GROUP_STEPS_ON_MONGO: typeof GROUP_STEPS = {
   ...GROUP_STEPS,
@@ -109,7 +109,8 @@ export function lossStep(from = 'FROM', to = 'TO', possible = false): NextStep {
     ? 'A standby was promoted, and no process could tell whether it had the commits of this window. Nothing is stopped. If it had them all, accept this entry. Otherwise, calls may have repeated, and so may serial ids'
     : 'A fail-over or a restore has taken back the commits of this window. The calls that may have been made in it are put in doubt, but new rows can get the serial ids of lost ones'
   return [
-    `${cause}. Follow all steps of docs/operate/restore.md, with the window from ${from} to ${to}. The next command repairs nothing: run it only after the last step, to accept the loss`,
+    `${cause}. Follow all steps of docs/operate/restore.md, with the window from ${from} to ${to}. The first command skips your sequences, also while processes run. The second repairs nothing: run it only after the last step, to accept the loss`,
+    actCommand('restored --skip-sequences 1000000 --confirm'),
     actCommand(`account --lost-until ${to}`),
   ]
 }

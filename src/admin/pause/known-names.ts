@@ -22,6 +22,8 @@ export async function knownNames(engine: Engine<unknown>, part: Pausable['part']
       async () =>
         [...horizons.stated.values()].map(({ entryPoint }) => ({ name: /^Job "(.+)"$/.exec(entryPoint)?.[1] ?? '' })),
       async () => (await (await store.jobPages?.())?.queues())?.queues.map(({ kind }) => ({ name: kind })),
+      async () =>
+        (await store.jobs.list({ states: ['unknown'], limit: 100 })).map(({ kind }) => ({ name: kind ?? '' })),
       () => reported('worker'),
     ],
     listener: [async () => (await readSubscriptions(engine)).stored?.listeners],

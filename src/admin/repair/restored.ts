@@ -11,14 +11,18 @@ import { nowOf } from '../../domain/operation/optional-store-methods.ts'
 import { lostTicks } from '../../domain/schedule/lost-ticks.ts'
 import { describe, refuseUnknownOptions } from '../../shared/options.ts'
 import { checkAct, flagOf } from '../actor-and-reason.ts'
+import { lostCommitFindings } from '../inspection/lost-commits.ts'
 import { periodOf } from '../period.ts'
 
 export interface RestoredOptions extends Act {
-  /** The time to which the database was restored, in milliseconds since 1970. If unsure, choose an earlier one. */
-  readonly fromMs: number
+  /**
+   * The time to which the database was restored, in milliseconds since 1970. If unsure, choose an earlier one. While a loss is listed,
+   * a call without `fromMs` and `toMs` only skips the sequences, and processes may run.
+   */
+  readonly fromMs?: number | undefined
   /** When the last process of the lost database stopped. If unsure, choose a later time. */
-  readonly toMs: number
-  /** Each sequence of the application skips so many numbers, but at most half of those that it has left. Default 0. */
+  readonly toMs?: number | undefined
+  /** Each sequence skips so many numbers, but at most half of those that it has left. `confirm` needs it if there is one; it may be 0. */
   readonly skipSequences?: number | undefined
   /** Sequences that skip nothing, by their names in the plan. */
   readonly keepSequences?: readonly string[] | undefined
@@ -34,16 +38,17 @@ const CLOCK_MS = 60_000
 export async function restored(store: Store<unknown>, options: RestoredOptions): Promise<RestorePlan> {
   checkAct(options)
   refuseUnknownOptions(WHERE, options, OPTIONS)
-  const { actor, reason, fromMs, toMs, skipSequences = 0, keepSequences = [] } = options
-  if (fromMs === undefined || toMs === undefined) throw new TypeError(`${WHERE} needs fromMs and toMs`)
-  const window = periodOf(WHERE, { fromMs, toMs })
-  if (toMs > nowOf(store) + CLOCK_MS) throw new TypeError(`${WHERE}: the window must not end in the future`)
-  if (!Number.isSafeInteger(skipSequences) || skipSequences < 0)
+  const { actor, reason, fromMs, toMs, skipSequences, keepSequences = [] } = options
+  const window = fromMs === undefined || toMs === undefined ? undefined : periodOf(WHERE, { fromMs, toMs })
+  if (window === undefined && ((fromMs ?? toMs) !== undefined || (await lostCommitFindings(store)).length === 0))
+    throw new TypeError(`${WHERE} needs fromMs and toMs (--from and --to), unless a loss is listed`)
+  if ((toMs ?? 0) > nowOf(store) + CLOCK_MS) throw new TypeError(`${WHERE}: the window must not end in the future`)
+  if (skipSequences !== undefined && (!Number.isSafeInteger(skipSequences) || skipSequences < 0))
     throw new TypeError(`${WHERE} skipSequences takes a count of numbers, got ${describe(skipSequences)}`)
   if (!Array.isArray(keepSequences)) throw new TypeError(`${WHERE} keepSequences takes a list of names`)
   const confirm = flagOf('confirm', options.confirm)
   const prepare = store.moves?.restored?.bind(store.moves) ?? store.restored
   if (prepare === undefined) throw new TypeError(`${WHERE} needs PostgreSQL or MongoDB, not the store ${store.name}`)
-  const tickIds = await lostTicks(store, window)
+  const tickIds = window === undefined ? [] : await lostTicks(store, window)
   return await prepare({ actor, reason }, { window, tickIds, skipSequences, keepSequences, confirm })
 }

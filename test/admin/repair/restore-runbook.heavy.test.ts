@@ -47,12 +47,19 @@ function shop<Tx>(databases: Databases<Tx>, url: string, charges: Charge[]) {
       })
     },
   })
+  const mails: string[] = []
+  const mail = once.define('order.mail', {
+    key: (name: string) => name,
+    handler: (op, name) =>
+      op.effect('send', { request: name, delivery: 'at-most-once', call: () => ({ id: `m_${mails.push(name)}` }) }),
+  })
   const order = (name: string, delivery: Order['delivery']) =>
     once.transaction({ scope: 'shop', key: name, payload: null }, async ({ tx }) => {
       await pay.add({ id: await database.insertOrder(tx, name), name, delivery })
     })
-  const stop = () => once.close().then(() => database.close())
-  return { once, database, order, stop, work: () => once.work({ forMs: 10_000 }) }
+  let stopping: Promise<void> | undefined
+  const stop = () => (stopping ??= once.close().then(() => database.close()))
+  return { once, database, order, mail, mails, stop, work: () => once.work({ forMs: 10_000 }) }
 }
 
 async function commandsOfPage(): Promise<string[][]> {
@@ -61,15 +68,13 @@ async function commandsOfPage(): Promise<string[][]> {
   return lines.map((line) => (line.match(/'[^']*'|\S+/g) ?? []).map((word) => word.replace(/^['"]|['"]$/g, '')))
 }
 
-describe('PostgreSQL', () => runbookTests(onPostgres))
-describe.skipIf(sharedMongo === undefined)('MongoDB', () => runbookTests(onMongo(sharedMongo)))
+describe('a shop that follows the runbook charges each order once, and finds the payment of a lost order', () => {
+  test('on PostgreSQL', () => followRunbook(onPostgres))
+  test('on PostgreSQL, after its processes have run', () => followRunbook(onPostgres, true))
+  test.skipIf(sharedMongo === undefined)('on MongoDB', () => followRunbook(onMongo(sharedMongo)))
+})
 
-function runbookTests<Tx>(databases: Databases<Tx>): void {
-  test('a shop that follows the runbook charges each order once, and finds the payment of a lost order', () =>
-    followRunbook(databases))
-}
-
-async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
+async function followRunbook<Tx>(databases: Databases<Tx>, hasRun = false): Promise<void> {
   const [oldUrl, backUp] = await databases.createWithBackup()
   const cwd = await mkdtemp(join(tmpdir(), 'effectively-once-runbook-'))
   onTestFinished(() => rm(cwd, { recursive: true }))
@@ -79,6 +84,7 @@ async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
   await before.order('keyed', 'keyed')
   await before.order('unpaid', 'at-most-once')
   const [paidId, , unpaidId] = (await before.once.admin.unfinished({ states: ['processing'] })).map(({ id }) => id)
+  for (const name of ['ann', 'bob']) await before.mail.add(name)
   const from = new Date().toISOString()
   const restore = await backUp()
   await before.once.admin.cancel({ id: unpaidId ?? '' }, ACT)
@@ -87,7 +93,6 @@ async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
   await before.order('by webhook', 'at-most-once')
   await before.work()
 
-  // Steps 1 and 2.
   await before.stop()
   const url = await restore()
   const chargeOf = (name: string) => charges.find((charge) => charge.name === name)?.id ?? ''
@@ -111,25 +116,36 @@ async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
     return lines.join('\n')
   }
 
-  // Steps 3 and 4.
-  await next('migrate')
-  expect(await next('restored')).toMatch(
-    new RegExp(`3 unfinished: order.pay.*${databases.skips(0)}.*Nothing was changed`, 's'),
-  )
-  expect(await next('restored')).toMatch(new RegExp(`${databases.skips(1_000_000)}.*steps remain.*compare FILE`, 's'))
+  // Step 1.
+  const skipped = databases.skips(1_000_000)
+  if (hasRun) {
+    const running = shop(databases, url, charges)
+    onTestFinished(running.stop)
+    await running.once.work()
+    await expect.poll(() => running.once.admin.unfinished(), { timeout: 30_000 }).toHaveLength(4)
+    const [{ loss } = {}] = (await running.once.admin.standstills()).findings ?? []
+    Object.assign(values, { $FROM: loss?.from, $TO: loss?.to })
+    expect(await next('restored')).toMatch(new RegExp(`puts no call in doubt.*${skipped}.*Done`, 's'))
+    commands.splice(0, 2)
+    await running.stop()
+  } else {
+    commands.shift()
+    await next('migrate')
+    expect(await next('restored')).toMatch(new RegExp(`3 unfinished: order.pay.*${skipped}.*Done`, 's'))
+  }
   await databases.raiseCounters?.(url)
 
-  // Step 5.
+  // Step 2.
   await next('pause')
   const paused = shop(databases, url, charges)
   await paused.order('by webhook', 'at-most-once')
   await paused.work()
   await paused.stop()
   await databases.idle?.(url)
-  expect(await next('restored')).toContain('4 unfinished')
+  expect(await next('restored')).toContain(`${hasRun ? 3 : 4} unfinished: order.pay`)
   await next('resume')
 
-  // Step 6.
+  // Step 3.
   const after = shop(databases, url, charges)
   onTestFinished(after.stop)
   await after.order('new', 'keyed')
@@ -137,6 +153,8 @@ async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
   expect(await next('list')).toContain(paidId)
   expect(await next('show')).toContain('may have run in the window')
   await next('resolve')
+  await next('resolve')
+  expect(await next('resolve')).toContain('--confirm 2')
   await next('resolve')
   const [byWebhook] = await after.once.admin.unfinished({ states: ['unknown'] })
   const proof = found({ id: chargeOf('by webhook') })
@@ -147,8 +165,10 @@ async function followRunbook<Tx>(databases: Databases<Tx>): Promise<void> {
   expect(await after.database.orders()).toEqual(names.map((name) => ({ name, charge: chargeOf(name) })))
   expect(charges.map(({ name }) => name).sort()).toEqual([...names, 'lost'].sort())
 
-  // Step 7.
-  expect(await next('list')).toContain('Nothing matches')
+  expect(after.mails).toEqual([])
+  expect(await after.once.admin.unfinished({ states: ['processing', 'unknown', 'parked'] })).toEqual([])
+
+  // Step 4.
   const statement = ['id,amount,currency,created', ...charges.map(({ id, at }) => `${id},42.00,EUR,${at}`)]
   await writeFile(join(cwd, 'statement.csv'), statement.join('\n'))
   const report = await next('compare', 3)

@@ -109,6 +109,23 @@ export function restoredTests(open: () => Promise<Database>): void {
     expect([calls, await states()]).toEqual([['charge'], ['pay succeeded']])
   })
 
+  test('a further run with the same window keeps what a person has decided since, and takes in new jobs', async () => {
+    const { database, once, calls, send, states, drain } = await scene()
+    const pay = once.define('pay', { key: (name: string) => name, handler: (op: Op, name) => send(op, name) })
+    const window = { ...lost(), confirm: true }
+    await pay.add('decided')
+    await once.admin.restored(window)
+    await drain()
+    const id = (await once.admin.unfinished())[0]?.id ?? ''
+    await once.admin.resolve({ id, effect: 'decided' }, notApplied(), ACT)
+    await once.admin.redrive({ id }, ACT)
+    await pay.add('replayed')
+    await database.forgetSessions?.()
+    expect(await once.admin.restored(window)).toMatchObject({ answer: 'restored' })
+    await drain()
+    expect([calls, await states()]).toEqual([['decided'], ['pay succeeded', 'pay unknown']])
+  })
+
   test('after a second restore, a key has the age of the first window', async () => {
     const { once, calls, send, restore, drain } = await scene()
     await once.define('pay', { key: () => 'order', handler: (op: Op) => send(op, 'charge', 'keyed') }).add(null)

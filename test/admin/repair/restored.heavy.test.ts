@@ -122,7 +122,7 @@ describe('PostgreSQL', () => {
     const skip = { skipSequences: 1_000_000, keepSequences: ['public.orders_invoice_seq'] }
     expect(await once.admin.restored({ ...lost(), ...skip })).toMatchObject({ answer: 'planned' })
     expect(await once.admin.audit()).toEqual([])
-    await once.admin.restored({ ...lost(), confirm: true })
+    await once.admin.restored({ ...lost(), skipSequences: 0, confirm: true })
     expect(await next()).toEqual([2, 2, 1, -1, 1])
     const { sequences } = await once.admin.restored({ ...lost(), ...skip, confirm: true })
     expect(sequences).toHaveLength(4)

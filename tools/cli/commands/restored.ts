@@ -14,8 +14,8 @@ import { flattened, paragraphs } from '../table.ts'
 import { wholeNumber } from '../whole-number.ts'
 
 interface RestoredFlags extends ActFlags {
-  readonly from: number
-  readonly to: number
+  readonly from?: number
+  readonly to?: number
   readonly skipSequences?: number
   readonly keepSequence?: readonly string[]
   readonly confirm?: boolean
@@ -24,7 +24,7 @@ interface RestoredFlags extends ActFlags {
 const ENDS = {
   planned: 'Nothing was changed. Add --confirm to carry out this plan.',
   inUse:
-    'Nothing was changed, because a relay, worker or consumer uses this database. Stop all processes, and try again after the lease (30 seconds by default).',
+    'Nothing was changed, because a relay, worker or consumer uses this database. Stop all processes, and try again after the lease (30 seconds by default). If `list` shows this loss as certain, the processes put its calls in doubt: leave out --from and --to, and only the sequences skip.',
   busy: 'The command did not finish, because other transactions held locks. Run it again before you start any process.',
 }
 
@@ -32,13 +32,9 @@ export function restored(program: Command, io: CliIo): void {
   const what = 'after a restore to an earlier time: keep jobs from repeating the calls of the lost window'
   const time = (text: string) => instant(text)
   actOptions(program.command('restored').description(what))
-    .requiredOption(
-      '--from <time>',
-      'the time to which the database was restored, in UTC unless it has an offset',
-      time,
-    )
-    .requiredOption('--to <time>', 'when the last process of the lost database stopped', time)
-    .option('--skip-sequences <count>', 'each of your sequences skips so many numbers', wholeNumber)
+    .option('--from <time>', 'the time to which the database was restored, in UTC unless it has an offset', time)
+    .option('--to <time>', 'when the last process of the lost database stopped', time)
+    .option('--skip-sequences <count>', 'each sequence skips so many numbers; without a window, only that', wholeNumber)
     .option('--keep-sequence <name...>', 'these sequences skip nothing')
     .option('--confirm', 'carry out the plan; without it, nothing is changed')
     .action(async (flags: RestoredFlags) => {
@@ -52,7 +48,7 @@ export function restored(program: Command, io: CliIo): void {
 
 function textOf({ answer, operations, messages, ticks, sequences }: RestorePlan, flags: RestoredFlags): string {
   if (answer === 'busy') return ENDS.busy
-  const [from, to] = [flags.from, flags.to].map((ms) => new Date(ms).toISOString())
+  const [from, to] = [flags.from, flags.to].map((ms) => new Date(ms ?? 0).toISOString())
   const doubted = [
     `The calls of this work may have been made from ${from} to ${to}, and count as in doubt:`,
     ...operations.map(({ kind, count }) => `  ${count} unfinished: ${flattened(kind ?? 'requests and once.run')}`),
@@ -61,22 +57,19 @@ function textOf({ answer, operations, messages, ticks, sequences }: RestorePlan,
     'A keyed call repeats while a key of that age lives. Otherwise reconcile or you decide. An at-least-once call repeats.',
     'Processes of release 0.5.0 or earlier cannot run this work: they fail it with SECRET_MISSING, and call nothing.',
   ]
-  const numbers = sequences.map(({ name, skips, skipsMax }) => {
-    const isCut = skips > 0 && skips < (flags.skipSequences ?? 0)
-    return `  ${flattened(name)} ${isCut ? `skips only ${skips}, half of its remaining numbers` : `skips ${skips} of at most ${skipsMax}`}`
-  })
+  const numbers = sequences.map((sequence) => `  ${flattened(sequence.name)} ${skipText(sequence, flags)}`)
   if (numbers.length > 0)
     numbers.unshift('Your sequences would give the numbers of lost rows to new ones, unless they skip them:')
-  if (numbers.length > 0 && flags.skipSequences === undefined)
-    numbers.push('To skip them, add --skip-sequences with more than the window has used, such as 1000000.')
-  const remaining = [
-    'Done. These steps remain (docs/operate/restore.md):',
-    '  1. If webhooks or messages of the window are to be sent again, pause your kinds, take them in, and run this command again.',
-    '  2. Start the processes soon, because providers forget their keys.',
-    '  3. Run `effectively-once list`. Look up each unknown call at its provider, and `resolve` it.',
-    `  4. Export each provider's statement, and run \`effectively-once compare FILE --effect NAME --from ${from} --to now\`.`,
-    '     It lists the calls of lost work, those that were made twice, and new orders that have got the payment of a lost one.',
-  ]
-  const parts = [doubted, numbers, answer === 'restored' ? remaining : [ENDS[answer]]]
-  return paragraphs(parts.map((lines) => lines.join('\n')))
+  if (numbers.length > 0 && flags.skipSequences === undefined && answer === 'planned')
+    numbers.push('--confirm needs --skip-sequences: more than the window has used, such as 1000000, or 0.')
+  const end = answer === 'restored' ? 'Done. Go on with step 2 of docs/operate/restore.md.' : ENDS[answer]
+  const calls = flags.from === undefined ? ['Without --from and --to, this command puts no call in doubt.'] : doubted
+  return paragraphs([calls.join('\n'), numbers.join('\n'), end])
+}
+
+function skipText({ name, skips, skipsMax, isDenied }: RestorePlan['sequences'][number], flags: RestoredFlags): string {
+  if (flags.skipSequences === 0 || flags.keepSequence?.includes(name) === true) return 'stays as it is'
+  if (isDenied === true) return "cannot be skipped by this role: use its owner's, or add --keep-sequence"
+  if (flags.skipSequences === undefined) return `could skip up to ${skipsMax} numbers`
+  return skips < flags.skipSequences ? `skips only ${skips}, half of its remaining numbers` : `skips ${skips} numbers`
 }

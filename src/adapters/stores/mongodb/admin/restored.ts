@@ -17,7 +17,7 @@ import type { Document, MongoSession } from '../driver-types.ts'
 import { QUARANTINE, WAITING } from '../inbox/documents.ts'
 import { JobRecords } from '../job/document-access.ts'
 import { JOBS, type JobFields, STEPS, UNFINISHED } from '../job/documents.ts'
-import { doubtOperation, doubtStarters, LOOK_MS, mayHaveRun } from '../job/doubt.ts'
+import { doubtOperation, doubtStarters, LOOK_MS, mayHaveRun, windowOf } from '../job/doubt.ts'
 import { LANES, MESSAGES } from '../outbox/documents.ts'
 import { audit } from '../schema/audit-log-documents.ts'
 import type { CollectionDeclaration } from '../schema/collection-declaration.ts'
@@ -34,7 +34,7 @@ export async function restored(
   act: Act,
   { window, tickIds, keepSequences, confirm }: Restore,
 ): Promise<RestorePlan> {
-  if (keepSequences.length > 0) throw new TypeError('once.admin.restored: MongoDB has no sequences to keep')
+  if (keepSequences.length > 0 || window === undefined) throw new TypeError('MongoDB has no sequences to keep or skip')
   const projection = { 'job.kind': 1, 'job.fence': 1, 'job.createdAt': 1, 'job.dueAt': 1 }
   const unfinished = await all<{ _id: string; job: JobFields }>(database, JOBS, IS_UNFINISHED, projection)
   const doubted = unfinished.filter(({ job }) => mayHaveRun(job, window))
@@ -76,9 +76,14 @@ export async function restored(
 async function doubt(
   database: MongoDatabase,
   session: MongoSession,
-  ids: readonly string[],
+  some: readonly string[],
   window: LostWindow,
 ): Promise<[]> {
+  const ids: string[] = []
+  for (const id of some) {
+    const known = await windowOf(database, session, id)
+    if (known === undefined || known.fromMs > window.fromMs || known.toMs < window.toMs) ids.push(id)
+  }
   for (const id of ids) await doubtOperation(new JobRecords(database), session, id, window)
   const [from, to] = [new Date(window.fromMs), new Date(window.toMs)]
   // Counts the attempt that may have been lost, which outdates all evidence. A negative `looks` says that the call was applied.

@@ -9,6 +9,21 @@ import { listLoss } from '../../../../support/scenes/lost-commits.ts'
 const [FROM, TO] = ['2026-03-01T09:30:00.000Z', '2026-03-01T09:31:00.000Z']
 const BY = ['--actor', 'ann', '--reason', 'compared']
 
+test('list advises the runbook in place of starting work, until the loss is accepted', async (context) => {
+  const { once, pool, cli } = await onPostgres(context)
+  await once.define('pay', { key: () => 'order', handler: () => null }).add(null)
+  await once.transaction({ scope: 's', key: 'k', payload: null }, ({ outbox }) =>
+    outbox.add({ topic: 't', payload: 1 }),
+  )
+  await listLoss(pool, { from: FROM, to: TO })
+  const listed = async (...words: string[]) => (await cli('list', '--still-ms', '0', ...words)).out
+  await expect.poll(listed, UNTIL).toMatch(/no-worker: .*restore\.md.*no-relay: .*restore\.md/s)
+  for (const words of [[], ['--json'], ['--only', 'outbox'], ['--only', 'operations']])
+    expect(await listed(...words)).not.toMatch(/once\.(work|relay|listen)/)
+  await cli('account', '--lost-until', TO, ...BY)
+  expect(await listed()).toMatch(/once\.work.*once\.relay/s)
+})
+
 test('a loss is one entry in list, the console and the gauges until a person accepts it', async (context) => {
   const { once, pool, cli } = await onPostgres(context)
   await listLoss(pool, { from: FROM, to: TO })
@@ -19,7 +34,11 @@ test('a loss is one entry in list, the console and the gauges until a person acc
   expect(out).toContain(`all steps of docs/operate/restore.md, with the window from ${FROM} to ${TO}`)
   expect(await attention(once.admin)).toMatchObject({
     findings: [{ state: 'commits-lost', name: `from ${FROM} to ${TO}` }],
-    advice: [{ commands: [expect.stringContaining(`account --lost-until ${TO}`)] }],
+    advice: [
+      {
+        commands: [expect.stringContaining('--skip-sequences'), expect.stringContaining(`account --lost-until ${TO}`)],
+      },
+    ],
   })
   const registry = new Registry()
   prometheus(once, registry)

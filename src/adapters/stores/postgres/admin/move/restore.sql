@@ -17,6 +17,8 @@ select :schema.doubt_window(:fromMs::bigint, :toMs::bigint, :tickIds::text::json
 -- prepared: no
 -- Those of the application, whose tables may share our schema. `room` also respects the type of a column that owns the sequence.
 select own.name, own.step::text as step,
+  pg_catalog.has_schema_privilege(space.oid, 'usage') and pg_catalog.has_sequence_privilege(class.oid, 'update')
+    and pg_catalog.has_sequence_privilege(class.oid, 'usage, select') as may_skip,
   greatest(pg_catalog.floor((case when step > 0 then least(max_value, type_max) else greatest(min_value, -type_max) end
     - coalesce(last_value, start_value)::numeric) / step), 0)::text as room
 from (
@@ -40,4 +42,7 @@ order by own.name;
 
 -- name: restore.skip
 -- prepared: no
-select pg_catalog.setval(:name::text::regclass, pg_catalog.nextval(:name::text::regclass) + :step::bigint * (:count::bigint - 1));
+-- Running processes could overtake a short jump between nextval and setval, which would then set the sequence back.
+select case when :count::bigint <= 10000
+  then (select pg_catalog.max(pg_catalog.nextval(:name::text::regclass)) from pg_catalog.generate_series(1, :count::bigint))
+  else pg_catalog.setval(:name::text::regclass, pg_catalog.nextval(:name::text::regclass) + :step::bigint * (:count::bigint - 1)) end;

@@ -15,7 +15,6 @@ import type {
   RestorePlan,
 } from '../../../../../contracts/store/admin/after-database-move.ts'
 import type { Act } from '../../../../../contracts/store/admin-act.ts'
-import { shown } from '../../../../../shared/options.ts'
 import { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient, PgPool, PgResult } from '../../connection/driver-types.ts'
 import { actError, otherEnvironment, toStoreError } from '../../connection/errors.ts'
@@ -116,15 +115,17 @@ export class PostgresMoves implements MoveStore, MoveChecks {
     const { window, tickIds, confirm } = restore
     const result = await this.#act('preparing a restored database', async (send): Promise<RestorePlan | TypeError> => {
       const [row = {}] = (await send(this.#sql.unfinished({ quotedSchema: schema }))).rows
-      const [found, carryOut] = await planRestore(send, schema, restore)
-      const mistyped = restore.keepSequences.find((kept) => !found.sequences.some(({ name }) => name === kept))
-      // Not thrown, because an error without a state would count as a failed connection.
-      if (mistyped !== undefined) return noSuchSequence(mistyped)
-      const plan = { ...found, messages: Number(row['outbox']) + Number(row['inbox']), ticks: tickIds.length }
-      if (row['in_use'] === true) return { answer: 'inUse', ...plan }
+      const planned = await planRestore(send, schema, restore)
+      if (planned instanceof TypeError) return planned
+      const [found, carryOut] = planned
+      const messages = window === undefined ? 0 : Number(row['outbox']) + Number(row['inbox'])
+      const plan = { ...found, messages, ticks: tickIds.length }
+      if (window !== undefined && row['in_use'] === true) return { answer: 'inUse', ...plan }
       if (!confirm) return { answer: 'planned', ...plan }
-      await this.#adopt(send, act, undefined)
-      await this.#trustServer(send)
+      if (window !== undefined) {
+        await this.#adopt(send, act, undefined)
+        await this.#trustServer(send)
+      }
       await send(this.#sql.audit({ ...act, act: 'database.restored', detail: JSON.stringify({ ...window, ...plan }) }))
       await carryOut()
       return { answer: 'restored', ...plan }
@@ -177,11 +178,6 @@ export class PostgresMoves implements MoveStore, MoveChecks {
       return result
     })
   }
-}
-
-function noSuchSequence(name: string): TypeError {
-  const cause = `once.admin.restored cannot keep the sequence ${shown(name)}, because there is none`
-  return new TypeError(`${cause}. Write the names as the plan lists them, with their schema`)
 }
 
 function nameIn({ rows }: PgResult): string | undefined {
