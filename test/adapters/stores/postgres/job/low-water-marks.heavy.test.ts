@@ -206,7 +206,8 @@ test('the events of one key need no full look, although each is woken with its o
   const handle = vi.fn((): unknown => polled())
   const { polled, sendLate } = await listenerWithLowWaterMark(handle)
   await sendLate(4, '0')
-  await eventually('all are applied', () => handle.mock.calls.length === 4)
+  // `eventually` would never give up, because it reads the stopped clock.
+  await vi.waitFor(() => expect(handle).toHaveBeenCalledTimes(4), { timeout: 15_000 })
 })
 
 test("the relay's look for parked events gets a low-water mark, and finds the next one", async () => {
