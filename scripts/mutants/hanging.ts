@@ -9,6 +9,7 @@ export const HANGING: ReadonlySet<string> = new Set([
   'failed-shared-poll-hides-work',
   'late-answer-dropped',
   'listener-keeps-events-that-do-not-start',
+  'low-water-mark-passes-held-rows',
   'relay-reads-on-from-the-last-seq',
   'worked-on-elsewhere-and-kept',
   // A call waits for a lock, a connection or the database.
