@@ -109,7 +109,17 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['complete1', sql.complete1(outcome)],
   ['writeStep', sql.writeStep(step)],
   ['held', sql.held(columnsOf([outcome]))],
-  ['takeOver', sql.takeOver({ id: lease.id, former: lease.token, token: randomUUID(), leaseMs: 1_000, claimsMax: 3 })],
+  [
+    'takeOver',
+    sql.takeOver({
+      id: lease.id,
+      former: lease.token,
+      token: randomUUID(),
+      leaseMs: 1_000,
+      claimsMax: 3,
+      onlyStores: false,
+    }),
+  ],
   ['settleAhead', sql.settleAhead(hundred({ id: lease.id, token: lease.token, wasDueAtMs: 1 }))],
   ['handOver', sql.handOver({ ...lease, kind: 'k', payload: '1', actor: 'a', reason: 'r', ifVersion: null })],
   [

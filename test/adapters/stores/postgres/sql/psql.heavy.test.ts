@@ -19,6 +19,8 @@ const BY_NAME: Readonly<Record<string, string>> = {
   type: 'memo',
   mode: 'canonical',
   fingerprintMode: 'canonical',
+  tickIds: '[]',
+  'lost.raise calls': '[]',
   outbox: 'effectively_once.outbox',
   audit: 'effectively_once.audit',
   'control.pause part': 'kind',
@@ -36,7 +38,6 @@ const BY_NAME: Readonly<Record<string, string>> = {
   'ledger.post currencies': '{EUR,EUR}',
   'ledger.post amounts': '{5,-5}',
   'restore.skip name': 'effectively_once.outbox_seq_seq',
-  'restore.doubt_starters tickIds': '[]',
 }
 
 function sampleOf(label: string, { name, type }: Parameter): string {
