@@ -61,7 +61,7 @@ export async function resolveAll<Tx>(
     throw new TypeError(`${WHERE}: one id cannot belong to many calls. Write null in its place`)
   const confirm = integerOption(`${WHERE} confirm`, options.confirm, { min: 0, max: 2 ** 31, default: -1 })
   const limits = batchLimitsOf(WHERE, options)
-  if ((engine.store.calls ?? engine.store.callFinder) === undefined)
+  if (engine.store.calls === undefined && engine.store.callFinder === undefined)
     throw unsupportedByStore(new TypeError(`${WHERE}: the store "${engine.store.name}" may not keep facts`))
   const calls: Call[] = []
   const leftOut: Record<string, { count: number; message: string }> = {}

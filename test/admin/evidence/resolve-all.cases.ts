@@ -27,7 +27,7 @@ export async function lettersInDoubt(place: Place, keys: readonly string[]) {
           const isFirst = !sent.includes(key)
           sent.push(key)
           if (isFirst) throw Object.assign(new Error('no answer'), { status: 500 })
-          return { id: `${kind.name} ${key}` }
+          return { id: randomUUID() }
         },
       }),
   })

@@ -1,11 +1,14 @@
 /** What `restored` does with the sequences of an application on PostgreSQL. */
 import { expect, test } from 'vitest'
+import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../src/index.ts'
 import { ACT, application } from '../../adapters/stores/postgres/moves.ts'
 import { listLoss } from '../../support/scenes/lost-commits.ts'
 import { lost } from './restored.cases.ts'
 
 async function shop() {
-  const { root, role, once } = await application()
+  const { root, role, pool } = await application()
+  const once = createOnce({ store: postgres(pool), quiet: true })
   await root.query(`create table orders (id serial); grant all on sequence orders_id_seq to ${role}`)
   await once.define('pay', { key: () => 'order', handler: () => null }).add(null)
   const value = async (text: string) => Number((await root.query(`select ${text} as n`)).rows[0].n)

@@ -11,7 +11,7 @@ const BY = ['--actor', 'ann', '--reason', 'compared']
 
 test('list advises the runbook in place of starting work, until the loss is accepted', async (context) => {
   const { once, pool, cli } = await onPostgres(context)
-  await once.define('pay', { key: () => 'order', handler: () => null }).add(null)
+  await once.define('pay', { handler: () => null }).start({ scope: 's', key: 'order', payload: null })
   await once.transaction({ scope: 's', key: 'k', payload: null }, ({ outbox }) =>
     outbox.add({ topic: 't', payload: 1 }),
   )
