@@ -40,6 +40,7 @@ const PROBLEM_TITLES: Readonly<Record<StandstillState | FindingState, string>> =
   paused: 'Paused work',
   'purge-overdue': 'The purge is overdue',
   'schedule-late': 'Late schedules',
+  'schedule-shared': 'Schedules that wait for another kind',
   'work-hangs': 'Handlers that hang',
   'queue-unread': 'Queues without a consumer',
   'queue-stalled': 'Partitions that do not move',

@@ -243,6 +243,15 @@ groups:
           summary: The schedule {{ $labels.name }} is {{ $value | humanizeDuration }} late.
           runbook: docs/operate/prometheus.md#onceschedulelate
 
+      # A deploy that renames a kind has this state for a while.
+      - alert: OnceScheduleShared
+        expr: max without (instance, pod) (effectively_once_standstills{place="operations", state="schedule-shared"}) > 0
+        for: 8m
+        labels: { severity: warning }
+        annotations:
+          summary: A schedule waits, because another process has it with another kind.
+          runbook: docs/operate/prometheus.md#oncescheduleshared
+
       # A new process reports its kinds only after a minute.
       - alert: OnceJobsStranded
         expr: max without (instance, pod) (effectively_once_standstills{place="operations", state="no-handler"}) > 0

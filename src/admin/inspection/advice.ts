@@ -131,6 +131,9 @@ export const FINDING_STEPS: Record<FindingState, NextStep> = {
     'A due tick has not been started. Start the schedule; if it runs, read its log. If you have removed it on purpose',
     command('retire NAME'),
   ],
+  'schedule-shared': [
+    'This schedule waits, because a living process has it with another kind. A deploy ends that. If these are two services, give each its own schema',
+  ],
   'no-handler': [
     'These jobs wait for a later time, and no running worker has their kind in their version. Deploy one before they are due: after a rollback the newer handler, and after a rename the former kind. A version that you have removed belongs in earlier',
   ],

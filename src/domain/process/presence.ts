@@ -52,3 +52,8 @@ export async function living(store: Store<unknown>, format: 'relay' | 'schedules
   })
   return (rows ?? []).map((row) => ({ ...row, ...JSON.parse(row.sample) })).filter((row) => row.format === format)
 }
+
+export async function waitingSchedules(store: Store<unknown>): Promise<string[]> {
+  const all = new Set((await living(store, 'schedules')).flatMap(({ names }) => names))
+  return [...all].filter((name) => name.startsWith(WAITING)).map((name) => name.slice(WAITING.length))
+}

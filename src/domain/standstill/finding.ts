@@ -12,6 +12,7 @@ import type { Pause } from './pauses.ts'
 export type FindingState =
   | 'purge-overdue'
   | 'schedule-late'
+  | 'schedule-shared'
   | 'no-handler'
   | 'work-hangs'
   | 'queue-unread'

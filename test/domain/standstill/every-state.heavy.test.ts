@@ -70,6 +70,12 @@ const STATES: Readonly<Record<StandstillState | FindingState, Watched>> = {
   paused: level('operations', 'paused_seconds', 3_601, 'OncePauseForgotten'),
   'purge-overdue': level('operations', 'purge_lag_seconds', 3_601, 'OncePurgeOverdue'),
   'schedule-late': { of: 'operations', gauge: 'schedule_late_seconds', alert: 'OnceScheduleLate' },
+  'schedule-shared': level(
+    'operations',
+    'standstills{place="operations",state="schedule-shared"}',
+    1,
+    'OnceScheduleShared',
+  ),
   'work-hangs': HANGING,
   'queue-unread': level('inbox', 'queue_consumers', 0, 'OnceQueueUnread'),
   'queue-stalled': level('inbox', 'queue_troubles{state="queue-stalled"}', 1, 'OnceQueueStalled'),
