@@ -97,6 +97,19 @@ as $function$
   select extract(epoch from p_end) * 1000 - greatest(extract(epoch from p_start) * 1000 - p_from_ms, 0) > p_to_ms
 $function$;
 
+-- From 0062_same_events.sql
+-- Older rows were written before the loss. A window may begin earlier, so this is when the next server was first seen.
+-- It runs as the owner, because the application's role needs no right on server_start.
+create or replace function :schema.doubt_kept_until(p_from_ms bigint, p_to_ms bigint)
+  returns timestamptz
+  language sql
+  stable security definer
+  set search_path to 'pg_catalog', 'pg_temp'
+as $function$
+  select coalesce(min(seen_at), to_timestamp((p_from_ms + 1) / 1000.0)) from :schema.server_start
+  where seen_at between to_timestamp((p_from_ms + 1) / 1000.0) and to_timestamp((p_to_ms + 1) / 1000.0)
+$function$;
+
 -- From 0056_restore.sql
 -- The window of an operation that is in doubt; otherwise no row. The memo is described in src/contracts/store/job/lost-window.ts.
 create or replace function :schema.doubt_of(p_id uuid)
@@ -112,25 +125,26 @@ $function$;
 -- From 0062_same_events.sql
 -- The events of this transaction that had the same id in the lost window (src/domain/job/step/event-ids.ts). Nothing shows their
 -- lost content, so it counts as the same only if the lost run had each of its values too: a time or a serial id would differ.
-create or replace function :schema.doubt_same_events(p_id uuid, p_from_ms bigint)
+create or replace function :schema.doubt_same_events(p_id uuid, p_from_ms bigint, p_to_ms bigint)
   returns uuid[]
   language plpgsql
 as $function$
 declare
-  v_from timestamptz := pg_catalog.to_timestamp((p_from_ms + 1) / 1000.0);
+  v_from timestamptz := pg_catalog.to_timestamp(p_from_ms / 1000.0);
+  v_kept timestamptz := :schema.doubt_kept_until(p_from_ms, p_to_ms);
   v_known text[];
 begin
   -- An earlier release may have run the step, with random ids.
-  if (select applied_at from :schema.migration where name like '%same_events%') > v_from or exists (
+  if (select applied_at from :schema.migration where name like '%same_events%') > v_kept or exists (
     select from :schema.process
-    where at between v_from - interval '10 minutes' and v_from and sample ~ '"version":"0\.[0-6]\.'
+    where at between v_from - interval '10 minutes' and v_kept and sample ~ '"version":"0\.[0-6]\.'
   ) then
     return '{}';
   end if;
   select :schema.doubt_values(payload) || :schema.doubt_values(scope) || array(
       select pg_catalog.unnest(:schema.doubt_values(result)) from :schema.step
-      where operation_id = p_id and state = 'done' and coalesce(delivery <> 'at-least-once', created_at < v_from))
-    into v_known from :schema.operation where id = p_id and created_at < v_from;
+      where operation_id = p_id and state = 'done' and coalesce(delivery <> 'at-least-once', created_at < v_kept))
+    into v_known from :schema.operation where id = p_id and created_at < v_kept;
   -- Only the newest rows, because the outbox may have a backlog.
   return array(
     select id

@@ -393,7 +393,7 @@ begin
   end if;
   -- In the window, this job may have been one of a whole batch, whose events have random ids.
   if not v_lost.r_had_other_id and new.name <> 'batch' then
-    v_same := :schema.doubt_same_events(new.operation_id, v_lost.r_from_ms);
+    v_same := :schema.doubt_same_events(new.operation_id, v_lost.r_from_ms, v_lost.r_to_ms);
   end if;
   perform :schema.doubt_add(pg_catalog.to_json(added.id)::text, v_lost.r_from_ms, v_lost.r_to_ms, added.id::uuid <> all(v_same))
     from (

@@ -18,27 +18,41 @@ exception when data_exception or program_limit_exceeded then
 end
 $function$;
 
+-- Older rows were written before the loss. A window may begin earlier, so this is when the next server was first seen.
+-- It runs as the owner, because the application's role needs no right on server_start.
+create function :schema.doubt_kept_until(p_from_ms bigint, p_to_ms bigint)
+  returns timestamptz
+  language sql
+  stable
+  security definer
+  set search_path to 'pg_catalog', 'pg_temp'
+as $function$
+  select coalesce(min(seen_at), to_timestamp((p_from_ms + 1) / 1000.0)) from :schema.server_start
+  where seen_at between to_timestamp((p_from_ms + 1) / 1000.0) and to_timestamp((p_to_ms + 1) / 1000.0)
+$function$;
+
 -- The events of this transaction that had the same id in the lost window (src/domain/job/step/event-ids.ts). Nothing shows their
 -- lost content, so it counts as the same only if the lost run had each of its values too: a time or a serial id would differ.
-create function :schema.doubt_same_events(p_id uuid, p_from_ms bigint)
+create function :schema.doubt_same_events(p_id uuid, p_from_ms bigint, p_to_ms bigint)
   returns uuid[]
   language plpgsql
 as $function$
 declare
-  v_from timestamptz := pg_catalog.to_timestamp((p_from_ms + 1) / 1000.0);
+  v_from timestamptz := pg_catalog.to_timestamp(p_from_ms / 1000.0);
+  v_kept timestamptz := :schema.doubt_kept_until(p_from_ms, p_to_ms);
   v_known text[];
 begin
   -- An earlier release may have run the step, with random ids.
-  if (select applied_at from :schema.migration where name like '%same_events%') > v_from or exists (
+  if (select applied_at from :schema.migration where name like '%same_events%') > v_kept or exists (
     select from :schema.process
-    where at between v_from - interval '10 minutes' and v_from and sample ~ '"version":"0\.[0-6]\.'
+    where at between v_from - interval '10 minutes' and v_kept and sample ~ '"version":"0\.[0-6]\.'
   ) then
     return '{}';
   end if;
   select :schema.doubt_values(payload) || :schema.doubt_values(scope) || array(
       select pg_catalog.unnest(:schema.doubt_values(result)) from :schema.step
-      where operation_id = p_id and state = 'done' and coalesce(delivery <> 'at-least-once', created_at < v_from))
-    into v_known from :schema.operation where id = p_id and created_at < v_from;
+      where operation_id = p_id and state = 'done' and coalesce(delivery <> 'at-least-once', created_at < v_kept))
+    into v_known from :schema.operation where id = p_id and created_at < v_kept;
   -- Only the newest rows, because the outbox may have a backlog.
   return array(
     select id
@@ -71,7 +85,7 @@ begin
   end if;
   -- In the window, this job may have been one of a whole batch, whose events have random ids.
   if not v_lost.r_had_other_id and new.name <> 'batch' then
-    v_same := :schema.doubt_same_events(new.operation_id, v_lost.r_from_ms);
+    v_same := :schema.doubt_same_events(new.operation_id, v_lost.r_from_ms, v_lost.r_to_ms);
   end if;
   perform :schema.doubt_add(pg_catalog.to_json(added.id)::text, v_lost.r_from_ms, v_lost.r_to_ms, added.id::uuid <> all(v_same))
     from (

@@ -67,10 +67,15 @@ describe('PostgreSQL', () => {
   restoredTests(onPostgres)
 
   const BEFORE = `update effectively_once.migration set applied_at = now() - interval '1 day'`
+  const started = (minutes: number) => `update effectively_once.operation
+    set created_at = now() - interval '${minutes} minutes', due_at = now() - interval '${minutes} minutes'`
+  const NEXT_SERVER = `select effectively_once.server_see(); update effectively_once.server_start set seen_at = now() - interval '90 minutes'`
   const OLD_PROCESS = `insert into effectively_once.process values (now() - interval '121 minutes', gen_random_uuid(), '{"version":"0.6.0"}')`
 
   test.for<[string, string, object, string]>([
     ['repeats for values of the job and its calls', BEFORE, {}, 'succeeded'],
+    ['repeats for a job from before the next server', `${BEFORE}; ${started(110)}; ${NEXT_SERVER}`, {}, 'succeeded'],
+    ['waits for a job that the next server has started', `${BEFORE}; ${started(80)}; ${NEXT_SERVER}`, {}, 'unknown'],
     ['waits for a value that may be new', BEFORE, { payload: { at: 1_799_000_000 } }, 'unknown'],
     ['waits for an ordering key that may be new', BEFORE, { orderingKey: 'invoice-8' }, 'unknown'],
     ['waits for an id of the application', BEFORE, { id: crypto.randomUUID() }, 'unknown'],
@@ -97,9 +102,7 @@ describe('PostgreSQL', () => {
       },
     })
     await pay.add({ id: 'order-7', cents: 500 })
-    await root.query(
-      `${past}; update effectively_once.operation set created_at = now() - interval '3 hours', due_at = now() - interval '3 hours'`,
-    )
+    await root.query(`${started(180)}; ${past}`)
     expect(await once.admin.restored({ ...lost(), confirm: true })).toMatchObject({ answer: 'restored' })
     await once.listen({ mail: { topics: ['paid'], job: mail } })
     await once.work()
