@@ -296,6 +296,47 @@ begin
 end
 $function$;
 
+-- A process has run the jobs p_ids in a lost window. If the database lacks one, it is in doubt when its caller starts it again,
+-- as a tick of the window is.
+create function :schema.server_doubt_starts(p_ids json, p_from_ms bigint, p_to_ms bigint)
+  returns void
+  language plpgsql
+  security definer
+  set search_path to 'pg_catalog', 'pg_temp'
+as $function$
+begin
+  perform :schema.server_see();
+  perform :schema.doubt_add('tick ' || ran, p_from_ms, p_to_ms, false)
+    from json_array_elements_text(p_ids) ran
+    where not exists (select from :schema.operation where id = ran::uuid);
+end
+$function$;
+
+-- Puts an unfinished operation in doubt. It counts as begun, because the first owner of a job does not read its steps.
+-- The doubt of its start is used up, because its key may be used again.
+create or replace function :schema.job_doubt(p_id uuid, p_from_ms bigint, p_to_ms bigint, p_had_other_id boolean)
+  returns void
+  language plpgsql
+  set enable_seqscan to 'off'
+  set jit to 'off'
+as $function$
+declare
+  v_window text;
+  v_start bytea := :schema.doubt_id('tick ' || p_id);
+begin
+  select pg_catalog.json_build_object('fromMs', least(pg_catalog.min(r_from_ms), p_from_ms),
+      'toMs', greatest(pg_catalog.max(r_to_ms), p_to_ms),
+      'hadOtherId', greatest(pg_catalog.bool_or(r_had_other_id), p_had_other_id))::text
+    into v_window from :schema.doubt_of(p_id);
+  update :schema.operation set fence = 1 where id = p_id and fence = 0;
+  insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result)
+    values (p_id, 1, '#restored', -2, 'memo', 'done', 2006, v_window)
+    on conflict (operation_id, name) do update set result = excluded.result;
+  delete from :schema.doubt where id = v_start;
+  perform :schema.doubt_add(p_id::text, p_from_ms, p_to_ms, false);
+end
+$function$;
+
 -- Checks the unchecked servers for a process that wants to claim. Answers `wait`, `open` with the last entry that it has listed, or
 -- `doubt` with a lost window. After `doubt`, the caller sends the ticks of that window twice, in two transactions of READ COMMITTED:
 -- first for the starters, which blocks the starts of jobs and is short, and then with p_is_last for the jobs.

@@ -11,7 +11,7 @@
  * | the consumer ships an order at most once | the order's start was lost |
  * | an answer names a stored row | that row was lost |
  * | the order's own `keyed` call is made once | |
- * | another call is made once, also by a child or a listener's job | its record was lost together with the order's start |
+ * | another call is made once, also by a child or a listener's job | it was lost with the order's start, in a restore or in a route that calls by itself |
  * | no job ends `unknown` | commits were lost while its order was under way |
  */
 import type { Loss } from './cluster.ts'
@@ -93,7 +93,9 @@ function* ofCalls({ orders, replacements, calls, unknown, isFinished }: Facts): 
 /** How often a call may be repeated. Only the provider key of the order's own call follows from the caller's key. */
 function repeatsOf(order: Order, { reference, delivery }: Call, replacements: readonly Replacement[]): number {
   if (delivery === 'keyed' && reference === order.key) return 0
-  return lostStarts(order, replacements).filter(({ calls }) => calls.some((one) => one.reference === reference)).length
+  // A worker remembers the jobs that it has run, unless a restore has ended it.
+  const forgotten = replacements.filter(({ kind }) => order.route === 'charge' || kind === 'restore')
+  return lostStarts(order, forgotten).filter(({ calls }) => calls.some((one) => one.reference === reference)).length
 }
 
 /** A route's operation is stored before its first row. */

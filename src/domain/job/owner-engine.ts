@@ -37,6 +37,7 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     | 'openGuarded'
     | 'openStep'
     | 'ownOpen'
+    | 'claim'
     | 'writeStep'
     | 'changeEffect'
     | 'resolveEffect'
@@ -84,6 +85,7 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     endDoubt: async (lease, slept) => (await jobs.endDoubt?.(lease, slept)) ?? 'kept',
     history: (id) => jobs.history(id),
     find: (id) => jobs.find(id),
+    claim: (job, leaseMs) => jobs.claim(job, leaseMs),
     takeOver: (job) => jobs.takeOver(job),
     release: (lease, release) => jobs.release(lease, release),
     steps: async (id) => (await jobs.steps(id)).map((step) => decryptedStep(step, id, ring)),

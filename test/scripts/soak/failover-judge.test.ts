@@ -63,7 +63,8 @@ test.for<readonly [string, string, Partial<Facts>]>([
   ['a second letter after a restore', 'calls', { ...made(2), ...lost(CALLS, { kind: 'restore' }) }],
   ['a second letter of a job that ends unknown', 'calls', { ...unknownAfter(1), ...made(2, 0), ...lost(CALLS) }],
   ['a second letter whose record was never lost', 'calls', { ...made(2), ...lost({ ...START, calls: [] }) }],
-  ['a third letter after one lost start', 'calls', { ...made(3), ...lost(START) }],
+  ['a second letter of a lost job that its worker remembers', 'calls', { ...made(2), ...lost(START) }],
+  ['a third letter after one lost start', 'calls', { ...made(3), ...lost(START, { kind: 'restore' }) }],
   ["a second receipt by a listener's job", 'calls', { ...made(1, 2), ...lost({ ...CALLS, operations: [RECEIPT] }) }],
   ['a second call of a route that was kept', 'calls', { ...made(2), ...lost(CALLS), ...route('reconciled') }],
   ['a second keyed call, whatever was lost', 'calls', { ...made(2), ...lost(START), ...route('keyed') }],
@@ -83,7 +84,10 @@ test.for<readonly [string, string, Partial<Facts>]>([
 
 test.for<readonly [string, Partial<Facts>]>([
   ['a run without a fault', {}],
-  ['a second run of an order whose start was lost', { ...made(2, 2), ...added(mark('shipped')), ...lost(START) }],
+  [
+    'a second run of an order whose start a restore has lost',
+    { ...made(2, 2), ...added(mark('shipped')), ...lost(START, { kind: 'restore' }) },
+  ],
   ['a second call of a route whose start was lost', { ...made(2), ...lost(START), ...route('reconciled') }],
   ['an unknown job after a loss', { ...unknownAfter(2), replacements: [LOSSY, SWITCH] }],
   ['a lost commit of the consumer', { ...without('applied', 1), ...lost({ marks: [mark('applied', 1)] }) }],

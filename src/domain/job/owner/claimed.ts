@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { JobRecord } from '../../../contracts/store/job/job-store.ts'
+import type { JobRecord, NewJob } from '../../../contracts/store/job/job-store.ts'
 import type { Attempt, OperationRecord } from '../../../contracts/store/operation/operation-store.ts'
 import type { OnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
@@ -17,6 +17,8 @@ import type { Waiting } from '../step/suspend-for-wait.ts'
 /** A claimed operation. */
 export interface Claimed extends ClaimedRun {
   readonly attempt: Attempt
+  /** Set if this claim has stored the operation. */
+  readonly start?: NewJob | undefined
   /** Monotonic instant from before the statement that took the lease. */
   readonly startedMs: number
   /** Set if no caller gets the end of this attempt. Takes the failures that the worker's `onEvent` gets too. */

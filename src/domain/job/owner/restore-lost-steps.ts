@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { JobRecord, Lease, NewStep, StepRecord } from '../../../contracts/store/job/job-store.ts'
+import type { JobRecord, Lease, NewJob, NewStep, StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { backoffMs } from '../../../shared/waiting.ts'
@@ -33,8 +33,9 @@ export function afterLostSteps<Tx>(
   held: HeldLease,
   written: WrittenSteps,
   ended: Attempted,
+  start: NewJob | undefined,
 ): Attempted | Promise<Attempted> {
-  const restore = (isAwaited = false) => restoreLostSteps(engine, held, written, isAwaited)
+  const restore = (isAwaited = false) => restoreLostSteps(engine, held, written, start, isAwaited)
   if (ended.kind === 'completed') void ended.saving?.then((saved) => (saved === undefined ? restore() : undefined))
   else if (ended.kind === 'lost' && performance.now() < held.deadlineMs)
     return restore(true).then((end) => end ?? ended)
@@ -47,6 +48,7 @@ async function restoreLostSteps<Tx>(
   { store, reporter, runs }: OwnerEngine<Tx>,
   held: HeldLease,
   written: WrittenSteps,
+  start: NewJob | undefined,
   isAwaited: boolean,
 ): Promise<Attempted | undefined> {
   const jobs = store.jobs as Jobs
@@ -61,7 +63,7 @@ async function restoreLostSteps<Tx>(
         state !== undefined && (!states.has(name) || (isFinal(state) && !isFinal(states.get(name))))
       if (![...written.byName].some(isLost)) return undefined
       const heldMs = performance.now() - held.startedMs
-      const job = await jobs.find(held.lease.id)
+      const job = (await jobs.find(held.lease.id)) ?? (await startAgain(jobs, start, written, held.leaseMs))
       if (job === undefined) return undefined
       // A younger record is a later operation with the same key.
       const isClaimLost = job.fence < held.lease.fence && job.ageMs >= heldMs
@@ -83,6 +85,13 @@ async function restoreLostSteps<Tx>(
     })
   } while (!held.isEnding && !runs.isStopping && performance.now() < untilMs)
   return undefined
+}
+
+/** Without its operation, the caller's retry would make the calls again. A finished operation keeps its key, so nothing is stored then. */
+async function startAgain(jobs: Jobs, start: NewJob | undefined, { byName }: WrittenSteps, leaseMs: number) {
+  if (start === undefined || ![...byName.values()].some(({ row }) => row?.type === 'effect')) return undefined
+  requireStored((await jobs.claim(start, leaseMs)).kind)
+  return await jobs.find(start.id)
 }
 
 /** The lease may have ended during the fail-over. @param tokens - Of this owner. Gets that of a takeover. */

@@ -8,6 +8,10 @@ select r_started_ms::text as started_ms, r_counter::text as counter, r_at_ms::te
     then pg_catalog.set_config('synchronous_commit', 'local', true) end
 from :schema.server_raise(:id::uuid, :startedMs::bigint, :counter::bigint, :atMs::bigint, :calls::text::json, :hasWritten::boolean);
 
+-- name: lost.doubt_starts
+-- prepared: no
+select :schema.server_doubt_starts(:jobIds::text::json, :fromMs::bigint, :toMs::bigint);
+
 -- name: lost.check
 -- prepared: no
 select r_answer as answer, r_from_ms::text as from_ms, r_to_ms::text as to_ms, r_loss as loss

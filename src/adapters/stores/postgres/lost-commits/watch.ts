@@ -13,6 +13,7 @@ import { sqlState } from '../connection/classify.ts'
 import { isEmbedded } from '../connection/database-address.ts'
 import type { PgPool } from '../connection/driver-types.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
+import { RecentJobs } from './recent-jobs.ts'
 import type { Attempt, Witness } from './witness.ts'
 
 /** How soon a claim that had to wait asks again. */
@@ -49,6 +50,7 @@ export function watchOf(pool: PgPool, settings: PostgresSettings): Watch {
 export class Watch {
   /** That of the newest store, because an application may create one for each request. */
   reporter: Reporter | undefined
+  readonly jobs: RecentJobs = new RecentJobs()
   readonly #pool: PgPool
   readonly #settings: PostgresSettings
   #witness: Promise<Witness> | undefined
@@ -120,7 +122,7 @@ export class Watch {
     const hasWritten = this.#hasWritten
     this.#attempts = []
     this.#hasWritten = false
-    this.#raising = this.#load().then((witness) => witness.raise(attempts, hasWritten))
+    this.#raising = this.#load().then((witness) => witness.raise(attempts, this.jobs, hasWritten))
     try {
       await this.#raising
       this.#failures = 0

@@ -17,6 +17,7 @@ import { StatementRunner } from '../connection/statement-runner.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
 import { PostgresProgress } from '../job/stream-and-schedule-progress.ts'
 import { type Statements, statements } from './lost-commits.sql.ts'
+import type { RecentJobs } from './recent-jobs.ts'
 
 /** A limit of its own, so that a raise does not wait behind the transactions. */
 const CONNECTIONS = { limit: 1, acquireTimeoutMs: 5_000, waitersMax: 100 }
@@ -49,9 +50,16 @@ export class Witness {
     this.#warn = warn
   }
 
-  async raise(attempts: readonly Attempt[], hasWritten: boolean): Promise<void> {
+  async raise(attempts: readonly Attempt[], jobs: RecentJobs, hasWritten: boolean): Promise<void> {
     const values = { id: this.#id, ...this.#confirmed, calls: JSON.stringify(attempts), hasWritten }
+    const askedAtMs = Date.now()
     const [row = {}] = (await this.#runner.ask(this.#sql.raise(values), CHECKING)).rows
+    if (typeof row['loss'] === 'string') {
+      const { from, to } = JSON.parse(row['loss']) as Loss
+      const window = { fromMs: Date.parse(from ?? to), toMs: Date.parse(to) }
+      const jobIds = JSON.stringify(jobs.since(askedAtMs - (Number(row['at_ms']) - window.fromMs)))
+      await this.#runner.ask(this.#sql.doubtStarts({ jobIds, ...window }), CHECKING)
+    }
     this.#confirmed = {
       startedMs: String(row['started_ms']),
       counter: String(row['counter']),

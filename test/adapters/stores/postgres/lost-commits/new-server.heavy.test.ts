@@ -94,3 +94,44 @@ test('a switch without loss and a restart need no person, and list nothing', asy
   expect([await settled(standby), letters]).toEqual([['succeeded'], ['ann']])
   expect([shop.warnings, await shop.losses()]).toEqual([[], []])
 })
+
+test('a job that was lost with its request is in doubt when the request is repeated, and its key is free afterwards', async () => {
+  const { primary, start, letters, moveTo } = await openShop()
+  const standby = stopped(await startStandby(primary))
+  const shop = start()
+  const order = (key: string) =>
+    shop.once.transaction({ scope: 'shop', key, payload: null }, async () => void (await shop.letter.add('ann')))
+  await standby.lag()
+  await shop.once.work()
+  await order('first')
+  await settled(primary)
+  await standby.promote()
+  moveTo(standby)
+  await vi.waitUntil(() => shop.warnings.length > 0, UNTIL)
+
+  await order('first')
+  expect([await settled(standby), letters]).toEqual([['unknown'], ['ann']])
+  await ask(standby, 'delete from effectively_once.operation')
+  await order('much later')
+  expect([await settled(standby), letters]).toEqual([['succeeded'], ['ann', 'ann']])
+})
+
+test('a request that loses its operation during a call stores it again, so its retry gets that call', async () => {
+  const { primary, start, letters, moveTo } = await openShop()
+  const standby = stopped(await startStandby(primary))
+  const [first, second] = [start(), start()]
+  async function post() {
+    letters.push('ann')
+    await standby.promote()
+    moveTo(standby)
+    return { id: letters.length }
+  }
+  const send = ({ once }: typeof first) =>
+    once.run({ scope: 'shop', key: 'ann', payload: null }, (op) =>
+      op.effect('post', { request: 'ann', delivery: 'at-most-once', call: post }),
+    )
+  await standby.lag()
+  await expect(send(first)).rejects.toMatchObject({ retryable: true })
+  const { value } = await vi.waitFor(() => send(second), UNTIL)
+  expect([value, letters]).toEqual([{ id: 1 }, ['ann']])
+})

@@ -20,6 +20,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   mode: 'canonical',
   fingerprintMode: 'canonical',
   tickIds: '[]',
+  'lost.doubt_starts jobIds': '[]',
   'lost.raise calls': '[]',
   outbox: 'effectively_once.outbox',
   audit: 'effectively_once.audit',
