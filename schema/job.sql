@@ -498,15 +498,19 @@ begin
 end
 $function$;
 
--- From 0056_restore.sql
+-- From 0061_new_server.sql
 -- Puts an unfinished operation in doubt. It counts as begun, because the first owner of a job does not read its steps.
+-- The doubt of its start is used up, because its key may be used again.
 create or replace function :schema.job_doubt(p_id uuid, p_from_ms bigint, p_to_ms bigint,
     p_had_other_id boolean)
   returns void
   language plpgsql
+  set enable_seqscan to 'off'
+  set jit to 'off'
 as $function$
 declare
   v_window text;
+  v_start bytea := :schema.doubt_id('tick ' || p_id);
 begin
   select pg_catalog.json_build_object('fromMs', least(pg_catalog.min(r_from_ms), p_from_ms),
       'toMs', greatest(pg_catalog.max(r_to_ms), p_to_ms),
@@ -516,6 +520,7 @@ begin
   insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result)
     values (p_id, 1, '#restored', -2, 'memo', 'done', 2006, v_window)
     on conflict (operation_id, name) do update set result = excluded.result;
+  delete from :schema.doubt where id = v_start;
   perform :schema.doubt_add(p_id::text, p_from_ms, p_to_ms, false);
 end
 $function$;

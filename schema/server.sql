@@ -103,6 +103,23 @@ end
 $function$;
 
 -- From 0061_new_server.sql
+-- A process has run the jobs p_ids in a lost window. If the database lacks one, it is in doubt when its caller starts it again,
+-- as a tick of the window is.
+create or replace function :schema.server_doubt_starts(p_ids json, p_from_ms bigint, p_to_ms bigint)
+  returns void
+  language plpgsql
+  security definer
+  set search_path to 'pg_catalog', 'pg_temp'
+as $function$
+begin
+  perform :schema.server_see();
+  perform :schema.doubt_add('tick ' || ran, p_from_ms, p_to_ms, false)
+    from json_array_elements_text(p_ids) ran
+    where not exists (select from :schema.operation where id = ran::uuid);
+end
+$function$;
+
+-- From 0061_new_server.sql
 -- The gate of claims. A standby passes, so that the claim fails as a write there does.
 create or replace function :schema.server_is_checked()
   returns boolean
