@@ -30,6 +30,7 @@ const STAND_INS = {
     purgeHistory: purged,
     overdueHistoryMs: zero,
     isForeign: async () => false,
+    presence: { read: none, write: zero },
     capture: { state: async () => ({ stopped: [] }) },
   },
   inbox: { listQuarantine: none, purgeMarks: purged, overdueMarksMs: zero },

@@ -18,7 +18,7 @@ export type Present = { readonly id: string; readonly atMs: number; readonly nam
 
 export const WAITING = 'waits '
 const WAIT_MS = 1_000
-const rowsOf = async (store: Store<unknown>) => store.outbox.presence ?? (await store.processes?.())
+const rowsOf = async (store: Store<unknown>) => (await store.processes?.()) ?? store.outbox.presence
 
 export function presence(store: Store<unknown>, format: 'relay' | 'schedules', lifeMs: number): Announce {
   const held = new Map<object, readonly string[]>()

@@ -393,5 +393,5 @@ test.each<[string, unknown, unknown?]>([
   ['not inside relay', on('a', 't'), { relay: { broker: memoryBroker() } }],
 ])('invalid listeners are refused before anything is stored: %s', async (message, listeners, options) => {
   await expect(listen(listeners as never, options as never)).rejects.toThrow(message)
-  expect(await rowsOf('progress')).toBe(0)
+  expect(await rowsOf(`progress where name <> 'origin'`)).toBe(0)
 })

@@ -174,7 +174,7 @@ test('I8: after a setval to a lower number, the next full read ends the low-wate
 test('a role without a right on the audit reads without a low-water mark', async () => {
   const role = `relay_${randomBytes(6).toString('hex')}`
   await bench.pool.query(`create role ${role}; grant usage on schema ${SCHEMA} to ${role};
-    grant all on ${SCHEMA}.outbox, ${SCHEMA}.outbox_lane to ${role}`)
+    grant all on ${SCHEMA}.outbox, ${SCHEMA}.outbox_lane to ${role}; grant select on ${SCHEMA}.progress to ${role}`)
   const pool = new pg.Pool({ connectionString: bench.url, options: `-c role=${role}` })
   onTestFinished(() => pool.end())
   expect((await (await openLane(postgres(pool).outbox)).climb()).floor).toBeUndefined()

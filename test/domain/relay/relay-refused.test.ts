@@ -63,6 +63,7 @@ describe('a message that fails', () => {
     await until('the first is tried again', () => bench.parked('attempts >= 2'))
     await bench.commit([...series('b', 3, 'other.v1'), { topic: 'other.v1', orderingKey: 'a', payload: 'behind' }])
     await until('later messages of the key wait too', async () => bodies().length > 6 || (await bench.parked()) === 4)
+    await until('the other key goes on', () => bodies().length >= 6)
     expect(bodies()).toEqual([...allOf('b', 3), ...allOf('b', 3)])
     broker.queue('sink', { topics: ['late.v1'] })
     await until('the key flows again', async () => (await bench.pending()) === 0)

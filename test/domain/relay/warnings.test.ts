@@ -18,7 +18,7 @@ const EVENTS: readonly RelayReport[] = [
 ]
 
 test.for([
-  ['PostgreSQL', ADVICE_ON_POSTGRES, /pg_upgrade.* adopt.* reset-copy.* list/s, /once\.admin/],
+  ['PostgreSQL', ADVICE_ON_POSTGRES, /effectively-once adopt.* reset-copy.* list/s, /once\.admin/],
   ['MongoDB', ADVICE_ON_MONGO, /effectively-once adopt.* list/s, /pg_|reset-copy/],
   ['Cosmos DB', ADVICE_ON_COSMOS, /once\.admin\.adopt.* once\.admin\.quarantined/s, /pg_|reset-copy|npx/],
   ['another store', ANY_STORE, /once\.admin\.adopt/, /pg_|reset-copy/],

@@ -59,7 +59,7 @@ export async function openShop() {
     /** What the post office has got. */
     letters,
     processOn: (store: Store<unknown>) => processOn(store, letters),
-    start(connectionString = url, options: pg.PoolConfig = {}) {
+    start: (connectionString = url, options: pg.PoolConfig = {}) => {
       const pool = new pg.Pool({ connectionString, ...options })
       const running = processOn(postgres(pool) as Store<unknown>, letters)
       const end = async () => void (pool.ending || (await running.once.close().then(() => pool.end())))
@@ -67,11 +67,11 @@ export async function openShop() {
       return { ...running, pool, end }
     },
     /** No process reaches any server until `moveTo`. */
-    cutOff() {
+    cutOff: () => {
       address.moveTo({ port: 1 })
       address.reset()
     },
-    moveTo(server: { readonly port: number }) {
+    moveTo: (server: { readonly port: number }) => {
       address.moveTo(server)
       address.reset()
     },

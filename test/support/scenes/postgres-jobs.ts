@@ -1,9 +1,12 @@
 /** Leased operations on a database of their own, for tests that are specific to PostgreSQL. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
+import { PostgresMoves } from '../../../src/adapters/stores/postgres/admin/move/store.ts'
 import { Connections } from '../../../src/adapters/stores/postgres/connection/connection-limiter.ts'
 import type { PostgresSettings } from '../../../src/adapters/stores/postgres/connection/store-settings.ts'
 import { PostgresJobs } from '../../../src/adapters/stores/postgres/job/store.ts'
+import { PostgresProgress } from '../../../src/adapters/stores/postgres/job/stream-and-schedule-progress.ts'
+import { watchOf } from '../../../src/adapters/stores/postgres/lost-commits/watch.ts'
 import type { NewJob, NewStep } from '../../../src/contracts/store/job/job-store.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
 import { migratedDatabase } from '../database.ts'
@@ -18,6 +21,11 @@ export interface JobsDatabase {
     settings?: Partial<PostgresSettings>,
   ): PostgresJobs<pg.PoolClient> & { readonly pool: pg.Pool; readonly settings: PostgresSettings }
   close(): Promise<void>
+}
+
+export function jobsOn(pool: pg.Pool, connections: Connections<pg.PoolClient>, settings: PostgresSettings) {
+  const [moves, progress] = [new PostgresMoves(pool, settings), new PostgresProgress(connections, settings)]
+  return new PostgresJobs(pool, pool.options.max, connections, settings, watchOf({ pool, settings, moves, progress }))
 }
 
 export async function openJobs(): Promise<JobsDatabase> {
@@ -40,7 +48,7 @@ export async function openJobs(): Promise<JobsDatabase> {
         waitersMax: 10_000,
       })
       const all = { schema: '"effectively_once"', answerTimeoutMs: 10_000, prepare: true, ...settings }
-      return Object.assign(new PostgresJobs(pool, max, connections, all), { pool, settings: all })
+      return Object.assign(jobsOn(pool, connections, all), { pool, settings: all })
     },
     async close() {
       await Promise.all(pools.filter((pool) => !pool.ending).map((pool) => pool.end()))

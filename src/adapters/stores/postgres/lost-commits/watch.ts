@@ -12,9 +12,8 @@ import type { Reporter } from '../../../../shared/reporter.ts'
 import { sqlState } from '../connection/classify.ts'
 import { isEmbedded } from '../connection/database-address.ts'
 import type { PgPool } from '../connection/driver-types.ts'
-import type { PostgresSettings } from '../connection/store-settings.ts'
 import { RecentJobs } from './recent-jobs.ts'
-import type { Attempt, Witness } from './witness.ts'
+import type { Attempt, Witness, WitnessHost } from './witness.ts'
 
 /** How soon a claim that had to wait asks again. */
 export const UNCHECKED_RETRY_MS = 500
@@ -32,7 +31,8 @@ const RECENT_MS = 120_000
 
 const watches = /* @__PURE__ */ new WeakMap<PgPool, Map<string, Watch>>()
 
-export function watchOf(pool: PgPool, settings: PostgresSettings): Watch {
+export function watchOf(host: WitnessHost): Watch {
+  const { pool, settings } = host
   const bySchema = watches.get(pool) ?? new Map<string, Watch>()
   if (!watches.has(pool) && 'on' in pool && typeof pool.on === 'function') {
     // A new or a broken connection may mean a new server, also for a process that has no more work.
@@ -42,7 +42,7 @@ export function watchOf(pool: PgPool, settings: PostgresSettings): Watch {
     pool.on('connect', raiseIfRecent)
     pool.on('error', raiseIfRecent)
   }
-  const watch = bySchema.get(settings.schema) ?? new Watch(pool, settings)
+  const watch = bySchema.get(settings.schema) ?? new Watch(host)
   watches.set(pool, bySchema.set(settings.schema, watch))
   return watch
 }
@@ -51,8 +51,7 @@ export class Watch {
   /** That of the newest store, because an application may create one for each request. */
   reporter: Reporter | undefined
   readonly jobs: RecentJobs = new RecentJobs()
-  readonly #pool: PgPool
-  readonly #settings: PostgresSettings
+  readonly #host: WitnessHost
   #witness: Promise<Witness> | undefined
   /** Confirmed since the last raise, which the counter does not cover yet. */
   #attempts: Attempt[] = []
@@ -63,9 +62,8 @@ export class Watch {
   #raising: Promise<void> | undefined
   #checking: Promise<boolean> | undefined
 
-  constructor(pool: PgPool, settings: PostgresSettings) {
-    this.#pool = pool
-    this.#settings = settings
+  constructor(host: WitnessHost) {
+    this.#host = host
   }
 
   wrote(): void {
@@ -96,7 +94,7 @@ export class Watch {
 
   #load(): Promise<Witness> {
     const warn = (message: string) => this.reporter?.report('commits-lost', message)
-    this.#witness ??= import('./witness.ts').then(({ Witness }) => new Witness(this.#pool, this.#settings, warn))
+    this.#witness ??= import('./witness.ts').then(({ Witness }) => new Witness(this.#host, warn))
     return this.#witness
   }
 
@@ -106,7 +104,7 @@ export class Watch {
   }
 
   #raiseSoon(): void {
-    if (this.#isDue || !mayCheckInBackground() || isEmbedded({ pool: this.#pool })) return
+    if (this.#isDue || !mayCheckInBackground() || isEmbedded(this.#host)) return
     this.#isDue = true
     const raise = () => {
       this.#isDue = false

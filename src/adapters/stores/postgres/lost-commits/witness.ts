@@ -6,16 +6,16 @@
  */
 
 import type { Loss } from '../../../../contracts/store/admin/lost-commits.ts'
+import type { Store } from '../../../../contracts/store/store.ts'
 import { LIST } from '../../../../shared/cli-command.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
-import { PostgresMoves } from '../admin/move/store.ts'
 import { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { toStoreError } from '../connection/errors.ts'
 import { unlessBusy } from '../connection/lock-timeout.ts'
 import { StatementRunner } from '../connection/statement-runner.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
-import { PostgresProgress } from '../job/stream-and-schedule-progress.ts'
+import type { MoveChecks } from '../schema/move-check-types.ts'
 import { type Statements, statements } from './lost-commits.sql.ts'
 import type { RecentJobs } from './recent-jobs.ts'
 
@@ -30,23 +30,26 @@ export interface Attempt {
   readonly attempt: number
 }
 
+/** The parts of a store that a check uses. */
+export interface WitnessHost extends Pick<Store<unknown>, 'progress'> {
+  readonly pool: PgPool
+  readonly settings: PostgresSettings
+  readonly moves: Pick<MoveChecks, 'transaction'>
+}
+
 export class Witness {
   readonly #id = randomUUID()
-  readonly #pool: PgPool
-  readonly #settings: PostgresSettings
-  readonly #connections: Connections<PgClient>
+  readonly #host: WitnessHost
   readonly #runner: StatementRunner<PgClient>
   readonly #sql: Statements
   readonly #warn: (message: string) => void
   #confirmed: Record<'startedMs' | 'counter' | 'atMs', string | null> = { startedMs: null, counter: null, atMs: null }
   #warnedOf: string | undefined
 
-  constructor(pool: PgPool, settings: PostgresSettings, warn: (message: string) => void) {
-    this.#pool = pool
-    this.#settings = settings
-    this.#connections = new Connections<PgClient>(pool, CONNECTIONS)
-    this.#runner = new StatementRunner(this.#connections, settings)
-    this.#sql = statements(settings.schema)
+  constructor(host: WitnessHost, warn: (message: string) => void) {
+    this.#host = host
+    this.#runner = new StatementRunner(new Connections<PgClient>(host.pool, CONNECTIONS), host.settings)
+    this.#sql = statements(host.settings.schema)
     this.#warn = warn
   }
 
@@ -79,13 +82,12 @@ export class Witness {
   async #doubt(row: Record<string, unknown>): Promise<Record<string, unknown>> {
     const { lostTicks } = await import('../../../../domain/schedule/lost-ticks.ts')
     const window = { fromMs: Number(row['from_ms']), toMs: Number(row['to_ms']) }
-    const progress = new PostgresProgress(this.#connections, this.#settings)
-    const tickIds = JSON.stringify(await lostTicks({ progress }, window))
-    const moves = new PostgresMoves(this.#pool, this.#settings)
+    const tickIds = JSON.stringify(await lostTicks(this.#host, window))
+    const { moves, settings } = this.#host
     const send = async (isLast: boolean) => {
       const sending = moves.transaction((inside) => inside(this.#sql.check({ tickIds, isLast })))
       const result = await unlessBusy(sending).catch((error: unknown) => {
-        throw toStoreError(error, CHECKING, this.#settings)
+        throw toStoreError(error, CHECKING, settings)
       })
       return result === 'busy' ? {} : (result.rows[0] ?? {})
     }
