@@ -24,6 +24,7 @@ import { longLivedMutants } from './long-lived.ts'
 import { messageMutants } from './messages.ts'
 import { mongodbMutants } from './mongodb.ts'
 import type { Mutant } from './mutant.ts'
+import { newServerMutants } from './new-server.ts'
 import { operationMutants } from './operation.ts'
 import { postgresJsMutants } from './postgres-js.ts'
 import { probeMutants } from './probe.ts'
@@ -46,6 +47,7 @@ export const mutants: readonly Mutant[] = [
   ...clientCheckoutMutants,
   ...leasedMutants,
   ...workerMutants,
+  ...newServerMutants,
   ...joinedMutants,
   ...startMutants,
   ...schemaMutants,

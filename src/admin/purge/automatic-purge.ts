@@ -63,7 +63,7 @@ async function round(engine: Engine<unknown>, { historyMs, signal }: Rounds): Pr
   // If waiting messages were hidden, their marks would be removed.
   await store.moves?.requireAllRows()
   if ((await store.outbox.isForeign?.()) === true) {
-    const next = `If it replaces the original, run ${commandOf('adopt')}.`
+    const next = `If it replaces the original with every commit, run ${commandOf('adopt')}.`
     warn(engine, 'foreign', `This database was moved or copied. ${next}`)
     return EVERY_MS
   }

@@ -102,10 +102,12 @@ class RunningListeners<Tx> implements Listeners {
 
   async start(hasBroker: boolean | undefined, brokerTopics: readonly string[] | undefined): Promise<void> {
     await this.#engine.store.check()
-    await checkOtherRelays(this.#engine, hasBroker)
-    this.#stopping.signal.throwIfAborted()
-    await subscribe(this.#engine, this.#listeners, hasBroker, brokerTopics)
     try {
+      // First, or the other service's events would wait for the listeners of a refused one.
+      await this.relay.refuseRivals(this.#stopping.signal)
+      await checkOtherRelays(this.#engine, hasBroker)
+      this.#stopping.signal.throwIfAborted()
+      await subscribe(this.#engine, this.#listeners, hasBroker, brokerTopics)
       for (const { consumer, worker } of this.#listeners) await Promise.all([consumer.start(), worker?.start()])
       // Unlike the other parts, a relay would start after its stop.
       this.#stopping.signal.throwIfAborted()

@@ -5,6 +5,8 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
+import { readSubscriptions } from '../../../src/domain/listener/subscriptions.ts'
+import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { living } from '../../../src/domain/process/presence.ts'
 import { createOnce, OnceError, type Tick } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
@@ -130,7 +132,7 @@ test('a relay whose role has no right on the rows of processes takes its lane', 
   await eventually('the lane', async () => (await relay.health()).lanes.length === 1)
 })
 
-test('the relay of once.listen is refused too', async () => {
+test('the relay of once.listen is refused too, and leaves no subscription', async () => {
   const store = memory()
   const listen = (name: string) =>
     processOn(store).listen(
@@ -139,4 +141,6 @@ test('the relay of once.listen is refused too', async () => {
     )
   await listen('shop')
   await expect(listen('billing')).rejects.toThrow(/own schema/)
+  const { stored } = await readSubscriptions(engineOf('test', processOn(store)))
+  expect(JSON.stringify(stored)).not.toContain('billing')
 })

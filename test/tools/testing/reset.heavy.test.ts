@@ -93,7 +93,7 @@ test('on PostgreSQL each table is emptied or kept on purpose, and the ledger is 
   await resetData(once)
 
   const emptied = (await pool.query('select name from emptied')).rows.map(({ name }) => name)
-  const kept = ['migration', 'orders', 'outbox_lane', 'process', 'route', 'secret']
+  const kept = ['migration', 'orders', 'outbox_lane', 'process', 'route', 'secret', 'server_start', 'server_writer']
   const cascaded = ['job_event', 'job_latest', 'step']
   expect(tables.filter((table) => ![...emptied, ...cascaded].includes(table))).toEqual(kept)
   expect((await pool.query('select from effectively_once.ledger_entry')).rowCount).toBe(0)

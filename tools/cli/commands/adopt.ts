@@ -10,7 +10,8 @@ import { type CliIo, ToldError } from '../io.ts'
 import { withOnce } from '../load-once.ts'
 
 export function adopt(program: Command, io: CliIo): void {
-  const what = 'confirm that this database replaces the original, after a move by dump or logical replication'
+  const what =
+    'confirm that this database has every commit of the original and replaces it; for an older backup, use restored'
   actOptions(program.command('adopt').description(what))
     .option('--environment <name>', 'give the database to this environment')
     .action(async (flags: ActFlags & { readonly environment?: string }) => {

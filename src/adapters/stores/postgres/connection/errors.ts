@@ -107,7 +107,7 @@ export function otherEnvironment(stored: string, own: string, address: DatabaseA
 }
 
 function notAdopted(cause: unknown, address: DatabaseAddress): OnceError {
-  const hint = `If it replaces the original, run ${actCommand('adopt', address)}. If the original still runs, run ${actCommand('reset-copy --environment NAME', address)}.`
+  const hint = `If it is an older backup, follow docs/operate/restore.md. If it replaces the original with every commit, run ${actCommand('adopt', address)}. If the original still runs, run ${actCommand('reset-copy --environment NAME', address)}.`
   return new OnceError('WRONG_ENVIRONMENT', `${serverAt(address)} is a copy of another database`, { cause, hint })
 }
 

@@ -50,6 +50,8 @@ export function watchOf(host: WitnessHost): Watch {
 export class Watch {
   /** That of the newest store, because an application may create one for each request. */
   reporter: Reporter | undefined
+  /** The last claim of this process had to wait. */
+  holdsClaims = false
   readonly jobs: RecentJobs = new RecentJobs()
   readonly #host: WitnessHost
   #witness: Promise<Witness> | undefined
@@ -84,12 +86,15 @@ export class Watch {
 
   /** Sends a statement that calls `server_is_checked`. Returns undefined if it has to wait. */
   async afterCheck<T>(send: () => Promise<T>): Promise<T | undefined> {
-    const sent = await send().catch(unlessUnchecked)
-    if (sent !== undefined) return sent
-    this.#checking ??= detached(() => this.#check()).finally(() => {
-      this.#checking = undefined
-    })
-    return (await this.#checking) ? await send().catch(unlessUnchecked) : undefined
+    let sent = await send().catch(unlessUnchecked)
+    if (sent === undefined) {
+      this.#checking ??= detached(() => this.#check()).finally(() => {
+        this.#checking = undefined
+      })
+      if (await this.#checking) sent = await send().catch(unlessUnchecked)
+    }
+    this.holdsClaims = sent === undefined
+    return sent
   }
 
   #load(): Promise<Witness> {

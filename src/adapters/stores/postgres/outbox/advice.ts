@@ -8,5 +8,5 @@ import type { OutboxAdvice } from '../../../../contracts/store/outbox/outbox-sto
 
 export const ADVICE_ON_POSTGRES: OutboxAdvice = {
   foreign:
-    'this database is a copy of another one. Jobs, schedules and listeners wait too. If it replaces the original, run npx --no effectively-once adopt. If the original still runs, run reset-copy instead',
+    'this database is a copy of another one. Jobs, schedules and listeners wait too. If it is an older backup, follow docs/operate/restore.md. If it replaces the original with every commit, run npx --no effectively-once adopt. If the original still runs, run reset-copy instead',
 }

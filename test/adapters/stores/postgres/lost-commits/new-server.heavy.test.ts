@@ -1,5 +1,7 @@
 /** Real fail-overs and restores, with no operator. */
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
+import { createOnce } from '../../../../../src/index.ts'
 import { ask, openShop, raised, settled, stopped, UNTIL } from '../../../../support/scenes/lost-commits.ts'
 import { startStandby, takeBackup } from '../../../../support/services/standby.ts'
 
@@ -90,9 +92,14 @@ test('a switch without loss and a restart need no person, and list nothing', asy
   await standby.promote()
   moveTo(standby)
 
+  const otherCodes: unknown[] = []
+  const other = createOnce({ store: postgres(start().pool), onEvent: ({ code }) => otherCodes.push(code) })
+  onTestFinished(() => other.close())
+  await other.worker({ kinds: [other.define('other', { handler: async () => {} })], pollMs: 100 }).start()
   await vi.waitFor(() => shop.once.work(), UNTIL)
   expect([await settled(standby), letters]).toEqual([['succeeded'], ['ann']])
   expect([shop.warnings, await shop.losses()]).toEqual([[], []])
+  expect(otherCodes).not.toContain('job-unclaimed')
 })
 
 test('a job that was lost with its request is in doubt when the request is repeated, and its key is free afterwards', async () => {

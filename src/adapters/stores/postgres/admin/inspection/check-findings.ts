@@ -8,7 +8,8 @@ import type { Finding } from '../../../../../contracts/store/admin/doctor-checks
 
 export type Row = Readonly<Record<string, unknown>>
 
-const ADOPT = 'If this database replaces its original, run `effectively-once adopt`; for a copy, run `reset-copy`.'
+const ADOPT =
+  'If this database replaces its original with every commit, run `effectively-once adopt`; for a copy, run `reset-copy`. For an older backup, follow docs/operate/restore.md.'
 const RUN_AGAIN = 'Retries then run again, although their events were published and their calls were made.'
 
 export const FOUND: Readonly<
