@@ -143,13 +143,14 @@ create or replace function :schema.server_list(p_server :schema.server_start, p_
   language plpgsql
 as $function$
 declare
-  v_id uuid := '00000000000000000001' || pg_catalog.lpad(pg_catalog.to_hex(p_server.started_ms), 12, '0');
+  v_id uuid := :schema.server_loss_id(p_server);
 begin
   insert into :schema.progress as stored (id, scope, name, number, position)
     values (v_id, 'effectively-once', 'commits-lost', 1,
       :schema.server_loss(p_server, greatest(coalesce(p_server.claimed_at, pg_catalog.clock_timestamp()), p_until)))
     on conflict (id) do update set position = excluded.position
-    where (stored.position::json ->> 'to')::timestamptz < p_until or stored.position like '%"possible"%';
+    where (stored.position::json ->> 'to')::timestamptz < p_until
+      or stored.position like '%"possible"%' and excluded.position not like '%"possible"%';
   return (select position from :schema.progress where id = v_id);
 end
 $function$;
@@ -166,6 +167,16 @@ as $function$
     'to', pg_catalog.to_char((p_to + interval '999 microseconds') at time zone 'UTC', format),
     'possible', nullif(:schema.server_verdict(p_server) = 'possible', false)))::text
   from (select 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') as iso (format)
+$function$;
+
+-- From 0061_new_server.sql
+-- The id of that entry in `progress`.
+create or replace function :schema.server_loss_id(p_server :schema.server_start)
+  returns uuid
+  language sql
+  immutable
+as $function$
+  select ('00000000000000000001' || pg_catalog.lpad(pg_catalog.to_hex(p_server.started_ms), 12, '0'))::uuid
 $function$;
 
 -- From 0061_new_server.sql
@@ -299,6 +310,17 @@ create or replace function :schema.server_started_ms()
   stable
 as $function$
   select pg_catalog.floor(pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time()) * 1000)::bigint
+$function$;
+
+-- From 0061_new_server.sql
+-- The running server if it shows a loss and has no entry yet. An operator who is about to start the processes needs to know.
+create or replace function :schema.server_unlisted()
+  returns setof :schema.server_start
+  language sql
+as $function$
+  select * from :schema.server_now() server
+  where checked_at is null and not exists (select from :schema.progress where id = :schema.server_loss_id(server))
+    and case :schema.server_verdict(server) when 'lost' then true when 'possible' then not has_witness end
 $function$;
 
 -- From 0061_new_server.sql

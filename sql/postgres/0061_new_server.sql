@@ -183,19 +183,39 @@ as $function$
   from (select 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"') as iso (format)
 $function$;
 
+-- The id of that entry in `progress`.
+create function :schema.server_loss_id(p_server :schema.server_start)
+  returns uuid
+  language sql
+  immutable
+as $function$
+  select ('00000000000000000001' || pg_catalog.lpad(pg_catalog.to_hex(p_server.started_ms), 12, '0'))::uuid
+$function$;
+
+-- The running server if it shows a loss and has no entry yet. An operator who is about to start the processes needs to know.
+create function :schema.server_unlisted()
+  returns setof :schema.server_start
+  language sql
+as $function$
+  select * from :schema.server_now() server
+  where checked_at is null and not exists (select from :schema.progress where id = :schema.server_loss_id(server))
+    and case :schema.server_verdict(server) when 'lost' then true when 'possible' then not has_witness end
+$function$;
+
 -- Lists a loss. An entry stays as it is, also an accepted one, unless it ends before p_until or was only possible.
 create function :schema.server_list(p_server :schema.server_start, p_until timestamptz)
   returns text
   language plpgsql
 as $function$
 declare
-  v_id uuid := '00000000000000000001' || pg_catalog.lpad(pg_catalog.to_hex(p_server.started_ms), 12, '0');
+  v_id uuid := :schema.server_loss_id(p_server);
 begin
   insert into :schema.progress as stored (id, scope, name, number, position)
     values (v_id, 'effectively-once', 'commits-lost', 1,
       :schema.server_loss(p_server, greatest(coalesce(p_server.claimed_at, pg_catalog.clock_timestamp()), p_until)))
     on conflict (id) do update set position = excluded.position
-    where (stored.position::json ->> 'to')::timestamptz < p_until or stored.position like '%"possible"%';
+    where (stored.position::json ->> 'to')::timestamptz < p_until
+      or stored.position like '%"possible"%' and excluded.position not like '%"possible"%';
   return (select position from :schema.progress where id = v_id);
 end
 $function$;

@@ -90,7 +90,8 @@ export class Database {
     if (this.#structure === undefined) return false
     await this.#run('discard temp; select pg_advisory_unlock_all()')
     if (this.#structure === (await this.#joined(STRUCTURE))) {
-      await this.#refill([...this.#rows.values(), this.#sequences])
+      // The row of the origin has another xmin now, and a poll that renews it would add a write to the run.
+      await this.#refill([...this.#rows.values(), this.#sequences, `select ${this.#schema}.origin_write();`])
       return true
     }
     // The package's migrations take long, so its schema stays if it has one of its own.

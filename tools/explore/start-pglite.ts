@@ -41,6 +41,8 @@ async function migrated(db: Pglite): Promise<Pglite> {
   const pool = pglite(db, { quiet: true, waitMs: WAIT_MS_MAX })
   await postgres(pool).migrate()
   await pool.end()
+  // A kept database is on a new server, whose check would be part of every run.
+  await db.exec('select effectively_once.server_check(null, false)')
   return db
 }
 

@@ -105,13 +105,19 @@ export const GROUP_STEPS_ON_MONGO: typeof GROUP_STEPS = {
 }
 
 export function lossStep(from = 'FROM', to = 'TO', possible = false): NextStep {
-  const cause = possible
-    ? 'A standby was promoted, and no process could tell whether it had the commits of this window. Nothing is stopped. If it had them all, accept this entry. Otherwise, calls may have repeated, and so may serial ids'
-    : 'A fail-over or a restore has taken back the commits of this window. The calls that may have been made in it are put in doubt, but new rows can get the serial ids of lost ones'
+  const runbook = `all steps of docs/operate/restore.md, with the window from ${from} to ${to}`
+  const accept = actCommand(`account --lost-until ${to}`)
+  if (possible) {
+    const cause = 'A standby was promoted, and no process could tell whether it had every commit. No call is in doubt'
+    return [
+      `${cause}. If it may have lagged, calls can repeat: stop the processes, and follow ${runbook}. To accept this entry`,
+      accept,
+    ]
+  }
   return [
-    `${cause}. Follow all steps of docs/operate/restore.md, with the window from ${from} to ${to}. The first command skips your sequences, also while processes run. The second repairs nothing: run it only after the last step, to accept the loss`,
+    `A fail-over or a restore has taken back the commits of this window. The calls that may have been made in it are put in doubt, but new rows can get the serial ids of lost ones. Follow ${runbook}. The first command skips your sequences, also while processes run; once is enough. The second repairs nothing: run it only after the last step, to accept the loss`,
     actCommand('restored --skip-sequences 1000000 --confirm'),
-    actCommand(`account --lost-until ${to}`),
+    accept,
   ]
 }
 

@@ -40,8 +40,10 @@ export async function restored(store: Store<unknown>, options: RestoredOptions):
   refuseUnknownOptions(WHERE, options, OPTIONS)
   const { actor, reason, fromMs, toMs, skipSequences, keepSequences = [] } = options
   const window = fromMs === undefined || toMs === undefined ? undefined : periodOf(WHERE, { fromMs, toMs })
-  if (window === undefined && ((fromMs ?? toMs) !== undefined || (await lostCommitFindings(store)).length === 0))
-    throw new TypeError(`${WHERE} needs fromMs and toMs (--from and --to), unless a loss is listed`)
+  // Only after a certain loss are the calls in doubt without this act.
+  const hasCertainLoss = async () => (await lostCommitFindings(store)).some(({ loss }) => loss?.possible !== true)
+  if (window === undefined && ((fromMs ?? toMs) !== undefined || !(await hasCertainLoss())))
+    throw new TypeError(`${WHERE} needs fromMs and toMs (--from and --to), unless a loss is listed as certain`)
   if ((toMs ?? 0) > nowOf(store) + CLOCK_MS) throw new TypeError(`${WHERE}: the window must not end in the future`)
   if (skipSequences !== undefined && (!Number.isSafeInteger(skipSequences) || skipSequences < 0))
     throw new TypeError(`${WHERE} skipSequences takes a count of numbers, got ${describe(skipSequences)}`)

@@ -62,7 +62,7 @@ function textOf({ answer, operations, messages, ticks, sequences }: RestorePlan,
     numbers.unshift('Your sequences would give the numbers of lost rows to new ones, unless they skip them:')
   if (numbers.length > 0 && flags.skipSequences === undefined && answer === 'planned')
     numbers.push('--confirm needs --skip-sequences: more than the window has used, such as 1000000, or 0.')
-  const end = answer === 'restored' ? 'Done. Go on with step 2 of docs/operate/restore.md.' : ENDS[answer]
+  const end = answer === 'restored' ? 'Done. Go on with the next step of docs/operate/restore.md.' : ENDS[answer]
   const calls = flags.from === undefined ? ['Without --from and --to, this command puts no call in doubt.'] : doubted
   return paragraphs([calls.join('\n'), numbers.join('\n'), end])
 }

@@ -199,9 +199,14 @@ test("the read-only role can write no table, also not through a function that ha
      order by 1`,
   )
   const reading = ['doubt_kept_until', 'has_sequence_behind', 'server_is_checked', 'server_now']
-  const guarded = ['origin_renew', 'server_check', 'server_raise', 'server_see']
+  const guarded = ['origin_renew', 'server_check', 'server_doubt_starts', 'server_raise', 'server_see']
   expect(rows.map(({ name }) => name)).toEqual([...reading, ...guarded].sort())
-  for (const call of ['server_see()', 'server_check(null, false)', 'server_raise(null, null, null, null, null, false)'])
+  for (const call of [
+    'server_see()',
+    `server_doubt_starts('[]', 0, 0)`,
+    'server_check(null, false)',
+    'server_raise(null, null, null, null, null, false)',
+  ])
     await expect(pools.read.query(`select effectively_once.${call}`), call).rejects.toMatchObject(DENIED)
   const origin = `effectively_once.progress where name = 'origin'`
   await pools.root.query(`delete from ${origin}`)

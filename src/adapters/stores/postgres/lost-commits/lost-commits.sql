@@ -19,7 +19,6 @@ from :schema.server_check(:tickIds::text::json, :isLast::boolean);
 
 -- name: lost.open
 -- prepared: no
--- A restored server has no entry until its check, but an operator who is about to start the processes needs it most.
 select loss, (extract(epoch from pg_catalog.clock_timestamp() - at) * 1000)::bigint::text as age_ms
 from (
   select position, advanced_at
@@ -28,15 +27,21 @@ from (
     and position not like '%"accepted"%'
   union all
   select :schema.server_loss(server, coalesce(claimed_at, pg_catalog.clock_timestamp())), seen_at
-  from :schema.server_now() server
-  where checked_at is null and not is_lost and :schema.server_verdict(server) = 'lost'
+  from :schema.server_unlisted() server
 ) found (loss, at)
 order by at;
 
 -- name: lost.accept
 -- prepared: no
--- The row stays, because an idle process may notice the same loss much later.
-with accepted as (
+-- The row stays, because an idle process may notice the same loss much later. Without workers, a loss may have no row yet.
+with added as (
+  insert into :schema.progress (id, scope, name, number, position)
+  select :schema.server_loss_id(server), 'effectively-once', 'commits-lost', 1,
+    (:schema.server_loss(server, :to::text::timestamptz)::jsonb || '{"accepted": true}')::text
+  from :schema.server_unlisted() server
+  where :to::text::timestamptz between lost_from and pg_catalog.clock_timestamp() + interval '1 millisecond'
+  returning position
+), accepted as (
   update :schema.progress set position = (position::jsonb || '{"accepted": true}')::text
   where id between '00000000-0000-0000-0001-000000000000' and '00000000-0000-0000-0001-ffffffffffff'
     and position not like '%"accepted"%' and pg_catalog.strpos(position, '"to":"' || :to::text || '"') > 0
@@ -44,5 +49,5 @@ with accepted as (
 )
 insert into :schema.audit (actor, act, subject, reason, detail)
 select :actor::text, 'database.account', pg_catalog.current_database(), :reason::text, position
-from accepted
+from (select position from accepted union all select position from added) entry
 returning true as accepted;

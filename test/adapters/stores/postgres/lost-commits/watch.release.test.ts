@@ -58,6 +58,8 @@ test('a promotion that no process has survived is listed as a possible loss, and
   moveTo(standby)
 
   const after = start()
+  expect(await after.losses()).toMatchObject([{ possible: true }])
+  await expect(after.once.admin.restored({ skipSequences: 9, confirm: true, ...BY })).rejects.toThrow('needs fromMs')
   await after.once.work()
   expect([await settled(standby), letters]).toEqual([['succeeded'], ['ann']])
   const losses = await after.losses()
@@ -161,6 +163,19 @@ test('the retry of a request takes its operation over only after the check, and 
   moveTo(stopped(await backup.restore('point-in-time')))
   await expect(send(start())).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   expect(letters).toEqual(['ann'])
+})
+
+test('a restore can be accepted before any claim, and is listed again when a claim puts its calls in doubt', async () => {
+  const { primary, start, moveTo } = await openShop()
+  const restored = stopped(await (await takeBackup(primary)).restore('point-in-time'))
+  moveTo(restored)
+  const shop = start()
+  const [loss] = await shop.losses()
+  expect(await shop.once.admin.accountFor({ lostUntil: loss?.to ?? '' }, BY)).toBe('accounted')
+  expect(await shop.losses()).toEqual([])
+  await shop.letter.add('ann')
+  await shop.once.work()
+  expect([await settled(restored), (await shop.losses()).length]).toEqual([['unknown'], 1])
 })
 
 test('after `restored`, the first claim does not put the calls in doubt again', async () => {

@@ -20,6 +20,7 @@ const BY_NAME: Readonly<Record<string, string>> = {
   mode: 'canonical',
   fingerprintMode: 'canonical',
   tickIds: '[]',
+  'lost.accept to': '2026-03-01',
   'lost.doubt_starts jobIds': '[]',
   'lost.raise calls': '[]',
   outbox: 'effectively_once.outbox',
