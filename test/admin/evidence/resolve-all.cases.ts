@@ -1,7 +1,7 @@
 /** One act settles the calls in doubt of a kind. The cases hold on every store. */
 import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
-import { type CallFacts, createOnce, found, notApplied } from '../../../src/index.ts'
+import { type CallFacts, type CallsOfKind, createOnce, found, type LiveAdmin, notApplied } from '../../../src/index.ts'
 import { ACT, type Place, SETTLE_MS } from './evidence.cases.ts'
 
 const FACTS: Record<string, CallFacts | undefined> = {
@@ -10,8 +10,16 @@ const FACTS: Record<string, CallFacts | undefined> = {
   direction: { direction: 'refund' },
 }
 
+interface Letters {
+  readonly admin: LiveAdmin
+  readonly calls: CallsOfKind
+  readonly run: (key: string) => Promise<unknown>
+  /** The keys that were sent a second time. */
+  readonly again: () => string[]
+}
+
 /** A new kind with a job for each key, whose first call has got no answer. */
-export async function lettersInDoubt(place: Place, keys: readonly string[]) {
+export async function lettersInDoubt(place: Place, keys: readonly string[]): Promise<Letters> {
   const once = createOnce({ store: place.store, ...place.options, quiet: true })
   onTestFinished(() => once.close())
   const sent: string[] = []

@@ -4,13 +4,13 @@ import pg from 'pg'
 import { onTestFinished, vi } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce } from '../../../src/index.ts'
-import { startPostgres } from '../../../tools/services/postgres.ts'
+import { createOnce, type LiveOnce, type Loss } from '../../../src/index.ts'
+import { type PostgresService, startPostgres } from '../../../tools/services/postgres.ts'
 import { movingAddress } from '../services/moving-address.ts'
 
 export const UNTIL = { timeout: 60_000, interval: 50 }
 
-export async function ask({ url }: { readonly url: string }, text: string) {
+export async function ask({ url }: { readonly url: string }, text: string): Promise<pg.QueryResult['rows']> {
   const client = new pg.Client({ connectionString: url })
   await client.connect()
   try {
@@ -32,7 +32,7 @@ export function stopped<Server extends { stop(): Promise<void> }>(server: Server
   return server
 }
 
-export async function startPrimary() {
+export async function startPrimary(): Promise<PostgresService> {
   const server = stopped(await startPostgres({ settings: { fsync: 'off' } }))
   const pool = new pg.Pool({ connectionString: server.url })
   await postgres(pool).migrate()
@@ -44,7 +44,29 @@ export async function startPrimary() {
   return server
 }
 
-export async function openShop() {
+interface Process {
+  readonly once: LiveOnce<unknown>
+  /** A kind whose call is `at-most-once`. */
+  readonly letter: { add(name: string): Promise<unknown> }
+  /** Those with the code `commits-lost`. */
+  readonly warnings: string[]
+  readonly losses: () => Promise<Loss[]>
+  readonly write: () => Promise<unknown>
+}
+
+interface Shop {
+  readonly primary: PostgresService
+  readonly url: string
+  /** What the post office has got. */
+  readonly letters: string[]
+  readonly processOn: (store: Store<unknown>) => Process
+  readonly start: (url?: string, options?: pg.PoolConfig) => Process & { readonly pool: pg.Pool; end(): Promise<void> }
+  /** No process reaches any server until `moveTo`. */
+  readonly cutOff: () => void
+  readonly moveTo: (server: { readonly port: number }) => void
+}
+
+export async function openShop(): Promise<Shop> {
   // A process under test raises no counter.
   vi.stubEnv('NODE_ENV', 'production')
   onTestFinished(() => void vi.unstubAllEnvs())
@@ -56,29 +78,27 @@ export async function openShop() {
   return {
     primary,
     url,
-    /** What the post office has got. */
     letters,
-    processOn: (store: Store<unknown>) => processOn(store, letters),
-    start: (connectionString = url, options: pg.PoolConfig = {}) => {
+    processOn: (store) => processOn(store, letters),
+    start: (connectionString = url, options = {}) => {
       const pool = new pg.Pool({ connectionString, ...options })
       const running = processOn(postgres(pool) as Store<unknown>, letters)
       const end = async () => void (pool.ending || (await running.once.close().then(() => pool.end())))
       onTestFinished(end)
       return { ...running, pool, end }
     },
-    /** No process reaches any server until `moveTo`. */
     cutOff: () => {
       address.moveTo({ port: 1 })
       address.reset()
     },
-    moveTo: (server: { readonly port: number }) => {
+    moveTo: (server) => {
       address.moveTo(server)
       address.reset()
     },
   }
 }
 
-function processOn(store: Store<unknown>, letters: string[]) {
+function processOn(store: Store<unknown>, letters: string[]): Process {
   const warnings: string[] = []
   const once = createOnce({ store, onEvent: ({ code, message }) => code === 'commits-lost' && warnings.push(message) })
   const letter = once.define('letter', {

@@ -23,7 +23,11 @@ export interface JobsDatabase {
   close(): Promise<void>
 }
 
-export function jobsOn(pool: pg.Pool, connections: Connections<pg.PoolClient>, settings: PostgresSettings) {
+export function jobsOn(
+  pool: pg.Pool,
+  connections: Connections<pg.PoolClient>,
+  settings: PostgresSettings,
+): PostgresJobs<pg.PoolClient> {
   const [moves, progress] = [new PostgresMoves(pool, settings), new PostgresProgress(connections, settings)]
   return new PostgresJobs(pool, pool.options.max, connections, settings, watchOf({ pool, settings, moves, progress }))
 }

@@ -41,7 +41,12 @@ export class LowWaterMarks {
   }
 
   /** @param floorAtMs - The low-water mark that the poll had. */
-  learn(key: string, floorAtMs: number | null, look: Look, deadEntries = Number(look[0]?.['entries'] ?? 0)): void {
+  learn(
+    key: string,
+    floorAtMs: number | null,
+    look: Look,
+    deadEntries: number = Number(look[0]?.['entries'] ?? 0),
+  ): void {
     if (this.#byKey.size === 0 && deadEntries < DEAD_MIN) return
     if (this.#byKey.size > LOW_WATER_MARKS_MAX) this.#byKey.clear()
     const lowWaterMark = this.#byKey.get(key)
