@@ -63,6 +63,7 @@ test('Cosmos DB has the ages of its outbox and inbox, and none of jobs', async (
       'outbox quarantined false',
       'inbox waiting false',
       'inbox quarantined false',
+      'operations schedule-shared false',
       'STORE_UNAVAILABLE false',
       'SCHEMA_MISSING false',
     ])

@@ -65,7 +65,7 @@ test('I7, I8: a relay neither deletes nor skips the rows that get the numbers of
       })
     },
   })
-  const relay = once.relay({ broker: slow, leaseMs: 300_000, publishTimeoutMs: 60_000, pollMs: 50 })
+  const relay = once.relay({ broker: slow, strictOrder: false, leaseMs: 300_000, publishTimeoutMs: 60_000, pollMs: 50 })
   await relay.start()
   await add(once, 'first', 1)
   await relay.drain()
