@@ -128,9 +128,7 @@ test('a request that loses its operation during a call stores it again, so its r
   const standby = stopped(await startStandby(primary))
   const [first, second] = [start(), start()]
   async function post() {
-    letters.push('ann')
-    await standby.promote()
-    moveTo(standby)
+    if (letters.push('ann') === 1) await standby.promote().then(() => moveTo(standby))
     return { id: letters.length }
   }
   const send = ({ once }: typeof first) =>
