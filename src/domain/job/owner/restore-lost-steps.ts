@@ -17,7 +17,7 @@ import { reportNotStored } from '../../lease/warnings.ts'
 import { isFinal, type WrittenStep, type WrittenSteps } from '../../lease/written-steps.ts'
 import { OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { type OwnerEngine } from '../owner-engine.ts'
-import { failureRow, pathOf } from '../step/failure-rows.ts'
+import { failureRow, pathOf, type StoredPath } from '../step/failure-rows.ts'
 import type { Attempted } from './claimed.ts'
 import { CLAIMS_MAX } from './save-after-outage.ts'
 
@@ -107,10 +107,17 @@ async function leaseOn(jobs: Jobs, job: JobRecord, leaseMs: number, tokens: stri
 
 async function writeAgain(jobs: Jobs, lease: Lease, written: WrittenSteps, rows: readonly StepRecord[]): Promise<void> {
   const states = new Map(rows.map(({ name, state }) => [name, state]))
-  const missing = [...written.byName.values()].flatMap(({ row, state }) =>
-    row === undefined || states.has(row.name) || (state === undefined && !isAnswer(row)) ? [] : [row],
+  const steps = [...written.byName.values()]
+  // Steps after the last call simply run again. That call may have kept its row, if an earlier attempt had stored it.
+  const lastCall = steps.findLastIndex(({ row, state, changes }) =>
+    row === undefined ? changes.length > 0 : row.type === 'effect' && (state !== undefined || isAnswer(row)),
   )
-  for (const row of rowsToRestore(missing, pathOf(rows).failureRows)) {
+  const missing = steps
+    .slice(0, lastCall + 1)
+    .flatMap(({ row, state }) =>
+      row === undefined || states.has(row.name) || (state === undefined && !isAnswer(row)) ? [] : [row],
+    )
+  for (const row of rowsToRestore(missing, pathOf(rows))) {
     requireStored(await jobs.writeStep(lease, { ...row, unlessPaused: undefined }))
     if (row.type === 'effect') states.set(row.name, row.state)
   }
@@ -124,11 +131,11 @@ async function writeAgain(jobs: Jobs, lease: Lease, written: WrittenSteps, rows:
   }
 }
 
-/** Steps after the last call simply run again. Before it, a step needs a row that lets it run although later ones are stored. */
-function rowsToRestore(missing: readonly NewStep[], failureRows: number): NewStep[] {
-  let number = failureRows + missing.length
+/** A step before a call needs a row that lets it run although later ones are stored. */
+function rowsToRestore(missing: readonly NewStep[], { failureRows, lastNumber }: StoredPath): NewStep[] {
+  let number = Math.max(failureRows + missing.length, lastNumber)
   let hasNewResult = false
-  return missing.slice(0, missing.findLastIndex(({ type }) => type === 'effect') + 1).map((row) => {
+  return missing.map((row) => {
     const hasResult = row.result !== null && row.result !== 'null'
     // A memo without a result is there for its writes, and one after a new result may depend on that.
     const isStale = row.type === 'memo' && row.resultVersion === OUTCOME_VERSION && (!hasResult || hasNewResult)

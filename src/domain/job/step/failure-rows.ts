@@ -23,6 +23,8 @@ export interface StoredPath {
   readonly steps: readonly StepRecord[]
   /** For each step whose failure is forgotten, the fence of the owner that forgot it. */
   readonly forgotten: ReadonlyMap<string, bigint>
+  /** The highest number of a failure row. Those of restored steps leave gaps. */
+  readonly lastNumber: number
   readonly failureRows: number
 }
 
@@ -51,7 +53,12 @@ export function pathOf(rows: readonly StepRecord[]): StoredPath {
     if (what === 'forgotten') forgotten.set(name, row.fence)
     else if (!steps.has(name)) steps.set(name, { ...row, type: what as StepType, state: 'refused' })
   }
-  return { steps: [...steps.values()].sort((a, b) => a.position - b.position), forgotten, failureRows: changes.length }
+  return {
+    steps: [...steps.values()].sort((a, b) => a.position - b.position),
+    forgotten,
+    failureRows: changes.length,
+    lastNumber: changes.at(-1)?.number ?? 0,
+  }
 }
 
 export function isFailure(step: StepRecord | undefined): step is StepRecord & { readonly state: 'refused' } {
