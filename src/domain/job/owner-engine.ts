@@ -81,7 +81,7 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     left: jobs.left,
     refused: jobs.refused,
     families: jobs.families,
-    cancel: async (cancel) => (await jobs.cancel?.(cancel)) ?? 'busy',
+    cancel: (cancel) => jobs.cancel(cancel),
     endDoubt: async (lease, slept) => (await jobs.endDoubt?.(lease, slept)) ?? 'kept',
     history: (id) => jobs.history(id),
     find: (id) => jobs.find(id),
@@ -104,9 +104,8 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     ownOpen,
     async resolveEffect(reference, proof, act) {
       if (proof.state === 'notApplied') return await jobs.resolveEffect(reference, proof, act)
-      const stored = await jobs.effect?.(reference)
-      // If the effect does not exist, the store answers `notFound`. If the store cannot look it up, it is done without
-      // a result.
+      const stored = await jobs.effect(reference)
+      // If the effect does not exist, the store answers `notFound`.
       const result =
         stored === undefined
           ? { result: null, resultVersion: NO_RESULT }
@@ -115,8 +114,7 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     },
     resolveCall: async (call, result, act) =>
       await jobs.resolveCall(await asStored(call), encryptedAnswer(result, call.id, call.name, ring), act),
-    reportCall: async (call, finding, act) =>
-      (await jobs.reportCall?.(await asStored(call), finding, act)) ?? 'notFound',
+    reportCall: async (call, finding, act) => await jobs.reportCall(await asStored(call), finding, act),
     complete: (lease, record) =>
       jobs.complete(lease, outcome ? { ...record, ...encryptedOutcome(record, record.id, ring) } : record),
   }

@@ -425,8 +425,8 @@ export function evidenceCases(open: () => Place): void {
       await jobs.resolveEffect({ id, name: 'charge' }, { state: 'notApplied' }, act),
       await repairs?.resolveOperation({ ...job, ...outcome }, { ...act, despiteCalls: true, final: false }),
       await repairs?.redrive(id, act),
-      await jobs.handOver?.({ id, token: job.token, kind: 'other', payload: '1' }, act),
-      await jobs.cancel?.({ id, withRuns: false, outcome, act }),
+      await jobs.handOver({ id, token: job.token, kind: 'other', payload: '1' }, act),
+      await jobs.cancel({ id, withRuns: false, outcome, act }),
     ]).toEqual(Array.from({ length: 5 }, () => 'busy'))
     expect(await order.once.admin.redrive({ id }, act)).toBe('changed')
     expect(await order.once.admin.redrive({ id }, { ...ACT, ifVersion: version })).toBe('redriven')

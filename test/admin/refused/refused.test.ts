@@ -63,11 +63,3 @@ test('refused work is not redriven in bulk without its kind', async () => {
     'needs its kind',
   )
 })
-
-test('a store that cannot send a refused call again retries its job, and refuses to park it', async () => {
-  const store = memory() as Store<unknown>
-  const desk = new Desk(withOverrides(store, { jobs: withOverrides(store.jobs, { refused: undefined }) }))
-  expect(() => desk.define(() => {}, { whenRefused: 'park' })).toThrow('does not support')
-  await desk.refused(soldOut(desk), { backoff: { minMs: 3_600_000, maxMs: 3_600_000 } })
-  expect((await desk.once.admin.show(desk.name))?.state).toBe('processing')
-})

@@ -88,9 +88,3 @@ test('I11: a stop during a call that answers 429 leaves no doubt', async () => {
   await worker.stop()
   await expect.poll(async () => (await kind.run(shop.job)).value).toBe('ship')
 })
-
-test('a store that would repeat the call refuses a cancel without resend', async () => {
-  const store = inMemory()
-  const shop = new Shop(withOverrides(store, { jobs: withOverrides(store.jobs, { canWithhold: false }) }))
-  await expect(shop.once.admin.cancel(shop.name, { ...ACT, resend: false })).rejects.toThrow('resend: false')
-})

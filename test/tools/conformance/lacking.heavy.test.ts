@@ -22,7 +22,7 @@ type Change = (store: Store<unknown>) => void
 
 const ofMemory = pinnedSkips(['memory'])
 
-/** Removes a member, such as `jobs.cancel`. */
+/** Removes a member, such as `outbox.writers`. */
 function without(path: string): Change {
   const [first = '', second] = path.split('.')
   return (store) =>
@@ -68,13 +68,6 @@ async function newSkips(cases: readonly StoreCase[], harness: StoreHarness): Pro
 }
 
 test.each([
-  ['jobs.cancel', jobCases],
-  ['jobs.latest', jobCases],
-  ['jobs.latestIn', jobCases],
-  ['jobs.end', jobCases],
-  ['jobs.park', jobCases],
-  ['jobs.handOver', jobCases],
-  ['jobs.effect', jobCases],
   ['repairs', jobCases],
   ['inbox.readResult', inboxCases],
   ['inbox.firstContent', inboxCases],
@@ -114,18 +107,15 @@ test('a harness without a clock skips every case that moves it', async () => {
   expect(await newSkips(storeCases, harness)).not.toEqual([])
 })
 
-test('a store that neither cancels nor spares passes no case about that, and a released loop prints each skip', async () => {
+test('a store that does not spare passes no case about that, and a released loop prints each skip', async () => {
   const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
   onTestFinished(() => warn.mockRestore())
-  const harness = harnessWith((store) => {
-    for (const member of ['cancel', 'latest', 'latestIn', 'park', 'handOver']) without(`jobs.${member}`)(store)
-    ignoringDueOptions(store)
-  })
-  const cases = jobCases.filter(({ name }) => /\bcancel|\bspares\b/.test(name))
+  const harness = harnessWith(ignoringDueOptions)
+  const cases = jobCases.filter(({ name }) => /\bspares\b/.test(name))
   expect(cases).not.toEqual([])
   for (const one of cases) {
     const reason = await skipOf(one, harness)
-    expect(reason, one.name).toMatch(/"jobs.cancel"|"sparesLast"/)
+    expect(reason, one.name).toMatch(/"sparesLast"/)
     await expect(one.run(harness)).resolves.toBe(reason)
     expect(warn).toHaveBeenLastCalledWith(`effectively-once: skipped "${one.name}": ${reason}`)
   }

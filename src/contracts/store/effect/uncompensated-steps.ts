@@ -30,7 +30,7 @@ export interface LeftOperation {
 
 export type ListedReference = { readonly id: string } | { readonly providerKey: string }
 
-/** An optional part of a job store. Without it, an owner only warns of the steps that it leaves. @internal */
+/** @internal */
 export interface LeftSteps<Lease> {
   judge(lease: Lease, verdicts: CompensationVerdicts): Promise<'stored' | 'fenced' | 'unresolved'>
   /** Sets `mayChange` of the calls that the operation has stored. Audited. */

@@ -67,7 +67,7 @@ export interface Queue {
   readonly headStartMs: number
 }
 
-/** A store with this keeps `family`, and its purge spares the children of an unfinished parent. @internal */
+/** The store keeps `family`, and its purge spares the children of an unfinished parent. @internal */
 export interface Families {
   /** Leaves out the ids that have no row. */
   members(ids: readonly string[]): Promise<readonly Member[]>

@@ -23,12 +23,12 @@ const looksByStore = /* @__PURE__ */ new WeakMap<Families, Map<string, Look>>()
 
 /** @param claimedMs - Monotonic instant of the child's claim. The children of one claim share a look. */
 export async function hasCancelledAncestor(
-  { families }: { readonly families?: Families | undefined },
+  { families }: { readonly families: Families },
   { family: child }: { readonly family?: Family | undefined },
   { kind, version, headStartMs = 0 }: LeaseSettings,
   claimedMs: number,
 ): Promise<boolean> {
-  if (families === undefined || child?.parentStartMs === undefined) return false
+  if (child?.parentStartMs === undefined) return false
   const looks = looksByStore.get(families) ?? new Map<string, Look>()
   looksByStore.set(families, looks)
   const name = `${child.parent} ${child.parentStartMs} ${kind}`

@@ -12,12 +12,6 @@ describe('memory', () => {
   callCases(() => new Shop(inMemory()))
 })
 
-test('a store without cancel refuses it in one sentence', async () => {
-  const store = inMemory()
-  const shop = new Shop(withOverrides(store, { jobs: withOverrides(store.jobs, { cancel: undefined as never }) }))
-  await expect(shop.define(down).cancel(shop.name)).rejects.toThrow('this store does not support cancel')
-})
-
 test('a misspelt dryRun cancels nothing, and erase only names cancel', async () => {
   const shop = new Shop(inMemory())
   await shop.define(down).start(shop.job)

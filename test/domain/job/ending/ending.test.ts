@@ -16,9 +16,8 @@ describe('memory', () => {
   changedCases(() => new Shop(inMemory()))
 })
 
-test('with a store that keeps no verdicts, a warning names the left step', async () => {
-  const store = inMemory()
-  const shop = new Shop(withOverrides(store, { jobs: withOverrides(store.jobs, { left: undefined }) }))
+test('a warning names the left step', async () => {
+  const shop = new Shop(inMemory())
   await cancelAfter(shop, call('charge'))
   expect(shop.warnings).toContainEqual(
     expect.objectContaining({ message: expect.stringContaining('leaves step "charge"') }),

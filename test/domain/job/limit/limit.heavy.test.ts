@@ -76,7 +76,7 @@ describe('postgres', () => {
     await createOnce({ store })
       .define('mail', { handler() {} })
       .start(job, { delayMs: 600_000 })
-    await store.jobs.controls?.holdBack('mail', 600_000, { ...identify(job.scope, job.key), call: 'post: HTTP 429' })
+    await store.jobs.controls.holdBack('mail', 600_000, { ...identify(job.scope, job.key), call: 'post: HTTP 429' })
     const lines: string[] = []
     const io = { out: (line: string) => void lines.push(line), err() {}, env: { DATABASE_URL: setup.url } }
     const code = await run(['list'], '0.0.0', { ...io, cwd: import.meta.dirname, signal: new AbortController().signal })
@@ -88,7 +88,7 @@ describe('postgres', () => {
   test('a job that was claimed over a second ago reads the pause before a call without an intent', async () => {
     const store = postgres(pool)
     await createOnce({ store }).admin.pause({ kind: 'mail' }, ACT)
-    expect(await store.jobs.controls?.isPaused('mail', performance.now() - 1_000)).toBe(true)
+    expect(await store.jobs.controls.isPaused('mail', performance.now() - 1_000)).toBe(true)
   })
 })
 describe('a guarded pool, serializable and encrypted', () =>

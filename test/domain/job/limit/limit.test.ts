@@ -36,9 +36,3 @@ test.each([
     message,
   )
 })
-
-test('a store that would ignore a limit refuses it', () => {
-  const store = memory()
-  const once = createOnce({ store: withOverrides(store, { jobs: withOverrides(store.jobs, { controls: undefined }) }) })
-  expect(() => once.define('invoice', { handler() {}, limit: { perSecond: 1 } })).toThrow('supports neither')
-})

@@ -72,7 +72,7 @@ class Plan {
   }
 
   async newestId(): Promise<string> {
-    return String((await this.store.jobs.runs?.ofKey(this.firstId))?.at(-1))
+    return String((await this.store.jobs.runs.ofKey(this.firstId))?.at(-1))
   }
 
   async listed(): Promise<string[]> {

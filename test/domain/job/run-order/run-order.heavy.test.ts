@@ -47,7 +47,7 @@ describe('postgres', () => {
       await worker.drain()
     }
     await old.close()
-    expect(await plan.store.jobs.runs?.ofKey(plan.firstId)).toHaveLength(2)
+    expect(await plan.store.jobs.runs.ofKey(plan.firstId)).toHaveLength(2)
     expect(await plan.shop.once.admin.redrive({ id: plan.firstId }, ACT)).toBe('redriven')
     await plan.mend()
     expect([plan.shop.done.at(-1), await plan.listed()]).toEqual(['write 5', []])

@@ -78,12 +78,6 @@ test('names, values and the number of signals are checked', async () => {
   await expect(kind.signal(shop.name, 'more', 1)).rejects.toThrow('at most')
 })
 
-test('a store without signals says so', async () => {
-  const store = memory() as Store<unknown>
-  const shop = new Shop(withOverrides(store, { jobs: withOverrides(store.jobs, { signal: undefined as never }) }))
-  await expect(shop.define(awaitPayment).signal(shop.name, 'paid', 1)).rejects.toThrow('does not support signals')
-})
-
 test('the span of a waiting job names its wait and deadline, and is no error', async () => {
   const [shop, events, attributes] = [open(), [] as OnceEvent[], {}]
   const leave = shop.once.subscribe((event) => void events.push(event))

@@ -176,7 +176,7 @@ describe.skipIf(sharedMongo === undefined).each([
   check('a purge removes the steps of a job, and the name of the newest job of its key', async (bench, db) => {
     const { jobs, opened } = bench
     const job = jobOf()
-    await jobs.latest?.(job, 0)
+    await jobs.latest(job, 0)
     const [lease] = await bench.claimDue()
     if (lease === undefined) throw new Error('not claimed')
     await bench.runStep(lease, 'book')
@@ -214,7 +214,7 @@ describe.skipIf(sharedMongo === undefined).each([
     await jobs.claimDue([KIND], 2)
     await jobs.overdue()
     await jobs.list({ states: ['processing', 'unknown', 'parked'], limit: 5, after: done.id })
-    await jobs.effect?.({ providerKey: 'none' })
+    await jobs.effect({ providerKey: 'none' })
     await jobs.steps(done.id)
     database.client.off('commandStarted', listen)
     expect(reads.length).toBeGreaterThan(7)
