@@ -17,7 +17,7 @@ import { reportNotStored } from '../../lease/warnings.ts'
 import { isFinal, type WrittenStep, type WrittenSteps } from '../../lease/written-steps.ts'
 import { OUTCOME_VERSION } from '../../operation/outcome.ts'
 import { type OwnerEngine } from '../owner-engine.ts'
-import { failureRow, pathOf, type StoredPath } from '../step/failure-rows.ts'
+import { lostRow, pathOf } from '../step/failure-rows.ts'
 import type { Attempted } from './claimed.ts'
 import { CLAIMS_MAX } from './save-after-outage.ts'
 
@@ -117,7 +117,7 @@ async function writeAgain(jobs: Jobs, lease: Lease, written: WrittenSteps, rows:
     .flatMap(({ row, state }) =>
       row === undefined || states.has(row.name) || (state === undefined && !isAnswer(row)) ? [] : [row],
     )
-  for (const row of rowsToRestore(missing, pathOf(rows))) {
+  for (const row of rowsToRestore(missing, pathOf(rows).lastNumber)) {
     requireStored(await jobs.writeStep(lease, { ...row, unlessPaused: undefined }))
     if (row.type === 'effect') states.set(row.name, row.state)
   }
@@ -132,8 +132,9 @@ async function writeAgain(jobs: Jobs, lease: Lease, written: WrittenSteps, rows:
 }
 
 /** A step before a call needs a row that lets it run although later ones are stored. */
-function rowsToRestore(missing: readonly NewStep[], { failureRows, lastNumber }: StoredPath): NewStep[] {
-  let number = Math.max(failureRows + missing.length, lastNumber)
+function rowsToRestore(missing: readonly NewStep[], lastNumber: number): NewStep[] {
+  // Some of the missing rows may be failure rows.
+  let number = lastNumber + missing.length
   let hasNewResult = false
   return missing.map((row) => {
     const hasResult = row.result !== null && row.result !== 'null'
@@ -141,7 +142,7 @@ function rowsToRestore(missing: readonly NewStep[], { failureRows, lastNumber }:
     const isStale = row.type === 'memo' && row.resultVersion === OUTCOME_VERSION && (!hasResult || hasNewResult)
     if (row.type !== 'transaction' && !isStale) return row
     hasNewResult ||= hasResult
-    return failureRow(row, ++number, 'forgotten', null)
+    return lostRow(row, ++number)
   })
 }
 

@@ -32,7 +32,7 @@ export class StepFailures {
   readonly #history: StepHistory
   readonly #classes: ErrorClasses | undefined
   readonly #all: Failure[] = []
-  #rows: number
+  #lastNumber: number
   /** How many steps the handler had started with the last one that has moved money. */
   #moneyAt = 0
 
@@ -40,7 +40,7 @@ export class StepFailures {
     this.#classes = classes
     this.#port = port
     this.#history = history
-    this.#rows = history.failureRows
+    this.#lastNumber = history.lastFailureNumber
   }
 
   get isEmpty(): boolean {
@@ -126,8 +126,8 @@ export class StepFailures {
   }
 
   #write(step: StartedStep, what: StepType | 'forgotten', text: string | null): Promise<unknown> {
-    this.#rows += 1
-    return writeStep(this.#port, failureRow(step, this.#rows, what, text))
+    this.#lastNumber += 1
+    return writeStep(this.#port, failureRow(step, this.#lastNumber, what, text))
   }
 }
 

@@ -18,7 +18,7 @@ import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import type { Delivery } from '../../effect/options.ts'
 import { showsMoney } from '../../effect/payment-facts.ts'
 import { OUTCOME_VERSION } from '../../operation/outcome.ts'
-import { pathOf } from './failure-rows.ts'
+import { type Forgotten, pathOf } from './failure-rows.ts'
 import { REJECTION_POSITION } from './rejection-row.ts'
 import { RoundNames } from './round-names.ts'
 import { checkName } from './step-name.ts'
@@ -41,7 +41,7 @@ const NONE: ReadonlyMap<never, never> = new Map<never, never>()
 export class StepHistory {
   readonly #byName: ReadonlyMap<string, StepRecord> = NONE
   readonly #byPosition: ReadonlyMap<number, StepRecord> = NONE
-  readonly #forgotten: ReadonlyMap<string, bigint> = NONE
+  readonly #forgotten: ReadonlyMap<string, Forgotten> = NONE
   readonly #rows: readonly StepRecord[]
   readonly #unreached: Set<StepRecord> | undefined
   readonly #started: Set<string> = new Set()
@@ -59,7 +59,7 @@ export class StepHistory {
   readonly isOrdered: boolean
   /** Another handler may have stored the steps, under other names. */
   readonly isShared: boolean
-  readonly failureRows: number = 0
+  readonly lastFailureNumber: number = 0
   /** A call or transaction is stored or was started, so a part of the operation may be done. */
   hasBegun: boolean
 
@@ -70,12 +70,12 @@ export class StepHistory {
     this.isShared = isShared
     this.hasBegun = rows.some(({ type }) => type !== 'memo')
     if (rows.length === 0) return
-    const { steps, forgotten, failureRows } = pathOf(rows.filter((row) => !isEndOfWait(row)))
+    const { steps, forgotten, lastNumber } = pathOf(rows.filter((row) => !isEndOfWait(row)))
     this.#byName = new Map(steps.map((step) => [step.name, step]))
     this.#byPosition = new Map(steps.map((step) => [step.position, step]))
     this.#unreached = new Set(steps)
     this.#forgotten = forgotten
-    this.failureRows = failureRows
+    this.lastFailureNumber = lastNumber
   }
 
   /** The name under which `start` will store a step of this name. */
@@ -137,10 +137,10 @@ export class StepHistory {
     // Parallel branches pass their stored steps within this turn of the event loop.
     await nextTurn()
     // The steps that were stored before a failure was forgotten only cleaned up after it.
-    const forgottenAt = this.#forgotten.get(name) ?? -1n
+    const { fence: forgottenAt = -1n, isLost = false } = this.#forgotten.get(name) ?? {}
     // Release 0.6.0 also forgot a failure that a refund had followed.
     const skipped = [...(this.#unreached ?? [])].find(
-      ({ fence, state, effect }) => fence > forgottenAt || (state === 'done' && showsMoney(effect?.facts)),
+      ({ fence, state, effect }) => fence > forgottenAt || (!isLost && state === 'done' && showsMoney(effect?.facts)),
     )
     if (skipped !== undefined) throw this.#skips(name, position, skipped)
   }

@@ -150,6 +150,55 @@ test.for([
   expect({ ...(await ended()), ...seen }).toMatchObject({ state: 'succeeded', seats: 1, calls: 1, books: given.books })
 })
 
+test('a lost transaction runs again although the call after it has moved money', async () => {
+  const { once, lag, failOver, ended } = await openScene()
+  let calls = 0
+  const sale = once.define('sale', {
+    failuresMax: 1,
+    async handler(op) {
+      if (calls === 0) await lag()
+      await op.transaction('book', async ({ tx }) => void (await tx.query('insert into seats default values')))
+      const call = async () => void (++calls === 1 && (await failOver()))
+      const facts = { amount: 4200, currency: 'EUR', direction: 'in' } as const
+      await op.effect('charge', { request: null, call, delivery: 'at-most-once', facts })
+    },
+  })
+  await once.work()
+  await sale.start(JOB)
+  expect({ ...(await ended()), calls }).toMatchObject({ state: 'succeeded', seats: 1, calls: 1 })
+})
+
+test('a lost transaction that then fails and is refunded does not run a third time', async () => {
+  const { once, promoted, lag, failOver } = await openScene()
+  const seen = { books: 0, calls: 0, refunds: 0 }
+  const run = () =>
+    once.run(
+      JOB,
+      async (op) => {
+        if (seen.calls === 0) await lag()
+        const isBooked = await op
+          .transaction('book', async ({ tx }) => {
+            if (++seen.books === 2) throw new Error('sold out')
+            await tx.query('insert into seats default values')
+            return true
+          })
+          .catch(() => false)
+        const call = async () => void (++seen.calls === 1 && (await failOver()))
+        await op.effect('charge', { request: null, call, delivery: 'at-most-once' })
+        if (isBooked) return 'booked'
+        const refundsBefore = seen.refunds
+        await op.effect('refund', { request: null, call: () => ++seen.refunds, delivery: 'at-most-once' })
+        if (refundsBefore === 0) throw new Error('stands for a crash')
+        return 'refunded'
+      },
+      { unordered: true },
+    )
+  await expect(run()).rejects.toMatchObject({ code: 'LEASE_LOST' })
+  await expect(run()).rejects.toThrow('stands for a crash')
+  expect([(await run()).value, seen]).toEqual(['refunded', { books: 2, calls: 1, refunds: 1 }])
+  expect(await promoted.rows('select from seats')).toEqual([])
+})
+
 test.for(['transaction', 'call', 'outcome'] as const)('the next %s does not build on a lost step', async (next) => {
   const { once, lag, failOver, ended } = await openScene()
   const seen: string[] = []
