@@ -36,7 +36,6 @@ const config: KnipConfig = {
     'scripts/**/*.ts',
     'test/**/*.ts',
     'test/adapters/stores/postgres/libraries/applications/*.mjs',
-    '!test/package/grown/**',
     '!scripts/clients/**',
     '!test/released/*/**/*',
     '!scripts/check/module-systems/**',

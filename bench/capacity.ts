@@ -12,7 +12,7 @@ import type pg from 'pg'
 import { idempotency } from '../src/adapters/frameworks/fetch/index.ts'
 import { createLedger, transfer } from '../src/adapters/ledger/index.ts'
 import { postgres } from '../src/adapters/stores/postgres/index.ts'
-import { createOnce, type LiveOnce, type Op } from '../src/index.ts'
+import { createOnce, type LiveOnce, type LiveOp } from '../src/index.ts'
 import { memoryBroker } from '../tools/memory/broker/index.ts'
 import { startDatabase } from './database.ts'
 import { type Result, valueResult } from './report.ts'
@@ -45,7 +45,7 @@ const content = () => ({
 const operation = () => ({ scope: [randomUUID(), 'orders'], key: randomUUID(), payload: content() })
 const message = () => ({ id: randomUUID(), type: 'order.created.v1', body: content() })
 const event = () => ({ topic: 'order.created.v1', orderingKey: randomUUID(), payload: content() })
-const charge = (op: Op<pg.PoolClient>) =>
+const charge = (op: LiveOp<pg.PoolClient>) =>
   op.effect('charge', {
     request: content(),
     delivery: 'keyed',
@@ -68,7 +68,7 @@ const route = (status: number, keepResponse: boolean): Kind => ({
   },
 })
 
-const job = (handler: (op: Op<pg.PoolClient>) => Promise<unknown>, without: readonly string[] = []): Kind => ({
+const job = (handler: (op: LiveOp<pg.PoolClient>) => Promise<unknown>, without: readonly string[] = []): Kind => ({
   without,
   writer({ once }) {
     const kind = once.define('order.pay', { handler })

@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import type { TransactionOptions } from '../src/domain/operation/options.ts'
-import type { Once } from '../src/once/released-interface.ts'
+import type { LiveOnce } from '../src/once/once-type.ts'
 import { type BenchDatabase, bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { paired } from './paired.ts'
 import { type RatioGoal, type Result, ratioResult } from './report.ts'
@@ -21,7 +21,7 @@ const WARM_UP_FIRST = 8_000
 const WARM_UP = 2_000
 
 /** One guarded insert under a key of its own. */
-export async function guardedInsert(once: Once<pg.PoolClient>, options?: TransactionOptions): Promise<unknown> {
+export async function guardedInsert(once: LiveOnce<pg.PoolClient>, options?: TransactionOptions): Promise<unknown> {
   const operation = { scope: SCOPE, key: randomUUID(), payload: { customer: 'c-7', amountCents: 4_200 } }
   return await once.transaction(operation, insertOrder, options)
 }
@@ -68,7 +68,7 @@ export async function guardSuite({ say, pairs = 15, only }: SuiteOptions): Promi
   }
 }
 
-async function statementInsert(once: Once<pg.PoolClient>): Promise<unknown> {
+async function statementInsert(once: LiveOnce<pg.PoolClient>): Promise<unknown> {
   const operation = { scope: SCOPE, key: randomUUID(), payload: { customer: 'c-7', amountCents: 4_200 } }
   const { text, values } = orderInsert('c-7')
   return await once.statement(operation, { text, values })

@@ -14,7 +14,7 @@ import type * as ExpressModule from '../src/adapters/frameworks/express/index.ts
 import type * as FastifyModule from '../src/adapters/frameworks/fastify/index.ts'
 import type * as HonoModule from '../src/adapters/frameworks/hono/index.ts'
 import type * as WebhooksModule from '../src/adapters/webhooks/index.ts'
-import type { HandlerContext } from '../src/http/exchange.ts'
+import type { LiveRouteContext } from '../src/http/exchange.ts'
 import { getRequestListener, Hono } from '../test/support/http/vendors.ts'
 import { addOtherGuards } from './compare/guards.ts'
 import { bareTransaction, orderInsert } from './database.ts'
@@ -37,7 +37,7 @@ const pool = new pg.Pool({
   idleTimeoutMillis: 0,
 })
 const once = core.createOnce({ store: stores.postgres(pool) })
-type Context = HandlerContext<pg.PoolClient>
+type Context = LiveRouteContext<pg.PoolClient>
 
 const insert = async ({ tx }: Context) => ({ orderId: String((await tx.query(orderInsert('c-7'))).rows[0].id) })
 const bare = async (on = pool) => ({ orderId: String(await bareTransaction(on)) })

@@ -7,8 +7,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type pg from 'pg'
 import type { ConsumerEvent } from '../src/domain/inbox/events.ts'
-import type { ConsumerOptions } from '../src/domain/inbox/options.ts'
-import type { Once } from '../src/once/released-interface.ts'
+import type { LiveConsumerOptions } from '../src/domain/inbox/options.ts'
+import type { LiveOnce } from '../src/once/once-type.ts'
 import { sourceAt } from './adapters.ts'
 import type { BenchBroker } from './broker.ts'
 import { startChild } from './children.ts'
@@ -27,7 +27,7 @@ interface Bench {
   readonly database: BenchDatabase
   readonly broker: BenchBroker
   readonly pool: pg.Pool
-  readonly once: Once<pg.PoolClient>
+  readonly once: LiveOnce<pg.PoolClient>
 }
 
 /** Consumes the whole queue and returns messages a second. */
@@ -142,7 +142,10 @@ async function throughConsumer(
   { once, broker, pool }: Bench,
   queue: string,
   count: number,
-  handling: Pick<ConsumerOptions<pg.PoolClient>, 'handle' | 'handleBatch' | 'batchMax' | 'concurrency' | 'prefetch'>,
+  handling: Pick<
+    LiveConsumerOptions<pg.PoolClient>,
+    'handle' | 'handleBatch' | 'batchMax' | 'concurrency' | 'prefetch'
+  >,
 ): Promise<number> {
   const before = await projected(pool)
   let applied = 0

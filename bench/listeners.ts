@@ -7,7 +7,7 @@
 
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
-import type { Once } from '../src/index.ts'
+import type { LiveOnce } from '../src/index.ts'
 import { bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { aboutDatabase } from './guard.ts'
 import { type Result, valueResult } from './report.ts'
@@ -46,7 +46,7 @@ export async function listenersSuite({ say, only, pairs = 3, messages = 5_000 }:
   }
 }
 
-async function fill(once: Once<pg.PoolClient>, messages: number, keyOf: () => string): Promise<void> {
+async function fill(once: LiveOnce<pg.PoolClient>, messages: number, keyOf: () => string): Promise<void> {
   const message = () => ({ topic: 'order.created.v1', orderingKey: keyOf(), payload: { amountCents: 4_200 } })
   for (let left = messages; left > 0; left -= PER_TRANSACTION) {
     await once.transaction({ scope: 'bench', key: randomUUID(), payload: null }, async ({ outbox }) => {
@@ -55,7 +55,7 @@ async function fill(once: Once<pg.PoolClient>, messages: number, keyOf: () => st
   }
 }
 
-async function deliver(once: Once<pg.PoolClient>, concurrency: number): Promise<void> {
+async function deliver(once: LiveOnce<pg.PoolClient>, concurrency: number): Promise<void> {
   const listeners = await once.listen({
     orders: { topics: ['order.created.v1'], concurrency, handle: ({ tx }) => tx.query(orderInsert('c-7')) },
   })

@@ -6,7 +6,7 @@
 
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
-import type { WorkContext } from '../src/domain/transaction/context.ts'
+import type { LiveWorkContext } from '../src/domain/transaction/context.ts'
 import { bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { aboutDatabase } from './guard.ts'
 import { paired } from './paired.ts'
@@ -35,7 +35,7 @@ export async function outboxSuite({ say, pairs = 15 }: SuiteOptions): Promise<Su
   }
 }
 
-async function insertAndTell({ tx, outbox }: WorkContext<pg.PoolClient>): Promise<{ orderId: string }> {
+async function insertAndTell({ tx, outbox }: LiveWorkContext<pg.PoolClient>): Promise<{ orderId: string }> {
   const { rows } = await tx.query(orderInsert('c-7'))
   const orderId: string = rows[0].id
   await outbox.add({

@@ -5,7 +5,7 @@
  */
 
 import type pg from 'pg'
-import type { BatchContext, HandlerContext } from '../src/domain/inbox/options.ts'
+import type { LiveBatchContext, LiveMessageContext } from '../src/domain/inbox/options.ts'
 
 interface OrderCreated {
   readonly orderId: number
@@ -17,7 +17,7 @@ export const PROJECTION =
   'create table projection (order_id bigint not null, customer text not null, amount_cents integer not null)'
 
 /** All messages of a batch in one statement. */
-export async function applyBatch({ tx, messages }: BatchContext<pg.PoolClient>): Promise<void> {
+export async function applyBatch({ tx, messages }: LiveBatchContext<pg.PoolClient>): Promise<void> {
   const bodies = messages.map((message) => message.body as OrderCreated)
   await tx.query({
     name: 'projection_many',
@@ -42,6 +42,6 @@ export const insertOne = ({
   values: [orderId, customer, amountCents],
 })
 
-export async function applyOne({ tx, message }: HandlerContext<pg.PoolClient>): Promise<void> {
+export async function applyOne({ tx, message }: LiveMessageContext<pg.PoolClient>): Promise<void> {
   await tx.query(insertOne(message.body as OrderCreated))
 }

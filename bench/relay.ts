@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type pg from 'pg'
 import type { PublishResult } from '../src/contracts/broker/contract.ts'
 import type { RelayEvent } from '../src/domain/relay/events.ts'
-import type { Once } from '../src/once/released-interface.ts'
+import type { LiveOnce } from '../src/once/once-type.ts'
 import { brokerAt } from './adapters.ts'
 import type { BenchBroker } from './broker.ts'
 import { startChild } from './children.ts'
@@ -33,7 +33,7 @@ interface Bench {
   readonly database: BenchDatabase
   readonly broker: BenchBroker
   readonly pool: pg.Pool
-  readonly once: Once<pg.PoolClient>
+  readonly once: LiveOnce<pg.PoolClient>
 }
 
 export async function relaySuite(options: SuiteOptions): Promise<SuiteResult> {

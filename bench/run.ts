@@ -9,7 +9,7 @@ import type { ChildProcess } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { once as event } from 'node:events'
 import type pg from 'pg'
-import type { Once } from '../src/once/released-interface.ts'
+import type { LiveOnce } from '../src/once/once-type.ts'
 import { type BenchDatabase, bareTransaction, orderInsert, startDatabase } from './database.ts'
 import { aboutDatabase } from './guard.ts'
 import { median, paired, quartiles } from './paired.ts'
@@ -108,7 +108,12 @@ async function twoStatements(pool: pg.Pool): Promise<void> {
 }
 
 /** The rate of `startMany` over that of `start`, awaited for one job after the other. */
-async function startMany(database: BenchDatabase, once: Once<pg.PoolClient>, pairs: number, say: Say): Promise<Result> {
+async function startMany(
+  database: BenchDatabase,
+  once: LiveOnce<pg.PoolClient>,
+  pairs: number,
+  say: Say,
+): Promise<Result> {
   const kind = once.define('bench.many', { handler: nothing })
   const admin = database.pool({ max: 1 })
   function* jobs(count: number) {
@@ -145,7 +150,12 @@ interface Told {
 }
 
 /** From the end of a killed owner's lease to the start of its work in another process. */
-async function takeover(database: BenchDatabase, once: Once<pg.PoolClient>, rounds: number, say: Say): Promise<Result> {
+async function takeover(
+  database: BenchDatabase,
+  once: LiveOnce<pg.PoolClient>,
+  rounds: number,
+  say: Say,
+): Promise<Result> {
   const kind = once.define('bench.takeover', { version: 1, leaseMs: TAKEOVER_LEASE_MS, handler: nothing })
   const probe = database.pool({ max: 1 })
   const waits: number[] = []
@@ -196,7 +206,7 @@ async function told(from: ChildProcess, kind: string): Promise<Told> {
 }
 
 /** CPU of this process and of the server while leases are held and nothing else happens, as a share of one core. */
-async function renewals(database: BenchDatabase, once: Once<pg.PoolClient>, say: Say): Promise<Result> {
+async function renewals(database: BenchDatabase, once: LiveOnce<pg.PoolClient>, say: Say): Promise<Result> {
   let end: (value: null) => void = () => {}
   const held = new Promise<null>((resolve) => {
     end = resolve

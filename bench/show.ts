@@ -6,7 +6,7 @@
 
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
-import type { FindQuery, Once } from '../src/index.ts'
+import type { FindQuery, LiveOnce } from '../src/index.ts'
 import { startDatabase } from './database.ts'
 import { type Result, valueResult } from './report.ts'
 import { core, stores } from './subject.ts'
@@ -44,7 +44,7 @@ export async function showSuite({ say, messages: rows = 1_000_000, pairs = 15 }:
   }
 }
 
-async function showMs<Tx>({ admin }: Once<Tx>, query: FindQuery): Promise<number> {
+async function showMs<Tx>({ admin }: LiveOnce<Tx>, query: FindQuery): Promise<number> {
   const beganMs = performance.now()
   const [hit] = (await admin.find(query)).hits
   if (hit === undefined) throw new Error('find has found nothing')
@@ -54,7 +54,7 @@ async function showMs<Tx>({ admin }: Once<Tx>, query: FindQuery): Promise<number
   return performance.now() - beganMs
 }
 
-async function placeOrder<Tx>(once: Once<Tx>): Promise<Record<'key' | 'providerKey' | 'messageId', string>> {
+async function placeOrder<Tx>(once: LiveOnce<Tx>): Promise<Record<'key' | 'providerKey' | 'messageId', string>> {
   const key = randomUUID()
   const { value } = await once.run({ scope: ['tenant-7', 'POST /route-7'], key, payload: null }, async (op) => ({
     providerKey: await op.effect('charge', {

@@ -10,7 +10,7 @@ import http from 'node:http'
 import type { AddressInfo } from 'node:net'
 import express, { type RequestHandler } from 'express'
 import type * as ExpressModule from '../../src/adapters/frameworks/express/index.ts'
-import type { Once } from '../../src/index.ts'
+import type { LiveOnce } from '../../src/index.ts'
 import { DIST } from '../subject.ts'
 
 const { idempotency } = (await import(new URL('frameworks/express/index.js', DIST).href)) as typeof ExpressModule
@@ -26,7 +26,7 @@ export interface Routes {
   close(): void
 }
 
-export async function startRoutes<Tx>(once: Once<Tx>): Promise<Routes> {
+export async function startRoutes<Tx>(once: LiveOnce<Tx>): Promise<Routes> {
   const app = express().use(express.json())
   const server = http.createServer(app).listen(0, '127.0.0.1')
   await event(server, 'listening')

@@ -6,7 +6,7 @@
 
 import { type ClientSession, type Collection, type Db, MongoClient } from 'mongodb'
 import type * as MongoModule from '../../src/adapters/stores/mongodb/index.ts'
-import type { Once } from '../../src/once/released-interface.ts'
+import type { LiveOnce } from '../../src/once/once-type.ts'
 import { startMongo } from '../../test/support/services/mongodb.ts'
 import { type CpuMeter, programCpu } from '../cpu.ts'
 import { core, DIST } from '../subject.ts'
@@ -69,7 +69,7 @@ export async function shopOn(db: Db): Promise<Shop> {
 
 export interface Shop {
   readonly db: Db
-  readonly once: Once<MongoModule.MongoTx<Db>>
+  readonly once: LiveOnce<MongoModule.MongoTx<Db>>
   readonly orders: Collection
 }
 

@@ -61,7 +61,6 @@ const steps: readonly Step[] = [
     command: `${RESTORE} && ${TSC} -p test/released && ${TSC} -p test/released/tsconfig.blocks.json`,
     after: ['build'],
   },
-  { name: 'grown', command: `${RESTORE} && ${TSC} -p test/package/grown`, after: ['build'] },
   { name: 'libraries', command: `${TSC} -p test/adapters/stores/postgres/libraries/types`, after: ['build'] },
 ]
 const AT_ONCE = 2

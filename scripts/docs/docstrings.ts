@@ -20,8 +20,7 @@ const EXPRESS_USER = `
 declare global { namespace Express { interface Request { user: { tenantId: string } } } }`
 
 const SURROUNDINGS: Readonly<Record<string, string>> = {
-  'src/once/released-interface.ts': APPLICATION,
-  'src/once/live-interface.ts': APPLICATION,
+  'src/once/once-type.ts': APPLICATION,
   'src/admin/admin-type.ts': `${APPLICATION}
 declare const id: string`,
   'src/once/create-once.ts': `

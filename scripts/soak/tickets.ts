@@ -1,5 +1,5 @@
 /** Tickets: jobs that are refunded, cancelled, or started in bursts. Their number follows the kills, not the time. */
-import { type CancelAnswer, type FullKind, type Op, rejected } from '../../src/index.ts'
+import { type CancelAnswer, type LiveKind, type LiveOp, rejected } from '../../src/index.ts'
 import { pause } from '../../src/shared/waiting.ts'
 import { type At, chargeEffect } from '../../test/support/scenes/charge.ts'
 import type { FakeProvider } from '../../tools/testing/provider/index.ts'
@@ -36,7 +36,7 @@ const BURST = { everyKills: 5, withoutStep: 100, withStep: 40, cancelled: 0.15 }
 export function ticketHandler<Tx>(
   { note }: Application<Tx>,
   at: At,
-): (op: Required<Op<Tx>>, ticket: Ticket) => Promise<unknown> {
+): (op: LiveOp<Tx>, ticket: Ticket) => Promise<unknown> {
   return async (op, { pays, takesSeat, end }) => {
     if (pays !== undefined) {
       const call = (name: string, reference: string) =>
@@ -58,7 +58,7 @@ export function ticketHandler<Tx>(
 }
 
 interface BuyersOptions {
-  readonly kind: Pick<FullKind<unknown, Ticket, unknown>, 'startMany' | 'cancel'>
+  readonly kind: Pick<LiveKind<unknown, Ticket, unknown>, 'startMany' | 'cancel'>
   readonly provider: Pick<FakeProvider, 'count'>
   readonly random: () => number
   /** Whether the run has stopped waiting for unfinished work. */

@@ -5,7 +5,7 @@
  */
 import pg from 'pg'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type OnceOptions } from '../../src/index.ts'
+import { createOnce, type LiveOnce, type OnceOptions } from '../../src/index.ts'
 import { type DrillFile, type DrillProvider, defineDrill } from '../../tools/testing/index.ts'
 
 /** Paths of one file, by name. */
@@ -16,7 +16,7 @@ export const LEASE_MS = 1_000
 
 export interface Opened {
   readonly pool: pg.Pool
-  readonly once: Once<pg.PoolClient>
+  readonly once: LiveOnce<pg.PoolClient>
 }
 
 /** The pool and the instance for one process of a path. */

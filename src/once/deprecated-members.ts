@@ -4,30 +4,30 @@
  * @module
  */
 
-import type { OnceAdmin } from '../admin/admin-type.ts'
+import type { LiveAdmin } from '../admin/admin-type.ts'
 import type { ResolveReference } from '../admin/reference.ts'
 
 export interface DeprecatedMembers {
   /** @deprecated Use `once.admin.resolve`. Here `final` is the default, unless `wholeOperation` is set. */
-  resolve: OnceAdmin['resolve']
+  resolve: LiveAdmin['resolve']
   /** @deprecated Use `once.admin.redrive`. */
-  redrive: OnceAdmin['redrive']
+  redrive: LiveAdmin['redrive']
   /** @deprecated Use `once.admin.quarantined`. */
-  quarantined: OnceAdmin['quarantined']
+  quarantined: LiveAdmin['quarantined']
   /** @deprecated Use `once.admin.redriveMessages`. */
-  redriveMessages: OnceAdmin['redriveMessages']
+  redriveMessages: LiveAdmin['redriveMessages']
   /** @deprecated Use `once.admin.discardMessages`. */
-  discardMessages: OnceAdmin['discardMessages']
+  discardMessages: LiveAdmin['discardMessages']
   /** @deprecated Use `once.admin.unfinished`. */
-  unfinished: OnceAdmin['unfinished']
+  unfinished: LiveAdmin['unfinished']
   /** @deprecated Use `once.admin.unaccounted`. */
-  unaccounted: OnceAdmin['unaccounted']
+  unaccounted: LiveAdmin['unaccounted']
   /** @deprecated Use `once.admin.accountFor`. */
-  accountFor: OnceAdmin['accountFor']
+  accountFor: LiveAdmin['accountFor']
   /** @deprecated Use `once.admin.history`. */
-  history: OnceAdmin['history']
+  history: LiveAdmin['history']
   /** @deprecated Use `once.admin.purge`. */
-  purge: OnceAdmin['purge']
+  purge: LiveAdmin['purge']
 }
 
 export function deprecatedMembers(admin: DeprecatedMembers): DeprecatedMembers {

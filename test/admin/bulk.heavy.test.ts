@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type { Db } from 'mongodb'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { QUARANTINE } from '../../src/adapters/stores/mongodb/inbox/documents.ts'
-import type { OnceAdmin } from '../../src/admin/admin-type.ts'
+import type { LiveAdmin } from '../../src/admin/admin-type.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { type BulkOptions, createOnce, unprocessable } from '../../src/index.ts'
 import type { StoreHarness } from '../../tools/conformance/store/harness.ts'
@@ -81,7 +81,7 @@ async function open(harness: StoreHarness) {
 }
 
 /** PostgreSQL's log cannot be emptied between tests. */
-async function newActs(admin: OnceAdmin): Promise<OnceAdmin['audit']> {
+async function newActs(admin: LiveAdmin): Promise<LiveAdmin['audit']> {
   const [newest] = await admin.audit({ limit: 1 })
   return (filter) => admin.audit({ fromMs: (newest?.atMs ?? 0) + 1, ...filter })
 }

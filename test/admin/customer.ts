@@ -10,14 +10,12 @@ import {
   type Consumer,
   createOnce,
   type EncryptionKeys,
-  type FullKind,
   type Inbox,
   type JobMessage,
   type LiveKind,
   type LiveOnce,
   type LiveOp,
   type Message,
-  type Op,
   rejected,
   unprocessable,
 } from '../../src/index.ts'
@@ -48,7 +46,7 @@ export interface Setting {
   readonly history?: boolean
 }
 
-type Paying<Payload> = FullKind<unknown, Payload, unknown>
+type Paying<Payload> = LiveKind<unknown, Payload, unknown>
 type Handled = { readonly message: { readonly body: unknown } }
 
 const SECRETS = { current: 's', keys: { s: keyOf(9) } }
@@ -151,7 +149,7 @@ export class Customer {
   }
 
   /** One step of each type. */
-  async pay(op: Op<unknown>, data: Data): Promise<{ readonly card: string }> {
+  async pay(op: LiveOp<unknown>, data: Data): Promise<{ readonly card: string }> {
     await op.memo('token', () => data)
     await op.transaction('reserve', () => data)
     await op.effect('charge', { request: data, delivery: 'keyed', call: () => data, facts: { reference: data.card } })
@@ -159,7 +157,7 @@ export class Customer {
   }
 
   /** Charges, and is rejected unless it fails before. Its refund has one step of each type. */
-  async book(op: Required<Op<unknown>>, data: Data): Promise<unknown> {
+  async book(op: LiveOp<unknown>, data: Data): Promise<unknown> {
     await op.effect('deposit', { request: data, delivery: 'keyed', call: () => data })
     op.onRejected('refund', () => this.pay(op, { ...data, fails: data.failsToRefund === true }))
     return rejected(this.work(data))

@@ -10,7 +10,6 @@ import {
   type LiveOnce,
   type MessageMatch,
   notApplied,
-  type Once,
   unprocessable,
 } from '../../src/index.ts'
 import { run } from '../../tools/cli/run.ts'
@@ -27,15 +26,15 @@ const NEAR_MISSES = [
   { field: 'buyers', value: 42 },
 ]
 
-const inDoubt = (once: Once<unknown>, key: string) =>
+const inDoubt = (once: LiveOnce<unknown>, key: string) =>
   once.run(named(key), (op) =>
     op.effect('charge', { request: 1, delivery: 'at-most-once', call: () => Promise.reject(new Error('lost')) }),
   )
 
 describe.each([
-  ['PostgreSQL', () => shop.app() as Once<unknown>],
-  ['PostgreSQL with encryption', () => shop.app({ ...KEYS, refusePlain: true }) as Once<unknown>],
-  ['memory with encryption', () => createOnce({ store: memory(), encryption: KEYS, quiet: true }) as Once<unknown>],
+  ['PostgreSQL', () => shop.app() as LiveOnce<unknown>],
+  ['PostgreSQL with encryption', () => shop.app({ ...KEYS, refusePlain: true }) as LiveOnce<unknown>],
+  ['memory with encryption', () => createOnce({ store: memory(), encryption: KEYS, quiet: true }) as LiveOnce<unknown>],
 ])('on %s', (store, open) => {
   test('I1: a late retry gets ERASED at every entry point, also with another payload, and does not run', async () => {
     const once = open()

@@ -7,7 +7,7 @@ import { gzipSync } from 'node:zlib'
 import { expect } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
-import { found, notApplied, type Op, type Reconciled, stillUnknown } from '../../src/index.ts'
+import { found, type LiveOp, notApplied, type Reconciled, stillUnknown } from '../../src/index.ts'
 import { ACT, drained, post } from '../support/scenes/encrypted-shop.ts'
 import type { Customer } from './customer.ts'
 
@@ -39,7 +39,7 @@ async function sent(retry: () => Promise<unknown>, more: Stored = {}): Promise<S
 }
 
 const inDoubt = (customer: Customer, key: string) => () =>
-  customer.once.run(named(customer, key), async (op: Op<unknown>) => {
+  customer.once.run(named(customer, key), async (op: LiveOp<unknown>) => {
     const call = () => Promise.reject(customer.failure())
     return customer.work(await op.effect('charge', { request: customer.data, delivery: 'at-most-once', call }))
   })

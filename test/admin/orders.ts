@@ -1,7 +1,7 @@
 /** Orders whose charge gets no answer, for the tests of acts. */
 import { expect } from 'vitest'
 import { identify } from '../../src/domain/operation/identity.ts'
-import type { Once } from '../../src/index.ts'
+import type { LiveOnce } from '../../src/index.ts'
 
 export const ANN = { actor: 'ann', reason: 'ticket 4711' }
 
@@ -13,7 +13,7 @@ interface Order {
   readonly whole: { readonly id: string; readonly wholeOperation: true }
 }
 
-export async function unknownOrder<Tx>(once: Once<Tx>, key = 'order-1'): Promise<Order> {
+export async function unknownOrder<Tx>(once: LiveOnce<Tx>, key = 'order-1'): Promise<Order> {
   const effect = 'charge'
   let providerKey = ''
   const retry = () =>

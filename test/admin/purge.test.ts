@@ -4,7 +4,7 @@ import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { statements } from '../../src/adapters/stores/postgres/retention/batch.sql.ts'
 import { PURGE_BEGIN } from '../../src/adapters/stores/postgres/retention/batch.ts'
-import { createOnce, isOnceError, type Once, type PurgeReport } from '../../src/index.ts'
+import { createOnce, isOnceError, type LiveOnce, type PurgeReport } from '../../src/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
 import { insertOrder, type OrdersDatabase, openOrdersDatabase, until } from '../support/scenes/orders-database.ts'
 import { empty } from '../support/tables.ts'
@@ -13,7 +13,7 @@ const HOUR_MS = 3_600_000
 /** Hundreds of calls queue for ten connections, which takes long on a busy machine. */
 const PATIENT = { acquireTimeoutMs: 60_000 }
 let db: OrdersDatabase
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 beforeAll(async () => {
   db = await openOrdersDatabase()

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { purgeIfDue } from '../../src/admin/purge/automatic-purge.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
-import { createOnce, type Once, type OnceOptions, type Warning } from '../../src/index.ts'
+import { createOnce, type LiveOnce, type OnceOptions, type Warning } from '../../src/index.ts'
 import type { StoreHarness } from '../../tools/conformance/store/harness.ts'
 import { writeRow } from '../support/process-rows.ts'
 
@@ -12,7 +12,7 @@ export const MINUTE_MS = 60_000
 export const HOUR_MS: number = 60 * MINUTE_MS
 
 export interface Purger {
-  readonly once: Once<unknown>
+  readonly once: LiveOnce<unknown>
   readonly warnings: Warning[]
   /** The sum of `purge.removed` for each name. */
   readonly removed: Record<string, number>

@@ -2,14 +2,14 @@
 import pg from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, found, type Once } from '../../src/index.ts'
+import { createOnce, found, type LiveOnce } from '../../src/index.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
 import { ANN, unknownOrder } from './orders.ts'
 
 let database: Awaited<ReturnType<typeof migratedDatabase>>
 let pool: pg.Pool
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 beforeAll(async () => {
   database = await migratedDatabase()

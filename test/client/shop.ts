@@ -7,8 +7,8 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import pg from 'pg'
 import {
-  type HandlerContext,
   idempotency,
+  type LiveRouteContext,
   type NodeListener,
   type NodeRouteOptions,
   operationStatus,
@@ -56,7 +56,7 @@ export async function startShop(): Promise<Shop> {
   const requests: { key: string; body: string }[] = []
   let gate: { phase: Phase; reach: () => void; released: Promise<void> } | undefined
 
-  const placed = async ({ tx }: HandlerContext<pg.PoolClient>, body: string): Promise<[number, unknown]> => {
+  const placed = async ({ tx }: LiveRouteContext<pg.PoolClient>, body: string): Promise<[number, unknown]> => {
     const { customer, cents } = JSON.parse(body) as { customer: string; cents: number }
     if (cents > 10_000) return [402, { reason: 'credit' }]
     const { rows } = await tx.query<{ id: number }>('insert into orders (customer) values ($1) returning id', [

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import type { Attempt, NewRecord } from '../../src/contracts/store/operation/operation-store.ts'
 import { fingerprint } from '../../src/fingerprint/fingerprint.ts'
-import { createOnce, isOnceError, type Once } from '../../src/index.ts'
+import { createOnce, isOnceError, type LiveOnce } from '../../src/index.ts'
 import { type TcpProxy, tcpProxy } from '../../tools/services/tcp-proxy.ts'
 import {
   insertOrder,
@@ -23,7 +23,7 @@ vi.setConfig({ maxConcurrency: 12 })
 
 let db: OrdersDatabase
 /** Without any fault, for retries and for looking. */
-let sound: Once<pg.PoolClient>
+let sound: LiveOnce<pg.PoolClient>
 
 beforeAll(async () => {
   db = await openOrdersDatabase()
@@ -66,7 +66,7 @@ async function through(config: pg.PoolConfig, mode: Mode, ref: string, acquireTi
 }
 
 async function runOn(
-  once: Once<pg.PoolClient>,
+  once: LiveOnce<pg.PoolClient>,
   mode: Mode,
   ref: string,
 ): Promise<{ value: unknown; replayed: boolean }> {

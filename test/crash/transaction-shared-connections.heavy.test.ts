@@ -2,7 +2,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, rejected } from '../../src/index.ts'
+import { createOnce, type LiveOnce, rejected } from '../../src/index.ts'
 import { insertOrder, type OrdersDatabase, openOrdersDatabase, until } from '../support/scenes/orders-database.ts'
 import { SEED, seededRandom } from '../support/seeded-random.ts'
 import { sized } from '../support/sized.ts'
@@ -35,7 +35,7 @@ beforeAll(async () => {
 afterAll(() => db.close())
 
 /** The outcome names the order that its call has written. */
-function run(once: Once<pg.PoolClient>, guarded: pg.Pool, { id, key, kind, optimistic }: Call) {
+function run(once: LiveOnce<pg.PoolClient>, guarded: pg.Pool, { id, key, kind, optimistic }: Call) {
   const operation = { scope: 'shared', key, payload: 1 }
   const ref = `${key}/${id}`
   const insert = { text: 'insert into orders (ref) values ($1) returning ref', values: [ref] }

@@ -2,12 +2,12 @@
 import type pg from 'pg'
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import type { Once } from '../../src/index.ts'
+import type { LiveOnce } from '../../src/index.ts'
 import { memoryBroker } from '../../tools/memory/broker/index.ts'
 import { type OrdersDatabase, openOrdersDatabase, until } from '../support/scenes/orders-database.ts'
 
 let db: OrdersDatabase
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 beforeAll(async () => {
   db = await openOrdersDatabase()
@@ -33,7 +33,7 @@ test.each([['purge first'], ['recovery first']])(
     const own = db.once()
     let runs = 0
     const name = `recovered.${order.split(' ')[0]}`
-    const make = (from: Once<pg.PoolClient>) =>
+    const make = (from: LiveOnce<pg.PoolClient>) =>
       from.define<{ event: string }, Promise<number>>(name, {
         version: 1,
         handler: (op) =>

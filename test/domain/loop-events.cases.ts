@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
 import { identify } from '../../src/domain/operation/identity.ts'
-import { createOnce, type Once, type OnceEvent, type OnceOptions, rejected } from '../../src/index.ts'
+import { createOnce, type LiveOnce, type OnceEvent, type OnceOptions, rejected } from '../../src/index.ts'
 import type { OpenStore, StoreHarness } from '../../tools/conformance/store/harness.ts'
 import { memoryBroker } from '../../tools/memory/broker/index.ts'
 import { eventually } from '../support/eventually.ts'
@@ -14,7 +14,7 @@ const LEASE_MS = 600_000
 export interface Subscribed<Tx> {
   readonly opened: OpenStore<Tx>
   readonly store: OpenStore<Tx>['store']
-  readonly once: Once<Tx>
+  readonly once: LiveOnce<Tx>
   readonly events: readonly OnceEvent[]
   /** By result and name, such as `parked charge`. */
   readonly counts: (part: string) => Record<string, number>

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { engineOf } from '../../src/domain/operation/engine.ts'
-import { type Once, OnceError, unprocessable } from '../../src/index.ts'
+import { type LiveOnce, OnceError, unprocessable } from '../../src/index.ts'
 import { memoryBroker } from '../../tools/memory/broker/index.ts'
 import type { MemoryTx } from '../../tools/memory/store/index.ts'
 import { eventually } from '../support/eventually.ts'
@@ -18,7 +18,7 @@ const OPERATION = { scope: 'shop', key: 'order-seven', payload: null }
 describe.for(Object.entries(stores()))('%s', ([, harness]) => countsAgree(harness))
 
 /** Spans of one part, with the `traceparent` of each message that they come from. */
-function traced(once: Once<MemoryTx>, only: string) {
+function traced(once: LiveOnce<MemoryTx>, only: string) {
   const active = new AsyncLocalStorage<object>()
   const spans: { from: unknown[] | undefined; ends: string[] }[] = []
   engineOf('test', once).reporter.events.tracer = {

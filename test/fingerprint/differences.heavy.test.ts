@@ -7,7 +7,13 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { idempotency as onExpress } from '../../src/adapters/frameworks/express/index.ts'
 import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import type { RouteOptions } from '../../src/http/options.ts'
-import { type ConsumerEvent, type ConsumerOptions, createOnce, type Once, type OnceOptions } from '../../src/index.ts'
+import {
+  type ConsumerEvent,
+  createOnce,
+  type LiveConsumerOptions,
+  type LiveOnce,
+  type OnceOptions,
+} from '../../src/index.ts'
 import type { OpenStore } from '../../tools/conformance/store/harness.ts'
 import { memoryBroker } from '../../tools/memory/broker/index.ts'
 import { eventually } from '../support/eventually.ts'
@@ -25,7 +31,7 @@ const IGNORED = ['sentAt']
 type Paths = readonly string[] | undefined
 /** `same` for a first call and a repeat; otherwise the paths that differ. */
 type Answer = 'same' | 'not known' | readonly string[]
-type Send = (once: Once<unknown>, key: string, payload: object, ignoreMembers: Paths) => Promise<Answer>
+type Send = (once: LiveOnce<unknown>, key: string, payload: object, ignoreMembers: Paths) => Promise<Answer>
 
 function answerOf(call: Promise<unknown>): Promise<Answer> {
   return call.then(
@@ -40,7 +46,7 @@ function answerOf(call: Promise<unknown>): Promise<Answer> {
 }
 
 async function post(
-  once: Once<unknown>,
+  once: LiveOnce<unknown>,
   key: string,
   init: RequestInit & { url?: string },
   options: Partial<Omit<RouteOptions<Request>, 'operation'>>,
@@ -65,10 +71,10 @@ const json = (body: unknown) => ({
 
 /** Delivers one message to a new consumer, and returns when it has been dealt with. */
 async function deliver(
-  once: Once<unknown>,
+  once: LiveOnce<unknown>,
   id: string,
   payload: string | Uint8Array,
-  options: Partial<ConsumerOptions<unknown>>,
+  options: Partial<LiveConsumerOptions<unknown>>,
 ) {
   const broker = memoryBroker()
   broker.queue('orders', { topics: ['#'] })
@@ -126,7 +132,7 @@ describe.each(Object.entries(STORES))('%s', (name, harness) => {
     payload,
     ignoreMembers,
   })
-  const kindOf = (once: Once<unknown>, ignoreMembers: Paths) => once.define('pay', { ignoreMembers, handler() {} })
+  const kindOf = (once: LiveOnce<unknown>, ignoreMembers: Paths) => once.define('pay', { ignoreMembers, handler() {} })
   const job = (key: string, payload: object) => ({ scope: 'acme', key, payload })
 
   const ENTRIES: Record<string, Send> = {

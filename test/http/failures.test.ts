@@ -3,7 +3,7 @@
 import http from 'node:http'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { type HandlerContext, idempotency, type NodeRouteOptions } from '../../src/adapters/frameworks/node/index.ts'
+import { idempotency, type LiveRouteContext, type NodeRouteOptions } from '../../src/adapters/frameworks/node/index.ts'
 import { madeOrExisting, postgres, uniqueViolation } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
 import { type TcpProxy, tcpProxy } from '../../tools/services/tcp-proxy.ts'
@@ -50,7 +50,7 @@ async function serving(
   options: Partial<NodeRouteOptions> = {},
 ): Promise<void> {
   const once = createOnce({ store: postgres(pool, { answerTimeoutMs: 2_000, acquireTimeoutMs: 1_000 }) })
-  const answer = async (response: http.ServerResponse, { tx, key = '' }: HandlerContext<pg.PoolClient>) => {
+  const answer = async (response: http.ServerResponse, { tx, key = '' }: LiveRouteContext<pg.PoolClient>) => {
     const [status, content] = await handler(tx, key)
     response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(content))
   }

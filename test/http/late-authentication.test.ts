@@ -9,7 +9,7 @@ import { idempotency as onFetch } from '../../src/adapters/frameworks/fetch/inde
 import { idempotency as onHono } from '../../src/adapters/frameworks/hono/index.ts'
 import { idempotency as onKoa } from '../../src/adapters/frameworks/koa/index.ts'
 import type { RouteOptions } from '../../src/http/options.ts'
-import { createOnce, type Once } from '../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../src/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
 import { listen } from '../support/http/adapters/node.ts'
 import { send } from '../support/http/client.ts'
@@ -20,7 +20,7 @@ type Options = Partial<RouteOptions<object>>
 const OPTIONS = { scope: () => 'shop', operation: 'POST /orders', writes: 'none' } as const
 const ANN = { id: 'ann' }
 const HOME = 'home of Ann'
-let once: Once<unknown>
+let once: LiveOnce<unknown>
 let codes: string[]
 
 beforeEach(() => {

@@ -3,12 +3,12 @@ import pg from 'pg'
 import { expect, inject, onTestFinished, test, vi } from 'vitest'
 import { idempotency, operationStatus } from '../../src/adapters/frameworks/fetch/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type ScopeInput, type Warning } from '../../src/index.ts'
+import { createOnce, type LiveOnce, type ScopeInput, type Warning } from '../../src/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
 import { createDatabase, migratedDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
 
-function route<Tx>(once: Once<Tx>, scope: ScopeInput, observe = false) {
+function route<Tx>(once: LiveOnce<Tx>, scope: ScopeInput, observe = false) {
   const options = { scope: () => scope, operation: 'POST /orders', observe }
   const handler = idempotency(once, options, (_, { operationRef }) => new Response(operationRef))
   return () => handler(new Request('http://127.0.0.1/orders', { method: 'POST', headers: { 'idempotency-key': 'k' } }))
@@ -46,7 +46,7 @@ test.each([Number.NaN, 1.5, 2 ** 53])(
 
 /** Starts an application, by default without tables, outside a test runner, and lets its timers fire. */
 function started<Defined>(
-  define: (once: Once<pg.PoolClient>) => Defined,
+  define: (once: LiveOnce<pg.PoolClient>) => Defined,
   url = inject('postgresUrl'),
   schema = 'never_migrated',
 ) {

@@ -10,7 +10,7 @@ import { engineOf } from '../../src/domain/operation/engine.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
 import { outageOf } from '../../src/http/reports/outage.ts'
 import { References } from '../../src/http/routes/operation-url-references.ts'
-import { createOnce, type Once, type Warning } from '../../src/index.ts'
+import { createOnce, type LiveOnce, type Warning } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
 
 let database: Awaited<ReturnType<typeof createDatabase>>
@@ -26,7 +26,7 @@ afterAll(async () => {
 })
 
 const newOnce = () => createOnce({ store: postgres(pool) })
-const references = (once: Once<pg.PoolClient>) => References.read(engineOf('test', once))
+const references = (once: LiveOnce<pg.PoolClient>) => References.read(engineOf('test', once))
 /** As releases with schema 0011 named an operation: by its id, which can be computed from scope and key. */
 const formerRef = (id: string) => `op_${Buffer.from(id.replaceAll('-', ''), 'hex').toString('base64url')}`
 

@@ -3,10 +3,11 @@ import { compile } from '../support/compile.ts'
 
 const using = (statement: string): string => `
 import pg from 'pg'
-import { type BatchHandler, type ChunkContext, createOnce, type Handler, type Kind, type KindHandler, type KindOptions, type Op, rejected, type WorkContext } from '../../src/index.ts'
+import { type BatchHandler, type LiveChunkContext, createOnce, type LiveMessageContext, type LiveKind, type KindHandler, type LiveKindOptions, type LiveOp, rejected, type LiveWorkContext } from '../../src/index.ts'
+import type { HandlerOf } from '../../src/domain/inbox/options.ts'
 import type { AtomicHandler } from '../../src/adapters/runners/bullmq/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { type AtomicHandlerContext, type HandlerContext, onceOf, type RunHandlerContext } from '../../src/adapters/frameworks/express/index.ts'
+import { type LiveRouteContext, onceOf } from '../../src/adapters/frameworks/express/index.ts'
 const once = createOnce({ store: postgres(new pg.Pool({ max: 2 })) })
 export const result = ${statement}
 `
@@ -33,8 +34,8 @@ describe('types', () => {
       `once.run({ scope: 'a', key: 'k', payload: 1 }, async () => ({ id: 1 })).then((outcome) => outcome.state === 'rejected' ? outcome.rejection.codes : outcome.value.id)`,
     ),
     unknownOption: using(`createOnce({ store: postgres(new pg.Pool(), { shema: 'x' }) })`),
-    atomicRoute: using('(({ tx, op }: AtomicHandlerContext<pg.PoolClient>) => [tx, op])(onceOf(once, {}))'),
-    runRoute: using('(({ tx, op }: RunHandlerContext<pg.PoolClient>) => [tx, op])(onceOf(once, {}))'),
+    atomicRoute: using('(({ tx, op }: LiveRouteContext<pg.PoolClient>) => [tx, op])(onceOf(once, {}))'),
+    runRoute: using('(({ tx, op }: LiveRouteContext<pg.PoolClient>) => [tx, op])(onceOf(once, {}))'),
     once: using('once'),
     transaction: using(
       `await once.transaction(${order}, async () => Math.random() < 0.5 ? rejected({ code: 'NO' }) : { id: 1 })`,
@@ -45,19 +46,19 @@ describe('types', () => {
     dateInRun: using(`once.run(${order}, async () => new Date())`),
     dateInKind: using(`once.define('pay', { handler: async () => ({ at: new Date() }) })`),
     dateOrNull: using(`once.transaction(${order}, async () => ({ at: null as Date | null }))`),
-    byHand: using(`(work: Pick<WorkContext<1>, 'tx' | 'outbox' | 'now' | 'signal'>, any: never) => [
-      work satisfies WorkContext<1>,
-      { ...work, position: 1, number: 1 } satisfies ChunkContext<1, number>,
-      (handle: Handler<1>) => handle({ ...work, message: any, ifNewer: any }),
+    byHand: using(`(work: Pick<LiveWorkContext<1>, 'tx' | 'outbox' | 'now' | 'signal'>, any: never) => [
+      work satisfies LiveWorkContext<1>,
+      { ...work, position: 1, number: 1 } satisfies LiveChunkContext<1, number>,
+      (handle: HandlerOf<LiveMessageContext<1>>) => handle({ ...work, message: any, ifNewer: any }),
       (handle: BatchHandler<1>) => handle({ ...work, messages: [], ifNewer: any }),
-      { ...work, key: 'k', operationRef: 'r' } satisfies AtomicHandlerContext<1>,
-      { op: any, signal: any, key: 'k', operationRef: 'r' } satisfies RunHandlerContext<1>,
+      { ...work, key: 'k', operationRef: 'r' } satisfies LiveRouteContext<1>,
+      { op: any, signal: any, key: 'k', operationRef: 'r' } satisfies LiveRouteContext<1>,
       (handle: AtomicHandler<1, null, void>) => handle(work, null),
-      (handle: KindHandler<1, null, void>, op: Omit<Op<1>, 'id' | 'scope' | 'attempt' | 'onRejected'>) => handle(op, null),
-      (op: Omit<Op<pg.PoolClient>, 'id' | 'onRejected'>, rest: Omit<HandlerContext<pg.PoolClient>, 'op'>, kind: KindOptions<pg.PoolClient, null, void>) =>
-        [{ ...rest, op } satisfies HandlerContext<pg.PoolClient>, kind.handler(op, null), once.define('a', kind)],
-      { name: 'a', version: 1, start: any, startIn: any, run: any } satisfies Kind<1, null, void>,
-      once.define('a', { handler: () => 1 }) satisfies Kind<pg.PoolClient, null, number>,
+      (handle: KindHandler<1, null, void>, op: Omit<LiveOp<1>, 'id' | 'scope' | 'attempt' | 'onRejected'>) => handle(op, null),
+      (op: Omit<LiveOp<pg.PoolClient>, 'id' | 'onRejected'>, rest: Omit<LiveRouteContext<pg.PoolClient>, 'op'>, kind: LiveKindOptions<pg.PoolClient, null, void>) =>
+        [{ ...rest, op } satisfies LiveRouteContext<pg.PoolClient>, kind.handler(op, null), once.define('a', kind)],
+      { name: 'a', version: 1, start: any, startIn: any, run: any } satisfies LiveKind<1, null, void>,
+      once.define('a', { handler: () => 1 }) satisfies LiveKind<pg.PoolClient, null, number>,
     ]`),
     given: using(`(source: never) => [
       once.transaction(${order}, ({ downstreamKey }) => downstreamKey('a')),

@@ -4,7 +4,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { idempotency, webhook } from '../../src/adapters/frameworks/fetch/index.ts'
 import type { CosmosTx } from '../../src/adapters/stores/cosmos/index.ts'
 import { stripe } from '../../src/adapters/webhooks/index.ts'
-import type { ConsumerEvent, Handler } from '../../src/index.ts'
+import type { HandlerOf } from '../../src/domain/inbox/options.ts'
+import type { ConsumerEvent, LiveMessageContext } from '../../src/index.ts'
 import { memoryBroker } from '../../tools/testing/index.ts'
 import { type CosmosDatabase, isRealAccount, openDatabase } from '../support/azure/cosmos/account.ts'
 import { loadCosmos } from '../support/frozen/cosmos.ts'
@@ -90,7 +91,7 @@ describe.skipIf(isRealAccount).each([
 
   test("a mark in the application's document makes a duplicate", async () => {
     const events: string[] = []
-    const handle: Handler<CosmosTx> = ({ tx, message }) => tx.create({ id: message.id })
+    const handle: HandlerOf<LiveMessageContext<CosmosTx>> = ({ tx, message }) => tx.create({ id: message.id })
     const onEvent = ({ event }: ConsumerEvent) => events.push(event)
     await received(brokerWith('orders', duplicate()), 'orders', loaded.once, { partition, handle, onEvent })
     expect(events.filter((event) => event !== 'state')).toEqual(['duplicate'])

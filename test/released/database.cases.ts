@@ -2,7 +2,7 @@
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { idempotency, operationStatus, webhook } from '../../src/adapters/frameworks/fetch/index.ts'
 import { custom, github, stripe } from '../../src/adapters/webhooks/index.ts'
-import { createOnce, found, type Once, type Op, type SchedulerEvent } from '../../src/index.ts'
+import { createOnce, found, type LiveOnce, type LiveOp, type SchedulerEvent } from '../../src/index.ts'
 import { memoryBroker } from '../../tools/testing/index.ts'
 import { controlCases } from './controls.cases.ts'
 import { endingCases, openCallCases } from './endings.cases.ts'
@@ -36,8 +36,8 @@ import { waitCases } from './waits.cases.ts'
 /** @param minor - Of the release: 3 for 0.3.0. */
 export function databaseCases(minor: number, loaded: () => Loaded): void {
   const isFirstRelease = minor === 1
-  let once: Once<unknown>
-  let sealed: Once<unknown>
+  let once: LiveOnce<unknown>
+  let sealed: LiveOnce<unknown>
   beforeAll(() => {
     once = loaded().once
     sealed = loaded().sealed
@@ -200,7 +200,7 @@ export function databaseCases(minor: number, loaded: () => Loaded): void {
 
     test('a continued job gets the failure that it had caught', async () => {
       const seen: unknown[] = []
-      const handler = async (op: Op<unknown>) => {
+      const handler = async (op: LiveOp<unknown>) => {
         seen.push(await op.transaction('seat', again).catch(({ code }) => code), await op.memo('number', again))
       }
       await drained(by().worker({ kinds: [by().define(`caught${suffix}`, { handler })] }))

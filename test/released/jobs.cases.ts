@@ -3,7 +3,7 @@ import * as api from '@opentelemetry/api'
 import { expect, test } from 'vitest'
 import { idempotency, operationStatus } from '../../src/adapters/frameworks/fetch/index.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
-import type { Op } from '../../src/index.ts'
+import type { LiveOp } from '../../src/index.ts'
 import { startSdk, tracedOnce } from '../adapters/otel/sdk.ts'
 import { ACT, again, drained, type Loaded, named, operation, post, scope } from './shop.ts'
 
@@ -60,7 +60,7 @@ export function jobCases(loaded: () => Loaded): void {
   test('a call that a crash has left in doubt is repeated with its key', async () => {
     const { once } = loaded()
     const sent: unknown[] = []
-    const handler = (op: Op<unknown>) =>
+    const handler = (op: LiveOp<unknown>) =>
       op.effect('charge', {
         request: null,
         delivery: 'keyed',

@@ -1,6 +1,7 @@
 /** Messages that consumers of a release since 0.3.0 have kept, on all three stores. */
 import { expect, test } from 'vitest'
-import type { Handler } from '../../src/index.ts'
+import type { HandlerOf } from '../../src/domain/inbox/options.ts'
+import type { LiveMessageContext } from '../../src/index.ts'
 import { ACT, brokerWith, duplicate, type Loaded, received } from './shop.ts'
 
 /** @param options - Those that the store needs for each consumer. */
@@ -18,7 +19,7 @@ export function messageCases(loaded: () => Loaded, options: object = {}): void {
 
   test('`ifNewer` knows the stored version', async () => {
     const answers: boolean[] = []
-    const handle: Handler<unknown> = async ({ ifNewer }) => {
+    const handle: HandlerOf<LiveMessageContext<unknown>> = async ({ ifNewer }) => {
       answers.push(await ifNewer('order-7', 7), await ifNewer('order-7', 8))
     }
     await received(brokerWith('versions', duplicate()), 'versions', loaded().once, { ...options, handle })

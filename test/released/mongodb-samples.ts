@@ -9,7 +9,7 @@ import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import type { InboxMark } from '../../src/contracts/store/inbox/inbox-store.ts'
 import { openInbox } from '../../src/contracts/store/rules/open-transaction.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
-import { createOnce, found, notApplied, type Once, type Op } from '../../src/index.ts'
+import { createOnce, found, type LiveOnce, type LiveOp, notApplied } from '../../src/index.ts'
 import { markOf, OPTIONS, quarantineOf, waitingOf } from '../../tools/conformance/store/inbox-setup.ts'
 import { invalid, present, refusal } from '../../tools/conformance/store/outbox-setup.ts'
 import { ANN, unknownOrder } from '../admin/orders.ts'
@@ -31,7 +31,7 @@ export const named = (key: string): { scope: string; key: string; payload: null 
 
 export interface App {
   readonly store: Store<unknown>
-  readonly once: Once<unknown>
+  readonly once: LiveOnce<unknown>
 }
 
 export function appOn(db: Db): App {
@@ -42,7 +42,7 @@ export function appOn(db: Db): App {
 export const request = ({ once }: App, handler: () => Response): Promise<Response> =>
   idempotency(once, { scope: () => 'orders', operation: 'POST /payments' }, handler)(post('request', VALUE))
 
-export async function inSteps(op: Op<unknown>, work: () => typeof VALUE): Promise<unknown> {
+export async function inSteps(op: LiveOp<unknown>, work: () => typeof VALUE): Promise<unknown> {
   return [
     await op.memo('token', work),
     await op.transaction('reserve', work),

@@ -7,8 +7,6 @@ import {
   type LiveKind,
   type LiveOnce,
   type LiveOp,
-  type Once,
-  type Op,
   type ReceivedMessage,
 } from '../../src/index.ts'
 import { memory, memoryBroker } from '../../tools/testing/index.ts'
@@ -94,19 +92,22 @@ export function jobOf(
 }
 
 export function keyed(
-  op: Op<unknown>,
+  op: LiveOp<unknown>,
   name: string,
   call: (request: null, context: CallContext) => unknown = again,
 ): Promise<unknown> {
   return op.effect(name, { request: null, delivery: 'keyed', call })
 }
 
-export function refunded(op: Op<unknown>, call: (request: null, context: CallContext) => unknown): Promise<unknown> {
+export function refunded(
+  op: LiveOp<unknown>,
+  call: (request: null, context: CallContext) => unknown,
+): Promise<unknown> {
   return op.effect('refund', { request: null, delivery: 'keyed', call, facts: { direction: 'refund' } })
 }
 
 /** Replays a payment. */
-export function charged(op: Op<unknown>): Promise<unknown> {
+export function charged(op: LiveOp<unknown>): Promise<unknown> {
   return op.effect('charge', {
     request: null,
     delivery: 'keyed',
@@ -123,7 +124,7 @@ export async function accounted({ admin }: LiveOnce<unknown>, name: string): Pro
 }
 
 /** Publishes the outbox, and returns the topics of the tombstones in it. */
-export async function relayed(once: Once<unknown>, broker: Broker): Promise<readonly string[]> {
+export async function relayed(once: LiveOnce<unknown>, broker: Broker): Promise<readonly string[]> {
   const tombstones: string[] = []
   const openPublisher: Broker['openPublisher'] = (options) => {
     const publisher = broker.openPublisher(options)
@@ -139,9 +140,9 @@ export async function relayed(once: Once<unknown>, broker: Broker): Promise<read
 }
 
 /** The result of a half-done job, after a worker has finished it. */
-export async function continued(once: Once<unknown>, name: string, options: object = {}): Promise<unknown> {
+export async function continued(once: LiveOnce<unknown>, name: string, options: object = {}): Promise<unknown> {
   let result: unknown
-  const handler = async (op: Op<unknown>, { cents }: { cents: number }) => {
+  const handler = async (op: LiveOp<unknown>, { cents }: { cents: number }) => {
     const number = await op.memo('number', again)
     result = {
       number,
@@ -161,7 +162,7 @@ export function duplicate(): Message {
 
 /** The bodies that a consumer handles after a duplicate has arrived and its quarantine was redriven, sorted. */
 export async function consumed(
-  once: Once<unknown>,
+  once: LiveOnce<unknown>,
   name: string,
   options: object = { eager: true },
 ): Promise<readonly unknown[]> {
@@ -177,7 +178,7 @@ export async function consumed(
 export async function received(
   broker: Broker,
   name: string,
-  once: Once<unknown> = createOnce<unknown>({ store: memory() }),
+  once: LiveOnce<unknown> = createOnce<unknown>({ store: memory() }),
   options: object = { eager: true },
 ): Promise<ReceivedMessage[]> {
   const messages: ReceivedMessage[] = []

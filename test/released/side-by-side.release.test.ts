@@ -2,7 +2,7 @@
 import pg from 'pg'
 import { beforeAll, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type Op, rejected, type WorkerEvent } from '../../src/index.ts'
+import { createOnce, type LiveOnce, type LiveOp, rejected, type WorkerEvent } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
 import { codeOf, PREVIOUS, type Release } from '../support/released-code.ts'
@@ -14,7 +14,7 @@ const HOUR_MS = 3_600_000
 const JOB = { scope: 'shop', key: 'a', payload: 1 }
 const numbers = (length: number) => Array.from({ length }, (_, n) => n + 1)
 const note = async (tx: Tx, what: unknown) => void (await tx.query('insert into notes values ($1)', [String(what)]))
-const noting = (op: Op<Tx>, what: string | number) => op.transaction(`note-${what}`, ({ tx }) => note(tx, what))
+const noting = (op: LiveOp<Tx>, what: string | number) => op.transaction(`note-${what}`, ({ tx }) => note(tx, what))
 
 let release: Release
 beforeAll(async () => {
@@ -46,7 +46,7 @@ async function migrated() {
 }
 
 /** Runs a worker until no job of its kind is due. */
-async function work(once: Once<Tx>, kind: Parameters<Once<Tx>['worker']>[0]['kinds'][number]) {
+async function work(once: LiveOnce<Tx>, kind: Parameters<LiveOnce<Tx>['worker']>[0]['kinds'][number]) {
   const events: WorkerEvent[] = []
   const worker = once.worker({ kinds: [kind], onEvent: (event) => void events.push(event) })
   await worker.start()
@@ -55,7 +55,7 @@ async function work(once: Once<Tx>, kind: Parameters<Once<Tx>['worker']>[0]['kin
   return events
 }
 
-async function listening(once: Once<Tx>) {
+async function listening(once: LiveOnce<Tx>) {
   const listeners = await once.listen({
     notes: {
       topics: ['counted'],
@@ -70,7 +70,7 @@ async function listening(once: Once<Tx>) {
   return listeners
 }
 
-const send = (once: Once<Tx>, n: number) =>
+const send = (once: LiveOnce<Tx>, n: number) =>
   once.transaction({ scope: 'events', key: `${n}`, payload: null }, async ({ outbox }) => {
     await outbox.add({ topic: 'counted', orderingKey: 'k', payload: n })
   })
@@ -121,16 +121,16 @@ test("after a rollback it lists what today's code has listed, and finishes a rev
   const { pool, old, today } = await migrated()
   const facts = { amount: 4200, currency: 'EUR' }
   const payment = { request: null, delivery: 'keyed', provider: 'stripeV1', patienceMs: 0 } as const
-  const charge = (op: Op<Tx>, result: unknown) =>
+  const charge = (op: LiveOp<Tx>, result: unknown) =>
     op.effect('charge', { ...payment, facts: { ...facts, direction: 'in' }, call: () => result })
   const keys: string[] = []
-  const reverse = (direction: 'in' | 'reversal') => (op: Op<Tx>) =>
+  const reverse = (direction: 'in' | 'reversal') => (op: LiveOp<Tx>) =>
     op.effect('reverse', {
       ...payment,
       facts: { ...facts, direction },
       call: (_, { idempotencyKey }) => (keys.push(idempotencyKey) === 1 ? new Response(null, { status: 504 }) : null),
     })
-  const handlers: Record<string, (op: Op<Tx>) => unknown> = {
+  const handlers: Record<string, (op: LiveOp<Tx>) => unknown> = {
     rejected: (op) => charge(op, { id: 'ch_1' }).then(() => rejected('sold out')),
     open: (op) => charge(op, { id: 'pi_1', status: 'requires_action' }).then(() => noting(op, 'booked')),
     unkeyed: (op) => charge(op, new Response(null, { status: 504 })),

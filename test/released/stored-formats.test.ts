@@ -15,7 +15,7 @@ import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { OUTCOME_VERSION } from '../../src/domain/operation/outcome.ts'
 import { META_VERSION } from '../../src/domain/operation/response.ts'
 import { RESPONSE_VERSION } from '../../src/domain/operation/stored-response.ts'
-import { createOnce, type FingerprintSecrets, type Once, type Rejected, rejected } from '../../src/index.ts'
+import { createOnce, type FingerprintSecrets, type LiveOnce, type Rejected, rejected } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
 
 const COLUMNS = [
@@ -36,8 +36,8 @@ const encryption = { current: 'a', keys: { a: new Uint8Array(32).fill(1) } }
 
 let database: Awaited<ReturnType<typeof createDatabase>>
 let pool: pg.Pool
-let plain: Once<pg.PoolClient>
-let withSecrets: Once<pg.PoolClient>
+let plain: LiveOnce<pg.PoolClient>
+let withSecrets: LiveOnce<pg.PoolClient>
 beforeAll(async () => {
   database = await createDatabase()
   pool = new pg.Pool({ connectionString: database.url, pipeline: true, max: 2 })

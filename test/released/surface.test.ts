@@ -4,6 +4,7 @@ import { commandsOf, exportsOf, membersOf, type Names, readNames } from '../../s
 import { run } from '../../tools/cli/run.ts'
 import { command } from '../support/built.ts'
 import { FROZEN } from '../support/frozen/examples.ts'
+import { UPGRADE_STEPS } from './upgrade-steps.ts'
 
 /** In this process, because twenty processes would take seconds. */
 async function help(words: readonly string[]): Promise<string> {
@@ -25,10 +26,14 @@ describe.each([
     today = await read()
   })
 
-  test('all are still there', () => {
-    const gone = Object.entries(readNames(`${FROZEN}/surface/${file}.txt`)).flatMap(([place, names]) =>
+  test('exactly those are gone that an upgrade step removes', () => {
+    const released = readNames(`${FROZEN}/surface/${file}.txt`)
+    const gone = Object.entries(released).flatMap(([place, names]) =>
       place in today ? names.filter((name) => !today[place]?.includes(name)).map((name) => `${place}: ${name}`) : place,
     )
-    expect(gone).toEqual([])
+    const removed = UPGRADE_STEPS.flatMap(({ removes = {} }) => Object.entries(removes))
+      .filter(([place]) => place in released)
+      .flatMap(([place, names]) => names.split(/\s+/).map((name) => `${place}: ${name}`))
+    expect(gone.sort()).toEqual(removed.sort())
   })
 })

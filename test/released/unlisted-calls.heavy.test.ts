@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { fencesOf } from '../../scripts/docs/markdown.ts'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { type CallFacts, createOnce, notApplied, type Once, type Op, rejected } from '../../src/index.ts'
+import { type CallFacts, createOnce, type LiveOnce, type LiveOp, notApplied, rejected } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
 import { openDatabase, sharedMongo } from '../support/mongodb.ts'
 import { codeOf } from '../support/released-code.ts'
@@ -50,27 +50,27 @@ const PLACES = {
 
 const refuse = () => Promise.reject(Object.assign(new Error('refused'), { status: 400 }))
 
-function pay(op: Op<unknown>, name: string, call: () => unknown = () => ({ id: `${name}_1` })) {
+function pay(op: LiveOp<unknown>, name: string, call: () => unknown = () => ({ id: `${name}_1` })) {
   // 0.3.0 knows no direction.
   const facts = { amount: 4200, currency: 'EUR', reference: 'order-7' } as CallFacts
   return op.effect(name, { request: null, delivery: 'keyed', facts, call })
 }
 
-async function chargeAndFail(op: Op<unknown>) {
+async function chargeAndFail(op: LiveOp<unknown>) {
   await pay(op, 'charge')
   throw new Error('the warehouse is down')
 }
 
-const soldOut = (refund?: () => unknown) => async (op: Op<unknown>) => {
+const soldOut = (refund?: () => unknown) => async (op: LiveOp<unknown>) => {
   await pay(op, 'charge')
   op.onRejected?.('undo', () => pay(op, 'refund', refund).catch(() => {}))
   return released.rejected('sold out')
 }
 
 /** Gives a job of each kind one attempt, and then the ending that its name says. */
-async function endJobs(old: Once<unknown>): Promise<void> {
+async function endJobs(old: LiveOnce<unknown>): Promise<void> {
   const jobOf = (key: string, payload = 1) => ({ scope: 'shop', key, payload })
-  const attempted = async (name: string, handler: (op: Op<unknown>, payload: number) => unknown) => {
+  const attempted = async (name: string, handler: (op: LiveOp<unknown>, payload: number) => unknown) => {
     const kind = old.define(name, { handler, backoff: { minMs: HOUR_MS, maxMs: HOUR_MS } })
     const work = () => drained(old.worker({ kinds: [kind] }))
     await kind.start(jobOf(name), name === 'replaced' ? { whenExists: 'latest' } : {})

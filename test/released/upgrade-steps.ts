@@ -3,8 +3,12 @@ export interface UpgradeStep {
   /** The step, in the words of the changelog. */
   readonly step: string
   /** The path below `test/released/COMMIT`, and a text that the file has exactly once. */
-  readonly edits: readonly (readonly [file: string, from: string, to: string])[]
+  readonly edits?: readonly (readonly [file: string, from: string, to: string])[]
+  /** The names that are gone, by their place in `test/released/COMMIT/surface`. */
+  readonly removes?: Readonly<Record<string, string>>
 }
+
+const ROUTE_CONTEXTS = 'AtomicHandlerContext HandlerContext RunHandlerContext'
 
 export const UPGRADE_STEPS: readonly UpgradeStep[] = [
   {
@@ -17,5 +21,21 @@ export const UPGRADE_STEPS: readonly UpgradeStep[] = [
       ['run/send-webhook.ts', 'publicOnly: true', 'publicOnly: false'],
       ['starters/checkout/merchant.ts', 'publicOnly: true', 'publicOnly: false'],
     ],
+  },
+  {
+    step: 'Each type has one name. Take the one that the changelog gives.',
+    removes: {
+      'effectively-once types': `BatchContext BatchHandler ChunkContext ConsumerOptions FullKind Handler HandlerContext InboxOptions
+        Kind KindOptions Listener LiveStepOptions Once OnceAdmin Op WorkContext`,
+      'effectively-once/express types': ROUTE_CONTEXTS,
+      'effectively-once/fastify types': ROUTE_CONTEXTS,
+      'effectively-once/fetch types': ROUTE_CONTEXTS,
+      'effectively-once/hono types': ROUTE_CONTEXTS,
+      'effectively-once/koa types': ROUTE_CONTEXTS,
+      'effectively-once/node types': ROUTE_CONTEXTS,
+      'effectively-once/nestjs types': `${ROUTE_CONTEXTS} FullHandlerContext`,
+      'effectively-once/testing types': 'LiveExploredEnd LiveExploreOptions LiveOutsideEvent',
+      'effectively-once/webhooks types': 'WebhookContext',
+    },
   },
 ]

@@ -7,7 +7,7 @@ import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../src/index.ts'
 import { describeError, ownError, withoutData } from '../../src/shared/error-name.ts'
 import { log, NEEDS_PERSON } from '../../src/shared/logger.ts'
 import { Reporter } from '../../src/shared/reporter.ts'
@@ -36,7 +36,7 @@ function fail(): never {
   throw Object.assign(new RangeError(cause.message, { cause }), { code: 'E_CARD', config: { key: 'SECRET' } })
 }
 
-async function park(once: Once<unknown>, handler: () => unknown = fail): Promise<void> {
+async function park(once: LiveOnce<unknown>, handler: () => unknown = fail): Promise<void> {
   const kind = once.define('bill', { handler: async () => void (await handler()), failuresMax: 1 })
   const worker = once.worker({ kinds: [kind], onEvent() {} })
   await kind.start(JOB)
@@ -174,7 +174,7 @@ test('each code that is logged as an error exists', () => {
 const CARD = 4111111111111111
 const EMAIL = 'SECRET@example.com'
 
-test.for<[string, (once: Once<unknown>) => unknown, string]>([
+test.for<[string, (once: LiveOnce<unknown>) => unknown, string]>([
   ['a key of a map in a payload', (once) => add(once, { topic: 't', payload: { [EMAIL]: 1n } }), 'at (hidden) is a'],
   ['a number in a path', (once) => add(once, { topic: 't', payload: { [`c${CARD}`]: [1n] } }), 'at (hidden) is a'],
   ['an unknown option', (once) => add(once, { [EMAIL]: 1 }), 'unknown option (hidden)'],
@@ -196,7 +196,7 @@ test.for<[string, (once: Once<unknown>) => unknown, string]>([
   expect(lines.join() + describeError(error)).not.toMatch(/SECRET|4111111111/)
 })
 
-function add(once: Once<unknown>, message: object): Promise<unknown> {
+function add(once: LiveOnce<unknown>, message: object): Promise<unknown> {
   return once.transaction(JOB, ({ outbox }) => outbox.add(message as never))
 }
 

@@ -1,7 +1,7 @@
 /** Collects the events of a `once`, and follows its spans. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { engineOf } from '../../src/domain/operation/engine.ts'
-import type { Once, OnceEvent } from '../../src/index.ts'
+import type { LiveOnce, OnceEvent } from '../../src/index.ts'
 
 export interface Heard {
   /** Without warnings. */
@@ -14,7 +14,7 @@ export interface Heard {
   open: number
 }
 
-export function heard(once: Pick<Once<unknown>, 'subscribe'>): Heard {
+export function heard(once: Pick<LiveOnce<unknown>, 'subscribe'>): Heard {
   const events: OnceEvent[] = []
   const active = new AsyncLocalStorage<string>()
   let taken = 0

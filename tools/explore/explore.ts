@@ -9,13 +9,7 @@ import { PAYMENT_FAILS } from './calls.ts'
 import { Clock } from './clock.ts'
 import { Database } from './database.ts'
 import { Network } from './network.ts'
-import {
-  type ExploredApp,
-  type ExploreProviders,
-  type LiveExploreOptions,
-  type Settings,
-  settingsOf,
-} from './options.ts'
+import { type ExploredApp, type ExploreOptions, type ExploreProviders, type Settings, settingsOf } from './options.ts'
 import { placeOfError } from './place.ts'
 import { Progress } from './progress.ts'
 import { ExploreFailed, type ExploreFailure, type ExploreResult, type Finding, NoVerdict, Problem } from './result.ts'
@@ -53,7 +47,7 @@ const turns = /* @__PURE__ */ processWide('explorations', () => ({ last: Promise
  * })
  */
 export async function explore<App extends ExploredApp, Provider extends ExploreProviders | undefined = undefined>(
-  options: LiveExploreOptions<App, Provider>,
+  options: ExploreOptions<App, Provider>,
 ): Promise<ExploreResult> {
   const settings = settingsOf(options as unknown as Settings)
   const first = settings.only === undefined ? { faults: [] } : scheduleOf(settings.only)

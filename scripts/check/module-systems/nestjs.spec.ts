@@ -4,8 +4,8 @@ import { Controller, type ExecutionContext, Inject, Module, Post } from '@nestjs
 import { ExpressAdapter } from '@nestjs/platform-express'
 import { FastifyAdapter } from '@nestjs/platform-fastify'
 import { Test } from '@nestjs/testing'
-import { createOnce, type Once } from 'effectively-once'
-import { type HandlerContext, IdempotencyModule, Idempotent, ONCE, OnceContext } from 'effectively-once/nestjs'
+import { createOnce, type LiveOnce } from 'effectively-once'
+import { IdempotencyModule, Idempotent, type LiveRouteContext, ONCE, OnceContext } from 'effectively-once/nestjs'
 import { guardedPool, postgres } from 'effectively-once/postgres'
 import type { Request } from 'express'
 import { Pool, type PoolClient } from 'pg'
@@ -38,11 +38,11 @@ class DatabaseModule {
 class OrdersController {
   constructor(
     readonly pool: Pool,
-    @Inject(ONCE) readonly once: Once<PoolClient>,
+    @Inject(ONCE) readonly once: LiveOnce<PoolClient>,
   ) {}
 
   @Post()
-  async create(@OnceContext() { tx }: HandlerContext<PoolClient>) {
+  async create(@OnceContext() { tx }: LiveRouteContext<PoolClient>) {
     const sql = 'select txid_current() as id'
     return [(await tx.query(sql)).rows[0].id, (await this.pool.query(sql)).rows[0].id]
   }

@@ -10,7 +10,7 @@ import http from 'node:http'
 import { json } from 'node:stream/consumers'
 import type pg from 'pg'
 import { idempotency, type NodeListener } from '../../../src/adapters/frameworks/node/index.ts'
-import type { Op } from '../../../src/index.ts'
+import type { LiveOp } from '../../../src/index.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import { type At, type Change, chargeEffect } from '../../../test/support/scenes/charge.ts'
 // The bundle has the files of `--broker` and `--store` in the place of these two.
@@ -34,7 +34,7 @@ import {
 } from './work.ts'
 
 type Tx = pg.PoolClient
-type Context = Parameters<Parameters<Op<Tx>['transaction']>[1]>[0]
+type Context = Parameters<Parameters<LiveOp<Tx>['transaction']>[1]>[0]
 
 const { NAME: by = '', PORT, DATABASE_URL: url = '', BROKER_ADDRESS: address = '', PROVIDERS = '' } = process.env
 const providers = JSON.parse(PROVIDERS) as Readonly<Record<ProviderName, At>>
@@ -116,7 +116,7 @@ function forPaid(step: Mark['step']) {
     write(tx, { key: (message.body as Paid).order, step, n: 0, by })
 }
 
-async function pay(op: Op<Tx>, payment: Payment): Promise<number> {
+async function pay(op: LiveOp<Tx>, payment: Payment): Promise<number> {
   const { reference, pace, receipt } = payment
   await op.transaction('reserve', (context) => mark(context, reference, 'reserve'))
   await call(op, payment)
@@ -128,7 +128,7 @@ async function pay(op: Op<Tx>, payment: Payment): Promise<number> {
   })
 }
 
-async function call(op: Op<Tx>, { reference, delivery }: Call, change?: Change): Promise<void> {
+async function call(op: LiveOp<Tx>, { reference, delivery }: Call, change?: Change): Promise<void> {
   const name = providerOf(delivery)
   const effect = chargeEffect(providers[name], { reference, delivery, settleAfterMs: SETTLE_MS }, change)
   await op.effect(name, {

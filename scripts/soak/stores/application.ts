@@ -1,6 +1,6 @@
 /** A store as the processes of the soak use it. */
 import type pg from 'pg'
-import type { LiveOnce, Op } from '../../../src/index.ts'
+import type { LiveOnce, LiveOp } from '../../../src/index.ts'
 import type { At, Charge, Charged } from '../../../test/support/scenes/charge.ts'
 
 /** A row that a ticket's step or the listener has written in its transaction. */
@@ -31,5 +31,5 @@ export interface Application<Tx = pg.PoolClient> {
   ): Promise<{ readonly id: string; readonly key: string; readonly n: number }>
   project(tx: Tx, message: { readonly key: string; readonly n: number; readonly id: string }): Promise<unknown>
   readonly note: (tx: Tx, note: Note) => Promise<void>
-  chargeAndBook(op: Op<Tx>, at: At, charge: Charge): Promise<Charged>
+  chargeAndBook(op: LiveOp<Tx>, at: At, charge: Charge): Promise<Charged>
 }

@@ -1,7 +1,11 @@
 /** Paths of guarded routes, from the request to the answer. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type pg from 'pg'
-import { type HandlerContext, idempotency, type NodeRouteOptions } from '../../../src/adapters/frameworks/node/index.ts'
+import {
+  idempotency,
+  type LiveRouteContext,
+  type NodeRouteOptions,
+} from '../../../src/adapters/frameworks/node/index.ts'
 import { createOperation, resumeOperations } from '../../../src/client/index.ts'
 import { fileStorage } from '../../../src/client/storages/file.ts'
 import { providers } from '../../../src/domain/effect/provider/index.ts'
@@ -19,7 +23,7 @@ const ONE_ORDER = { orders: rowsIn('orders'), outcomes: OUTCOMES }
 
 type Respond = (
   response: ServerResponse,
-  context: HandlerContext<pg.PoolClient>,
+  context: LiveRouteContext<pg.PoolClient>,
   providerUrl: string,
   request: IncomingMessage,
 ) => unknown

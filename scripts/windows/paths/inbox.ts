@@ -2,7 +2,7 @@
 import amqp from 'amqplib'
 import type pg from 'pg'
 import { rabbitmqQueue } from '../../../src/adapters/brokers/rabbitmq/index.ts'
-import type { ConsumerOptions } from '../../../src/index.ts'
+import type { LiveConsumerOptions } from '../../../src/index.ts'
 import { type DrillFile, defineDrill } from '../../../tools/testing/index.ts'
 import { LEASE_MS, open, order, type Paths, path, rowsIn, setUp } from '../path.ts'
 
@@ -14,7 +14,7 @@ const ONE_APPLIED = {
   marked: rowsIn('effectively_once.inbox'),
 }
 
-type Options = ConsumerOptions<pg.PoolClient>
+type Options = LiveConsumerOptions<pg.PoolClient>
 type Handle = NonNullable<Options['handle']>
 
 const apply: Handle = async ({ tx, message: { id }, outbox }) => {

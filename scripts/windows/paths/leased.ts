@@ -8,10 +8,10 @@ import {
   found,
   isOnceError,
   type Job,
-  type Kind,
+  type LiveKind,
+  type LiveOnce,
+  type LiveOp,
   notApplied,
-  type Once,
-  type Op,
   rejected,
 } from '../../../src/index.ts'
 import { chargeAndBook, chargeEffect } from '../../../test/support/scenes/charge.ts'
@@ -25,7 +25,7 @@ const leased = { leaseMs: LEASE_MS, whenInProgress: 'wait', waitMs: 10 * LEASE_M
 const act = { actor: 'ops', reason: 'the provider says so' }
 const BOOKINGS = 'create table bookings (id int generated always as identity primary key, ref text, charge text)'
 
-type Handler = (op: Op<pg.PoolClient>, providerUrl: string) => unknown
+type Handler = (op: LiveOp<pg.PoolClient>, providerUrl: string) => unknown
 
 const CHARGED = {
   charged: ({ provider }: { readonly provider: FakeProvider }) => provider.count('charge-1'),
@@ -84,9 +84,9 @@ function run(handler: Handler, { prepare, ...more }: More = {}): DrillFile {
   )
 }
 
-type Defined = Kind<pg.PoolClient, null, unknown>
+type Defined = LiveKind<pg.PoolClient, null, unknown>
 
-function define(once: Once<pg.PoolClient>, handler: Handler, providerUrl: string, more = {}): Defined {
+function define(once: LiveOnce<pg.PoolClient>, handler: Handler, providerUrl: string, more = {}): Defined {
   return once.define('charge.book', { leaseMs: LEASE_MS, ...more, handler: (op) => handler(op, providerUrl) })
 }
 
@@ -143,14 +143,14 @@ function worked(
 
 /** Leaves an operation as if its owner had crashed in the middle of the handler. */
 const deadOwner =
-  (handler: (op: Op<pg.PoolClient>, die: () => never) => unknown, kind?: string) =>
+  (handler: (op: LiveOp<pg.PoolClient>, die: () => never) => unknown, kind?: string) =>
   async ({ once, pool }: Opened): Promise<void> => {
     const lost = open(String(pool.options.connectionString))
     const die = (): never => {
       void lost.pool.end()
       throw new Error('lost')
     }
-    const dying = (op: Op<pg.PoolClient>) => handler(op, die)
+    const dying = (op: LiveOp<pg.PoolClient>) => handler(op, die)
     const doing =
       kind === undefined
         ? lost.once.run(operation, dying, { leaseMs: LEASE_MS })
@@ -162,7 +162,7 @@ const deadOwner =
 /** Only the intent is stored, so it is unknown whether the call was made. */
 const diesBeforeTheCall =
   (delivery: Delivery) =>
-  (op: Op<pg.PoolClient>, die: () => never): unknown =>
+  (op: LiveOp<pg.PoolClient>, die: () => never): unknown =>
     op.effect(
       'charge',
       chargeEffect(

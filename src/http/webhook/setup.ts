@@ -14,7 +14,7 @@ import { duration } from '../../shared/format-duration.ts'
 import { describe, shown } from '../../shared/options.ts'
 import { type Policy, readPolicy } from '../policy.ts'
 import { callSite } from '../reports/call-site.ts'
-import { type LiveWebhookHandler, WEBHOOK_OPTIONS, type WebhookOptions, type WebhookSettings } from './options.ts'
+import { WEBHOOK_OPTIONS, type WebhookHandler, type WebhookOptions, type WebhookSettings } from './options.ts'
 import type { ReadEvent, WebhookEvent } from './provider.ts'
 
 const DAY_MS = 86_400_000
@@ -34,7 +34,7 @@ export interface Setup<Tx>
   /** Empty if one function handles all types. */
   readonly handledTypes: readonly string[]
   readonly keepsExpired: boolean
-  handlerOf(event: Pick<ReadEvent<unknown>, 'type' | 'subtype'>): LiveWebhookHandler<Tx, unknown> | undefined
+  handlerOf(event: Pick<ReadEvent<unknown>, 'type' | 'subtype'>): WebhookHandler<Tx, unknown> | undefined
 }
 
 /**
@@ -97,9 +97,9 @@ function retentionOf({ from: { name, repeatsForMs }, retentionMs }: WebhookSetti
 }
 
 function handlerFinder<Tx>(handlers: unknown, hasTypes: boolean): Setup<Tx>['handlerOf'] {
-  if (typeof handlers === 'function') return () => handlers as LiveWebhookHandler<Tx, unknown>
+  if (typeof handlers === 'function') return () => handlers as WebhookHandler<Tx, unknown>
   const isObject = typeof handlers === 'object' && handlers !== null && !Array.isArray(handlers)
-  const byType = new Map<unknown, LiveWebhookHandler<Tx, unknown>>(isObject ? Object.entries(handlers) : [])
+  const byType = new Map<unknown, WebhookHandler<Tx, unknown>>(isObject ? Object.entries(handlers) : [])
   if (byType.size === 0) throw new TypeError(`webhook takes a handler, or handlers by type, got ${describe(handlers)}`)
   if (!hasTypes) throw new TypeError("webhook: handlers by type need the provider's option type")
   for (const [type, handler] of byType) {

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import express, { type NextFunction, type Request, type Response } from 'express'
 import { afterAll, describe, expect, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/express/index.ts'
-import type { HandlerContext } from '../../../src/http/exchange.ts'
+import type { LiveRouteContext } from '../../../src/http/exchange.ts'
 import type { RouteOptions } from '../../../src/http/options.ts'
 import { createOnce } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
@@ -65,7 +65,7 @@ describe.each([
   test('a handler finds all of its context on req.once, which stays the method of the request', async () => {
     const build = (app: App) =>
       app.post('/orders', guarded(), (req, res) => {
-        const { once } = req as unknown as { readonly once: HandlerContext<unknown> & Request['once'] }
+        const { once } = req as unknown as { readonly once: LiveRouteContext<unknown> & Request['once'] }
         let heard = 0
         req.once('ping', () => {
           heard += 1

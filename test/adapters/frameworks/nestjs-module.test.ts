@@ -29,10 +29,10 @@ import pg from 'pg'
 import { finalize, map, Subject, takeUntil, tap } from 'rxjs'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import {
-  type HandlerContext,
   IdempotencyModule,
   Idempotent,
   idempotencyForDecorated,
+  type LiveRouteContext,
   ONCE,
   OnceContext,
 } from '../../../src/adapters/frameworks/nestjs/index.ts'
@@ -231,7 +231,7 @@ describe.each([
   )
 
   test('a handler gets its context as a parameter, also in a request-scoped controller', async () => {
-    const create = ({ key }: HandlerContext<unknown>, body: object) => ({ key, body })
+    const create = ({ key }: LiveRouteContext<unknown>, body: object) => ({ key, body })
     const scoped = controller({ create: [[Post(), Idempotent()], create, OnceContext(), Body()] }, [
       Controller({ scope: Scope.REQUEST }),
     ])

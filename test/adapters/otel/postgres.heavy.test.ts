@@ -8,7 +8,7 @@ import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { quorumQueue, rabbitmq, rabbitmqQueue, topicExchange } from '../../../src/adapters/brokers/rabbitmq/index.ts'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import type { Op } from '../../../src/index.ts'
+import type { LiveOp } from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
 import { migratedPglite } from '../../support/migrated-pglite.ts'
@@ -35,7 +35,7 @@ describe('on a guarded pool', async () => {
   test('the job that finishes an abandoned request runs in its trace', async () => {
     const sdk = startSdk()
     const once = tracedOnce(postgres(pool))
-    const begin = (op: Op<unknown>) => op.memo('begun', () => 1)
+    const begin = (op: LiveOp<unknown>) => op.memo('begun', () => 1)
     const job = once.define('checkout', { handler: begin })
     const finish = { job, payload: () => null }
     const options = { scope: () => 'shop', operation: 'POST /checkout', mode: 'run', finish } as const

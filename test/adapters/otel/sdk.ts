@@ -11,7 +11,7 @@ import {
 import { onTestFinished } from 'vitest'
 import { openTelemetry } from '../../../src/adapters/otel/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type Once, type OnceOptions } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type OnceOptions } from '../../../src/index.ts'
 
 class Reader extends MetricReader {
   protected async onForceFlush(): Promise<void> {}
@@ -55,7 +55,7 @@ export function startSdk(...processors: readonly SpanProcessor[]): Sdk {
   }
 }
 
-export function tracedOnce<Tx>(store: Store<Tx>, options: Partial<OnceOptions<Tx>> = {}): Once<Tx> {
+export function tracedOnce<Tx>(store: Store<Tx>, options: Partial<OnceOptions<Tx>> = {}): LiveOnce<Tx> {
   const once = createOnce({ store, quiet: true, ...options })
   onTestFinished(openTelemetry(once, api))
   // Its timers would outlive this test's context manager, and make spans in the next test.

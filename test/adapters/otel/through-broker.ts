@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import * as api from '@opentelemetry/api'
 import { expect, onTestFinished } from 'vitest'
 import { openTelemetry } from '../../../src/adapters/otel/index.ts'
-import type { Broker, Once, OnceEvent, Source } from '../../../src/index.ts'
+import type { Broker, LiveOnce, OnceEvent, Source } from '../../../src/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { inRequest, pathOf, startSdk, traceOf } from './sdk.ts'
 
@@ -22,7 +22,7 @@ interface Route {
 }
 
 export async function expectOneTrace<Tx>(
-  once: Pick<Once<Tx>, 'transaction' | 'relay' | 'consumer' | 'subscribe' | 'health' | 'close'>,
+  once: Pick<LiveOnce<Tx>, 'transaction' | 'relay' | 'consumer' | 'subscribe' | 'health' | 'close'>,
   { broker, source, partition }: Route,
 ): Promise<void> {
   const sdk = startSdk()

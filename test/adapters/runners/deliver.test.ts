@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { deliver } from '../../../src/adapters/runners/delivery/deliver.ts'
 import { guarded } from '../../../src/adapters/runners/delivery/options.ts'
-import { createOnce, found, type Op } from '../../../src/index.ts'
+import { createOnce, found, type LiveOp } from '../../../src/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { Booking, isTaken } from '../../domain/job/step/failures.cases.ts'
 
@@ -30,7 +30,7 @@ test('R37, B21: a second job whose result was too large to be kept is done as we
 test('I11, I12: a job with an unknown result comes back when it is worth asking, and completes once it is resolved', async () => {
   const once = createOnce({ store: memory() })
   let calls = 0
-  const handler = async (op: Op<MemoryTx>) => {
+  const handler = async (op: LiveOp<MemoryTx>) => {
     const charge = await op.effect('charge', {
       request: null,
       delivery: 'at-most-once',
@@ -60,7 +60,7 @@ function paying(direction: 'in' | 'out', statuses: number[], hasCleanUp = false)
   const poisons: string[] = []
   const onPoison = (_job: Order, { code }: { code: string }) => void poisons.push(code)
   const settings = guarded('test', { ...options, onPoison }, facts)
-  async function handler(op: Op<MemoryTx>) {
+  async function handler(op: LiveOp<MemoryTx>) {
     try {
       return await op.effect('pay', {
         request: null,

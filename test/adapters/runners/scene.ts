@@ -3,14 +3,14 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type EffectOptions, found, type Once, stillUnknown } from '../../../src/index.ts'
+import { createOnce, type EffectOptions, found, type LiveOnce, stillUnknown } from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { programOf } from '../../support/processes/program.ts'
 
 export interface Scene {
   readonly url: string
   readonly pool: pg.Pool
-  readonly once: Once<pg.PoolClient>
+  readonly once: LiveOnce<pg.PoolClient>
   /** How often it was charged. */
   charges(ref: string): Promise<number>
   /** Starts a worker elsewhere, waits until it has charged, and kills it. */

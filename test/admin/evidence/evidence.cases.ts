@@ -8,10 +8,10 @@ import {
   createOnce,
   type EffectOptions,
   found,
+  type LiveOnce,
+  type LiveOp,
   notApplied,
-  type Once,
   type OnceOptions,
-  type Op,
   type Reconciled,
   type ResolveOptions,
   stillUnknown,
@@ -35,7 +35,7 @@ export class Order {
   readonly charge: { id: string; effect: string } = { id: this.id, effect: 'charge' }
   readonly chargeId: string = `ch_${this.name.key}`
   readonly warnings: string[] = []
-  readonly once: Once<unknown>
+  readonly once: LiveOnce<unknown>
   calls = 0
   notice = ''
   /** Undefined: the effect has no `reconcile`. */
@@ -46,7 +46,7 @@ export class Order {
     this.says = says
   }
 
-  handler(more: Partial<EffectOptions<null, unknown>> = {}): (op: Op<unknown>) => Promise<unknown> {
+  handler(more: Partial<EffectOptions<null, unknown>> = {}): (op: LiveOp<unknown>) => Promise<unknown> {
     const call = () => {
       if (++this.calls === 1) throw Object.assign(new Error('no answer'), { status: 500 })
       return { id: this.chargeId }
@@ -57,7 +57,7 @@ export class Order {
   }
 
   /** The result, or the error. */
-  pay(once: Once<unknown> = this.once, more?: Partial<EffectOptions<null, unknown>>): Promise<unknown> {
+  pay(once: LiveOnce<unknown> = this.once, more?: Partial<EffectOptions<null, unknown>>): Promise<unknown> {
     return once.run({ ...this.name, payload: null }, this.handler(more)).then(
       ({ value }) => value,
       (error: unknown) => error,
@@ -82,7 +82,7 @@ export class Order {
   }
 
   /** Reading the data adds an entry to the audit. */
-  async shown(data = false): Promise<NonNullable<Awaited<ReturnType<Once<unknown>['admin']['show']>>>> {
+  async shown(data = false): Promise<NonNullable<Awaited<ReturnType<LiveOnce<unknown>['admin']['show']>>>> {
     return (await this.once.admin.show(this.name, { data })) ?? expect.unreachable()
   }
 }

@@ -5,7 +5,7 @@ import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/ind
 import { migrate } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
-import { createOnce, notApplied, type Once, stillUnknown } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, notApplied, stillUnknown } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { pglitePool } from '../../support/harnesses/pglite.ts'
@@ -78,7 +78,7 @@ test('an act that waits for the row is refused if the holder changes a step', as
 
 test('a call that 0.2.0 has stored gets the default settleAfterMs', async () => {
   const release = await codeOf('45c9c98')
-  const older = release.createOnce({ store: release.postgres(pool), quiet: true }) as Once<unknown>
+  const older = release.createOnce({ store: release.postgres(pool), quiet: true }) as LiveOnce<unknown>
   const place = on(pool)
   const begunThere = new Order(place)
   await begunThere.pay(older)
@@ -170,7 +170,7 @@ test('list shows a proof that reconcile contradicts', async () => {
 
 test('a job of 0.3.0 gets the retention of its defined kind, or else the longest, with a notice', async () => {
   const release = await codeOf('21815d9')
-  const older = release.createOnce({ store: release.postgres(pool), quiet: true }) as Once<unknown>
+  const older = release.createOnce({ store: release.postgres(pool), quiet: true }) as LiveOnce<unknown>
   const options = { retentionMs: 400 * DAY_MS, handler: () => null }
   const kind = older.define('invoice', options)
   const place = on(pool)

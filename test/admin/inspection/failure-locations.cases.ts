@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import { inspect } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type ErrorAbout, type LiveOnce, type OnceOptions, type Op } from '../../../src/index.ts'
+import { createOnce, type ErrorAbout, type LiveOnce, type LiveOp, type OnceOptions } from '../../../src/index.ts'
 import { causes } from '../../../tools/console/reads/causes.ts'
 import { eventually } from '../../support/eventually.ts'
 import { keyOf } from '../../support/scenes/card.ts'
@@ -34,9 +34,9 @@ export class Failing {
   }
 
   /** Runs one job for each handler until it has stopped, and returns their ids. */
-  async jobs(handlers: readonly ((op: Op<unknown>) => unknown)[], options: object = {}): Promise<string[]> {
+  async jobs(handlers: readonly ((op: LiveOp<unknown>) => unknown)[], options: object = {}): Promise<string[]> {
     const { once, name } = this
-    const handler = async (op: Op<unknown>, at: number) => void (await handlers[at]?.(op))
+    const handler = async (op: LiveOp<unknown>, at: number) => void (await handlers[at]?.(op))
     const kind = once.define(name, { failuresMax: 1, backoff: { minMs: 1, maxMs: 1 }, handler, ...options })
     const ids: string[] = []
     for (const payload of handlers.keys()) {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { Op } from '../../../src/index.ts'
+import type { LiveOp } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { memoryCellsWith } from '../../support/dump.ts'
 import { ENCRYPTION, Failing, failingCases, HERE, MARKER, taxBug } from './failure-locations.cases.ts'
@@ -33,7 +33,7 @@ test.each([
   ['a library alone', () => Promise.reject(ofLibrary()), /^smtp\/io\.js:3:4$/],
   [
     'a call in doubt',
-    (op: Op<unknown>) => op.effect('mail', { delivery: 'at-most-once', request: 1, call: taxBug }),
+    (op: LiveOp<unknown>) => op.effect('mail', { delivery: 'at-most-once', request: 1, call: taxBug }),
     HERE,
   ],
 ])('a job has the place of %s', async (_, handler, place) => {

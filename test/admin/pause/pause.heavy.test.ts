@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { createDatabase } from '../../support/database.ts'
 import { mongoHarness } from '../../support/harnesses/mongodb.ts'
 import { pgliteHarness, pglitePool } from '../../support/harnesses/pglite.ts'
@@ -32,7 +32,7 @@ test('a role with the grants of 0.3.0 pauses a listener of that release on a gua
     grant usage on all sequences in schema effectively_once to ${role}`)
 
   const ran: unknown[] = []
-  const work = async (once: Once<pg.PoolClient>, key: string) => {
+  const work = async (once: LiveOnce<pg.PoolClient>, key: string) => {
     const job = once.define('pay', { handler: () => void ran.push(key) })
     const listeners = await once.listen({ billing: { topics: ['order'], job } })
     onTestFinished(() => once.close())

@@ -3,10 +3,10 @@
 import type { BulkReport } from '../../../src/admin/bulk/bulk.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
-import type { EffectOptions, FullKind, Op } from '../../../src/index.ts'
+import type { EffectOptions, LiveKind, LiveOp } from '../../../src/index.ts'
 import { ACT, Shop } from '../../domain/job/cancel/cancel.cases.ts'
 
-type Kind = FullKind<unknown, null, unknown>
+type Kind = LiveKind<unknown, null, unknown>
 
 export class Desk extends Shop {
   readonly id: string = identify(this.name.scope, this.name.key).id
@@ -21,7 +21,7 @@ export class Desk extends Shop {
     this.store = store
   }
 
-  call(op: Op<unknown>, name = 'charge', options: Partial<EffectOptions<string, unknown>> = {}): Promise<unknown> {
+  call(op: LiveOp<unknown>, name = 'charge', options: Partial<EffectOptions<string, unknown>> = {}): Promise<unknown> {
     return op.effect<string, unknown>(name, {
       request: name,
       delivery: 'keyed',

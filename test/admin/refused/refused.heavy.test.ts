@@ -5,7 +5,7 @@ import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
 import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import type { Op } from '../../../src/index.ts'
+import type { LiveOp } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { oncePerTicket } from '../../../tools/console/acts/act.ts'
 import { preview } from '../../../tools/console/acts/preview.ts'
@@ -76,7 +76,7 @@ const onServer = () => new Desk(postgres(pool) as Store<unknown>)
 
 test('after a crash, a second refusal that the handler has caught is not sent again', async () => {
   const [desk, other, gate] = [onServer(), onServer(), new Gate()]
-  const withFallback = async (op: Op<unknown>) => {
+  const withFallback = async (op: LiveOp<unknown>) => {
     await desk.call(op).catch(() => desk.call(op, 'fallback'))
     await gate.pass()
   }

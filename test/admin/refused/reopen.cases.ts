@@ -1,6 +1,6 @@
 /** A refused call that has parked its operation is sent again by a redrive. The cases hold on every store. */
 import { expect, test } from 'vitest'
-import { type Op, rejected } from '../../../src/index.ts'
+import { type LiveOp, rejected } from '../../../src/index.ts'
 import { ACT } from '../../domain/job/cancel/cancel.cases.ts'
 import type { Desk } from './desk.ts'
 
@@ -8,7 +8,7 @@ const PARK = { whenRefused: 'park' } as const
 const stateOf = async ({ once, name }: Desk) => (await once.admin.show(name))?.state
 
 /** The refund is refused, and its request changes when the cause is removed. */
-export function soldOut(desk: Desk, key?: string): (op: Required<Op<unknown>>) => Promise<unknown> {
+export function soldOut(desk: Desk, key?: string): (op: LiveOp<unknown>) => Promise<unknown> {
   desk.refuses = ['refund']
   return async (op) => {
     op.onRejected('free', () => op.transaction('free', () => desk.apply('free')))

@@ -12,7 +12,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { poolOf } from '../../../src/adapters/stores/postgres-js/index.ts'
 import type { Broker, OutgoingMessage } from '../../../src/contracts/broker/contract.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type Message, type Once, type OnceOptions, type ResendOptions } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type Message, type OnceOptions, type ResendOptions } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
@@ -66,8 +66,8 @@ export const DRIVERS: Record<string, () => Promise<Place>> = {
 }
 
 export interface App {
-  readonly once: Once<unknown>
-  readonly admin: Once<unknown>['admin']
+  readonly once: LiveOnce<unknown>
+  readonly admin: LiveOnce<unknown>['admin']
   readonly broker: MemoryBroker
   /** Publishes the outbox, and returns the messages that the broker got. */
   readonly relayed: (target?: Broker) => Promise<OutgoingMessage[]>

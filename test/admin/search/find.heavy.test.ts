@@ -5,7 +5,7 @@ import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { markId } from '../../../src/domain/inbox/message/identity.ts'
 import { identify, type ScopeInput } from '../../../src/domain/operation/identity.ts'
 import { referenceOfId } from '../../../src/domain/operation/opaque-url-reference.ts'
-import { type FindQuery, found, type Once } from '../../../src/index.ts'
+import { type FindQuery, found, type LiveOnce } from '../../../src/index.ts'
 import { markOf, quarantineOf } from '../../../tools/conformance/store/inbox-setup.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { cosmosHarness } from '../../support/harnesses/cosmos.ts'
@@ -13,9 +13,10 @@ import { sharedMongo } from '../../support/mongodb.ts'
 import { ANN, unknownOrder } from '../orders.ts'
 import { onceOn, searchedStores } from './stores.ts'
 
-const store = (once: Once<unknown>, scope: ScopeInput, key: string) =>
+const store = (once: LiveOnce<unknown>, scope: ScopeInput, key: string) =>
   once.transaction({ scope, key, payload: null }, () => 1)
-const idsOf = async ({ admin }: Once<unknown>, query: FindQuery) => (await admin.find(query)).hits.map(({ id }) => id)
+const idsOf = async ({ admin }: LiveOnce<unknown>, query: FindQuery) =>
+  (await admin.find(query)).hits.map(({ id }) => id)
 
 describe.each(searchedStores(sharedMongo))('on %s', (_, harness) => {
   async function open() {

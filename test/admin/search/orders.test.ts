@@ -1,12 +1,12 @@
 /** The texts that find an order, and what the command and the console show of it. */
 import { expect, test } from 'vitest'
 import { hashOf } from '../../../src/contracts/store/rules/call-hashes.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { hitsText } from '../../../tools/cli/list/search-results.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { idsOf, pay } from './orders.ts'
 
-const open = () => createOnce({ store: memory(), quiet: true, purge: false }) as Once<unknown>
+const open = () => createOnce({ store: memory(), quiet: true, purge: false }) as LiveOnce<unknown>
 
 test.for([
   ['ch_1', { customer: { id: 'cus_1' }, id: 'ch_1' }],

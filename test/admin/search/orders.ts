@@ -1,11 +1,11 @@
 /** Paid orders with random keys, as clients make them. */
 import { randomUUID } from 'node:crypto'
 import { identify } from '../../../src/domain/operation/identity.ts'
-import type { FindQuery, Once } from '../../../src/index.ts'
+import type { FindQuery, LiveOnce } from '../../../src/index.ts'
 
 /** Returns the id of the operation. */
 export async function pay(
-  once: Once<unknown>,
+  once: LiveOnce<unknown>,
   reference: string,
   result: unknown,
   scope = 'acme',
@@ -19,6 +19,6 @@ export async function pay(
   return identify(scope, key).id
 }
 
-export async function idsOf({ admin }: Once<unknown>, query: FindQuery): Promise<string[]> {
+export async function idsOf({ admin }: LiveOnce<unknown>, query: FindQuery): Promise<string[]> {
   return (await admin.find(query)).hits.map(({ id }) => id)
 }

@@ -1,7 +1,7 @@
 /** The stores that have a finder, and `once` on one of them. */
 import { afterAll } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { mongoHarness } from '../../support/harnesses/mongodb.ts'
 import { pgliteHarness, pglitePool } from '../../support/harnesses/pglite.ts'
@@ -20,4 +20,4 @@ export function searchedStores(mongo: string | undefined): [string, StoreHarness
   }) as [string, StoreHarness][]
 }
 
-export const onceOn = (store: Store<unknown>): Once<unknown> => createOnce({ store, quiet: true, purge: false })
+export const onceOn = (store: Store<unknown>): LiveOnce<unknown> => createOnce({ store, quiet: true, purge: false })

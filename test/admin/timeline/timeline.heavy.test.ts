@@ -12,9 +12,9 @@ import { LINKS_MAX } from '../../../src/domain/transaction/links.ts'
 import {
   createOnce,
   found,
+  type LiveOnce,
+  type LiveOp,
   notApplied,
-  type Once,
-  type Op,
   type Reconciled,
   stillUnknown,
   type Timeline,
@@ -30,13 +30,13 @@ const ACT = { actor: 'ann', reason: 'ticket 7' }
 const codes = ({ entries }: Timeline) => entries.map(({ part, event, name }) => `${part} ${event} ${name}`)
 const named = (scope: string, key: string = randomUUID()) => ({ scope, key, payload: null })
 const idOf = ({ scope, key }: { scope: string; key: string }) => ({ id: identify(scope, key).id })
-const unknownCall = (op: Op<unknown>) =>
+const unknownCall = (op: LiveOp<unknown>) =>
   op.effect('charge', { request: 1, delivery: 'at-most-once', call: () => Promise.reject(new Error('no answer')) })
 
 function timelineCases(open: () => Store<unknown>, options = {}): void {
   const start = () => {
     const store = open()
-    const once: Once<unknown> = createOnce({ store, quiet: true, ...options })
+    const once: LiveOnce<unknown> = createOnce({ store, quiet: true, ...options })
     onTestFinished(() => once.close())
     return { store, once, admin: once.admin }
   }

@@ -8,7 +8,7 @@ import type pg from 'pg'
 import { expect } from 'vitest'
 import { idempotency, operationStatus, webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { stripe } from '../../../src/adapters/webhooks/index.ts'
-import { found, type JobMessage, type Op, rejected, unprocessable } from '../../../src/index.ts'
+import { found, type JobMessage, type LiveOp, rejected, unprocessable } from '../../../src/index.ts'
 import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { SECRET, stripePost } from '../../support/http/signers.ts'
@@ -32,7 +32,7 @@ const OLD_ID = `01DXF6DT00${CARD}`
 const route = { scope: () => 'acme', operation: 'POST /payments' }
 
 /** A call whose answer is lost, and that nothing can look up. */
-const chargeInDoubt = (op: Op<pg.PoolClient>) =>
+const chargeInDoubt = (op: LiveOp<pg.PoolClient>) =>
   op.effect('charge', { request: card, delivery: 'at-most-once', call: () => Promise.reject(failure()) })
 
 function brokerWithQueue(options?: Parameters<typeof memoryBroker>[0]): MemoryBroker {
@@ -167,7 +167,7 @@ export const PATHS: Readonly<Record<string, (walk: Walk) => Promise<void>>> = {
   },
 
   async 'a request that a job finishes for an operator'({ once, look }) {
-    const begin = (op: Op<pg.PoolClient>) => op.transaction('reserve', () => card)
+    const begin = (op: LiveOp<pg.PoolClient>) => op.transaction('reserve', () => card)
     const handle = idempotency(once, { ...route, mode: 'run' }, async (_, { op }) => {
       await begin(op)
       return new Response(null, { status: 503 })

@@ -7,7 +7,7 @@ import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { type EncryptionKeys, idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { CARD, keyOf, pay } from '../../support/scenes/card.ts'
 import { type JobSetup, openJobs } from '../../support/scenes/jobs.ts'
 
@@ -25,7 +25,7 @@ beforeEach(() => setup.admin.query('truncate effectively_once.operation cascade'
 
 /** A process with these keys, for encryption and for fingerprints. `available`: whether its provider answers. */
 function processWith(secrets: EncryptionKeys, available = true) {
-  const once: Once<pg.PoolClient> = createOnce({ store: postgres(setup.admin), secrets, quiet: true })
+  const once: LiveOnce<pg.PoolClient> = createOnce({ store: postgres(setup.admin), secrets, quiet: true })
   const state = { calls: 0, started: 0 }
   const options = { mode: 'run' as const, scope: () => 'acme', operation: 'POST /payments', encryption: secrets }
   const route = idempotency(once, options, async (_request, { op }) => {
@@ -77,7 +77,7 @@ test.each([
 )
 
 test('SC23: a worker without the key of a job leaves it to one that has it, and does not count a failure', async () => {
-  const kindOf = (once: Once<pg.PoolClient>, encryption: EncryptionKeys) =>
+  const kindOf = (once: LiveOnce<pg.PoolClient>, encryption: EncryptionKeys) =>
     once.define('rotated', { encryption, handler: (_op, payload: unknown) => payload })
   const [old, fresh] = [createOnce({ store: postgres(setup.admin), quiet: true }), setup.once()]
   const job = { scope: 'acme', key: randomUUID(), payload: CARD }

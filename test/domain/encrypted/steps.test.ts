@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import { type EncryptionKeys, idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
-import { EffectRefused, found, type Kind, type Once } from '../../../src/index.ts'
+import { EffectRefused, found, type LiveKind, type LiveOnce } from '../../../src/index.ts'
 import { Latch } from '../../support/http/latch.ts'
 import { CARD, keyOf, leaks, pay } from '../../support/scenes/card.ts'
 import { type JobSetup, openJobs } from '../../support/scenes/jobs.ts'
@@ -19,9 +19,9 @@ afterAll(() => setup.close())
 beforeEach(() => setup.admin.query('truncate effectively_once.operation cascade'))
 
 type Charge = Parameters<typeof pay>[2]
-type Payment = Kind<pg.PoolClient, { readonly card: string }, Promise<unknown>>
+type Payment = LiveKind<pg.PoolClient, { readonly card: string }, unknown>
 
-const paymentOf = (once: Once<pg.PoolClient>, call: Charge, keys: EncryptionKeys = encryption): Payment =>
+const paymentOf = (once: LiveOnce<pg.PoolClient>, call: Charge, keys: EncryptionKeys = encryption): Payment =>
   once.define('payment', {
     encryption: keys,
     handler: (op, { card }: { readonly card: string }) => pay(op, card, call),
@@ -124,7 +124,7 @@ async function doubtful(job: ReturnType<typeof jobOf>, keys: EncryptionKeys = en
   return providerKey
 }
 
-const resumed = (once: Once<pg.PoolClient>, keys: EncryptionKeys = encryption) =>
+const resumed = (once: LiveOnce<pg.PoolClient>, keys: EncryptionKeys = encryption) =>
   once.define('payment', {
     encryption: keys,
     handler: (op, { card }: { readonly card: string }) =>

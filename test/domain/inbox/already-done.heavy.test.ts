@@ -3,7 +3,8 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, afterEach, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { type ConsumerOptions, createOnce, currentOutbox, type Handler } from '../../../src/index.ts'
+import type { HandlerOf } from '../../../src/domain/inbox/options.ts'
+import { createOnce, currentOutbox, type LiveConsumerOptions, type LiveMessageContext } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
@@ -33,12 +34,12 @@ afterAll(async () => {
   await database.drop()
 })
 
-type Options = Partial<ConsumerOptions<pg.PoolClient>>
+type Options = Partial<LiveConsumerOptions<pg.PoolClient>>
 
 const column = async (query: string) => (await pool.query({ text: query, rowMode: 'array' })).rows.flat()
 const ours = (table: string) => column(`select id from effectively_once.${table}`)
 const inserts =
-  (table: string): Handler<pg.PoolClient> =>
+  (table: string): HandlerOf<LiveMessageContext<pg.PoolClient>> =>
   async ({ tx, message, outbox }) => {
     await outbox.add({ topic: 'booked', payload: message.body })
     await tx.query(`insert into ${table} (id) values ($1)`, [message.body])

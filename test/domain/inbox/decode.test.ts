@@ -6,7 +6,8 @@ import type { Delivery } from '../../../src/contracts/broker/contract.ts'
 import { isOutage } from '../../../src/domain/inbox/fallback/schema-registry-outage.ts'
 import { type EnvelopeSettings, examine } from '../../../src/domain/inbox/message/envelope.ts'
 import { DeliveredMessage } from '../../../src/domain/inbox/message/message.ts'
-import { createOnce, type Decode, type Handler, type Identify, unprocessable } from '../../../src/index.ts'
+import type { HandlerOf } from '../../../src/domain/inbox/options.ts'
+import { createOnce, type Decode, type Identify, type LiveMessageContext, unprocessable } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { delivered } from '../../support/scenes/delivered.ts'
@@ -67,7 +68,7 @@ test('a listener waits for a registry, and an inbox returns its error to the hos
     return fromAvro(bytes, message)
   }
   const bodies: unknown[] = []
-  const handle: Handler<unknown> = ({ message }) => bodies.push(message.body)
+  const handle: HandlerOf<LiveMessageContext<unknown>> = ({ message }) => bodies.push(message.body)
   const options = { decode, handle, attemptsMax: 1, pollMs: 10, backoff: { minMs: 5, maxMs: 5 } }
   const once = createOnce({ store: memory(), quiet: true })
   const listeners = await once.listen({ billing: { topics: ['paid'], ...options } })
@@ -153,7 +154,7 @@ describe.each(Object.entries(STORES))('on %s', (_, harness) => {
   afterEach(() => scene.close())
 
   const centsOf = ({ body }: { readonly body: unknown }) => (body as { cents: number }).cents
-  const handle: Handler<unknown> = ({ message }) => paid.push(centsOf(message))
+  const handle: HandlerOf<LiveMessageContext<unknown>> = ({ message }) => paid.push(centsOf(message))
   const quarantined = () => scene.inbox.listQuarantine({ limit: 10 })
 
   test('messages with an id in the body wait for the registry in their order, and a bad one is quarantined', async () => {

@@ -1,6 +1,7 @@
 /** The order of a key with default options: types without a handler, waiting rows, and the calls of an inbox. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { createOnce, type Handler } from '../../../src/index.ts'
+import type { HandlerOf } from '../../../src/domain/inbox/options.ts'
+import { createOnce, type LiveMessageContext } from '../../../src/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { openScene, type Scene, STORES, wrapped } from '../../support/scenes/inbox.ts'
 import { withWatches } from '../../support/watches.ts'
@@ -16,7 +17,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   })
   afterEach(() => scene.close())
 
-  const note: Handler<unknown> = ({ message }) => void ran.push(message.id)
+  const note: HandlerOf<LiveMessageContext<unknown>> = ({ message }) => void ran.push(message.id)
   /** The type of `paid-1` is `paid`. */
   const of = (id: string, orderingKey = 'order-7') => ({ id, topic: id.replace(/-\d+$/, ''), orderingKey })
   const incoming = (id: string, key?: string) => ({ ...of(id, key), body: {} })
@@ -24,7 +25,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   const once = () => createOnce({ store: scene.opened.store, quiet: true })
   /** Stores its rows as release 0.6.0 did. */
   const former = () => wrapped(scene.inbox, { setAside: async () => {} })
-  const failsFirst: Handler<unknown> = (context) => {
+  const failsFirst: HandlerOf<LiveMessageContext<unknown>> = (context) => {
     if (context.message.attempt === 1) throw new Error('not yet')
     return note(context)
   }
@@ -130,7 +131,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   })
 
   test('I8: concurrent calls of an inbox take turns for each key, and a signal ends the wait', async () => {
-    const slow: Handler<unknown> = (context) => hasRun(1).then(() => note(context))
+    const slow: HandlerOf<LiveMessageContext<unknown>> = (context) => hasRun(1).then(() => note(context))
     const inbox = once().inbox({ name: 'billing', handlers: { paid: slow, refunded: note } })
     const late = new AbortController()
     const first = inbox.receive(incoming('paid-1'))

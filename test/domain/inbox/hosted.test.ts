@@ -4,11 +4,12 @@ import { randomBytes } from 'node:crypto'
 import pg from 'pg'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
+import type { HandlerOf } from '../../../src/domain/inbox/options.ts'
 import {
   createOnce,
-  type Handler,
   type InboxMessage,
-  type InboxOptions,
+  type LiveInboxOptions,
+  type LiveMessageContext,
   OnceError,
   type OnceOptions,
   unprocessable,
@@ -31,17 +32,17 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
   })
   afterEach(() => scene.close())
 
-  const handle: Handler<unknown> = async ({ tx, message }) => {
+  const handle: HandlerOf<LiveMessageContext<unknown>> = async ({ tx, message }) => {
     await scene.write(tx, message.id)
     ran.push(message.id)
     if (failing.has(message.id)) throw BROKEN
   }
-  const handleBatch: InboxOptions<unknown>['handleBatch'] = async (context) => {
+  const handleBatch: LiveInboxOptions<unknown>['handleBatch'] = async (context) => {
     for (const message of context.messages) await handle({ ...context, message } as never)
   }
   const onceWith = (more: Partial<OnceOptions<unknown>> = {}) =>
     createOnce({ store: scene.opened.store, onEvent: ({ code }) => warnings.push(code), ...more })
-  const make = (options: Partial<InboxOptions<unknown>> = {}, more: Partial<OnceOptions<unknown>> = {}) =>
+  const make = (options: Partial<LiveInboxOptions<unknown>> = {}, more: Partial<OnceOptions<unknown>> = {}) =>
     onceWith(more).inbox({ name: 'billing', ...(!options.handlers && !options.handleBatch && { handle }), ...options })
   const storeWith = (methods: Parameters<typeof wrapped>[1]) => ({
     store: Object.create(scene.opened.store, { inbox: { value: wrapped(scene.inbox, methods) } }),

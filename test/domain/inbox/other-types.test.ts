@@ -1,6 +1,7 @@
 /** The option `otherTypes`: messages whose type has no handler. */
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import type { Handler } from '../../../src/index.ts'
+import type { HandlerOf } from '../../../src/domain/inbox/options.ts'
+import type { LiveMessageContext } from '../../../src/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { openScene, type Scene, STORES } from '../../support/scenes/inbox.ts'
 
@@ -13,7 +14,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   })
   afterEach(() => scene.close())
 
-  const paid: Handler<unknown> = async ({ message, ifNewer }) => {
+  const paid: HandlerOf<LiveMessageContext<unknown>> = async ({ message, ifNewer }) => {
     if (await ifNewer('order', message.body as number)) versions.push(message.body)
   }
   const options = { handlers: { paid }, orderBy: true } as const

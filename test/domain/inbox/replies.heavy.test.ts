@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, afterEach, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { type BrokerDelivery, type ConsumerOptions, createOnce, type Once } from '../../../src/index.ts'
+import { type BrokerDelivery, createOnce, type LiveConsumerOptions, type LiveOnce } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
@@ -29,7 +29,7 @@ const encrypted = () => createOnce({ store: postgres(pool), encryption: KEYS, qu
 const count = async (from: string) => (await pool.query(`select from ${from}`)).rowCount
 
 /** A consumer whose handler returns a new number each time, and the queue `answers`. */
-async function replying<Tx>(once: Once<Tx>, options: Partial<ConsumerOptions<Tx>> = {}) {
+async function replying<Tx>(once: LiveOnce<Tx>, options: Partial<LiveConsumerOptions<Tx>> = {}) {
   const broker = memoryBroker()
   broker.queue('answers', { topics: [] })
   const arrived: BrokerDelivery[] = []
@@ -53,7 +53,7 @@ const request = (correlationId: string, id: string = randomUUID()) => ({ id, rep
 describe.each([
   ['postgres, encrypted', encrypted],
   ['memory', () => createOnce({ store: memory(), quiet: true })],
-] as [string, () => Once<unknown>][])('%s', (_name, open) => {
+] as [string, () => LiveOnce<unknown>][])('%s', (_name, open) => {
   test('R65: a duplicate gets the first result, with its own correlation id, and other content gets none', async () => {
     const run = await replying(open())
     const id = randomUUID()
@@ -180,7 +180,7 @@ test('R65: a reply whose queue is gone is reported, and its request is done', as
 test.for([
   ['without replies', { replies: undefined, handle: ({ tx }) => tx.query('select 1') }],
   ['that returns undefined', { handle() {} }],
-] as [string, Partial<ConsumerOptions<pg.PoolClient>>][])(
+] as [string, Partial<LiveConsumerOptions<pg.PoolClient>>][])(
   'R65: a handler %s stores and sends nothing',
   async ([, options]) => {
     const run = await replying(onPostgres(), options)
@@ -194,7 +194,7 @@ test.for([
 test.for([
   ['plain JSON', { handle: ({ tx }) => tx.query('insert into tickets default values') }],
   ['one result for each', { handleBatch: ({ tx }) => tx.query('insert into tickets default values').then(() => []) }],
-] as [string, Partial<ConsumerOptions<pg.PoolClient>>][])('R65: a result must be %s', async ([cause, options]) => {
+] as [string, Partial<LiveConsumerOptions<pg.PoolClient>>][])('R65: a result must be %s', async ([cause, options]) => {
   const run = await replying(onPostgres(), { ...options, attemptsMax: 1 })
   await run.deliver(request('a'))
   expect(run.events).toMatchObject([{ event: 'quarantined', cause: expect.stringContaining(cause) }])

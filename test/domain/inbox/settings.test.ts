@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import type { ConsumerOptions } from '../../../src/domain/inbox/options.ts'
+import type { LiveConsumerOptions } from '../../../src/domain/inbox/options.ts'
 import { checkedSettings } from '../../../src/domain/inbox/settings.ts'
 import { OnceError } from '../../../src/shared/errors.ts'
 
 const DAY_MS = 86_400_000
-const good: ConsumerOptions<unknown> = {
+const good: LiveConsumerOptions<unknown> = {
   name: 'billing',
   source: { name: 'orders', subscribe: () => Promise.reject(new Error('not here')) },
   handle: () => {},

@@ -5,8 +5,8 @@ import type { Delivery } from '../../../src/contracts/broker/contract.ts'
 import {
   type Consumer,
   type ConsumerEvent,
-  type ConsumerOptions,
   createOnce,
+  type LiveConsumerOptions,
   type OnceOptions,
   type Source,
   type SubscriptionOptions,
@@ -66,7 +66,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
 
   function make(
     source: Source,
-    options: Partial<ConsumerOptions<unknown>> = {},
+    options: Partial<LiveConsumerOptions<unknown>> = {},
     more: Partial<OnceOptions<unknown>> = {},
   ) {
     const once = createOnce({ store: opened.store, onEvent: ({ code }) => warnings.push(code), ...more })
@@ -83,7 +83,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   }
 
   /** A new process. Unless a test stops it, the store cannot tell it from one that crashed. */
-  async function owner(options: Partial<ConsumerOptions<unknown>> = {}, more: Partial<OnceOptions<unknown>> = {}) {
+  async function owner(options: Partial<LiveConsumerOptions<unknown>> = {}, more: Partial<OnceOptions<unknown>> = {}) {
     const own = ownSource()
     const consumer = make(own.source, options, more)
     await consumer.start()

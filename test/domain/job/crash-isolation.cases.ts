@@ -1,10 +1,10 @@
 /** I15: a job that has crashed twice runs alone. The cases hold on every store. */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type KindOptions, type LiveOp } from '../../../src/index.ts'
+import { createOnce, type LiveKindOptions, type LiveOp } from '../../../src/index.ts'
 import { eventually } from '../../support/eventually.ts'
 
-type Options = Omit<KindOptions<unknown, string, unknown>, 'handler' | 'key'>
+type Options = Omit<LiveKindOptions<unknown, string, unknown>, 'handler' | 'key'>
 
 /** The tests move the clock of the process, which must not end a lease. */
 const LEASE_MS = 3_600_000

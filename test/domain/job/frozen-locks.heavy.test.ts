@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { expect } from 'vitest'
 import { identify } from '../../../src/domain/operation/identity.ts'
-import type { Once } from '../../../src/index.ts'
+import type { LiveOnce } from '../../../src/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { JobSetup } from '../../support/scenes/jobs.ts'
 import { endLease } from '../../support/tables.ts'
@@ -17,7 +17,7 @@ async function scene({ admin }: JobSetup) {
   const thawed = new Promise<void>((resolve) => {
     thaw = resolve
   })
-  const add = (once: Once<pg.PoolClient>, key: string, n: number, after?: Promise<void>) =>
+  const add = (once: LiveOnce<pg.PoolClient>, key: string, n: number, after?: Promise<void>) =>
     once.run(
       { scope: 'shop', key, payload: null },
       (op) =>

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { identify } from '../../../src/domain/operation/identity.ts'
-import { EffectRefused, type Op, rejected } from '../../../src/index.ts'
+import { EffectRefused, type LiveOp, rejected } from '../../../src/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { type Charge, chargeAndBook, chargeEffect, defineCharge, LEASE_MS, SCOPE } from '../../support/scenes/charge.ts'
 import { type JobSetup, openJobs } from '../../support/scenes/jobs.ts'
@@ -26,7 +26,7 @@ describe('once.run', () => {
     const once = setup.once()
     const charge = chargeOf()
     let runs = 0
-    const handler = (op: Op<pg.PoolClient>) => {
+    const handler = (op: LiveOp<pg.PoolClient>) => {
       runs += 1
       return chargeAndBook(op, setup.at, charge)
     }
@@ -55,23 +55,23 @@ describe('once.run', () => {
   test('B107: a step inside a step is refused at once, and an operation of its own is not', async () => {
     const once = setup.once()
     const nested = { code: 'NESTED_OPERATION' }
-    const run = (handler: (op: Op<pg.PoolClient>) => unknown) =>
+    const run = (handler: (op: LiveOp<pg.PoolClient>) => unknown) =>
       once.run({ scope: SCOPE, key: randomUUID(), payload: null }, handler)
     await expect(run((op) => op.memo('out', () => op.memo('in', () => 1)))).rejects.toMatchObject(nested)
     let inside: unknown
     const effect = { request: null, delivery: 'at-most-once' } as const
-    const calls = (op: Op<pg.PoolClient>) =>
+    const calls = (op: LiveOp<pg.PoolClient>) =>
       op.effect('out', {
         ...effect,
         call: () => op.memo('in', () => 1).catch((error: unknown) => void (inside = error)),
       })
     await run(calls)
     expect(inside).toMatchObject(nested)
-    const other = (op: Op<pg.PoolClient>) =>
+    const other = (op: LiveOp<pg.PoolClient>) =>
       op.effect('out', { ...effect, call: async () => (await run((inner) => inner.memo('in', () => 7))).value })
     expect(await run(other)).toMatchObject({ value: 7 })
     const after: Promise<number>[] = []
-    const later = (op: Op<pg.PoolClient>) =>
+    const later = (op: LiveOp<pg.PoolClient>) =>
       op
         .memo('out', () => void setImmediate(() => after.push(op.memo('in', () => 8))))
         .then(() => eventually('the second is started', () => after.length > 0))
@@ -175,7 +175,7 @@ describe('once.run', () => {
     expect(await once.run(operation, () => 'never')).toEqual({ ...no, replayed: true })
 
     const charge = chargeOf()
-    const declined = (op: Op<pg.PoolClient>) =>
+    const declined = (op: LiveOp<pg.PoolClient>) =>
       op.effect('charge', {
         ...chargeEffect(setup.at, charge),
         request: { amount: 100, currency: 'eur', reference: charge.reference, decline: true },
@@ -212,14 +212,14 @@ describe('once.run', () => {
   test('changed code does not run over the stored history of another one', async () => {
     const once = setup.once()
     const charge = chargeOf()
-    const run = (handler: (op: Op<pg.PoolClient>) => Promise<unknown>) => once.run(operationOf(charge), handler)
+    const run = (handler: (op: LiveOp<pg.PoolClient>) => Promise<unknown>) => once.run(operationOf(charge), handler)
     await expect(
       run(async (op) => {
         await op.effect('charge', chargeEffect(setup.at, charge))
         throw new RangeError('the handler fails')
       }),
     ).rejects.toThrow(RangeError)
-    const changes: ((op: Op<pg.PoolClient>) => Promise<unknown>)[] = [
+    const changes: ((op: LiveOp<pg.PoolClient>) => Promise<unknown>)[] = [
       (op) => op.transaction('charge', () => 'another type'),
       (op) => op.transaction('first', () => 'another step before it'),
       (op) =>

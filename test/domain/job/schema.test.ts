@@ -3,7 +3,7 @@ import * as v from 'valibot'
 import { expect, expectTypeOf, test } from 'vitest'
 import { z } from 'zod'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
-import { createOnce, InvalidPayload, type Kind, type LiveOp, type StandardSchema } from '../../../src/index.ts'
+import { createOnce, InvalidPayload, type LiveKind, type LiveOp, type StandardSchema } from '../../../src/index.ts'
 import { nextTurn } from '../../../src/shared/fake-timer-safe-waits.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { memoryBroker } from '../../../tools/testing/index.ts'
@@ -45,7 +45,7 @@ test('a caller has the input type of a schema, and a handler its output type', a
     handler: (_op, { cents }) => cents,
     earlier: { 1: (_op, text: string) => text },
   })
-  once.define('contextual', { handler: (_op, text) => text.length }) satisfies Kind<never, string, number>
+  once.define('contextual', { handler: (_op, text) => text.length }) satisfies LiveKind<never, string, number>
   once.inbox({
     name: 'a',
     schema: ark,

@@ -1,6 +1,6 @@
 /** The slots of a worker: when they are free, and how kinds share them. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { createOnce, type Once, type WorkerOptions } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type WorkerOptions } from '../../../src/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'
 
@@ -12,7 +12,7 @@ function gate() {
   return { open, opened }
 }
 
-async function started(once: Once<MemoryTx>, options: WorkerOptions<MemoryTx>) {
+async function started(once: LiveOnce<MemoryTx>, options: WorkerOptions<MemoryTx>) {
   const worker = once.worker({ pollMs: 60_000, stopTimeoutMs: 0, ...options })
   onTestFinished(() => worker.stop())
   await worker.start()

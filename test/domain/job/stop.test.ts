@@ -1,7 +1,7 @@
 /** After `once.stop` no handler starts and no lease stays held. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { createOnce, type Op } from '../../../src/index.ts'
+import { createOnce, type LiveOp } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { type TcpProxy, tcpProxy } from '../../../tools/services/tcp-proxy.ts'
 import { type JobSetup, openJobs } from '../../support/scenes/jobs.ts'
@@ -109,7 +109,7 @@ function deafCharge(answered: (signal: AbortSignal) => Promise<unknown>) {
   const called = new Promise<void>((resolve) => {
     call = resolve
   })
-  const handler = (op: Op<unknown>) =>
+  const handler = (op: LiveOp<unknown>) =>
     op.effect('charge', {
       request: null,
       delivery: 'at-most-once',

@@ -8,7 +8,7 @@ import { UnhandledJobs } from '../../../src/domain/job/worker/unhandled-jobs.ts'
 import {
   createOnce,
   type EffectOptions,
-  type KindOptions,
+  type LiveKindOptions,
   OnceError,
   providers,
   type Warning,
@@ -42,7 +42,7 @@ function observed<Tx>(store: Store<Tx>) {
   return { once, codes, line }
 }
 
-type Options = KindOptions<MemoryTx, unknown, unknown>
+type Options = LiveKindOptions<MemoryTx, unknown, unknown>
 
 /** Runs twenty jobs until `code` is reported, and expects that one warning with this code stands for all of them. */
 async function warningOf(code: string, options: Options): Promise<string> {

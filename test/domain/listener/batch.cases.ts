@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { openInbox } from '../../../src/contracts/store/rules/open-transaction.ts'
-import type { Listener, ListenOptions } from '../../../src/domain/listener/options.ts'
+import type { ListenOptions, LiveListener } from '../../../src/domain/listener/options.ts'
 import { waitingRows } from '../../../src/domain/listener/outbox-to-inbox-rows.ts'
 import { createOnce, type Message, unprocessable } from '../../../src/index.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
@@ -30,7 +30,7 @@ async function shopOn(harness: StoreHarness, messages: readonly Message[]) {
     once,
     waiting: () => inbox.listWaiting({ limit: 100 }),
     counts: (names: readonly string[]) => Promise.all(names.map((name) => opened.count(name))),
-    async listen(stock: Listener<unknown>, options?: ListenOptions) {
+    async listen(stock: LiveListener<unknown>, options?: ListenOptions) {
       const listeners = await once.listen({ stock: { topics: ['placed'], ...FAST, ...stock } }, options)
       onTestFinished(() => listeners.stop())
       return listeners

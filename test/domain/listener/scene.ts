@@ -3,11 +3,12 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, afterEach } from 'vitest'
 import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Handler, type Message, type Once, type Warning } from '../../../src/index.ts'
+import type { HandlerOf } from '../../../src/domain/inbox/options.ts'
+import { createOnce, type LiveMessageContext, type LiveOnce, type Message, type Warning } from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { empty } from '../../support/tables.ts'
 
-type Shop = Once<pg.PoolClient>
+type Shop = LiveOnce<pg.PoolClient>
 
 export interface Scene {
   readonly pool: pg.Pool
@@ -22,7 +23,7 @@ export interface Scene {
 }
 
 export const writes =
-  (listener: string): Handler<pg.PoolClient> =>
+  (listener: string): HandlerOf<LiveMessageContext<pg.PoolClient>> =>
   ({ tx, message }) =>
     tx.query('insert into seen (listener, number) values ($1, $2)', [listener, message.body])
 

@@ -4,7 +4,7 @@ import { deliver } from '../../../src/adapters/runners/delivery/deliver.ts'
 import { countLoss } from '../../../src/adapters/runners/delivery/lost-connections.ts'
 import { guarded } from '../../../src/adapters/runners/delivery/options.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
-import { createOnce, found, OnceError, type Op, rejected, stillUnknown } from '../../../src/index.ts'
+import { createOnce, found, type LiveOp, OnceError, rejected, stillUnknown } from '../../../src/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { stores } from '../../support/harnesses/stores.ts'
 import { heard } from '../../support/heard.ts'
@@ -140,7 +140,7 @@ describe.each(Object.entries(stores()))('on %s', (_name, harness) => {
     const { once, seen } = await setUp()
     const spans: unknown[] = []
     const note = () => spans.push(seen.spans())
-    const handler = (end: () => null) => async (op: Op<unknown>) => {
+    const handler = (end: () => null) => async (op: LiveOp<unknown>) => {
       await op.memo('price', note)
       await op.effect('charge', { request: MARKER, delivery: 'at-most-once', call: note })
       await op.transaction('book', () => (note() > 0 ? end() : null))

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { wireOf } from '../../../src/adapters/stores/postgres/connection/wire/strategies.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { newAttempt } from '../../../src/domain/operation/operation.ts'
-import { createOnce, type Once, rejected } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, rejected } from '../../../src/index.ts'
 import {
   insertOrder,
   type OrdersDatabase,
@@ -15,7 +15,7 @@ import {
 } from '../../support/scenes/orders-database.ts'
 
 let db: OrdersDatabase
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 beforeAll(async () => {
   db = await openOrdersDatabase()

@@ -5,13 +5,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { createLedger } from '../../../src/adapters/ledger/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { identify, type Scope } from '../../../src/domain/operation/identity.ts'
-import { createOnce, type Once, type OnceError } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type OnceError } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 import { fc } from '../../support/seeded-fast-check.ts'
 
 let db: OrdersDatabase
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 beforeAll(async () => {
   db = await openOrdersDatabase()

@@ -4,7 +4,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Claim } from '../../../src/domain/operation/in-callers-transaction.ts'
-import { createOnce, type Once, type OnceError } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type OnceError } from '../../../src/index.ts'
 import { startTransactionChild } from '../../support/crash/transaction-child.ts'
 import { createDatabase } from '../../support/database.ts'
 import { rawClients } from '../../support/raw-client.ts'
@@ -12,7 +12,7 @@ import { keyOf } from '../../support/scenes/card.ts'
 import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
 let db: OrdersDatabase
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 beforeAll(async () => {
   db = await openOrdersDatabase()
@@ -372,7 +372,7 @@ test('secrets: records made with an old key are replayed, without their key they
   const key = (byte: number): Uint8Array => new Uint8Array(32).fill(byte)
   const withSecrets = (current: string, keys: Record<string, Uint8Array>) =>
     db.once({}, {}, { secrets: { current, keys } })
-  const run = (from: Once<pg.PoolClient>, payload: unknown = { card: 1 }) =>
+  const run = (from: LiveOnce<pg.PoolClient>, payload: unknown = { card: 1 }) =>
     from.transaction(operation('secret', payload), ({ tx }) => insertOrder(tx, 'secret').then(() => 'paid'))
   expect((await run(withSecrets('a', { a: key(1) }))).replayed).toBe(false)
   const rotated = withSecrets('b', { a: key(1), b: key(2) })

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { Once } from '../../../src/index.ts'
+import type { LiveOnce } from '../../../src/index.ts'
 import { insertOrder, type OrdersDatabase, openOrdersDatabase, POOLS } from '../../support/scenes/orders-database.ts'
 
 let db: OrdersDatabase
@@ -29,7 +29,7 @@ class Unknown extends pg.Client {
 }
 
 /** Returns the result or the error code that the handler got from its step, and the number of orders. */
-async function step(once: Once<pg.PoolClient>, name: string): Promise<unknown> {
+async function step(once: LiveOnce<pg.PoolClient>, name: string): Promise<unknown> {
   const ref = `${name} ${randomUUID()}`
   const { value } = await once.run({ scope: 'a', key: ref, payload: 1 }, (op) =>
     op

@@ -4,13 +4,13 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { decodeOutcome, encodeOutcome } from '../../../src/domain/operation/outcome.ts'
-import { type Once, rejected } from '../../../src/index.ts'
+import { type LiveOnce, rejected } from '../../../src/index.ts'
 import { JSON_DEPTH_MAX } from '../../../src/shared/json-walk.ts'
 import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 import { fc } from '../../support/seeded-fast-check.ts'
 
 let db: OrdersDatabase
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 beforeAll(async () => {
   db = await openOrdersDatabase()

@@ -1,13 +1,13 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, rejected } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, rejected } from '../../../src/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { rawClients } from '../../support/raw-client.ts'
 
 let database: Awaited<ReturnType<typeof migratedDatabase>>
 let pool: pg.Pool
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 let raw: () => pg.PoolClient
 
 beforeAll(async () => {

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { describe, expect, expectTypeOf, test } from 'vitest'
 import { idempotency, webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { custom } from '../../../src/adapters/webhooks/index.ts'
-import { createOnce, type LiveOnce, notApplied, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, notApplied } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
 import { bareStore } from '../../support/scenes/partial-store.ts'
@@ -29,7 +29,7 @@ describe.each([
   const open = () => createOnce({ store: bareStore(), quiet: true, ...options })
 
   test('every member of once is either refused by name or known to work', async () => {
-    const once: Once<MemoryTx> = open()
+    const once: LiveOnce<MemoryTx> = open()
     const call = (member: string) => (Reflect.get(once, member) as () => unknown)()
     const thrown = { in: 'claimIn', define: 'jobs', worker: 'jobs', schedule: 'jobs', relay: 'outbox' }
     const makers = Object.entries({ ...thrown, defineRefund: 'jobs', consumer: 'inbox', inbox: 'inbox' })

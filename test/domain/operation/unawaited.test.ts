@@ -1,7 +1,7 @@
 /** Works that do not wait for their statements, or not at once, and the error of one that fails. */
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import type { ConsumerEvent, WorkContext } from '../../../src/index.ts'
+import type { ConsumerEvent, LiveWorkContext } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { afterOldestPg } from '../../support/pg-release.ts'
@@ -17,7 +17,7 @@ beforeAll(async () => {
 afterAll(() => db.close())
 
 const scope = ['acme', 'orders.create']
-type Work = (context: WorkContext<pg.PoolClient>, ref: string) => unknown
+type Work = (context: LiveWorkContext<pg.PoolClient>, ref: string) => unknown
 
 const PLAIN = "insert into orders (ref) values ('plain')"
 

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { weaknessOf } from '../../../src/domain/operation/weak-key.ts'
 import { weaknessOfSent } from '../../../src/http/request/weak-key.ts'
-import { createOnce, type Once, type OnceOptions, type Warning } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type OnceOptions, type Warning } from '../../../src/index.ts'
 import { STORES } from '../../support/http/everywhere.ts'
 
 const NOW = new Date()
@@ -37,11 +37,11 @@ test("R54: the id of a row is a natural key in the application's code, and a wea
   expect(keys.filter((key) => weaknessOfSent(key) === undefined)).toEqual([])
 })
 
-type Entry = (once: Once<unknown>, scope: string, key: string) => Promise<unknown>
+type Entry = (once: LiveOnce<unknown>, scope: string, key: string) => Promise<unknown>
 
-const inWork = (once: Once<unknown>, work: (tx: unknown) => Promise<unknown>) =>
+const inWork = (once: LiveOnce<unknown>, work: (tx: unknown) => Promise<unknown>) =>
   once.transaction({ scope: 'outer', key: randomUUID(), payload: null }, async ({ tx }) => void (await work(tx)))
-const kindOf = (once: Once<unknown>) => once.define('weak', { handler: (_op, _payload: null) => null })
+const kindOf = (once: LiveOnce<unknown>) => once.define('weak', { handler: (_op, _payload: null) => null })
 
 const ENTRIES: Readonly<Record<string, Entry>> = {
   transaction: (once, scope, key) => once.transaction({ scope, key, payload: null }, () => null),

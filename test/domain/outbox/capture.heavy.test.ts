@@ -4,7 +4,7 @@ import { Kysely, PostgresDialect } from 'kysely'
 import pg from 'pg'
 import { afterAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Message, type Once, type OutboxOptions, type Warning } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type Message, type OutboxOptions, type Warning } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 import { codeOf } from '../../support/released-code.ts'
@@ -102,7 +102,7 @@ test('a role that may not see the slots gets a warning instead of an error', asy
   expect(await keptIds()).toEqual([])
 })
 
-const WAYS: Readonly<Record<string, (once: Once<pg.PoolClient>, on: pg.Pool) => Promise<unknown>>> = {
+const WAYS: Readonly<Record<string, (once: LiveOnce<pg.PoolClient>, on: pg.Pool) => Promise<unknown>>> = {
   'a transaction': (once) => once.transaction(operation(), ({ outbox }) => outbox.add(ORDER)),
   'once.in': async (once, on) => {
     const tx = await on.connect()

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { kafka, kafkaTopic } from '../../../src/adapters/brokers/kafka/index.ts'
 import { openTelemetry } from '../../../src/adapters/otel/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type ReceivedMessage, type Warning } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type ReceivedMessage, type Warning } from '../../../src/index.ts'
 import { startPostgres } from '../../../tools/services/postgres.ts'
 import { activeTrace, inRequest, startSdk } from '../../adapters/otel/sdk.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -89,7 +89,7 @@ test.skipIf(program === undefined || sharedKafka === undefined)(
       headers: { tenant: 'äcme' },
       contentType: 'application/vnd.order+json',
     })
-    const send = async (by: Once<pg.PoolClient>) => {
+    const send = async (by: LiveOnce<pg.PoolClient>) => {
       for (let round = 0; round < 4; round++) {
         await by.transaction(operation(), ({ outbox }) => outbox.add([next(), next(), next(), next()]))
         await by.transaction(operation(), ({ tx }) => by.in(tx).outbox.add(next()))

@@ -12,7 +12,7 @@ import { READS } from '../../../src/admin/gauges/reads.ts'
 import { ELSEWHERE_AFTER_MS } from '../../../src/domain/inbox/competing-consumers.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { ROW_MS } from '../../../src/domain/process/timer.ts'
-import type { Once, Source, Warning } from '../../../src/index.ts'
+import type { LiveOnce, Source, Warning } from '../../../src/index.ts'
 import { findingTable } from '../../../tools/cli/list/findings.ts'
 import { attention } from '../../../tools/console/reads/attention.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
@@ -45,7 +45,7 @@ async function oldConsumer(store: object, name: string, source: Source): Promise
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   vi.stubEnv('NODE_ENV', 'development')
   try {
-    const once = old.createOnce({ store: store as never, quiet: true, purge: false }) as Once<unknown>
+    const once = old.createOnce({ store: store as never, quiet: true, purge: false }) as LiveOnce<unknown>
     onTestFinished(() => once.close())
     await once.consumer({ name, source, handle() {} }).start()
     vi.advanceTimersByTime(ROW_MS)
@@ -56,7 +56,7 @@ async function oldConsumer(store: object, name: string, source: Source): Promise
   }
 }
 
-async function shown(once: Once<unknown>) {
+async function shown(once: LiveOnce<unknown>) {
   await sampleNow(once)
   const { findings = [] } = await once.admin.standstills()
   expect((await attention(once.admin)).findings.map(({ name }) => name)).toEqual(findings.map(({ name }) => name))

@@ -3,19 +3,19 @@ import { hostname } from 'node:os'
 import { expect, onTestFinished } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { sampleNow, writeRow } from '../../support/process-rows.ts'
 import { UNTIL } from '../../support/scenes/list.ts'
 
-export function onceOn(store: object, options: object = {}): Once<unknown> {
+export function onceOn(store: object, options: object = {}): LiveOnce<unknown> {
   const once = createOnce({ store: store as Store<unknown>, quiet: true, ...options })
   onTestFinished(() => once.close())
   return once
 }
 
 export function routeOn(
-  once: Once<unknown>,
+  once: LiveOnce<unknown>,
   handle: () => unknown = () => {},
   options: object = {},
 ): (key: string, body?: string) => Promise<Response> {

@@ -5,7 +5,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { advance } from '../../../src/domain/progress/advance.ts'
 import { progressOf } from '../../../src/domain/progress/stream-identity.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { programOf } from '../../support/processes/program.ts'
@@ -16,7 +16,7 @@ let database: { readonly url: string; drop(): Promise<void> }
 const pools: pg.Pool[] = []
 
 /** As another process would have it: a pool and a store of its own. */
-function processor(): { readonly once: Once<pg.PoolClient>; readonly pool: pg.Pool } {
+function processor(): { readonly once: LiveOnce<pg.PoolClient>; readonly pool: pg.Pool } {
   const pool = new pg.Pool({ connectionString: database.url, pipeline: true, max: 5 })
   pools.push(pool)
   return { once: createOnce({ store: postgres(pool) }), pool }

@@ -4,7 +4,7 @@ import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { RISE_MIN } from '../../../src/domain/relay/low-water-mark.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { startPostgres } from '../../../tools/services/postgres.ts'
 import { codeOf, PREVIOUS, type Release } from '../../support/released-code.ts'
@@ -19,7 +19,7 @@ const operation = () => ({ scope: 'low-water-mark', key: randomUUID(), payload: 
 describe('beside the code of the last release', () => {
   let release: Release
   let bench: Bench
-  let old: Once<pg.PoolClient>
+  let old: LiveOnce<pg.PoolClient>
   beforeAll(async () => {
     release = await codeOf(PREVIOUS)
     bench = await openBench()
@@ -65,7 +65,7 @@ describe('beside the code of the last release', () => {
     })
     const { broker, bodies } = await sink()
     await bench.relay({ broker, leaseMs: 60_000 }, watched)
-    const write = async (once: Once<pg.PoolClient>, key: number) => {
+    const write = async (once: LiveOnce<pg.PoolClient>, key: number) => {
       const sent: string[] = []
       for (let n = 0; n < 40 || lowWaterMarks.size < 5; n++) {
         const message = { topic: 'order', orderingKey: `k${key}`, payload: [key, n] }

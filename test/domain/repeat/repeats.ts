@@ -8,7 +8,7 @@ import type { Entries } from '../../../src/admin/timeline/entry.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { repeatEntries } from '../../../src/domain/repeat/timeline-entries.ts'
-import type { Once, Operation } from '../../../src/index.ts'
+import type { LiveOnce, Operation } from '../../../src/index.ts'
 import { SECRET, stripePost } from '../../support/http/signers.ts'
 import { routeOn } from '../process/rows.ts'
 
@@ -27,7 +27,7 @@ export function newOperation(): { operation: { scope: string; key: string; paylo
 
 const REUSED = { code: 'IDEMPOTENCY_KEY_REUSED' }
 
-export async function countsEveryRepeat(once: Once<unknown>, modes: string[] = ['atomic', 'run']): Promise<void> {
+export async function countsEveryRepeat(once: LiveOnce<unknown>, modes: string[] = ['atomic', 'run']): Promise<void> {
   for (const mode of modes) {
     const key = `MARKER-${randomUUID()}`
     let started = () => {}
@@ -93,7 +93,10 @@ export async function countsEveryRepeat(once: Once<unknown>, modes: string[] = [
 }
 
 /** @param advance - Moves the store's instants into the past. */
-export async function purgesOldCounts(once: Once<unknown>, advance: (ms: number) => Promise<unknown>): Promise<void> {
+export async function purgesOldCounts(
+  once: LiveOnce<unknown>,
+  advance: (ms: number) => Promise<unknown>,
+): Promise<void> {
   const { repeats } = engineOf('test', once)
   const [old, young] = [randomUUID(), randomUUID()]
   for (const ids of [[old, young], [young]]) {

@@ -7,7 +7,7 @@ import { guardedPool, postgres } from '../../../src/adapters/stores/postgres/ind
 import { postgresJs } from '../../../src/adapters/stores/postgres-js/index.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { BATCH_ROWS_MAX, COUNTS_MAX, RepeatCounter } from '../../../src/domain/repeat/counter.ts'
-import type { Once, Warning } from '../../../src/index.ts'
+import type { LiveOnce, Warning } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../../support/database.ts'
 import { migratedPglite } from '../../support/migrated-pglite.ts'
@@ -28,7 +28,7 @@ async function scene(max = 10) {
   return { url: database.url, pool, other, rows }
 }
 
-async function replay(once: Once<unknown>): Promise<string> {
+async function replay(once: LiveOnce<unknown>): Promise<string> {
   const { operation, id } = newOperation()
   await once.transaction(operation, () => 1)
   expect(await once.transaction(operation, () => 2)).toMatchObject({ value: 1, replayed: true })

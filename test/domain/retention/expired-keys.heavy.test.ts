@@ -9,7 +9,7 @@ import {
   createOnce,
   found,
   type LateRepeatOptions,
-  type Once,
+  type LiveOnce,
   type Operation,
   type Warning,
 } from '../../../src/index.ts'
@@ -41,7 +41,11 @@ describe.each(Object.entries(EVERY_STORE))('%s', (name, harness) => {
     return { once, operation, warnings, codes, parked, redrive, applied: () => opened.count(scope) }
   }
 
-  type Call = (once: Once<unknown>, operation: Operation, options?: LateRepeatOptions) => Promise<{ replayed: boolean }>
+  type Call = (
+    once: LiveOnce<unknown>,
+    operation: Operation,
+    options?: LateRepeatOptions,
+  ) => Promise<{ replayed: boolean }>
   const write = (tx: unknown, { scope }: Operation) => opened.write(tx, String(scope))
   const calls: Record<string, Call> = {
     transaction: (once, operation, options) => once.transaction(operation, ({ tx }) => write(tx, operation), options),
@@ -159,7 +163,7 @@ describe.each(Object.entries(EVERY_STORE))('%s', (name, harness) => {
     },
   )
 
-  function kindOf(once: Once<unknown>, operation: Operation, whenExpired?: LateRepeatOptions['whenExpired']) {
+  function kindOf(once: LiveOnce<unknown>, operation: Operation, whenExpired?: LateRepeatOptions['whenExpired']) {
     const kind = once.define(`k${randomUUID()}`, {
       whenExpired,
       handler: (op, _payload: number) => op.transaction('write', ({ tx }) => write(tx, operation)),

@@ -8,9 +8,9 @@ import { checkedSettings } from '../../../src/domain/inbox/settings.ts'
 import { NO_SOURCE } from '../../../src/domain/listener/null-broker.ts'
 import {
   type ConsumerEvent,
-  type ConsumerOptions,
   createOnce,
   type JobMessage,
+  type LiveConsumerOptions,
   type Warning,
 } from '../../../src/index.ts'
 import type { OpenStore } from '../../../tools/conformance/store/harness.ts'
@@ -34,7 +34,7 @@ describe.each(Object.entries(EVERY_STORE))('%s', (_, harness) => {
   afterEach(() => Promise.all(running.splice(0).map((one) => one.stop())))
   afterAll(() => opened.close())
 
-  async function scene(options: Partial<ConsumerOptions<unknown>> = {}) {
+  async function scene(options: Partial<LiveConsumerOptions<unknown>> = {}) {
     const warnings: Warning[] = []
     const events: ConsumerEvent[] = []
     const once = createOnce({ store: opened.store, onEvent: (warning) => warnings.push(warning) })
@@ -101,7 +101,7 @@ describe.each(Object.entries(EVERY_STORE))('%s', (_, harness) => {
     await eventually('it is reported', () => codes().includes('expired-applied'))
   })
 
-  const batches: Partial<ConsumerOptions<unknown>> = {
+  const batches: Partial<LiveConsumerOptions<unknown>> = {
     async handleBatch({ tx, messages }) {
       for (const { id } of messages) await opened.write(tx, id)
     },
@@ -238,7 +238,7 @@ describe('the time of a message', () => {
   const old = new Date(daysAgo(20))
   const iso = old.toISOString()
   const event = { id: 'e-1', source: '/shop', type: 'paid', specversion: '1.0', time: iso }
-  const examined = (parts: Partial<Delivery>, options: Partial<ConsumerOptions<unknown>> = {}) => {
+  const examined = (parts: Partial<Delivery>, options: Partial<LiveConsumerOptions<unknown>> = {}) => {
     const source = NO_SOURCE
     return examine(delivered(parts), checkedSettings({ name: 'billing', source, handle() {}, ...options }))
   }

@@ -4,7 +4,7 @@ import { quorumQueue, rabbitmqQueue } from '../../../src/adapters/brokers/rabbit
 import { idempotency } from '../../../src/adapters/frameworks/express/index.ts'
 import { processor } from '../../../src/adapters/runners/bullmq/index.ts'
 import { NO_SOURCE } from '../../../src/domain/listener/null-broker.ts'
-import { createOnce, type HorizonOptions, type Once, type Warning } from '../../../src/index.ts'
+import { createOnce, type HorizonOptions, type LiveOnce, type Warning } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
@@ -25,7 +25,7 @@ function scene(horizon?: HorizonOptions) {
 }
 
 type Times = { retentionMs?: number; horizonMs?: number }
-const ENTRY_POINTS: Record<string, (once: Once<MemoryTx>, times: Times) => unknown> = {
+const ENTRY_POINTS: Record<string, (once: LiveOnce<MemoryTx>, times: Times) => unknown> = {
   route: (once, times) => idempotency(once, { scope, operation: 'POST /orders', ...times }),
   'route in steps': (once, times) => idempotency(once, { scope, mode: 'run', ...times }),
   transaction: (once, times) => once.transaction(operation, () => null, times),

@@ -4,7 +4,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import {
   createOnce,
-  type Op,
+  type LiveOp,
   type Scheduler,
   type SchedulerEvent,
   type SchedulerOptions,
@@ -33,7 +33,7 @@ const HOUR = 3_600_000
 
 /** As a process would have it: a pool, a kind and a schedule of its own. */
 type At = { readonly at: string }
-type Handler = (op: Op<pg.PoolClient>, payload: At) => unknown
+type Handler = (op: LiveOp<pg.PoolClient>, payload: At) => unknown
 
 function node(
   name: string,
@@ -227,7 +227,7 @@ test.concurrent('R37: a process keeps ticking after a process with other times h
 })
 
 /** Ticks each second, and a worker; the first tick's handler is `first`, which the test lets go on. */
-async function overlapping(name: string, overlap: 'skip' | 'replace', first: (op: Op<pg.PoolClient>) => unknown) {
+async function overlapping(name: string, overlap: 'skip' | 'replace', first: (op: LiveOp<pg.PoolClient>) => unknown) {
   const ran: string[] = []
   const n = node(name, { overlap, everyMs: 1_000 }, async (op, { at }) => {
     ran.push(at)

@@ -4,7 +4,7 @@ import pg from 'pg'
 import { describe, type TestContext, test } from 'vitest'
 import { rabbitmq, rabbitmqQueue } from '../../../src/adapters/brokers/rabbitmq/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import type { ConsumerOptions } from '../../../src/index.ts'
+import type { LiveConsumerOptions } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { createDatabase } from '../../support/database.ts'
@@ -14,7 +14,7 @@ import { withWatches } from '../../support/watches.ts'
 
 const handlers = { 'order.paid': () => {} }
 
-function shop(context: TestContext, options: Partial<ConsumerOptions<unknown>> = {}, store?: unknown) {
+function shop(context: TestContext, options: Partial<LiveConsumerOptions<unknown>> = {}, store?: unknown) {
   const app = application(context, store)
   const broker = memoryBroker()
   broker.queue('orders', { topics: ['order.placed', 'order.packed', 'order.paid'] })

@@ -1,7 +1,7 @@
 /** Each standstill is made with real relays, consumers and workers, and each store gives it the same name. */
 import { describe, expect, type TestContext, test, vi } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
-import type { Op } from '../../../src/index.ts'
+import type { LiveOp } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { hanging, inMemory, onPostgres, type Scene, sceneOn, UNTIL } from '../../support/scenes/list.ts'
 import { sized } from '../../support/sized.ts'
@@ -153,7 +153,7 @@ describe.for(await sized(inQuickRun, onMongo)())(
 
     test('a request and a job that hang after a successful call are listed', async (context) => {
       const scene = await open(context)
-      const handler = (op: Op<unknown>) =>
+      const handler = (op: LiveOp<unknown>) =>
         op.effect('charge', { request: null, delivery: 'keyed', call: async () => 1 }).then(() => never)
       const pay = scene.once.define('pay', { handler })
       const worker = scene.once.worker({ kinds: [pay] })
@@ -180,7 +180,7 @@ describe.for(await sized(inQuickRun, onMongo)())(
       const { once, seen } = await open(context)
       let status = 401
       const call = async () => new Response(null, { status })
-      const pay = (op: Op<unknown>) =>
+      const pay = (op: LiveOp<unknown>) =>
         op.effect('charge', { request: null, delivery: 'keyed', patienceMs: 0, call, keep: () => null })
       const kind = once.define('pay', { handler: pay, failuresMax: 1 })
       const route = idempotency(

@@ -6,7 +6,7 @@ import { JOBS } from '../../../src/adapters/stores/mongodb/job/documents.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { READS } from '../../../src/admin/gauges/reads.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { attention } from '../../../tools/console/reads/attention.ts'
 import { causes } from '../../../tools/console/reads/causes.ts'
 import { migratedDatabase } from '../../support/database.ts'
@@ -20,9 +20,10 @@ const DOCUMENTS_COUNT = 50_000
 const READ_MAX = 20_000
 const LONG = { timeout: 900_000 }
 
-const remind = (once: Once<unknown>) => once.define('remind', { handler() {} }).start(job(), { delayMs: 604_800_000 })
+const remind = (once: LiveOnce<unknown>) =>
+  once.define('remind', { handler() {} }).start(job(), { delayMs: 604_800_000 })
 
-async function problemsAreSeen(once: Once<unknown>): Promise<void> {
+async function problemsAreSeen(once: LiveOnce<unknown>): Promise<void> {
   await vi.waitFor(
     async () => {
       const { standstills, unchecked } = await attention(once.admin)
@@ -70,7 +71,7 @@ test('on PostgreSQL', LONG, async () => {
 
 test.skipIf(sharedMongo === undefined)('on MongoDB', LONG, async () => {
   const { db } = await freshDatabase(sharedMongo)
-  const once = createOnce({ store: mongodb(db), quiet: true }) as Once<unknown>
+  const once = createOnce({ store: mongodb(db), quiet: true }) as LiveOnce<unknown>
   await remind(once)
   const copies = [
     { $limit: 1 },

@@ -1,7 +1,7 @@
 /** Three problems that healthy rows must not hide. */
 import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
-import type { Once } from '../../../src/index.ts'
+import type { LiveOnce } from '../../../src/index.ts'
 
 const DAY_MS = 86_400_000
 const fail = () => Promise.reject(new RangeError('private'))
@@ -15,7 +15,7 @@ export const job = (): { scope: string; key: string; payload: null } => ({
   payload: null,
 })
 
-export async function causeProblems(once: Once<unknown>): Promise<void> {
+export async function causeProblems(once: LiveOnce<unknown>): Promise<void> {
   await once.define('label', { handler() {} }).start(job())
   const pay = once.define('pay', { handler: fail, backoff: { minMs: DAY_MS, maxMs: DAY_MS } })
   await expect(pay.run(job())).rejects.toThrow()

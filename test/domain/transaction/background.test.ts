@@ -3,7 +3,7 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { expect, onTestFinished, test } from 'vitest'
 import { processor } from '../../../src/adapters/runners/bullmq/index.ts'
 import { currentWork, workInTransaction } from '../../../src/domain/transaction/current-work.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { detached } from '../../../src/shared/detach-async-context.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
@@ -11,7 +11,8 @@ import { eventually } from '../../support/eventually.ts'
 import { FAILED, fresh } from './joined-claims.ts'
 
 const tenant = new AsyncLocalStorage<string>()
-const add = (once: Once<MemoryTx>) => once.transaction(fresh(), ({ outbox }) => outbox.add({ topic: 'a', payload: 1 }))
+const add = (once: LiveOnce<MemoryTx>) =>
+  once.transaction(fresh(), ({ outbox }) => outbox.add({ topic: 'a', payload: 1 }))
 
 async function started(part: { start(): Promise<void>; stop(): Promise<void> }): Promise<void> {
   onTestFinished(() => part.stop())
@@ -19,7 +20,7 @@ async function started(part: { start(): Promise<void>; stop(): Promise<void> }):
 }
 
 /** Each starts a loop that calls `look`, and returns the call that gives it work. */
-const LOOPS: Record<string, (once: Once<MemoryTx>, look: () => null) => Promise<() => unknown>> = {
+const LOOPS: Record<string, (once: LiveOnce<MemoryTx>, look: () => null) => Promise<() => unknown>> = {
   async worker(once, look) {
     const kind = once.define('look', { handler: look })
     await started(once.worker({ kinds: [kind] }))

@@ -10,9 +10,9 @@ import { engineOf } from '../../../src/domain/operation/engine.ts'
 import {
   createOnce,
   currentOutbox,
-  type FullKind,
   type Job,
-  type Once,
+  type LiveKind,
+  type LiveOnce,
   type OnceOptions,
   outside,
   rejected,
@@ -29,8 +29,8 @@ export const FAILED: Error = new Error('a later step fails')
 export const fresh = (): Job<null> => ({ scope: 'shop', key: randomUUID(), payload: null })
 
 interface Shop<Tx> {
-  readonly once: Once<Tx>
-  readonly pay: FullKind<Tx, unknown, unknown>
+  readonly once: LiveOnce<Tx>
+  readonly pay: LiveKind<Tx, unknown, unknown>
   readonly job: (key: string, payload?: unknown) => Job<unknown>
   readonly warned: (code: string) => string[]
   /** The payloads of all jobs that were stored, after a worker has run them. */

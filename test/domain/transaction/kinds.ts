@@ -1,14 +1,14 @@
 /** Runs one work as each kind of guarded transaction, through the public API. */
 import { randomUUID } from 'node:crypto'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
-import { isOnceError, type Once, type WorkContext } from '../../../src/index.ts'
+import { isOnceError, type LiveOnce, type LiveWorkContext } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/testing/index.ts'
 import { eventually } from '../../support/eventually.ts'
 
-export type Work<Tx> = (context: Pick<WorkContext<Tx>, 'tx' | 'outbox' | 'signal'>) => unknown
+export type Work<Tx> = (context: Pick<LiveWorkContext<Tx>, 'tx' | 'outbox' | 'signal'>) => unknown
 
 /** Returns `done`, or a text with the code of the error. A consumer returns `duplicate` for a message that it knows. */
-type Run = <Tx>(once: Once<Tx>, work: Work<Tx>, options?: { key?: string; timeoutMs?: number }) => Promise<string>
+type Run = <Tx>(once: LiveOnce<Tx>, work: Work<Tx>, options?: { key?: string; timeoutMs?: number }) => Promise<string>
 
 const succeeded = () => 'done'
 const codeOf = (error: unknown) => (isOnceError(error) ? error.code : 'own error')

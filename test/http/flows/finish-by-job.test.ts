@@ -9,8 +9,8 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import {
   createOnce,
   found,
-  type KindOptions,
-  type Once,
+  type LiveKindOptions,
+  type LiveOnce,
   rejected,
   type Warning,
   type WorkableKind,
@@ -28,7 +28,7 @@ const ACT = { actor: 'ana', reason: 'ticket 812' }
 const encryption = { current: 'a', keys: { a: randomBytes(32) } }
 
 let setup: JobSetup
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 let name: string
 let warnings: Warning[]
 
@@ -51,7 +51,7 @@ const pay =
 const whole: Steps = (op, charge) => chargeAndBook(op, setup.at, charge)
 const down = () => Promise.reject(new Error('down'))
 const half: Steps = (op, charge) => pay('charge')(op, charge).then(down)
-const define = (handler = whole, options: Partial<KindOptions<pg.PoolClient, Charge, unknown>> = {}) =>
+const define = (handler = whole, options: Partial<LiveKindOptions<pg.PoolClient, Charge, unknown>> = {}) =>
   once.define(name, { handler, ...options })
 /** Charges and bookings. */
 const counts = async (reference = name) => [setup.provider.count(reference), (await setup.booked(reference)).length]

@@ -5,13 +5,13 @@
 import http from 'node:http'
 import type pg from 'pg'
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import { type HandlerContext, idempotency } from '../../../src/adapters/frameworks/node/index.ts'
+import { idempotency, type LiveRouteContext } from '../../../src/adapters/frameworks/node/index.ts'
 import { listen } from '../../support/http/adapters/node.ts'
 import { type Answered, send } from '../../support/http/client.ts'
 import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
 type Handler = (
-  context: HandlerContext<pg.PoolClient>,
+  context: LiveRouteContext<pg.PoolClient>,
   served: string,
 ) => Promise<readonly [status: number, content: unknown]>
 

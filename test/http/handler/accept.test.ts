@@ -8,7 +8,7 @@ import {
   type RouteOptions,
 } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { EffectRefused } from '../../../src/domain/effect/refused-error.ts'
-import type { Op } from '../../../src/domain/job/step/op.ts'
+import type { LiveOp } from '../../../src/domain/job/step/op.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { referenceOfId } from '../../../src/domain/operation/opaque-url-reference.ts'
@@ -24,7 +24,7 @@ const post = (key: string = randomUUID()) =>
   new Request('http://127.0.0.1/reports', { method: 'POST', headers: { 'idempotency-key': key } })
 
 interface Setting {
-  readonly handler?: (op: Op<unknown>) => unknown
+  readonly handler?: (op: LiveOp<unknown>) => unknown
   readonly encryption?: EncryptionKeys | undefined
   /** Of createOnce. */
   readonly everywhere?: EncryptionKeys

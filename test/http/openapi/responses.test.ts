@@ -10,7 +10,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { ResponsePart } from '../../../src/http/openapi/components.ts'
 import { GuardedOperations } from '../../../src/http/openapi/document.ts'
 import type { RouteOptions } from '../../../src/http/options.ts'
-import { createOnce, notApplied, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, notApplied } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { freePort } from '../../../tools/services/postgres.ts'
 import { send } from '../../support/http/client.ts'
@@ -44,7 +44,11 @@ const conforms = (schema: object, value: unknown) =>
   validator.validatorCompiler?.({ schema, method: 'POST', url: '/' })(value)
 
 /** A guarded route. Its `post` fails if the description lacks the response's status, a header, its code or its body. */
-async function route(options: Options, work?: (request: object) => Promise<unknown>, once: Once<unknown> = inMemory()) {
+async function route(
+  options: Options,
+  work?: (request: object) => Promise<unknown>,
+  once: LiveOnce<unknown> = inMemory(),
+) {
   const app = fastify()
   onTestFinished(() => app.close())
   app.post('/', { ...idempotency(once, { scope, onError() {}, ...options }) }, async (request) => {
@@ -76,8 +80,8 @@ async function route(options: Options, work?: (request: object) => Promise<unkno
   }
 }
 
-function inMemory(): Once<unknown> {
-  return createOnce({ store: memory(), quiet: true }) as Once<unknown>
+function inMemory(): LiveOnce<unknown> {
+  return createOnce({ store: memory(), quiet: true }) as LiveOnce<unknown>
 }
 
 test('docs/openapi.yaml is current, and can be resolved by the name of the package', () => {
@@ -137,7 +141,7 @@ test('an unknown outcome and its resolution are described', async () => {
 test('an unreachable database is described', async () => {
   const pool = new pg.Pool({ host: '127.0.0.1', port: await freePort() })
   onTestFinished(() => pool.end())
-  const once = createOnce({ store: postgres(pool), quiet: true }) as Once<unknown>
+  const once = createOnce({ store: postgres(pool), quiet: true }) as LiveOnce<unknown>
   expect((await (await route({}, undefined, once))(KEY)).is).toBe('503 STORE_UNAVAILABLE')
 })
 

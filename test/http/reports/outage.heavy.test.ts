@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { describe, expect, type TestContext, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { tcpProxy } from '../../../tools/services/tcp-proxy.ts'
 import { eventually } from '../../support/eventually.ts'
 import type { Adapter, Call, Reply, ScenarioOptions } from '../../support/http/adapter.ts'
@@ -44,7 +44,7 @@ async function openOutage({ onTestFinished }: TestContext) {
     options: ScenarioOptions,
     handler: (call: Call<pg.PoolClient>) => Promise<Reply>,
     run: (post: (key?: string) => Promise<Answered>, key: string) => Promise<void>,
-    by: Once<pg.PoolClient> = once,
+    by: LiveOnce<pg.PoolClient> = once,
   ): Promise<void> {
     const served = await adapter.serve(by, [{ path: '/orders', options, handler }])
     const ownKey = randomUUID()

@@ -8,7 +8,7 @@ import { idempotency as onHono } from '../../../src/adapters/frameworks/hono/ind
 import { idempotency as onKoa } from '../../../src/adapters/frameworks/koa/index.ts'
 import { idempotency as onNode } from '../../../src/adapters/frameworks/node/index.ts'
 import type { RouteOptions } from '../../../src/http/options.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { consoleLines } from '../../support/console-lines.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -19,7 +19,7 @@ import { express4, Hono, Koa } from '../../support/http/vendors.ts'
 const OPTIONS = { scope: () => 'acme', writes: 'none' } as const
 const NAMED = { ...OPTIONS, operation: 'POST /orders' }
 const lines = consoleLines()
-let once: Once<unknown>
+let once: LiveOnce<unknown>
 
 beforeEach(() => {
   once = createOnce({ store: memory() })

@@ -3,7 +3,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type Warning } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type Warning } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { tcpProxy } from '../../../tools/services/tcp-proxy.ts'
 import { type Database, migratedDatabase } from '../../support/database.ts'
@@ -57,7 +57,7 @@ async function serve<Tx>(
   const ignored = ['without-key', 'routes-stalled', 'no-response'].filter((code) => code !== awaited)
   const errors: unknown[] = []
   const onError = (error: unknown) => errors.push(error)
-  const once: Once<Tx> = createOnce({ store, onEvent: (one) => ignored.includes(one.code) || warnings.push(one) })
+  const once: LiveOnce<Tx> = createOnce({ store, onEvent: (one) => ignored.includes(one.code) || warnings.push(one) })
   const heard = routes.map((route) => ({ ...route, options: { writes: 'none', onError, ...route.options } as const }))
   const served = await adapter.serve(once, heard, { onError })
   onTestFinished(() => served.close().then(() => once.stop()))

@@ -20,7 +20,7 @@ import * as onKoa from '../../../src/adapters/frameworks/koa/index.ts'
 import * as onNest from '../../../src/adapters/frameworks/nestjs/index.ts'
 import * as onNode from '../../../src/adapters/frameworks/node/index.ts'
 import { stripe, type WebhookHandler, type WebhookOptions } from '../../../src/adapters/webhooks/index.ts'
-import type { Once, Warning } from '../../../src/index.ts'
+import type { LiveOnce, Warning } from '../../../src/index.ts'
 import type { Served } from '../../support/http/adapter.ts'
 import { listen } from '../../support/http/adapters/node.ts'
 import { send } from '../../support/http/client.ts'
@@ -29,7 +29,7 @@ import { express4, getRequestListener, Hono, Koa } from '../../support/http/vend
 import { insertOrder, type OrdersDatabase, openOrdersDatabase } from '../../support/scenes/orders-database.ts'
 
 type Payload = { readonly text?: string; readonly reply?: boolean }
-type Given = readonly [Once<pg.PoolClient>, WebhookOptions<Payload>, WebhookHandler<pg.PoolClient, Payload>]
+type Given = readonly [LiveOnce<pg.PoolClient>, WebhookOptions<Payload>, WebhookHandler<pg.PoolClient, Payload>]
 
 const path = '/hooks/stripe'
 const warnings: Warning[] = []

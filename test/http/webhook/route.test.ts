@@ -18,7 +18,7 @@ import {
   twilio,
   type WebhookHandler,
 } from '../../../src/adapters/webhooks/index.ts'
-import { createOnce, type Once, rejected, type Warning } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, rejected, type Warning } from '../../../src/index.ts'
 import { memory } from '../../../tools/testing/index.ts'
 import { columnsWith } from '../../support/dump.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -41,7 +41,7 @@ const from = stripe({ secrets: SECRET })
 const book: WebhookHandler<pg.PoolClient, unknown> = ({ id }, { tx }) => insertOrder(tx, id)
 
 let db: OrdersDatabase
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 let warnings: Warning[]
 let id: string
 

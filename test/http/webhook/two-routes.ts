@@ -4,7 +4,7 @@ import type { TestContext } from 'vitest'
 import { webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { stripe } from '../../../src/adapters/webhooks/index.ts'
 import type { WebhookSecrets } from '../../../src/adapters/webhooks/secrets.ts'
-import type { OnceAdmin } from '../../../src/admin/admin-type.ts'
+import type { LiveAdmin } from '../../../src/admin/admin-type.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import type { WebhookOptions } from '../../../src/http/webhook/options.ts'
 import { createOnce } from '../../../src/index.ts'
@@ -26,7 +26,7 @@ interface Service {
 }
 
 interface Services {
-  readonly admin: OnceAdmin
+  readonly admin: LiveAdmin
   readonly ran: readonly string[]
   readonly warned: readonly string[]
   /** The names of the services whose handler throws. */

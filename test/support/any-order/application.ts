@@ -1,17 +1,17 @@
 /** The application of a case, written as a user would write it. Its handlers write facts into the history. */
 
 import { routeByTopic } from '../../../src/adapters/brokers/index.ts'
-import type { HandlerContext } from '../../../src/domain/inbox/options.ts'
+import type { LiveMessageContext } from '../../../src/domain/inbox/options.ts'
 import type { JobMessage } from '../../../src/domain/listener/options.ts'
 import {
   createOnce,
   type EncryptionKeys,
   found,
-  type InboxOptions,
   isOnceError,
+  type LiveInboxOptions,
+  type LiveOnce,
+  type LiveOp,
   notApplied,
-  type Once,
-  type Op,
   rejected,
   stillUnknown,
 } from '../../../src/index.ts'
@@ -55,7 +55,7 @@ const SETTLE_AFTER_MS = 5_000
 export class Application {
   readonly #world: World
   readonly #life: Life
-  readonly #once: Once<MemoryTx>
+  readonly #once: LiveOnce<MemoryTx>
   readonly #kind
   readonly #trip
   readonly #stamps: Stamps
@@ -155,7 +155,7 @@ export class Application {
     const { broker, history, played } = this.#world
     const { host } = played
     const source = remoteSource(broker.source(QUEUE), this.#life)
-    const common: InboxOptions<MemoryTx> = {
+    const common: LiveInboxOptions<MemoryTx> = {
       ...options,
       name: QUEUE,
       ...this.#handling(QUEUE, options.batchMax),
@@ -189,9 +189,9 @@ export class Application {
     }
   }
 
-  #handling(by: string, batchMax: number | undefined): Pick<InboxOptions<MemoryTx>, 'handle' | 'handleBatch'> {
+  #handling(by: string, batchMax: number | undefined): Pick<LiveInboxOptions<MemoryTx>, 'handle' | 'handleBatch'> {
     const { history } = this.#world
-    const handleBatch: InboxOptions<MemoryTx>['handleBatch'] = async ({ messages, tx, outbox }) => {
+    const handleBatch: LiveInboxOptions<MemoryTx>['handleBatch'] = async ({ messages, tx, outbox }) => {
       if (by === AUDIT && messages.length > 1) history.reach('a listener handles several events in one batch')
       for (const message of messages) this.#noteStart(by, message)
       for (const message of messages) await this.#apply(by, { tx, outbox, message })
@@ -205,11 +205,11 @@ export class Application {
     }
   }
 
-  #noteStart(by: string, { body, attempt }: HandlerContext<MemoryTx>['message']): void {
+  #noteStart(by: string, { body, attempt }: LiveMessageContext<MemoryTx>['message']): void {
     if (by === AUDIT && !this.#life.isDead) this.#world.history.started(eventOf((body as Body).number), attempt)
   }
 
-  async #apply(by: string, context: Pick<HandlerContext<MemoryTx>, 'tx' | 'outbox' | 'message'>): Promise<void> {
+  async #apply(by: string, context: Pick<LiveMessageContext<MemoryTx>, 'tx' | 'outbox' | 'message'>): Promise<void> {
     const { history } = this.#world
     const body = context.message.body as Body
     history.write(context.tx, { kind: 'applied', by, body })
@@ -252,12 +252,12 @@ export class Application {
     })
   }
 
-  #noteJob({ id, attempt, fence }: Required<Op<MemoryTx>>): void {
+  #noteJob({ id, attempt, fence }: LiveOp<MemoryTx>): void {
     if (!this.#life.isDead) this.#world.history.started(id, attempt, fence)
   }
 
   /** The decision changes between attempts, as one that depends on the time would. */
-  async #shipOrReject(op: Required<Op<MemoryTx>>, job: string, planned: Planned) {
+  async #shipOrReject(op: LiveOp<MemoryTx>, job: string, planned: Planned) {
     const step = (name: string) =>
       op.transaction(name, async ({ tx }) => {
         this.#world.history.write(tx, { kind: 'step', job, step: name })

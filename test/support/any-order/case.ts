@@ -1,6 +1,6 @@
 /** A case: the options of an application and the events of its day, as plain data. The shrinker may remove every optional member. */
 import type { Delivery } from '../../../src/domain/effect/options.ts'
-import type { ConsumerOptions } from '../../../src/domain/inbox/options.ts'
+import type { LiveConsumerOptions } from '../../../src/domain/inbox/options.ts'
 import type { RelayOptions } from '../../../src/domain/relay/options.ts'
 import { seededRandom } from '../seeded-random.ts'
 import type { Area, Fault } from './network.ts'
@@ -45,7 +45,7 @@ export type Step = { readonly afterMs?: number | undefined } & (
 )
 
 type Handling = Pick<
-  ConsumerOptions<never>,
+  LiveConsumerOptions<never>,
   'concurrency' | 'attemptsMax' | 'handlerTimeoutMs' | 'leaseMs' | 'pollMs' | 'backoff'
 >
 
@@ -74,7 +74,7 @@ export interface Case {
   readonly relay: Omit<RelayOptions, 'broker' | 'onEvent'>
   readonly consumer?:
     | (Handling &
-        Pick<ConsumerOptions<never>, 'batchMax' | 'prefetch' | 'eager' | 'stopTimeoutMs'> & {
+        Pick<LiveConsumerOptions<never>, 'batchMax' | 'prefetch' | 'eager' | 'stopTimeoutMs'> & {
           readonly orderBy?: boolean | undefined
         })
     | undefined

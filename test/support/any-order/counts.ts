@@ -1,5 +1,5 @@
 /** A subscriber that throws at times, and the check of its events against the history. */
-import type { Once } from '../../../src/index.ts'
+import type { LiveOnce } from '../../../src/index.ts'
 import type { MemoryTx } from '../../../tools/memory/store/index.ts'
 import type { Case } from './case.ts'
 import { type History, idOf } from './history.ts'
@@ -7,7 +7,7 @@ import type { Life } from './network.ts'
 
 const THROWS_EACH = 5
 
-export function subscribe(once: Once<MemoryTx>, life: Life, { events }: History): void {
+export function subscribe(once: LiveOnce<MemoryTx>, life: Life, { events }: History): void {
   once.subscribe((event) => {
     if (!life.isDead) events.push(event)
     if (events.length % THROWS_EACH === 0) throw new Error('the subscriber fails')

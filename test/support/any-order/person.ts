@@ -1,5 +1,5 @@
 /** A person who guesses the results of open calls during the faults. The check by `reconcile` must catch each wrong guess. */
-import { createOnce, found, notApplied, type Once } from '../../../src/index.ts'
+import { createOnce, found, type LiveOnce, notApplied } from '../../../src/index.ts'
 import type { MemoryTx } from '../../../tools/memory/store/index.ts'
 import { KEYS, type World } from './application.ts'
 import type { Network } from './network.ts'
@@ -9,7 +9,7 @@ const ACT = { actor: 'person', reason: 'a guess' }
 export class Person {
   readonly #world: World
   readonly #network: Network
-  readonly #admin: Once<MemoryTx>['admin']
+  readonly #admin: LiveOnce<MemoryTx>['admin']
   #redrives = 0
 
   constructor(world: World, network: Network) {

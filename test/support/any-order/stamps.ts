@@ -1,7 +1,7 @@
 /** The short jobs of a rush: one step, and its compensation. A seal is a stamp whose kind has a `concurrency`. */
 import type { WorkableKind } from '../../../src/domain/job/worker/options.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
-import { isOnceError, type Once, type Op, rejected } from '../../../src/index.ts'
+import { isOnceError, type LiveOnce, type LiveOp, rejected } from '../../../src/index.ts'
 import type { MemoryTx } from '../../../tools/memory/store/index.ts'
 import type { Case, Planned, Stamp } from './case.ts'
 import type { History } from './history.ts'
@@ -28,7 +28,7 @@ export class Stamps {
   /** The signals of the seals whose handler runs. An aborted handler has lost its slot. */
   readonly #sealing = new Set<AbortSignal>()
 
-  constructor(once: Once<MemoryTx>, { jobs }: Case, history: History, life: Life, behave: Behave) {
+  constructor(once: LiveOnce<MemoryTx>, { jobs }: Case, history: History, life: Life, behave: Behave) {
     this.#history = history
     this.#life = life
     this.#behave = behave
@@ -104,7 +104,7 @@ export class Stamps {
     }
   }
 
-  async #handleSeal(op: Required<Op<MemoryTx>>, stamp: Stamp) {
+  async #handleSeal(op: LiveOp<MemoryTx>, stamp: Stamp) {
     const { signal } = op
     this.#sealing.add(signal)
     const running = [...this.#sealing].filter(({ aborted }) => !aborted).length
@@ -117,7 +117,7 @@ export class Stamps {
     }
   }
 
-  async #handle(op: Required<Op<MemoryTx>>, stamp: Stamp) {
+  async #handle(op: LiveOp<MemoryTx>, stamp: Stamp) {
     const history = this.#history
     const job = op.key
     if (!this.#life.isDead) history.started(op.id, op.attempt, op.fence)

@@ -4,7 +4,7 @@
  */
 import type pg from 'pg'
 import type { Source } from '../../../src/contracts/broker/contract.ts'
-import type { Consumer, ConsumerEvent, Once } from '../../../src/index.ts'
+import type { Consumer, ConsumerEvent, LiveOnce } from '../../../src/index.ts'
 
 export const SHAPES = ['each', 'eager', 'ordered', 'batch', 'ordered batch'] as const
 export type Shape = (typeof SHAPES)[number]
@@ -42,7 +42,7 @@ function sent(key: string, n: number, failsFirst = false): Sent {
 }
 
 export function projector(
-  once: Once<pg.PoolClient>,
+  once: LiveOnce<pg.PoolClient>,
   shape: Shape,
   options: { readonly name: string; readonly source: Source; readonly onEvent?: (event: ConsumerEvent) => void },
 ): Consumer {

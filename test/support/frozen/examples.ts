@@ -55,7 +55,7 @@ function releasedExamples(): ReadonlyMap<string, Buffer> {
 
 function upgraded(released: ReadonlyMap<string, Buffer>): ReadonlyMap<string, Buffer> {
   const files = new Map(released)
-  for (const [file, from, to] of UPGRADE_STEPS.flatMap(({ edits }) => edits)) {
+  for (const [file, from, to] of UPGRADE_STEPS.flatMap(({ edits = [] }) => edits)) {
     const parts = files.get(file)?.toString().split(from) ?? []
     if (parts.length !== 2) throw new Error(`an upgrade step needs ${from} exactly once in ${file}`)
     files.set(file, Buffer.from(parts.join(to)))

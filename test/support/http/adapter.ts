@@ -3,10 +3,10 @@
  * way.
  */
 
-import type { HandlerContext } from '../../../src/http/exchange.ts'
+import type { LiveRouteContext } from '../../../src/http/exchange.ts'
 import type { RouteOptions } from '../../../src/http/options.ts'
 import type { StatusOptions } from '../../../src/http/status.ts'
-import type { Once } from '../../../src/index.ts'
+import type { LiveOnce } from '../../../src/index.ts'
 
 /** An answer in a form that every framework can send. */
 export interface Reply {
@@ -22,7 +22,7 @@ export interface Reply {
 
 /** The argument of a handler. */
 export interface Call<Tx> {
-  readonly once: HandlerContext<Tx>
+  readonly once: LiveRouteContext<Tx>
   /** The body as the handler of this framework reads it. */
   readonly body: () => Promise<string>
 }
@@ -54,7 +54,7 @@ export interface Adapter {
   /** Abilities that the framework lacks; undefined if it has the ability. */
   lacks?(need: string): string | undefined
   /** Serves routes, and the status resource below `/operations`. The tenant is the header `x-tenant`. */
-  serve<Tx>(once: Once<Tx>, routes: readonly Route<Tx>[], status?: ScenarioStatus): Promise<Served>
+  serve<Tx>(once: LiveOnce<Tx>, routes: readonly Route<Tx>[], status?: ScenarioStatus): Promise<Served>
 }
 
 export type ScenarioStatus = Omit<StatusOptions<ScenarioRequest>, 'scope'>

@@ -6,7 +6,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import amqp from 'amqplib'
 import { quorumQueue, rabbitmq, rabbitmqQueue } from '../../../src/adapters/brokers/rabbitmq/index.ts'
-import type { Handler, Once, Op } from '../../../src/index.ts'
+import type { HandlerOf } from '../../../src/domain/inbox/options.ts'
+import type { LiveMessageContext, LiveOnce, LiveOp } from '../../../src/index.ts'
 
 const { AMQP_URL = '', QUEUE = '', NAME } = process.env
 
@@ -25,9 +26,9 @@ export interface Note {
   readonly process: string | undefined
 }
 
-export function shopOn<Tx>(once: Once<Tx>, insert: (tx: Tx, note: Note) => Promise<unknown>): Shop {
+export function shopOn<Tx>(once: LiveOnce<Tx>, insert: (tx: Tx, note: Note) => Promise<unknown>): Shop {
   const note = async (tx: Tx, what: string) => void (await insert(tx, { what, process: NAME }))
-  const step = (op: Op<Tx>, name: string, n: number) => op.transaction(name, ({ tx }) => note(tx, `${name}-${n}`))
+  const step = (op: LiveOp<Tx>, name: string, n: number) => op.transaction(name, ({ tx }) => note(tx, `${name}-${n}`))
   const shipping = once.define('ship', { ...LEASE, handler: (op, n: number) => step(op, 'ship', n) })
 
   const pay = (n: number, afterCharge: () => unknown = () => {}) =>
@@ -58,7 +59,7 @@ export function shopOn<Tx>(once: Once<Tx>, insert: (tx: Tx, note: Note) => Promi
       await once.worker({ kinds: [shipping], pollMs: 100 }).start()
       await once.relay({ broker: rabbitmq(connect, { exchange: '', topology }), ...LEASE }).start()
       const source = rabbitmqQueue(connect, QUEUE, { topology })
-      const handle: Handler<Tx> = ({ tx, message }) => note(tx, `invoice-${Number(message.body)}`)
+      const handle: HandlerOf<LiveMessageContext<Tx>> = ({ tx, message }) => note(tx, `invoice-${Number(message.body)}`)
       await once.consumer({ name: 'billing', source, handle, ...LEASE }).start()
     },
     /** Returns the outcomes of the order and of its payment. */

@@ -3,7 +3,7 @@ import { createHmac } from 'node:crypto'
 import { brotliCompressSync, constants, gzipSync } from 'node:zlib'
 import { webhook } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { github } from '../../../src/adapters/webhooks/index.ts'
-import { createOnce, type InboxMessage, type InboxOptions } from '../../../src/index.ts'
+import { createOnce, type InboxMessage, type LiveInboxOptions } from '../../../src/index.ts'
 import { memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 
@@ -32,7 +32,7 @@ const handle = async ({ message }: { readonly message: { readonly body: unknown 
 const handleBatch = async ({ messages }: { readonly messages: readonly { readonly body: unknown }[] }) =>
   void (messages.map(({ body }) => body) && (await turn()))
 
-async function receive(messages: readonly InboxMessage[], options: Partial<InboxOptions<unknown>> = {}) {
+async function receive(messages: readonly InboxMessage[], options: Partial<LiveInboxOptions<unknown>> = {}) {
   const inbox = once.inbox({
     name: crypto.randomUUID(),
     ...(options.handleBatch === undefined && { handle }),

@@ -3,7 +3,7 @@
  *
  * Environment: DATABASE_URL (PostgreSQL or MongoDB), PROVIDER_URL.
  */
-import { createOnce, type Op } from '../../../src/index.ts'
+import { createOnce, type LiveOp } from '../../../src/index.ts'
 import { answerCalls } from './calls.ts'
 import { storeAt } from './store-at.ts'
 
@@ -22,7 +22,7 @@ const { DATABASE_URL = '', PROVIDER_URL = '' } = process.env
 const once = createOnce({ store: storeAt(DATABASE_URL), quiet: true })
 const jobOf = (key: string) => ({ scope: 'shop', key, payload: { cents: 4200 } })
 
-const post = (op: Op<unknown>, name: string, request: object) =>
+const post = (op: LiveOp<unknown>, name: string, request: object) =>
   op.effect(name, {
     request,
     delivery: 'keyed',

@@ -5,7 +5,7 @@
 import { writeSync } from 'node:fs'
 import pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Op } from '../../../src/index.ts'
+import { createOnce, type LiveOp } from '../../../src/index.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 
 const [, , connectionString, claimsMax] = process.argv
@@ -18,7 +18,7 @@ store.jobs.claimDue = async (...given) => {
   return due
 }
 const once = createOnce({ store, quiet: true })
-async function handler(op: Op<pg.PoolClient>, takesMs: number): Promise<void> {
+async function handler(op: LiveOp<pg.PoolClient>, takesMs: number): Promise<void> {
   if (op.key.startsWith('sound')) writeSync(1, '.')
   if (takesMs > 0) await pause(takesMs)
   if (op.key === 'poison') process.kill(process.pid, 'SIGKILL')

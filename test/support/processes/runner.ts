@@ -10,14 +10,14 @@ import { processor } from '../../../src/adapters/runners/bullmq/index.ts'
 import { task } from '../../../src/adapters/runners/graphile-worker/index.ts'
 import { workHandler } from '../../../src/adapters/runners/pg-boss/index.ts'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Op } from '../../../src/index.ts'
+import { createOnce, type LiveOp } from '../../../src/index.ts'
 import { AnyPgBoss } from '../pg-boss-release.ts'
 
 const { RUNNER, DATABASE_URL: connectionString = '', QUEUE: queue = '', REDIS_PORT } = process.env
 const once = createOnce({ store: postgres(new pg.Pool({ connectionString, pipeline: true, max: 5 })) })
 const keyed = { mode: 'run', scope: 'charge', leaseMs: 1_000 } as const
 
-async function charge(op: Op<pg.PoolClient>): Promise<never> {
+async function charge(op: LiveOp<pg.PoolClient>): Promise<never> {
   await op.transaction('charge', ({ tx }) => tx.query('insert into charges (ref) values ($1)', [op.key]).then(() => 1))
   process.stdout.write('charged\n')
   return await new Promise<never>(() => {})

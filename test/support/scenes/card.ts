@@ -3,7 +3,7 @@
  */
 
 import type pg from 'pg'
-import type { CallContext, Op } from '../../../src/index.ts'
+import type { CallContext, LiveOp } from '../../../src/index.ts'
 import { readsKey } from '../reads-key.ts'
 
 export const CARD = '4111111111111111'
@@ -16,7 +16,7 @@ interface Sent {
 
 /** One step of each type. `call` stands for the provider. */
 export async function pay(
-  op: Op<pg.PoolClient>,
+  op: LiveOp<pg.PoolClient>,
   card: string,
   call: (request: Sent, context: CallContext) => unknown,
 ): Promise<readonly unknown[]> {

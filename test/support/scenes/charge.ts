@@ -6,10 +6,10 @@ import {
   type Delivery,
   type EffectOptions,
   found,
-  type Kind,
+  type LiveKind,
+  type LiveOnce,
+  type LiveOp,
   notApplied,
-  type Once,
-  type Op,
   type ProviderProfile,
 } from '../../../src/index.ts'
 
@@ -103,7 +103,12 @@ export function chargeEffect(
 }
 
 /** Charges, books, and says so, in two steps. */
-export async function chargeAndBook(op: Op<pg.PoolClient>, at: At, charge: Charge, change?: Change): Promise<Charged> {
+export async function chargeAndBook(
+  op: LiveOp<pg.PoolClient>,
+  at: At,
+  charge: Charge,
+  change?: Change,
+): Promise<Charged> {
   const { id } = await op.effect('charge', chargeEffect(at, charge, change))
   return await op.transaction(
     'book',
@@ -120,11 +125,11 @@ export async function chargeAndBook(op: Op<pg.PoolClient>, at: At, charge: Charg
   )
 }
 
-export type ChargeKind = Kind<pg.PoolClient, Charge, Promise<Charged>>
+export type ChargeKind = LiveKind<pg.PoolClient, Charge, Charged>
 
 /** The same as a kind, so that any process can resume it. */
 export function defineCharge(
-  once: Once<pg.PoolClient>,
+  once: LiveOnce<pg.PoolClient>,
   at: At,
   options: { readonly leaseMs?: number; readonly claimsMax?: number; readonly failuresMax?: number } = {},
 ): ChargeKind {

@@ -1,17 +1,17 @@
 /** A route that charges and books, with the job that finishes it. Shared by tests and the process that they kill. */
 import type pg from 'pg'
 import { idempotency, type RouteOptions } from '../../../src/adapters/frameworks/fetch/index.ts'
-import type { Once, Op } from '../../../src/index.ts'
+import type { LiveOnce, LiveOp } from '../../../src/index.ts'
 import type { Charge } from './charge.ts'
 
-export type Steps = (op: Op<pg.PoolClient>, charge: Charge) => Promise<unknown>
+export type Steps = (op: LiveOp<pg.PoolClient>, charge: Charge) => Promise<unknown>
 export type Post = (reference: string) => Promise<Response>
 
 export const chargeOf = (reference: string): Charge => ({ reference, delivery: 'keyed' })
 
 /** The key of a request is `key-` and its reference. An error of the handler becomes a 500, as in a framework. */
 export function checkout(
-  once: Once<pg.PoolClient>,
+  once: LiveOnce<pg.PoolClient>,
   steps: Steps,
   job?: { readonly name: string; readonly version: number },
   options?: Partial<RouteOptions<Request>>,

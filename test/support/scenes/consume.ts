@@ -1,7 +1,7 @@
 /** A consumer of the public API on a queue of its own, for one test. */
 import { randomUUID } from 'node:crypto'
 import { onTestFinished } from 'vitest'
-import type { Consumer, ConsumerEvent, ConsumerOptions, Once, OutgoingMessage } from '../../../src/index.ts'
+import type { Consumer, ConsumerEvent, LiveConsumerOptions, LiveOnce, OutgoingMessage } from '../../../src/index.ts'
 import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { eventually } from '../eventually.ts'
 
@@ -16,8 +16,8 @@ export interface Consuming {
 }
 
 export async function consume<Tx>(
-  once: Once<Tx>,
-  options: Partial<ConsumerOptions<Tx>>,
+  once: LiveOnce<Tx>,
+  options: Partial<LiveConsumerOptions<Tx>>,
   broker: MemoryBroker = memoryBroker(),
 ): Promise<Consuming> {
   const queue = broker.queue('work', { topics: ['work'] })

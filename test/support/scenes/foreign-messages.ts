@@ -1,6 +1,6 @@
 /** Messages in the forms that other frameworks send, written after their documentation. */
 import type { Delivery } from '../../../src/contracts/broker/contract.ts'
-import type { ConsumerOptions } from '../../../src/index.ts'
+import type { LiveConsumerOptions } from '../../../src/index.ts'
 import { delivered } from './delivered.ts'
 
 export const FIRST_ID = '0a1b0000-5d5d-0015-6e2c-08dc00000001'
@@ -58,7 +58,7 @@ export const nServiceBus = (headers: object = {}): Delivery =>
     body: Buffer.from(`\ufeff${JSON.stringify(PAID)}`),
   })
 
-type Reading = Pick<ConsumerOptions<never>, 'identify' | 'contentOf' | 'ignoreMembers'>
+type Reading = Pick<LiveConsumerOptions<never>, 'identify' | 'contentOf' | 'ignoreMembers'>
 
 const identify = (_: Delivery, body: () => unknown) => (body() as { id: string }).id
 

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import express, { type Express, type RequestHandler } from 'express'
 import { onTestFinished } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/express/index.ts'
-import type { Once } from '../../../src/index.ts'
+import type { LiveOnce } from '../../../src/index.ts'
 
 export interface GuardedRoutes {
   readonly app: Express
@@ -14,7 +14,7 @@ export interface GuardedRoutes {
   readonly route: (handler: RequestHandler) => (key?: string | null) => Promise<{ status: number; body: string }>
 }
 
-export async function guardedRoutes<Tx>(once: Once<Tx>): Promise<GuardedRoutes> {
+export async function guardedRoutes<Tx>(once: LiveOnce<Tx>): Promise<GuardedRoutes> {
   const app = express()
   const server = app.listen(0, '127.0.0.1')
   await eventOf(server, 'listening')

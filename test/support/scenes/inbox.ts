@@ -4,7 +4,7 @@ import type { OutgoingMessage, Publisher } from '../../../src/contracts/broker/c
 import type { InboxStore } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import { createConsumer } from '../../../src/domain/inbox/create-consumer.ts'
 import type { ConsumerEvent } from '../../../src/domain/inbox/events.ts'
-import type { Consumer, ConsumerOptions } from '../../../src/domain/inbox/options.ts'
+import type { Consumer, LiveConsumerOptions } from '../../../src/domain/inbox/options.ts'
 import { outboxLimits } from '../../../src/domain/outbox/options.ts'
 import type { OpenStore, StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
@@ -21,7 +21,7 @@ export const STORES: Readonly<Record<string, StoreHarness>> = {
   postgres: postgresHarness({ pipeline: true }),
 }
 
-export type SceneOptions = Partial<ConsumerOptions<unknown>>
+export type SceneOptions = Partial<LiveConsumerOptions<unknown>>
 
 export interface Scene {
   readonly opened: OpenStore<unknown>

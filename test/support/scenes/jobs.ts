@@ -1,7 +1,7 @@
 /** A database of its own with our tables and one of bookings, a provider that can fail, and queries for both. */
 import pg from 'pg'
 import { type PostgresOptions, postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { type FakeProvider, type FakeProviderOptions, fakeProvider } from '../../../tools/testing/provider/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { advance } from '../tables.ts'
@@ -22,7 +22,7 @@ export interface JobSetup {
   readonly provider: FakeProvider
   readonly at: At
   /** A new `once` on a pool of its own. */
-  once(pool?: pg.PoolConfig, store?: PostgresOptions): Once<pg.PoolClient>
+  once(pool?: pg.PoolConfig, store?: PostgresOptions): LiveOnce<pg.PoolClient>
   /** Bookings with this reference. */
   booked(reference: string): Promise<readonly { readonly id: number; readonly charge: string }[]>
   /** Messages about this reference that wait in the outbox. */

@@ -14,8 +14,8 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import {
   type Consumer,
   type ConsumerEvent,
-  type ConsumerOptions,
   createOnce,
+  type LiveConsumerOptions,
   type LiveOnce,
   type RelayEvent,
   type RelayOptions,
@@ -72,7 +72,7 @@ export interface KafkaScene {
   relay(more?: Partial<RelayOptions>): Promise<{ readonly events: RelayEvent[] }>
   /** Not started. */
   consumer(
-    more?: Partial<ConsumerOptions<pg.PoolClient>>,
+    more?: Partial<LiveConsumerOptions<pg.PoolClient>>,
   ): Consumer & { events: ConsumerEvent[]; count(event: string): number }
   /** Starts ../processes/kafka-consumer.ts. */
   process(

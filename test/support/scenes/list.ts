@@ -3,14 +3,14 @@ import pg from 'pg'
 import type { TestContext } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { migratedDatabase } from '../database.ts'
 
 export interface Scene {
   readonly store: Store<unknown>
-  readonly once: Once<unknown>
+  readonly once: LiveOnce<unknown>
   /** Commits events, each given as `TOPIC` or `TOPIC ORDERING_KEY`. */
   readonly add: (...events: string[]) => Promise<unknown>
   /** A sorted line for each standstill: state, count, name and key. */

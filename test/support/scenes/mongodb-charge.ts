@@ -1,7 +1,7 @@
 /** A job on MongoDB that charges a card at the fake provider, and then books the charge. */
 import type { Db } from 'mongodb'
 import type { MongoTx } from '../../../src/adapters/stores/mongodb/index.ts'
-import type { Op } from '../../../src/index.ts'
+import type { LiveOp } from '../../../src/index.ts'
 
 export interface Order {
   readonly reference: string
@@ -21,7 +21,7 @@ export interface ChargeSetup {
 }
 
 export async function chargeAndBook(
-  op: Op<MongoTx<Db>>,
+  op: LiveOp<MongoTx<Db>>,
   { reference, customer }: Order,
   { providerUrl, delivery = 'keyed', whileBooking }: ChargeSetup,
 ): Promise<{ charge: string; customer: string }> {

@@ -1,13 +1,13 @@
 /** A shop on MongoDB: orders, one hot document of stock, and a `once` that keeps its warnings. */
 import type { Db, MongoClientOptions } from 'mongodb'
 import { type MongoOptions, type MongoTx, mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { reusedDatabase, type TestDatabase } from '../mongodb.ts'
 
 export type ShopTx = MongoTx<Db>
 
 export interface Shop extends TestDatabase {
-  readonly once: Once<ShopTx>
+  readonly once: LiveOnce<ShopTx>
   /** Committed orders. */
   readonly orders: () => Promise<number>
 }
@@ -22,7 +22,7 @@ export async function mongoShop(url: string | undefined, client: MongoClientOpti
 }
 
 /** Like another process. No test is about the default limit, which a busy machine can reach. */
-export function onceOn(db: Db, options: MongoOptions = { answerTimeoutMs: 60_000 }): Once<ShopTx> {
+export function onceOn(db: Db, options: MongoOptions = { answerTimeoutMs: 60_000 }): LiveOnce<ShopTx> {
   return createOnce({ store: mongodb(db, options), quiet: true })
 }
 

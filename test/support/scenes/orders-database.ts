@@ -4,7 +4,7 @@
 import type { Socket } from 'node:net'
 import pg from 'pg'
 import { type PostgresOptions, postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type OnceOptions } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, type OnceOptions } from '../../../src/index.ts'
 import { migratedDatabase } from '../database.ts'
 import { eventually } from '../eventually.ts'
 
@@ -13,7 +13,7 @@ export interface OrdersDatabase {
   /** Pool of the tests themselves; `once` has its own. */
   readonly admin: pg.Pool
   /** A new `once` on a pool of its own; both end with `close`. */
-  once(pool?: pg.PoolConfig, store?: PostgresOptions, options?: OptionsWithoutStore): Once<pg.PoolClient>
+  once(pool?: pg.PoolConfig, store?: PostgresOptions, options?: OptionsWithoutStore): LiveOnce<pg.PoolClient>
   /** How many orders have this reference. */
   count(ref: string): Promise<number>
   /** How many records there are for operations with this first part of the scope. */

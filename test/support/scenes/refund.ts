@@ -1,12 +1,12 @@
 /** A handler that books the seat named by its key, and refunds if that seat is taken. */
 
 import type pg from 'pg'
-import type { Op } from '../../../src/index.ts'
+import type { LiveOp } from '../../../src/index.ts'
 import { readsKey } from '../reads-key.ts'
 
 export const SEATS = 'create table seats (id text primary key)'
 
-export async function bookOrRefund(op: Op<pg.PoolClient>, refund: () => unknown): Promise<string> {
+export async function bookOrRefund(op: LiveOp<pg.PoolClient>, refund: () => unknown): Promise<string> {
   try {
     await op.transaction('seat', async ({ tx }) => void (await tx.query('insert into seats values ($1)', [op.key])))
     return 'booked'

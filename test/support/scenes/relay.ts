@@ -13,7 +13,7 @@ import { createRelay } from '../../../src/domain/relay/create-relay.ts'
 import type { RelayEvent } from '../../../src/domain/relay/events.ts'
 import type { RelayOptions } from '../../../src/domain/relay/options.ts'
 import type { Relay } from '../../../src/domain/relay/relay.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { migratedDatabase } from '../database.ts'
 
@@ -32,7 +32,7 @@ export interface Bench {
   readonly url: string
   readonly pool: pg.Pool
   readonly store: Store<pg.PoolClient>
-  readonly once: Once<pg.PoolClient>
+  readonly once: LiveOnce<pg.PoolClient>
   /** Commits messages in one transaction. */
   commit(messages: Message | readonly Message[]): Promise<string[]>
   /** Starts a relay that ends with the bench. */

@@ -7,7 +7,7 @@ import { type SqsQueueOptions, sqs, sqsQueue } from '../../../src/adapters/broke
 import type { Depth } from '../../../src/contracts/broker/contract.ts'
 import type { ConsumerEvent } from '../../../src/domain/inbox/events.ts'
 import type { ReceivedMessage } from '../../../src/domain/inbox/message/message.ts'
-import type { Consumer, ConsumerOptions } from '../../../src/domain/inbox/options.ts'
+import type { Consumer, LiveConsumerOptions } from '../../../src/domain/inbox/options.ts'
 import type { RelayOptions } from '../../../src/domain/relay/options.ts'
 import type { Relay } from '../../../src/domain/relay/relay.ts'
 import { awsConfig, awsName, createQueue } from '../aws.ts'
@@ -23,7 +23,7 @@ interface Setting {
 }
 
 type Consuming = SqsQueueOptions &
-  Pick<ConsumerOptions<pg.PoolClient>, 'decode' | 'prefetch'> & {
+  Pick<LiveConsumerOptions<pg.PoolClient>, 'decode' | 'prefetch'> & {
     readonly before?: (message: ReceivedMessage) => unknown
   }
 

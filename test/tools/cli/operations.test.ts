@@ -6,13 +6,13 @@ import { pathToFileURL } from 'node:url'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { migratedDatabase } from '../../support/database.ts'
 
 let database: { readonly url: string; drop(): Promise<void> }
 let pool: pg.Pool
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 let folder: string
 
 beforeAll(async () => {

@@ -4,7 +4,7 @@ import { once as event } from 'node:events'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, unprocessable } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, unprocessable } from '../../../src/index.ts'
 import { run } from '../../../tools/cli/run.ts'
 import { type MemoryBroker, memoryBroker } from '../../../tools/memory/broker/index.ts'
 import { command } from '../../support/built.ts'
@@ -19,7 +19,7 @@ const PERSON = ['--actor', 'ann', '--reason', 'ticket 4711']
 
 let database: { readonly url: string; drop(): Promise<void> }
 let pool: pg.Pool
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 beforeAll(async () => {
   database = await migratedDatabase()

@@ -8,7 +8,7 @@ import pg from 'pg'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../../src/once/create-once.ts'
-import type { Once } from '../../../src/once/released-interface.ts'
+import type { LiveOnce } from '../../../src/once/once-type.ts'
 import { command, install } from '../../support/built.ts'
 import { createDatabase } from '../../support/database.ts'
 import { amqpUrl, connect, uniqueName } from '../../support/rabbitmq.ts'
@@ -45,7 +45,7 @@ describe.skipIf(amqpUrl === null)('effectively-once relay', async () => {
   const database = await createDatabase()
   const pool = new pg.Pool({ connectionString: database.url })
   pool.on('error', () => {})
-  const once: Once<pg.PoolClient> = createOnce({ store: postgres(pool) })
+  const once: LiveOnce<pg.PoolClient> = createOnce({ store: postgres(pool) })
   const exchange = uniqueName('cli')
   let folder: string
   let broker: amqp.ChannelModel

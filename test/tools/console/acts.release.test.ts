@@ -9,7 +9,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { found as foundResult } from '../../../src/domain/effect/options.ts'
 import { markId } from '../../../src/domain/inbox/message/identity.ts'
-import { createOnce, notApplied, type Once } from '../../../src/index.ts'
+import { createOnce, type LiveOnce, notApplied } from '../../../src/index.ts'
 import { markOf, quarantineOf } from '../../../tools/conformance/store/inbox-setup.ts'
 import { actReads, performers, runs } from '../../../tools/console/acts/index.ts'
 import type { Act, Bulk } from '../../../tools/console/protocol.ts'
@@ -30,7 +30,7 @@ const quarantine = (store: Store<unknown>, messageId: string) =>
   ])
 
 /** One person at one console. */
-function deskOf({ admin }: Once<unknown>, name = 'ann', acts = performers()) {
+function deskOf({ admin }: LiveOnce<unknown>, name = 'ann', acts = performers()) {
   const asking = { admin, person: { name, role: 'operator' }, signal: new AbortController().signal } as const
   const preview = (act: Act) => acts.preview(asking, { act })
   const send = (act: Act, version: string | null, ticket: string = randomUUID()) =>

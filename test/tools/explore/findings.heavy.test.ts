@@ -1,7 +1,7 @@
 /** What `explore` judges by itself. No `check` here looks for the mistake. */
 import { expect, test, vi } from 'vitest'
 import { explore } from '../../../tools/explore/explore.ts'
-import type { LiveExploredEnd } from '../../../tools/explore/options.ts'
+import type { ExploredEnd } from '../../../tools/explore/options.ts'
 import { sized } from '../../support/sized.ts'
 import { charge, failureOf, money, type Op, ORDER, ofHandler, searching, write } from './shop.ts'
 
@@ -12,7 +12,7 @@ test('a finding fails unless `check` accepts it, and with `strict: false` it is 
   expect((await failureOf(ofHandler(searching))).problem).toContain('carried out POST /search twice')
   const { findings } = await explore({ ...ofHandler(searching), strict: false })
   expect(findings).toEqual([{ problem: expect.stringContaining('POST /search'), place: expect.any(String) }])
-  const check = (end: Pick<LiveExploredEnd<unknown, unknown>, 'findings'>) => end.findings.map((one) => one.accept())
+  const check = (end: Pick<ExploredEnd<unknown, unknown>, 'findings'>) => end.findings.map((one) => one.accept())
   expect((await explore({ ...ofHandler(searching), check })).findings).toEqual([])
 })
 

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, test, vi } from 'vitest'
 import { outside, rejected } from '../../../src/index.ts'
-import type { LiveExploredEnd } from '../../../tools/explore/options.ts'
+import type { ExploredEnd } from '../../../tools/explore/options.ts'
 import { fakeProvider } from '../../../tools/testing/provider/index.ts'
 import { charge, failureOf, ORDER, ofHandler, searching } from './shop.ts'
 
@@ -62,7 +62,7 @@ test('a conflict shows a transaction that counts in a variable', async () => {
     let count = 0
     await op.transaction('count', async ({ tx }) => void (await tx.query('insert into seats values ($1)', [++count])))
   })
-  const check = async ({ query }: LiveExploredEnd<unknown, unknown>) =>
+  const check = async ({ query }: ExploredEnd<unknown, unknown>) =>
     (await query('select state from seats'))[0].state === '1'
   const { story } = await failureOf({ ...counting, provider: fakeProvider, check })
   expect(story).toContain('! a commit fails with a conflict')

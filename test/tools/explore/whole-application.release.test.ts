@@ -12,7 +12,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { standardWebhooks } from '../../../src/adapters/webhooks/index.ts'
 import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { explore } from '../../../tools/explore/explore.ts'
-import type { LiveExploreOptions } from '../../../tools/explore/options.ts'
+import type { ExploreOptions } from '../../../tools/explore/options.ts'
 import { failureOf, type Op, write } from './shop.ts'
 
 // An exploration is many runs.
@@ -25,8 +25,8 @@ type Once = LiveOnce<pg.PoolClient>
 
 function optionsOf<Own extends object>(
   open: (once: Once, pool: pg.Pool) => Own | Promise<Own>,
-  more: Omit<LiveExploreOptions<Own & { once: Once }, undefined>, 'app'>,
-): LiveExploreOptions<Own & { once: Once }, undefined> {
+  more: Omit<ExploreOptions<Own & { once: Once }, undefined>, 'app'>,
+): ExploreOptions<Own & { once: Once }, undefined> {
   return {
     tables: 'create table sales (item text); create table stock as select 1 as count',
     async app({ pool }) {
@@ -39,7 +39,7 @@ function optionsOf<Own extends object>(
 }
 
 const SELL = `insert into sales values ('lamp')`
-const soldOnce: LiveExploreOptions<{ once: Once }, undefined>['check'] = async ({ query }) =>
+const soldOnce: ExploreOptions<{ once: Once }, undefined>['check'] = async ({ query }) =>
   (await query('select from sales')).length === 1
 
 const routed = (isGuarded: boolean) =>

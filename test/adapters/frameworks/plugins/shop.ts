@@ -8,7 +8,7 @@
  */
 import type { IncomingMessage, RequestListener } from 'node:http'
 import type pg from 'pg'
-import type { Once } from '../../../../src/index.ts'
+import type { LiveOnce } from '../../../../src/index.ts'
 
 export const ORIGIN = 'https://shop.example'
 export const SECRET = 'a secret for tests that is long enough'
@@ -23,7 +23,7 @@ export type Save = (text: string) => Promise<Saved>
 
 type Listener = (...args: Parameters<RequestListener>) => unknown
 
-export type Shop = (once: Once<pg.PoolClient>, save: Save) => Listener | Promise<Listener>
+export type Shop = (once: LiveOnce<pg.PoolClient>, save: Save) => Listener | Promise<Listener>
 
 /** Calls `save` from the event `end`. */
 export function saveStream(request: IncomingMessage, save: Save): Promise<Saved> {

@@ -1,13 +1,13 @@
 import { describe, expect, type TestContext, test } from 'vitest'
 import type { CosmosTx } from '../../../../src/adapters/stores/cosmos/index.ts'
-import type { ConsumerEvent, HandlerContext } from '../../../../src/index.ts'
+import type { ConsumerEvent, LiveMessageContext } from '../../../../src/index.ts'
 import { isRealAccount } from '../../../support/azure/cosmos/account.ts'
 import { type Fault, failure } from '../../../support/azure/cosmos/stand-in.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { type CosmosOnce, cosmosScene, isCommit, isRead, meeting } from '../../../support/scenes/cosmos.ts'
 import { busScene } from '../../../support/scenes/service-bus.ts'
 
-type Handle = (context: HandlerContext<CosmosTx>) => unknown
+type Handle = (context: LiveMessageContext<CosmosTx>) => unknown
 
 const create: Handle = ({ tx, message }) => tx.create({ ...(message.body as object), id: message.id })
 const KINDS = [

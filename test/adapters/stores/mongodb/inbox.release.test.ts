@@ -4,14 +4,14 @@ import type { Db } from 'mongodb'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { QUARANTINE, WAITING } from '../../../../src/adapters/stores/mongodb/inbox/documents.ts'
 import { type MongoTx, mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
-import { type BrokerDelivery, createOnce, type HandlerContext, unprocessable } from '../../../../src/index.ts'
+import { type BrokerDelivery, createOnce, type LiveMessageContext, unprocessable } from '../../../../src/index.ts'
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { openDatabase, ownCollections, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { keyOf } from '../../../support/scenes/card.ts'
 import { consume } from '../../../support/scenes/consume.ts'
 
-type Context = Pick<HandlerContext<MongoTx<Db>>, 'tx' | 'message'>
+type Context = Pick<LiveMessageContext<MongoTx<Db>>, 'tx' | 'message'>
 
 const ACT = { actor: 'ann', reason: 'ticket 7', override: false }
 const KEYS = { encryption: { current: 'k1', keys: { k1: keyOf(1) } }, secrets: { current: 's', keys: { s: keyOf(9) } } }

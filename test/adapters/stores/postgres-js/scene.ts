@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeEach } from 'vitest'
 import { guardedSql, type PostgresJsTx, postgresJs } from '../../../../src/adapters/stores/postgres-js/index.ts'
-import { createOnce, type Once, type Warning } from '../../../../src/index.ts'
+import { createOnce, type LiveOnce, type Warning } from '../../../../src/index.ts'
 import { migratedDatabase } from '../../../support/database.ts'
 import type { Sql } from '../../../support/postgres-js.ts'
 
@@ -32,7 +32,7 @@ export async function notesDatabase(): Promise<Notes> {
 
 export interface Scene {
   readonly sql: Sql
-  readonly once: Once<Tx>
+  readonly once: LiveOnce<Tx>
   readonly warnings: Warning[]
   /** Runs a work with a new key, and returns what it returned, which need not be JSON. */
   readonly inWork: <T>(work: (tx: Tx) => Promise<T>) => Promise<T>

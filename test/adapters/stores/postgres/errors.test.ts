@@ -9,7 +9,7 @@ import pg from 'pg'
 import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { idempotency, onceOf } from '../../../../src/adapters/frameworks/express/index.ts'
 import { type PostgresOptions, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, OnceError } from '../../../../src/index.ts'
+import { createOnce, type LiveOnce, OnceError } from '../../../../src/index.ts'
 import { freePort } from '../../../../tools/services/postgres.ts'
 import { migratedDatabase } from '../../../support/database.ts'
 
@@ -31,7 +31,7 @@ function open(change: Partial<URL>, options: PostgresOptions = {}, config: pg.Po
   return { pool, once: createOnce({ store: postgres(pool, options), quiet: true }) }
 }
 
-function order(once: Once<pg.PoolClient>): Promise<unknown> {
+function order(once: LiveOnce<pg.PoolClient>): Promise<unknown> {
   return once.transaction({ scope: 'shop', key: unique(), payload: null }, ({ outbox }) => {
     return outbox.add({ topic: 'order.created.v1', payload: null })
   })

@@ -11,7 +11,7 @@ import { idempotency, webhook } from '../../../../src/adapters/frameworks/fetch/
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { stripe } from '../../../../src/adapters/webhooks/index.ts'
 import type { Isolation } from '../../../../src/contracts/store/operation/operation-store.ts'
-import { type ConsumerOptions, createOnce, type LiveListener } from '../../../../src/index.ts'
+import { createOnce, type LiveConsumerOptions, type LiveListener } from '../../../../src/index.ts'
 import { migratedDatabase } from '../../../support/database.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { Latch } from '../../../support/http/latch.ts'
@@ -86,7 +86,7 @@ function starting(shop: Shop): Call {
   return transaction(shop, (context, key) => shop.mail.start(named(key, 'mail')).then(() => order(context)))
 }
 
-async function consumer({ once, options }: Shop, own: Partial<ConsumerOptions<pg.PoolClient>>): Promise<Call> {
+async function consumer({ once, options }: Shop, own: Partial<LiveConsumerOptions<pg.PoolClient>>): Promise<Call> {
   const consuming = await consume(once, { concurrency: KEYS.length, ...options, ...own })
   return (orderingKey) => consuming.deliver({ orderingKey })
 }

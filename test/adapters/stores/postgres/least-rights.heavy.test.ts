@@ -7,7 +7,7 @@ import { createLedger, transfer } from '../../../../src/adapters/ledger/index.ts
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { READS } from '../../../../src/admin/gauges/reads.ts'
 import { engineOf } from '../../../../src/domain/operation/engine.ts'
-import { createOnce, found, notApplied, type Once } from '../../../../src/index.ts'
+import { createOnce, found, type LiveOnce, notApplied } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
 import { type PostgresService, startPostgres } from '../../../../tools/services/postgres.ts'
@@ -45,7 +45,7 @@ async function printed(role: string, words: string): Promise<{ code: number; out
 const fail = () => Promise.reject(Object.assign(new Error(MARKER), { code: MARKER }))
 const named = (key: string) => ({ scope: NAME, key: `${MARKER}-${key}`, payload: MARKER })
 
-async function useOperations(once: Once<pg.PoolClient>): Promise<void> {
+async function useOperations(once: LiveOnce<pg.PoolClient>): Promise<void> {
   const route = idempotency(once, { scope: () => NAME, operation: 'POST /payments' }, () => Response.json(MARKER))
   expect((await route(post(MARKER, MARKER))).status).toBe(200)
   await once.chunk({ scope: NAME, name: NAME }, () => NAME)
@@ -74,7 +74,7 @@ async function useOperations(once: Once<pg.PoolClient>): Promise<void> {
   await pools.root.query(`update effectively_once.operation set claims = 1 where state = 'parked'`)
 }
 
-async function useMessages(once: Once<pg.PoolClient>): Promise<void> {
+async function useMessages(once: LiveOnce<pg.PoolClient>): Promise<void> {
   const add = (key: string, topic: string, payload = MARKER) =>
     once.transaction(named(key), async ({ outbox }) => {
       await outbox.add({ topic, payload, orderingKey: key, headers: { customer: MARKER } })

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import pg from 'pg'
 import { onTestFinished } from 'vitest'
 import { type PostgresOptions, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type Relay } from '../../../../src/index.ts'
+import { createOnce, type LiveOnce, type Relay } from '../../../../src/index.ts'
 import { type MemoryBroker, memoryBroker } from '../../../../tools/memory/broker/index.ts'
 import { BECOME_COPY, migratedDatabase } from '../../../support/database.ts'
 
@@ -25,8 +25,8 @@ interface Application {
   readonly pool: pg.Pool
   readonly role: string
   readonly url: string
-  readonly once: Once<pg.PoolClient>
-  readonly onceOf: (options?: PostgresOptions) => Once<pg.PoolClient>
+  readonly once: LiveOnce<pg.PoolClient>
+  readonly onceOf: (options?: PostgresOptions) => LiveOnce<pg.PoolClient>
 }
 
 export async function application(): Promise<Application> {
@@ -51,7 +51,7 @@ export async function application(): Promise<Application> {
   return { root, pool, role, url: url.href, onceOf, once: onceOf() }
 }
 
-export async function add(once: Once<pg.PoolClient>, ...numbers: number[]): Promise<void> {
+export async function add(once: LiveOnce<pg.PoolClient>, ...numbers: number[]): Promise<void> {
   await once.transaction({ scope: 's', key: `k-${numbers[0]}`, payload: null }, async ({ outbox }) => {
     for (const n of numbers) await outbox.add({ topic: 't', orderingKey: 'account-7', payload: n })
   })
@@ -59,7 +59,7 @@ export async function add(once: Once<pg.PoolClient>, ...numbers: number[]): Prom
 
 /** A relay that is not started, and the payloads that it has published. */
 export async function relayOf(
-  once: Once<pg.PoolClient>,
+  once: LiveOnce<pg.PoolClient>,
 ): Promise<{ relay: Relay; sent: number[]; broker: MemoryBroker }> {
   const broker = memoryBroker()
   broker.queue('q', { topics: ['t'] })

@@ -5,7 +5,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { createLedger, transfer } from '../../../../src/adapters/ledger/index.ts'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../../src/index.ts'
 import { stateReads } from '../../../../tools/console/reads/index.ts'
 import { memoryBroker } from '../../../../tools/memory/broker/index.ts'
 import { pay } from '../../../admin/search/orders.ts'
@@ -16,7 +16,7 @@ let name: string
 let database: Awaited<ReturnType<typeof createDatabase>>
 let root: pg.Pool
 let app: pg.Pool
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 
 /** A pool of `role`, which is let in without a password of its own. */
 function poolOf(role: string): pg.Pool {

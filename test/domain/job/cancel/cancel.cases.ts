@@ -8,10 +8,9 @@ import { identify } from '../../../../src/domain/operation/identity.ts'
 import {
   createOnce,
   type EffectOptions,
-  type FullKind,
   found,
-  type KindOptions,
   type LiveKind,
+  type LiveKindOptions,
   type LiveOnce,
   type LiveOp,
   notApplied,
@@ -92,12 +91,12 @@ export class Shop {
 
   define(
     handler: Handler,
-    options: Omit<KindOptions<unknown, null, unknown>, 'handler'> = {},
+    options: Omit<LiveKindOptions<unknown, null, unknown>, 'handler'> = {},
   ): LiveKind<unknown, null, unknown> {
     return this.once.define(`order-${this.name.key}`, { handler, ...options })
   }
 
-  async work(kind: FullKind<unknown, null, unknown>): Promise<void> {
+  async work(kind: LiveKind<unknown, null, unknown>): Promise<void> {
     const worker = this.once.worker({ kinds: [kind] })
     await worker.start()
     await worker.drain()

@@ -8,7 +8,7 @@ import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
-import type { LiveOp, Op, SchedulerEvent } from '../../../../src/index.ts'
+import type { LiveOp, SchedulerEvent } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
@@ -40,12 +40,12 @@ function acrossProcesses(open: () => Shop): void {
     const [shop, other] = [open(), open()]
     const gate = new Gate()
     let reason: unknown
-    const hang = async ({ signal }: Op<unknown>) => {
+    const hang = async ({ signal }: LiveOp<unknown>) => {
       signal.addEventListener('abort', () => (reason = signal.reason))
       await gate.pass()
     }
     const kind = shop.define(shop.order(hang), { leaseMs: 9_000 })
-    const there = other.once.define(kind.name, { handler: shop.order() })
+    const there = other.once.define<null, unknown>(kind.name, { handler: shop.order() })
     const running = kind.run(shop.job).catch((error: unknown) => error)
     await gate.reached
     expect(await there.cancel(shop.name)).toBe('cancelling')
@@ -134,7 +134,7 @@ test.each(['once.run', 'a route', 'a runner'])(
   async (caller) => {
     const shop = new Shop(memory())
     const gate = new Gate()
-    const handler = (op: LiveOp<unknown>, context: Pick<Op<unknown>, 'signal'> = op) => {
+    const handler = (op: LiveOp<unknown>, context: Pick<LiveOp<unknown>, 'signal'> = op) => {
       op.onRejected('look', () => shop.apply(`aborted: ${context.signal.aborted}`))
       return shop.order(() => (op.fence === 1n ? down() : gate.pass()))(op)
     }

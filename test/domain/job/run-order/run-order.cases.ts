@@ -4,9 +4,9 @@ import type { Store } from '../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
 import {
   type EffectOptions,
-  type FullKind,
   found,
-  type KindOptions,
+  type LiveKind,
+  type LiveKindOptions,
   type LiveOp,
   notApplied,
 } from '../../../../src/index.ts'
@@ -23,7 +23,7 @@ interface Place {
 }
 
 type Handler = (op: LiveOp<unknown>, seats: number, plan: Plan) => unknown
-type Options = Omit<KindOptions<unknown, number, unknown>, 'handler'>
+type Options = Omit<LiveKindOptions<unknown, number, unknown>, 'handler'>
 
 /** The seats of one subscription. Each worker gets a new kind, as after a restart. */
 class Plan {
@@ -32,7 +32,7 @@ class Plan {
   readonly shop: Shop
   readonly store: Store<unknown>
   readonly firstId: string
-  readonly kind: () => FullKind<unknown, number, unknown>
+  readonly kind: () => LiveKind<unknown, number, unknown>
   readonly place: Place
 
   constructor(place: Place, handler: Handler, options: Options = {}, isEncrypted = false) {

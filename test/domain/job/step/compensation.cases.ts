@@ -1,10 +1,10 @@
 /** A rejected operation undoes its steps once, and never goes forward again. The cases hold on every store. */
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { expect, test } from 'vitest'
-import { found, notApplied, type Op, type RunOptions, rejected } from '../../../../src/index.ts'
+import { found, type LiveOp, notApplied, type RunOptions, rejected } from '../../../../src/index.ts'
 import { type Booking, isTaken, SECRET } from './failures.cases.ts'
 
-export type FullOp = Required<Op<unknown>>
+export type FullOp = LiveOp<unknown>
 type Handler = (op: FullOp) => Promise<unknown>
 
 const CRASH = new Error('stands for a crash')

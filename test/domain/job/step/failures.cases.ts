@@ -5,8 +5,8 @@ import type { Store } from '../../../../src/contracts/store/store.ts'
 import {
   createOnce,
   type Delivery,
-  type Once,
-  type Op,
+  type LiveOnce,
+  type LiveOp,
   type RunOptions,
   rejected,
   type Warning,
@@ -31,7 +31,7 @@ export class Booking {
   readonly warnings: Warning[] = []
   /** The calls that were made, and the seat if its step succeeded. */
   readonly done: string[] = []
-  readonly once: Once<unknown>
+  readonly once: LiveOnce<unknown>
   failure: Error | undefined = new Taken(`seat of ${SECRET}`)
 
   constructor(store: Store<unknown>, isEncrypted = false) {
@@ -44,14 +44,14 @@ export class Booking {
     this.failure = undefined
   }
 
-  seat(op: Op<unknown>, type: 'transaction' | 'memo' = 'transaction'): Promise<void> {
+  seat(op: LiveOp<unknown>, type: 'transaction' | 'memo' = 'transaction'): Promise<void> {
     return op[type]('seat', () => {
       if (this.failure !== undefined) throw this.failure
       this.done.push('seat')
     })
   }
 
-  async call(op: Op<unknown>, name: string, delivery: Delivery = 'keyed', then?: () => void): Promise<void> {
+  async call(op: LiveOp<unknown>, name: string, delivery: Delivery = 'keyed', then?: () => void): Promise<void> {
     const call = (_: unknown, { idempotencyKey }: { readonly idempotencyKey: string }) => {
       this.done.push(name)
       then?.()
@@ -60,7 +60,7 @@ export class Booking {
     await op.effect(name, { request: {}, delivery, patienceMs: 0, call })
   }
 
-  async seatAndUnlock(op: Op<unknown>, crashes = false): Promise<void> {
+  async seatAndUnlock(op: LiveOp<unknown>, crashes = false): Promise<void> {
     try {
       await this.seat(op)
     } finally {
@@ -70,7 +70,7 @@ export class Booking {
   }
 
   /** Refunds if the seat fails with an error that `isExpected`. The first refund is followed by a crash. */
-  refunding(isExpected: (error: unknown) => boolean, type?: 'memo'): (op: Op<unknown>) => Promise<string> {
+  refunding(isExpected: (error: unknown) => boolean, type?: 'memo'): (op: LiveOp<unknown>) => Promise<string> {
     return async (op) => {
       try {
         await this.seat(op, type)
@@ -85,7 +85,7 @@ export class Booking {
   }
 
   /** The value of one attempt, or the code or message of its error. */
-  attempt(handler: (op: Op<unknown>) => Promise<unknown>, options?: RunOptions): Promise<unknown> {
+  attempt(handler: (op: LiveOp<unknown>) => Promise<unknown>, options?: RunOptions): Promise<unknown> {
     return this.once.run(this.operation, handler, options).then(
       ({ value }) => value,
       (error: Error & { readonly code?: string }) => error.code ?? error.message,
@@ -127,7 +127,7 @@ export function failureCases(booking: () => Booking): void {
     'a failure that leaves the handler after `finally` is forgotten, with options %j',
     async (options) => {
       const b = booking()
-      const handler = (op: Op<unknown>) => b.seatAndUnlock(op)
+      const handler = (op: LiveOp<unknown>) => b.seatAndUnlock(op)
       expect([await b.attempt(handler, options), await b.attempt(handler, options)]).toEqual(['TAKEN', 'TAKEN'])
       b.free()
       expect(await b.attempt(handler, options)).toBeUndefined()
@@ -142,7 +142,7 @@ export function failureCases(booking: () => Booking): void {
   ])('a %s failure is also forgotten if a crash ended its `finally`', async (_what, failure) => {
     const b = booking()
     b.failure = failure
-    const handler = (op: Op<unknown>) => b.seatAndUnlock(op, op.fence === 1n)
+    const handler = (op: LiveOp<unknown>) => b.seatAndUnlock(op, op.fence === 1n)
     await b.attempt(handler)
     b.free()
     expect(await b.attempt(handler)).toBe(failure.code)
@@ -157,7 +157,7 @@ export function failureCases(booking: () => Booking): void {
     'a forgotten failure does not let its step run after a later %s failure has led to a refund',
     async (_what, failure) => {
       const b = booking()
-      const handler = async (op: Op<unknown>) => {
+      const handler = async (op: LiveOp<unknown>) => {
         try {
           await b.seatAndUnlock(op)
           return 'booked'
@@ -180,7 +180,7 @@ export function failureCases(booking: () => Booking): void {
     'a handler that tests the class of a stored failure is stopped, while its %s refund is in doubt',
     async (delivery) => {
       const b = booking()
-      const handler = (op: Op<unknown>) =>
+      const handler = (op: LiveOp<unknown>) =>
         b.seat(op).catch(async (error: unknown) => {
           if (!(error instanceof Taken)) throw error
           await b.call(op, 'refund', delivery, () => {
@@ -197,7 +197,7 @@ export function failureCases(booking: () => Booking): void {
   test('a retryable error is not stored, and its step is refused while the refund after it has not been reached', async () => {
     const b = booking()
     b.failure = new OnceError('TOO_BUSY', 'slow')
-    const catching = (code: string) => (op: Op<unknown>) =>
+    const catching = (code: string) => (op: LiveOp<unknown>) =>
       b.seatAndUnlock(op).catch(async (error: OnceError) => {
         if (error.code !== code) throw error
         await b.call(op, 'refund')
@@ -224,7 +224,7 @@ export function failureCases(booking: () => Booking): void {
     'a failure beside a parallel step does not stay, with options %j',
     async (options) => {
       const b = booking()
-      const handler = async (op: Op<unknown>) => (await Promise.all([b.seat(op), b.call(op, 'mail')])).length
+      const handler = async (op: LiveOp<unknown>) => (await Promise.all([b.seat(op), b.call(op, 'mail')])).length
       expect(await b.attempt(handler, options)).toBe('TAKEN')
       b.free()
       expect([await b.attempt(handler, options), b.done]).toEqual([2, ['mail', 'seat']])
@@ -235,7 +235,7 @@ export function failureCases(booking: () => Booking): void {
     const b = booking()
     b.free()
     await b.attempt((op) => b.seat(op).then(() => Promise.reject(CRASH)))
-    const renamed = (op: Op<unknown>) => op.transaction('place', () => {}).catch(() => b.call(op, 'refund'))
+    const renamed = (op: LiveOp<unknown>) => op.transaction('place', () => {}).catch(() => b.call(op, 'refund'))
     expect([await b.attempt(renamed), b.done]).toEqual(['STEP_CHANGED', ['seat']])
   })
 

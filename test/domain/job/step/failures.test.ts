@@ -2,7 +2,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import type { Op } from '../../../../src/index.ts'
+import type { LiveOp } from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { columnsWith } from '../../../support/dump.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
@@ -65,7 +65,7 @@ test('a job that finishes an operation gets its stored failure', async () => {
 
 test('a stored failure that parks its operation shows its message in no warning and no history', async () => {
   const b = new Booking(inMemory())
-  const handler = (op: Op<unknown>) => b.seatAndUnlock(op, op.fence === 1n)
+  const handler = (op: LiveOp<unknown>) => b.seatAndUnlock(op, op.fence === 1n)
   await b.attempt(handler, { failuresMax: 2 })
   expect(await b.attempt(handler, { failuresMax: 2 })).toBe('TAKEN')
   const { scope, key } = b.operation

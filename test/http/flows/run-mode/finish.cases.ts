@@ -1,7 +1,7 @@
 /** A job finishes the request of a route. test/http/flows/finish-by-job.test.ts has the cases that do not depend on the framework. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { Op } from '../../../../src/index.ts'
+import type { LiveOp } from '../../../../src/index.ts'
 import type { Adapter } from '../../../support/http/adapter.ts'
 import type { World } from '../scenarios/stage.ts'
 import { ORDER, type RunScenario, staged } from './stage.ts'
@@ -11,7 +11,7 @@ export const finishScenarios: readonly RunScenario[] = [
     name: 'I3: the job of a route finishes a failed request with its body, and a late retry gets the response',
     async run<Tx>(adapter: Adapter, world: World<Tx>) {
       const name = `order-${randomUUID()}`
-      const book = (op: Op<Tx>) => op.transaction('book', ({ tx }) => world.write(tx, name))
+      const book = (op: LiveOp<Tx>) => op.transaction('book', ({ tx }) => world.write(tx, name))
       const job = world.once.define(name, { handler: (op, order: unknown) => book(op).then(() => order) })
       const worker = world.once.worker({ kinds: [job] })
       await staged(

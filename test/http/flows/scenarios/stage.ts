@@ -1,14 +1,14 @@
 /** The set-up that scenarios of guarded routes share: a server, its handler, and checks of answers. */
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import type { Once } from '../../../../src/index.ts'
+import type { LiveOnce } from '../../../../src/index.ts'
 import { eventually } from '../../../support/eventually.ts'
 import type { Adapter, Call, Reply, Route, ScenarioOptions, ScenarioStatus } from '../../../support/http/adapter.ts'
 import { type Answered, type Sent, send } from '../../../support/http/client.ts'
 
 /** A store, and the application's own writes on it. */
 export interface World<Tx> {
-  readonly once: Once<Tx>
+  readonly once: LiveOnce<Tx>
   write(tx: Tx, name: string): Promise<void>
   count(name: string): Promise<number>
   /** Moves every stored instant into the past. */

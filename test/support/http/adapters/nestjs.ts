@@ -14,7 +14,7 @@ import {
   operationStatus,
 } from '../../../../src/adapters/frameworks/nestjs/index.ts'
 import { groupedHeaders } from '../../../../src/http/response/response.ts'
-import type { Once } from '../../../../src/index.ts'
+import type { LiveOnce } from '../../../../src/index.ts'
 import { type Adapter, isUnguarded, optionsFor, type Route, type ScenarioStatus } from '../adapter.ts'
 import { streamOf } from './node.ts'
 
@@ -57,7 +57,7 @@ const adapterOn = (name: string, create: () => ExpressAdapter | FastifyAdapter):
   },
 })
 
-function controllerOf<Tx>(once: Once<Tx>, routes: readonly Route<Tx>[], status: ScenarioStatus) {
+function controllerOf<Tx>(once: LiveOnce<Tx>, routes: readonly Route<Tx>[], status: ScenarioStatus) {
   const controller = class {}
   const verbs = { GET: Get, POST: Post, PUT: Put }
   const add = (name: string, verb: MethodDecorator, value: (request: NestRequest, response: Answering) => unknown) => {

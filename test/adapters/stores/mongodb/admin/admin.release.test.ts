@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import type { Store } from '../../../../../src/contracts/store/store.ts'
 import { identify } from '../../../../../src/domain/operation/identity.ts'
-import { createOnce, found, type Once } from '../../../../../src/index.ts'
+import { createOnce, found, type LiveOnce } from '../../../../../src/index.ts'
 import { deliveryOf, markOf, quarantineOf, waitingOf } from '../../../../../tools/conformance/store/inbox-setup.ts'
 import { ANN, unknownOrder } from '../../../../admin/orders.ts'
 import { mongoCellsWith } from '../../../../support/dump.ts'
@@ -17,7 +17,7 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   let database: TestDatabase
   let db: Db
   let store: Store<unknown>
-  let once: Once<unknown>
+  let once: LiveOnce<unknown>
   const own = (name: string) => db.collection<{ _id: string }>(`effectively_once.${name}`)
   const named = (scope: string | string[], key = 'k') => ({ scope, key, payload: null })
   beforeAll(async () => {

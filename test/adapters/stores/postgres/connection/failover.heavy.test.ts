@@ -2,7 +2,7 @@
 import pg from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../../../src/index.ts'
 import { memoryBroker } from '../../../../../tools/memory/broker/index.ts'
 import { migratedDatabase } from '../../../../support/database.ts'
 import { eventually } from '../../../../support/eventually.ts'
@@ -38,7 +38,7 @@ async function setUp(config: pg.PoolConfig = {}) {
   return { admin, pool, once, seen, demote, place }
 }
 
-type Entry = (once: Once<pg.PoolClient>, pool: pg.Pool) => Promise<unknown>
+type Entry = (once: LiveOnce<pg.PoolClient>, pool: pg.Pool) => Promise<unknown>
 const ENTRIES: Record<string, Entry> = {
   transaction: (once) => once.transaction(operation('a'), async ({ tx }) => void (await tx.query(INSERT, ['a']))),
   'transaction without values': (once) =>
@@ -153,7 +153,7 @@ test('an owner takes no steps from a former primary, so a call is not made twice
     calls += 1
     throw Object.assign(new Error('socket hang up'), { code: 'ECONNRESET' })
   }
-  const send = (through: Once<pg.PoolClient>) =>
+  const send = (through: LiveOnce<pg.PoolClient>) =>
     through.run(operation('a'), (op) => op.effect('sms', { delivery: 'at-most-once', request: null, call }))
   // The former primary has the tables as they were before the call.
   const former = await setUp({ options: '-c default_transaction_read_only=on' })

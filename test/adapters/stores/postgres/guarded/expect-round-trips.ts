@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import { expect } from 'vitest'
 import { idempotency } from '../../../../../src/adapters/frameworks/fetch/index.ts'
-import type { Once } from '../../../../../src/index.ts'
+import type { LiveOnce } from '../../../../../src/index.ts'
 import type { CountingProxy } from '../../../../support/round-trip-proxy.ts'
 
 interface Queries {
@@ -10,7 +10,11 @@ interface Queries {
   rows(query: string): PromiseLike<readonly unknown[]>
 }
 
-export async function expectFewRoundTrips<Tx>(once: Once<Tx>, proxy: CountingProxy, queries: Queries): Promise<void> {
+export async function expectFewRoundTrips<Tx>(
+  once: LiveOnce<Tx>,
+  proxy: CountingProxy,
+  queries: Queries,
+): Promise<void> {
   const kind = once.define('pay', { handler() {} })
   const insert = async () => void (await queries.insert(randomUUID()))
   // A due job is announced after the response, and the proxy would count that for the next request.

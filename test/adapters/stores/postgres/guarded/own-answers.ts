@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import Cursor from 'pg-cursor'
 import { expect } from 'vitest'
-import type { Once } from '../../../../../src/index.ts'
+import type { LiveOnce } from '../../../../../src/index.ts'
 
 type Form = (client: pg.PoolClient, n: number) => Promise<unknown>
 
@@ -42,7 +42,7 @@ const FORMS: readonly Form[] = [
 ]
 
 /** Sends each form after each other one. The writes in between must all commit. */
-export async function expectOwnAnswers<Tx>(once: Once<Tx>, pool: pg.Pool): Promise<void> {
+export async function expectOwnAnswers<Tx>(once: LiveOnce<Tx>, pool: pg.Pool): Promise<void> {
   await pool.query('create table pairs (n int)')
   let n = 0
   for (const first of FORMS) {

@@ -8,7 +8,7 @@ import Cursor from 'pg-cursor'
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../../../../src/adapters/frameworks/express/index.ts'
 import { guardedPool, outside, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../../../src/index.ts'
 import { migratedDatabase } from '../../../../support/database.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { listen } from '../../../../support/http/adapters/node.ts'
@@ -36,7 +36,7 @@ const written = async (): Promise<string[]> =>
 
 describe.each([{ max: 1 }, { max: 4, pipeline: true }])('a guarded pool with %o', (options) => {
   let pool: pg.Pool
-  let once: Once<pg.PoolClient>
+  let once: LiveOnce<pg.PoolClient>
   beforeAll(() => {
     pool = guardedPool(new pg.Pool({ connectionString: database.url, ...options }))
     once = createOnce({ store: postgres(pool, { acquireTimeoutMs: 2_000 }) })

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once } from '../../../../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../../../../src/index.ts'
 import { memoryBroker } from '../../../../../tools/memory/broker/index.ts'
 import { migratedDatabase } from '../../../../support/database.ts'
 import { eventually } from '../../../../support/eventually.ts'
@@ -11,7 +11,7 @@ import { QUICK } from '../../../../support/scenes/inbox.ts'
 
 let database: Awaited<ReturnType<typeof migratedDatabase>>
 let pool: pg.Pool
-let once: Once<pg.PoolClient>
+let once: LiveOnce<pg.PoolClient>
 beforeAll(async () => {
   database = await migratedDatabase()
   pool = guardedPool(new pg.Pool({ connectionString: database.url }))

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeEach } from 'vitest'
 import { guardedPool, postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
-import { createOnce, type Once, type TransactionOptions } from '../../../../../src/index.ts'
+import { createOnce, type LiveOnce, type TransactionOptions } from '../../../../../src/index.ts'
 import { migratedDatabase } from '../../../../support/database.ts'
 
 const database = await migratedDatabase()
@@ -11,7 +11,7 @@ export const url: string = database.url
 /** Sees committed rows only. */
 export const observer: pg.Pool = new pg.Pool({ connectionString: url, max: 2 })
 export const pool: pg.Pool = guardedPool(new pg.Pool({ connectionString: url, max: 5 }))
-export const once: Once<pg.PoolClient> = createOnce({ store: postgres(pool, { acquireTimeoutMs: 60_000 }) })
+export const once: LiveOnce<pg.PoolClient> = createOnce({ store: postgres(pool, { acquireTimeoutMs: 60_000 }) })
 export const failed: Error = new Error('the work failed')
 
 await observer.query(`

@@ -1,41 +1,60 @@
 /**
- * Once: the one object that an application uses. New members go into ./live-interface.ts, and ./create-once.ts implements both.
+ * Once: the one object that an application uses. ./create-once.ts implements it.
  *
  * @module
  */
 
-import type { OnceAdmin } from '../admin/admin-type.ts'
+import type { LiveAdmin } from '../admin/admin-type.ts'
 import type { MigrateOptions, MigrationReport } from '../contracts/store/migration.ts'
 import type { UserStatement } from '../contracts/store/operation/operation-store.ts'
 import type { LibraryTransaction } from '../contracts/store/transaction/orm-transaction-types.ts'
 import type { RefusedEffect } from '../domain/effect/refused-error.ts'
-import type { Inbox, InboxOptions } from '../domain/inbox/hosted/options.ts'
-import type { Consumer, ConsumerOptions } from '../domain/inbox/options.ts'
-import type { FullKind, LiveKindOptions } from '../domain/job/kind.ts'
+import type { Inbox, LiveInboxOptions } from '../domain/inbox/hosted/options.ts'
+import type { Consumer, LiveConsumerOptions } from '../domain/inbox/options.ts'
+import type { BatchKindOptions, KeyedKind, LiveKind, LiveKindOptions } from '../domain/job/kind.ts'
 import type { RunOptions, StopOptions } from '../domain/job/options.ts'
-import type { Op } from '../domain/job/step/op.ts'
-import type { WorkerOptions } from '../domain/job/worker/options.ts'
+import type { LiveRefundKind, Payment, RefundOptions } from '../domain/job/refund-kind.ts'
+import type { LiveOp } from '../domain/job/step/op.ts'
+import type { WorkerOptions, WorkOptions } from '../domain/job/worker/options.ts'
 import type { Worker } from '../domain/job/worker/worker.ts'
 import type { CloseOptions } from '../domain/lifecycle/close-and-health.ts'
 import type { OnceHealth } from '../domain/lifecycle/health.ts'
-import type { Listener, Listeners, ListenOptions } from '../domain/listener/options.ts'
+import type { TimedWorkOptions } from '../domain/lifecycle/timed-options.ts'
+import type { Working } from '../domain/lifecycle/work.ts'
+import type { WorkLeft } from '../domain/lifecycle/work-left.ts'
+import type { Listeners, ListenOptions, LiveListener } from '../domain/listener/options.ts'
 import type { InTransaction } from '../domain/operation/in-callers-transaction.ts'
 import type { Operation, Outcome, RejectionOf } from '../domain/operation/operation.ts'
 import type { StatementOptions, TransactionOptions } from '../domain/operation/options.ts'
 import type { Rejected } from '../domain/operation/rejected.ts'
 import type { Storable } from '../domain/operation/storable-types.ts'
-import type { Checkpoint, Chunk, ChunkContext, ChunkOptions, StreamReference } from '../domain/progress/chunk.ts'
+import type { Checkpoint, Chunk, ChunkOptions, LiveChunkContext, StreamReference } from '../domain/progress/chunk.ts'
 import type { RelayOptions } from '../domain/relay/options.ts'
 import type { Relay } from '../domain/relay/relay.ts'
 import type { Scheduler, SchedulerOptions } from '../domain/schedule/index.ts'
-import type { WorkContext } from '../domain/transaction/context.ts'
+import type { LiveWorkContext } from '../domain/transaction/context.ts'
 import type { OnceEvent } from '../shared/events/event.ts'
+import type { InputOf, StandardSchema } from '../shared/standard-schema.ts'
 import type { DeprecatedMembers } from './deprecated-members.ts'
 
-/** The members that `LiveOnce` had in 0.3.0. Adapters take this type. */
-export interface Once<Tx> extends DeprecatedMembers {
+/** Only a kind with `key` takes a short reference in `cancel` and `signal`. */
+type KindWith<Key, Tx, Payload, Result> = [Key] extends [object]
+  ? KeyedKind<Tx, Payload, Result>
+  : LiveKind<Tx, Payload, Result>
+
+type EarlierPayload<Schema, Payload> = Schema extends undefined ? Payload : never
+
+/**
+ * The object from `createOnce`. Later releases add members, so type a test double with `Pick`.
+ *
+ * - Writes to your database: `transaction`, `statement`, `in`, `chunk`, `checkpoint`.
+ * - Calls to other services, and jobs: `run`, `define`, `defineRefund`, `work`, `worker`, `schedule`, `stop`.
+ * - Messages: `listen`, `relay`, `consumer`, `wake`.
+ * - Setup and operations: `migrate`, `check`, `health`, `close`, `subscribe`, `admin`.
+ */
+export interface LiveOnce<Tx> extends DeprecatedMembers {
   /** Functions for operators: list and repair stuck work, and delete expired data. */
-  readonly admin: OnceAdmin
+  readonly admin: LiveAdmin
   /**
    * Runs `work` in a database transaction and stores its outcome in the same transaction. Later calls with the same
    * scope, key and payload return that outcome without running `work`.
@@ -61,7 +80,7 @@ export interface Once<Tx> extends DeprecatedMembers {
    */
   transaction<W>(
     operation: Operation,
-    work: (context: Required<WorkContext<Tx>>) => Storable<W>,
+    work: (context: LiveWorkContext<Tx>) => Storable<W>,
     options?: TransactionOptions,
   ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RejectionOf<W>>>
   /**
@@ -96,7 +115,7 @@ export interface Once<Tx> extends DeprecatedMembers {
    */
   run<W>(
     operation: Operation,
-    handler: (op: Required<Op<Tx>>) => Storable<W>,
+    handler: (op: LiveOp<Tx>) => Storable<W>,
     options?: RunOptions,
   ): Promise<Outcome<Exclude<Awaited<W>, Rejected<unknown>>, RefusedEffect | RejectionOf<W>>>
   /**
@@ -105,11 +124,47 @@ export interface Once<Tx> extends DeprecatedMembers {
    *
    * @throws {TypeError} An invalid name, or an option out of range.
    */
-  // A union with `LiveOnce` is callable only if both have the same type parameters.
-  define<Payload, Result, _Schema = undefined, _Key = unknown>(
+  define<Payload, Result, Schema = undefined, Key = unknown>(
     name: string,
-    options: LiveKindOptions<Tx, Payload, Storable<Result>, Required<Op<Tx>>>,
-  ): FullKind<Tx, Payload, Awaited<Result>>
+    options: (
+      | LiveKindOptions<Tx, Payload, Storable<Result>, EarlierPayload<Schema, Payload>, InputOf<Schema, Payload>>
+      | BatchKindOptions<Tx, Payload, Result, EarlierPayload<Schema, Payload>, InputOf<Schema, Payload>>
+    ) & {
+      readonly schema?: (Schema & StandardSchema<unknown, Payload>) | undefined
+      readonly key?: Key
+    },
+  ): KindWith<Key, Tx, InputOf<Schema, Payload>, Awaited<Result>>
+  /**
+   * Defines a kind that gives payments back, for `undo` and `whenUnused`. Each payment has one job, whose payload is `{ id }`.
+   * If the provider refuses the refund, the job is parked.
+   *
+   * @throws {TypeError} A wrong option.
+   */
+  defineRefund<Result, PerTenant extends boolean = false, Tenant = string>(
+    name: string,
+    options: RefundOptions<Tx, Payment<PerTenant, Tenant>, Storable<Result>> & {
+      readonly perTenant?: PerTenant | undefined
+    },
+  ): LiveRefundKind<Tx, Payment<PerTenant, Tenant>, Awaited<Result>>
+  /**
+   * For a host without a long-lived process: does the jobs, schedules, events and the purge that are due within `forMs`, then stops
+   * and returns what is left. It returns early if nothing more becomes due in time. Inside a guarded transaction it begins after the
+   * commit, so do not await it there. Calls may overlap.
+   *
+   * @throws {OnceError} SCHEMA_MISSING; STORE_UNAVAILABLE if the database does not answer at the end.
+   * @example
+   * const left = await once.work({ forMs: 50_000 })
+   */
+  work(options: TimedWorkOptions<Tx>): Promise<WorkLeft>
+  /**
+   * Runs the jobs of every kind, all schedules, and the retries of failed webhook events, also those that are defined later.
+   * It leaves out a kind while a worker or listener of this `once` runs it. A second call returns the same object.
+   *
+   * @throws {OnceError} Errors that waiting cannot solve, such as SCHEMA_MISSING. Then nothing runs, and you can call it again.
+   * @example
+   * await once.work({ concurrency: 20 })
+   */
+  work(options?: WorkOptions): Promise<Working>
   /** A worker that starts and continues jobs of these kinds until it is stopped. */
   worker(options: WorkerOptions<Tx>): Worker
   /**
@@ -131,7 +186,7 @@ export interface Once<Tx> extends DeprecatedMembers {
    */
   chunk<Position>(
     options: ChunkOptions,
-    work: (context: Required<ChunkContext<Tx, Position>>) => Promise<Position | undefined> | Position | undefined,
+    work: (context: LiveChunkContext<Tx, Position>) => Promise<Position | undefined> | Position | undefined,
   ): Promise<Chunk<Position>>
   /** Returns the position of a stream. */
   checkpoint<Position>(stream: StreamReference): Promise<Checkpoint<Position>>
@@ -170,7 +225,7 @@ export interface Once<Tx> extends DeprecatedMembers {
    * @throws {TypeError} An unknown option, or a value out of range.
    * @throws {OnceError} HORIZON_TOO_SHORT if messages can be delivered again after the consumer has forgotten them.
    */
-  consumer(options: ConsumerOptions<Tx>): Required<Consumer>
+  consumer<Body = unknown>(options: LiveConsumerOptions<Tx, Body>): Required<Consumer>
   /**
    * A consumer without a loop, for a host that delivers the messages: a function, a framework or your own loop. It shares
    * marks and quarantine with a consumer of the same name.
@@ -178,7 +233,7 @@ export interface Once<Tx> extends DeprecatedMembers {
    * @throws {TypeError} An unknown option, or a value out of range.
    * @throws {OnceError} HORIZON_TOO_SHORT if messages can be delivered again after the inbox has forgotten them.
    */
-  inbox(options: InboxOptions<Tx>): Inbox
+  inbox<Body = unknown>(options: LiveInboxOptions<Tx, Body>): Inbox
   /**
    * Delivers the messages of the outbox to these listeners, without a broker. Call it in every process: each listener
    * still gets a message once. Keep the names, because subscriptions and waiting messages are stored under them.
@@ -187,7 +242,10 @@ export interface Once<Tx> extends DeprecatedMembers {
    * @throws {TypeError} An invalid listener or option, or a relay already publishes this outbox and `broker` is missing.
    * @throws {OnceError} SCHEMA_MISSING, STORE_UNAVAILABLE.
    */
-  listen(listeners: Readonly<Record<string, Listener<Tx>>>, options?: ListenOptions): Promise<Listeners>
+  listen<Bodies extends Record<string, unknown>>(
+    listeners: { readonly [Name in keyof Bodies]: LiveListener<Tx, Bodies[Name]> },
+    options?: ListenOptions,
+  ): Promise<Listeners>
   /**
    * Makes relays look for messages now. Useful after you committed a transaction of your own; without it they find
    * the messages at their next poll.

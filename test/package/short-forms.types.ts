@@ -1,6 +1,7 @@
-/** The types of `key`, `whenUnused` and `undo`. Compiled by `npm run check -- grown`, never run. */
-import type { LiveKind, LiveOnce, LiveOp } from 'effectively-once'
+/** The types of `key`, `whenUnused` and `undo`. Compiled by `npm run check -- types`, never run. */
+
 import { z } from 'zod'
+import type { LiveOnce, LiveOp } from '../../src/index.ts'
 
 declare const once: LiveOnce<unknown>
 declare const op: LiveOp<unknown>
@@ -12,7 +13,7 @@ const partial = once.define('partial', { key: ({ id }: { id: string; cents: numb
 const plain = once.define('plain', { handler })
 const keyed = { request: 1, delivery: 'keyed', undo: refund } as const
 
-export const undoDemandsAnId = [
+export const undoDemandsAnId: unknown = [
   op.effect('a', { ...keyed, call: async () => ({ id: 'A', fee: 1 }) }).then(({ fee }) => fee),
   op.effect('a', { ...keyed, call: () => ({ psp: 'A' }), keep: ({ psp }) => ({ id: psp }) }),
   // @ts-expect-error The result has no id.
@@ -24,7 +25,7 @@ export const undoDemandsAnId = [
   op.transaction('a', async () => 1, { undo: (_context, count) => count satisfies number }),
 ]
 
-export const aRefundTakesOnlyItsPayment = [
+export const aRefundTakesOnlyItsPayment: unknown = [
   refund.add({ id: 'A' }),
   ofTenants.add({ id: 'A', tenant: 'acme' }),
   // @ts-expect-error The tenant is missing.
@@ -35,15 +36,10 @@ export const aRefundTakesOnlyItsPayment = [
   once.defineRefund('a', { key: () => 1, handler }),
 ]
 
-export const keyGetsTheInput = once
+export const keyGetsTheInput: unknown = once
   .define('a', {
     schema: z.object({ at: z.string().transform((text) => new Date(text)) }),
     key: ({ at }) => at satisfies string,
     handler: (_op, { at }) => at.getTime(),
   })
   .cancel('2027-01-01')
-
-export const releasedDoubles: Pick<LiveKind<unknown, null, null>, 'cancel'> & Pick<typeof plain, 'signal'> = {
-  cancel: async ({ key }) => (key ? 'cancelled' : 'notFound'),
-  signal: async ({ key }) => (key ? 'early' : 'notFound'),
-}
