@@ -14,10 +14,12 @@ const filesOf = (root: string, end: string): string[] =>
     .map((name) => join('src', name))
     .sort()
 
-/** The statements of each `.sql` file, by its path from `root`. */
+/** The statements of each `.sql` file that holds no functions, by its path from `root`. */
 export function sqlFiles(root = '.'): Map<string, readonly Statement[]> {
   return new Map(
-    filesOf(root, '.sql').map((path) => [path, statementsOf(path, readFileSync(join(root, path), 'utf8'))]),
+    filesOf(root, '.sql')
+      .filter((path) => !path.endsWith('.functions.sql'))
+      .map((path) => [path, statementsOf(path, readFileSync(join(root, path), 'utf8'))]),
   )
 }
 

@@ -41,7 +41,7 @@ const steps: readonly Step[] = [
       'tsx scripts/check/folders.ts && depcruise src tools console scripts/soak --config .dependency-cruiser.mjs --output-type err',
   },
   { name: 'sql', command: 'tsx scripts/check/sql.ts' },
-  { name: 'schema', command: 'tsx scripts/schema/main.ts --check' },
+  { name: 'schema', command: 'tsx scripts/schema/revision.ts --check && tsx scripts/schema/main.ts --check' },
   { name: 'links', command: 'tsx scripts/check/links.ts' },
   { name: 'errors', command: 'tsx scripts/docs/check-errors.ts' },
   { name: 'options', command: 'tsx scripts/docs/check-options.ts' },

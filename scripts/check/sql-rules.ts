@@ -7,7 +7,7 @@
  *   - `schema` or `#schema`, by convention the name that went through `quoted()` of src/shared/identifier.ts,
  *   - calls of `quoted()`.
  * Everything else is bound as a parameter. Where that is impossible the line above says why: `// sql-built: reason`.
- * In sql/, every file has its header and every object it makes is in `:schema`.
+ * In sql/, every file has its header, every object it makes is in `:schema`, and no new file defines a function.
  */
 import ts from 'typescript'
 import { parseMigration } from '../../src/contracts/store/rules/migration-plan.ts'
@@ -32,6 +32,9 @@ const SAFE_CALLS = new Set(['quoted'])
 const WAIVER = /\/\/ sql-built: \S/
 const SAFE_METHODS = new Set(['replace', 'replaceAll'])
 const DEPTH_MAX = 24
+/** The last migration of 0.6.0. */
+const LAST_WITH_FUNCTIONS = 58
+const DEFINES_FUNCTION = /\b(create(\s+or\s+replace)?|alter)\s+(function|procedure|routine)\b/i
 
 /** Text, or an expression put between text. */
 type Piece = string | ts.Expression
@@ -74,6 +77,8 @@ export function migrationProblems(name: string, text: string): string[] {
   for (const [, object = ''] of text.replaceAll(/--[^\n]*/g, '').matchAll(made)) {
     if (!object.startsWith(':schema.')) problems.push(`${name}: ${object} is not made in :schema`)
   }
+  if (Number.parseInt(name, 10) > LAST_WITH_FUNCTIONS && DEFINES_FUNCTION.test(text.replaceAll(/--[^\n]*/g, '')))
+    problems.push(`${name}: a function is defined in a file NAME.functions.sql, not in a migration`)
   return problems
 }
 

@@ -25,7 +25,7 @@ export const cancelMutants: readonly Mutant[] = [
       'a parked job is refunded although its handler still throws',
     ],
   }),
-  ...inFile('sql/postgres/0037_refused_jobs.sql', {
+  ...inFile('src/adapters/stores/postgres/job/queue.functions.sql', {
     'cancel-ends-job-with-steps': [
       'and not exists (select from :schema.step where operation_id = p_id) then',
       'then',

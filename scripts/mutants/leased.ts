@@ -132,7 +132,7 @@ export const leasedMutants: readonly Mutant[] = [
       'B90: no attempt is started with a key that is older than the provider keeps it',
     ],
   }),
-  ...inFile('sql/postgres/0005_job.sql', {
+  ...inFile('src/adapters/stores/postgres/job/leases.functions.sql', {
     'group-completes-without-fence': [
       'o.token = u.token and o.fence = coalesce(u.fence, p_fence[1])\n',
       'o.token = u.token\n',
@@ -145,6 +145,8 @@ export const leasedMutants: readonly Mutant[] = [
       SUITE,
       on(STALE),
     ],
+  }),
+  ...inFile('src/adapters/stores/postgres/job/steps.functions.sql', {
     'step-begins-without-lease': [
       "      and lease_until > pg_catalog.clock_timestamp();\n  if not found then\n    raise exception 'lease lost' using errcode = 'EO008';\n  end if;\n  return v_xid;",
       "      ;\n  if not found then\n    raise exception 'lease lost' using errcode = 'EO008';\n  end if;\n  return v_xid;",
@@ -158,13 +160,11 @@ export const leasedMutants: readonly Mutant[] = [
       on('SC7, I5: a step that began in time and ends after its lease is rolled back'),
     ],
     'step-without-transaction-id': [
-      '  if p_xid is not null and pg_catalog.pg_current_xact_id_if_assigned() is distinct from p_xid::xid8 then\n    raise',
-      '  if false then\n    raise',
+      "is distinct from p_xid::xid8 then\n    raise exception 'transaction ended' using errcode = 'EO004';\n  end if;\n  perform",
+      'is null and false then\n  end if;\n  perform',
       'test/adapters/stores/postgres/job/jobs.test.ts',
       'B110: a step whose work gets commit past tx is not stored',
     ],
-  }),
-  ...inFile('sql/postgres/0043_call_hashes.sql', {
     'group-of-steps-without-fence': [
       'from given u join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence',
       'from given u join :schema.operation o on o.id = u.id and o.token = u.token',
@@ -172,7 +172,7 @@ export const leasedMutants: readonly Mutant[] = [
       'pipelined pool of many steps that are written at once, those with another fence are fenced',
     ],
   }),
-  ...inFile('sql/postgres/0057_job_family.sql', {
+  ...inFile('src/adapters/stores/postgres/job/inserts.functions.sql', {
     'uncommitted-job-is-told': [
       "  if not pg_catalog.pg_try_advisory_xact_lock(p_key_lock) then\n    return 'busy';\n  end if;\n  if ",
       '  if ',

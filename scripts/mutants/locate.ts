@@ -26,9 +26,9 @@ export function readSources(root: string): Sources {
 
 /**
  * The first search that finds the text decides: letter by letter in the mutant's file, in any layout there, and in any
- * layout in all of `src` and `tools`. Migrations are left out of the last one: they never move, and later ones repeat their text.
+ * layout in all of `src` and `tools`. Migrations are left out of the last one: they never move, and hold former bodies of functions.
  *
- * @throws if that search finds the text twice, no search finds it, or a later migration replaces its function.
+ * @throws if that search finds the text twice, no search finds it, or it is in such a former body.
  */
 export function brokenFile(
   { file, find, replace }: Pick<Mutant, 'file' | 'find' | 'replace'>,
@@ -49,24 +49,16 @@ export function brokenFile(
       throw new Error(
         `stale: its text is ${places.length} times in ${[...new Set(places.map(({ path }) => path))].join(', ')}`,
       )
-    const later = laterDefinition(only.path, only.text.search(pattern), sources)
-    if (later !== undefined) throw new Error(`stale: ${later} replaces its function`)
+    if (only.path.startsWith('sql') && isInFunction(only.text, only.text.search(pattern)))
+      throw new Error('stale: a source file replaces its function')
     return { file: only.path, text: only.text.replace(pattern, () => replace) }
   }
   throw new Error(`stale: its text is neither in ${file} nor elsewhere`)
 }
 
-/** The last migration that defines the function at this place again, also with other arguments: the package calls only that one. */
-function laterDefinition(file: string, at: number, sources: Sources): string | undefined {
-  const definitions = (sources.get(file) ?? '').matchAll(/create (?:or replace )?function (\S+?)\(.*?(\$\w*\$).*?\2/gs)
-  const name = [...definitions].find(({ index, 0: whole }) => index <= at && at < index + whole.length)?.[1]
-  if (name === undefined) return undefined
-  const defines = (text: string) => ['create', 'replace'].some((verb) => text.includes(`${verb} function ${name}(`))
-  const again = [...sources].filter(([path, text]) => path > file && defines(text))
-  return again
-    .map(([path]) => path)
-    .sort()
-    .at(-1)
+function isInFunction(text: string, at: number): boolean {
+  const definitions = text.matchAll(/create (?:or replace )?function .*?(\$\w*\$).*?\1/gs)
+  return [...definitions].some(({ index, 0: whole }) => index <= at && at < index + whole.length)
 }
 
 /** Matches the same words and signs with any white space, and with or without a comma before a closing bracket. */

@@ -6,7 +6,7 @@ const RACES = 'test/admin/undo-races.test.ts'
 const UNTIL_READ = 'I1, I16: a resolved operation can be undone until a caller gets its outcome'
 
 export const repairMutants: readonly Mutant[] = [
-  ...inFile('sql/postgres/0043_call_hashes.sql', {
+  ...inFile('src/adapters/stores/postgres/admin/repair/undo.functions.sql', {
     'undo-after-read': [
       "elsif v_job.state in ('succeeded', 'rejected') then",
       'elsif false then',
@@ -33,6 +33,8 @@ export const repairMutants: readonly Mutant[] = [
       RACES,
       'I1: an earlier release sees a provisional outcome as parked',
     ],
+  }),
+  ...inFile('src/adapters/stores/postgres/admin/repair/repair.functions.sql', {
     'resolve-despite-open-call': [
       'elsif not p_despite_calls and',
       'elsif false and',

@@ -21,6 +21,9 @@ export interface Table {
 }
 
 export interface Routine extends Definition {
+  /** `name/number of arguments` */
+  readonly form: string
+  readonly hasSource: boolean
   readonly body: string
 }
 
@@ -66,9 +69,11 @@ select relname as name, relpersistence = 'u' as "isUnlogged", reloptions as opti
   ) as triggers
 from pg_class t where relnamespace = $1::regnamespace and relkind = 'r' order by name`
 
+/** The functions of the source files are those that were written in one transaction with the revision. */
 const FUNCTIONS = `
-select proname as name, pg_get_functiondef(oid) as sql, prosrc as body
-from pg_proc where pronamespace = $1::regnamespace order by name, pronargs, oid`
+select proname as name, proname || '/' || pronargs as form, pg_get_functiondef(oid) as sql, prosrc as body,
+  exists (select from pg_proc where proname = 'functions_revision' and xmin = routine.xmin) as "hasSource"
+from pg_proc routine where pronamespace = $1::regnamespace order by name, pronargs, oid`
 
 /** The sequence of an identity column belongs to its table. */
 const OBJECTS = `
@@ -86,4 +91,17 @@ export async function readCatalog(pool: pg.Pool): Promise<Catalog> {
     if (!known.has(name)) throw new Error(`scripts/schema/catalog.ts cannot read the ${type} ${identity} yet`)
   }
   return { types, tables, functions: await rowsOf<Routine>(FUNCTIONS) }
+}
+
+/**
+ * `migrate` installs bodies unchecked. Now that all functions exist, PostgreSQL can check each.
+ *
+ * @throws If a body has a wrong syntax, or a body of `language sql` names something that does not exist.
+ */
+export async function compileFunctions(pool: pg.Pool, { functions }: Catalog): Promise<void> {
+  for (const { form, sql } of functions) {
+    await pool.query(sql).catch((cause: Error) => {
+      throw new Error(`the function ${form} is broken: ${cause.message}`, { cause })
+    })
+  }
 }

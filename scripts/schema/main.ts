@@ -1,19 +1,28 @@
-/** `npm run schema`: migrates a private PostgreSQL, and writes its schema into schema/. With `--check` a difference is an error. */
+/**
+ * `npm run schema`: migrates a private PostgreSQL, checks its functions, and writes its tables into schema/. With `--check` a
+ * difference is an error.
+ */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import pg from 'pg'
-import { INDEXES, MIGRATIONS } from '../../src/adapters/stores/postgres/schema/migration-files.ts'
+import { migrate } from '../../src/adapters/stores/postgres/schema/migrate.ts'
+import { FUNCTIONS, INDEXES, MIGRATIONS } from '../../src/adapters/stores/postgres/schema/migration-files.ts'
 import { startPostgres } from '../../tools/services/postgres.ts'
-import { uncalledFunctions } from './callers.ts'
-import { type Catalog, readCatalog, SCHEMA } from './catalog.ts'
+import { functionProblems } from './callers.ts'
+import { type Catalog, compileFunctions, readCatalog, SCHEMA } from './catalog.ts'
 import { commentsOf } from './comments.ts'
 import { filesOf } from './files.ts'
 import { withPresentPaths } from './moved-files.ts'
-import { WHOLE_COMMENTS } from './whole-comments.ts'
+import { RETIRED } from './retired-functions.ts'
+
+const catalog = await migratedCatalog()
+const problems = functionProblems(catalog, sourceText(), RETIRED)
+if (problems.length > 0) {
+  console.error(problems.join('\n'))
+  process.exit(1)
+}
 
 const indexes = Object.entries(INDEXES).map(([name, text]) => [`indexes/${name}`, text] as const)
-const applied = { ...MIGRATIONS, ...Object.fromEntries(indexes) }
-const catalog = await migratedCatalog()
-const made = filesOf(catalog, commentsOf(applied, WHOLE_COMMENTS), uncalledFunctions(catalog, sourceText()))
+const made = filesOf(catalog, commentsOf({ ...MIGRATIONS, ...Object.fromEntries(indexes) }))
 const files = new Map([...made].map(([name, text]) => [name, withPresentPaths(text)]))
 
 const names = new Set([...files.keys(), ...readdirSync('schema').filter((name) => name.endsWith('.sql'))])
@@ -32,7 +41,7 @@ for (const name of stale) {
   else writeFileSync(`schema/${name}`, text)
 }
 console.log(
-  `schema/ has the ${catalog.tables.length} tables and ${catalog.functions.length} functions of the migrations`,
+  `schema/ has the ${catalog.tables.length} tables of the migrations; the functions are at revision ${FUNCTIONS.revision}`,
 )
 
 async function migratedCatalog(): Promise<Catalog> {
@@ -40,9 +49,10 @@ async function migratedCatalog(): Promise<Catalog> {
   // The catalog prints instants in the session's time zone.
   const pool = new pg.Pool({ connectionString: server.url, options: '-c timezone=UTC -c datestyle=ISO' })
   try {
-    await pool.query(`create schema ${SCHEMA}`)
-    for (const text of Object.values(applied)) await pool.query(text.replaceAll(':schema', `"${SCHEMA}"`))
-    return await readCatalog(pool)
+    await migrate(pool, { schema: SCHEMA, index: 'scope' })
+    const read = await readCatalog(pool)
+    await compileFunctions(pool, read)
+    return read
   } finally {
     await pool.end()
     await server.stop()
@@ -51,7 +61,7 @@ async function migratedCatalog(): Promise<Catalog> {
 
 function sourceText(): string {
   return readdirSync('src', { recursive: true, encoding: 'utf8' })
-    .filter((path) => /\.sql$|(?<!\.sql)\.ts$/.test(path))
+    .filter((path) => /(?<!\.functions)\.sql$|(?<!\.sql)\.ts$/.test(path))
     .map((path) => readFileSync(`src/${path}`, 'utf8'))
     .join('\n')
 }

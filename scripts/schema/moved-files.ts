@@ -4,15 +4,8 @@ import { existsSync } from 'node:fs'
 const STORE = 'src/contracts/store'
 const MOVED: Readonly<Record<string, string>> = {
   [`${STORE}/call-hashes.ts`]: `${STORE}/rules/call-hashes.ts`,
-  [`${STORE}/cancel.ts`]: `${STORE}/job/cancel.ts`,
-  [`${STORE}/job-ahead.ts`]: `${STORE}/rules/job-prefetch.ts`,
-  [`${STORE}/job-limits.ts`]: `${STORE}/rules/job-limits.ts`,
-  [`${STORE}/job-runs.ts`]: `${STORE}/job/runs-per-key.ts`,
-  [`${STORE}/left-entries.ts`]: `${STORE}/rules/uncompensated-steps.ts`,
   [`${STORE}/left-steps.ts`]: `${STORE}/effect/uncompensated-steps.ts`,
   [`${STORE}/refused.ts`]: `${STORE}/effect/refused-work.ts`,
-  [`${STORE}/repair.ts`]: `${STORE}/admin/repair.ts`,
-  [`${STORE}/signal-answer.ts`]: `${STORE}/rules/signal-answer.ts`,
   [`${STORE}/signal.ts`]: `${STORE}/job/signal.ts`,
   'src/domain/effect/evidence.ts': 'src/domain/effect/repair-evidence.ts',
   'src/domain/inbox/stored-result.ts': 'src/domain/inbox/message/stored-result.ts',

@@ -97,7 +97,6 @@ test('I1: an earlier release sees a provisional outcome as parked, and cannot ma
   for (const act of [
     `job_resolve($1, $1, 'succeeded', null, 1, '2', 1000, null, null, 'a', 'r')`,
     `job_redrive($1, 'a', 'r')`,
-    `effect_resolve($1, 'charge', null, 'done', '1', 1, 'a', 'r')`,
   ]) {
     await expect(pool.query(`select effectively_once.${act}`, [id])).rejects.toThrow('newer release')
   }

@@ -40,6 +40,15 @@ export interface MigrationStep {
   readonly sql: string
 }
 
+/** The installation of the package's SQL functions, which follows the migrations in one transaction. */
+export interface FunctionsStep {
+  /** The revision that the schema had; null if it had none. */
+  readonly before: number | null
+  readonly after: number
+  /** The SQL statements, with the name of the schema filled in. */
+  readonly sql: string
+}
+
 /** An index that `migrate` builds after the migrations, without blocking writers. The tables work without it. */
 export interface IndexStep {
   readonly name: string
@@ -61,6 +70,8 @@ export interface MigrationReport {
   readonly after: number | null
   /** The migrations that ran, in order; with `dryRun`, those that would run. Empty if the tables are up to date. */
   readonly steps: readonly MigrationStep[]
+  /** On PostgreSQL: the functions that were installed; with `dryRun`, that would be. Absent if they are up to date. */
+  readonly functions?: FunctionsStep | undefined
   /** On PostgreSQL: the indexes that were missing or invalid. Absent if there were none. */
   readonly indexes?: readonly IndexStep[] | undefined
 }

@@ -38,17 +38,12 @@ test('a mutant is stale if its text occurs twice, or only as part of another nam
   expect(() => broken({ 'src/b.ts': `re${MUTANT.find}` })).toThrow('neither in src/a.ts nor elsewhere')
 })
 
-test('a mutant is stale if a later migration replaces the function that it breaks', () => {
-  const defining = (verb: string, name: string) => `${verb} function :schema.${name}() as $f$ ${name}_body $f$;\n`
-  const sources = new Map([
-    ['sql/0001.sql', defining('create', 'claim') + defining('create', 'renew') + defining('create', 'write')],
-    ['sql/0002.sql', defining('create or replace', 'claim') + defining('create', 'write')],
-  ])
-  const breaking = (file: string, find: string) => brokenFile({ file, find, replace: '' }, sources).file
-  for (const body of ['claim_body', 'write_body'])
-    expect(() => breaking('sql/0001.sql', body)).toThrow('sql/0002.sql replaces its function')
-  expect(breaking('sql/0001.sql', 'renew_body')).toBe('sql/0001.sql')
-  expect(breaking('sql/0002.sql', 'claim_body')).toBe('sql/0002.sql')
+test('a mutant is stale if it breaks a function in a migration', () => {
+  const text = 'create function :schema.claim() as $f$ body $f$;\ncreate trigger wake;'
+  const breaking = (file: string, find: string) => brokenFile({ file, find, replace: '' }, new Map([[file, text]])).file
+  expect(() => breaking('sql/0001.sql', 'body')).toThrow('a source file replaces its function')
+  expect(breaking('sql/0001.sql', 'wake')).toBe('sql/0001.sql')
+  expect(breaking('src/job.functions.sql', 'body')).toBe('src/job.functions.sql')
 })
 
 test('a mutant has lost its test if the name is gone, or stands only in another file', () => {

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { withPresentPaths } from '../../../scripts/schema/moved-files.ts'
 
 test('a comment of a released migration names the present path of a moved file', () => {
-  expect(withPresentPaths('-- See src/contracts/store/cancel.ts, and src/index.ts.')).toBe(
-    '-- See src/contracts/store/job/cancel.ts, and src/index.ts.',
+  expect(withPresentPaths('-- See src/contracts/store/refused.ts, and src/index.ts.')).toBe(
+    '-- See src/contracts/store/effect/refused-work.ts, and src/index.ts.',
   )
 })
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { INDEX_FILES } from '../../../src/adapters/stores/postgres/schema/concurrent-indexes.ts'
-import { shippedMigrations } from '../../../src/adapters/stores/postgres/schema/schema.ts'
+import { shippedFunctions, shippedMigrations } from '../../../src/adapters/stores/postgres/schema/schema.ts'
 import { command, install } from '../../support/built.ts'
 import { createDatabase } from '../../support/database.ts'
 import { withoutWaiting } from '../../support/watches.ts'
@@ -82,13 +82,14 @@ describe('cli', () => {
     const env = { DATABASE_URL: database.url }
     const dry = await cli(['migrate', '--dry-run'], env)
     expect(dry).toMatchObject({ code: 0, stderr: expect.stringContaining('nothing was changed') })
-    expect(dry.stdout).toMatch(/^-- 0000_migration\.sql/)
+    expect(dry.stdout).toContain('\n-- 0000_migration.sql')
     expect((await admin.query(`select 1 from pg_namespace where nspname = 'effectively_once'`)).rowCount).toBe(0)
     const real = await cli(['migrate'], env)
     const files = await shippedMigrations()
     expect(real).toMatchObject({ code: 0, stderr: '' })
     expect(real.stdout.trim().split('\n')).toEqual([
       ...files.map(({ name }) => `applied ${name}`),
+      `installed revision ${(await shippedFunctions()).revision} of the functions`,
       ...INDEX_FILES.flatMap(({ name, optional }) => (optional === undefined ? `built index ${name}` : [])),
       `schema effectively_once is at version ${files.at(-1)?.version}`,
     ])

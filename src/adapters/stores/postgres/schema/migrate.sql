@@ -17,7 +17,12 @@ select pg_catalog.pg_is_in_recovery() as standby,
     select from pg_catalog.pg_class relation
     join pg_catalog.pg_namespace namespace on namespace.oid = relation.relnamespace
     where namespace.nspname = :schemaName::text and relation.relname = 'migration' and relation.relrowsecurity
-  ) as row_security;
+  ) as row_security,
+  (
+    select prosrc from pg_catalog.pg_proc routine
+    join pg_catalog.pg_namespace namespace on namespace.oid = routine.pronamespace
+    where namespace.nspname = :schemaName::text and routine.proname = 'functions_revision'
+  ) as functions_revision;
 
 -- name: migrate.product
 -- prepared: no
@@ -73,8 +78,3 @@ select pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true),
   case when pg_catalog.current_setting('transaction_timeout', true) is not null
     then pg_catalog.set_config('transaction_timeout', '0', true) end,
   pg_catalog.pg_try_advisory_xact_lock(pg_catalog.hashtextextended('effectively-once migrate ' || :schemaName::text, 0)) as locked;
-
--- name: migrate.record
--- prepared: no
-insert into :schema.migration (version, name, checksum, breaking)
-values (:version::int, :name::text, :checksum::text, :breaking::boolean);

@@ -1,5 +1,5 @@
 /**
- * Migrate: brings one schema of a PostgreSQL database to the version of this release, file by file.
+ * Migrate: brings one schema of a PostgreSQL database to the version of this release, file by file, and then its functions.
  *
  * Each file runs in a transaction of its own under a transaction-level advisory lock, and its row in the version
  * table commits with it: any number of nodes may migrate at once, a killed one leaves whole files only, and
@@ -12,6 +12,7 @@
 
 import type {
   AppliedMigration,
+  FunctionsStep,
   MigrateOptions,
   MigrationFile,
   MigrationReport,
@@ -27,8 +28,19 @@ import { type DatabaseAddress, serverAt } from '../connection/database-address.t
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { mayNotMigrate } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
+import { type Functions, functionsStep } from './functions.ts'
 import { statements } from './migrate.sql.ts'
-import { firstLook, lookAtSchema, refuseSchema, type SchemaAddress, shippedMigrations, withClient } from './schema.ts'
+import {
+  firstLook,
+  lookAtSchema,
+  refuseSchema,
+  type SchemaAddress,
+  type SchemaLook,
+  type Shipped,
+  shippedFunctions,
+  shippedMigrations,
+  withClient,
+} from './schema.ts'
 
 /** Options of `migrate` on PostgreSQL. */
 export interface PostgresMigrateOptions extends MigrateOptions {
@@ -53,7 +65,8 @@ const BETWEEN = { minMs: 100, maxMs: 2_000 }
 const CONNECTION_LOSSES_MAX = 5
 
 /**
- * Applies the SQL files of this release that the schema does not have yet, and then builds the indexes that it lacks.
+ * Applies the migrations that the schema does not have yet, installs the SQL functions if its own are older, and then builds
+ * the indexes that it lacks.
  *
  * Safe to call from every node at start: with nothing to do it is a few reads, and needs no right but to read
  * the version table.
@@ -64,7 +77,7 @@ const CONNECTION_LOSSES_MAX = 5
  * @throws {TypeError} An unknown option, or `schema` is not a plain lower-case identifier. (T9)
  */
 export async function migrate(pool: PgPool, options: PostgresMigrateOptions = {}): Promise<MigrationReport> {
-  const report = await runMigrations(pool, await shippedMigrations(), options)
+  const report = await runMigrations(pool, await shippedMigrations(), options, await shippedFunctions())
   const { schema, lockTimeoutMs, ...plan } = settingsOf(options)
   const begin = (client: PgClient) => beginLocked(client, schema, lockTimeoutMs)
   const { buildIndexes } = await import('./build-indexes.ts')
@@ -84,31 +97,38 @@ function settingsOf(options: PostgresMigrateOptions) {
   }
 }
 
-/** The migrations of {@link migrate}, with the files given. */
+/** {@link migrate} without the indexes, with the files and functions given. */
 export async function runMigrations(
   pool: PgPool,
   files: readonly MigrationFile[],
   options: PostgresMigrateOptions = {},
+  functions?: Functions,
 ): Promise<MigrationReport> {
   const { schema, lockTimeoutMs, waitMs, signal, dryRun } = settingsOf(options)
   const address = { pool, schema }
-  const first = await firstLook(address, files, signal)
-  const before = newest(first.applied)
-  const planned = first.plan.kind === 'pending' ? first.plan.files : []
-  if (dryRun || planned.length === 0) {
-    const steps = planned.map((file) => stepOf(file, schema))
-    return { schema, dryRun, before, after: newest([...first.applied, ...steps]), steps }
-  }
+  const shipped = { files, functions }
+  const first = await firstLook(address, shipped, signal)
+  const report = (applied: readonly { readonly version: number }[], steps: MigrationStep[], step?: FunctionsStep) => ({
+    schema,
+    dryRun,
+    before: newest(first.applied),
+    after: newest(applied),
+    steps,
+    ...(step && { functions: step }),
+  })
+  const planned = stepsFor(first, shipped, schema)
+  if (dryRun || (planned.steps.length === 0 && planned.functions === undefined))
+    return report([...first.applied, ...planned.steps], planned.steps, planned.functions)
 
   const steps: MigrationStep[] = []
   const deadline = performance.now() + waitMs
   let waits = 0
   let losses = 0
   for (;;) {
-    const turn = await withClient(address, signal, (client) => applyNext(client, address, files, lockTimeoutMs)).catch(
-      (error: unknown): MigrationTurnEnd => afterError(error, address),
-    )
-    if (turn.kind === 'current') return { schema, dryRun, before, after: newest(turn.applied), steps }
+    const turn = await withClient(address, signal, (client) =>
+      applyNext(client, address, shipped, lockTimeoutMs),
+    ).catch((error: unknown): MigrationTurnEnd => afterError(error, address))
+    if (turn.kind === 'current') return report(turn.applied, steps, turn.installed)
     if (turn.kind === 'applied') {
       steps.push(turn.step)
       waits = 0
@@ -130,39 +150,39 @@ export async function runMigrations(
   }
 }
 
-/** How one turn ended: a file committed, nothing left to do, or a reason to come back later. */
+/** How one turn ended: a file committed, nothing left to do after it, or a reason to come back later. */
 type MigrationTurnEnd =
   | { readonly kind: 'applied'; readonly step: MigrationStep }
-  | { readonly kind: 'current'; readonly applied: readonly AppliedMigration[] }
+  | {
+      readonly kind: 'current'
+      readonly applied: readonly AppliedMigration[]
+      readonly installed?: FunctionsStep | undefined
+    }
   | { readonly kind: 'busy' | 'lost'; readonly why: string; readonly cause?: unknown }
 
-/** Runs the first missing file and its row in the version table in one transaction. */
+/** Runs the first missing file in one transaction, or else installs the functions. */
 async function applyNext(
   client: PgClient,
   address: SchemaAddress,
-  files: readonly MigrationFile[],
+  shipped: Shipped,
   lockTimeoutMs: number,
 ): Promise<MigrationTurnEnd> {
   const { schema } = address
-  const sql = statements(quoted(schema))
   if (!(await beginLocked(client, schema, lockTimeoutMs))) return { kind: 'busy', why: 'another process is migrating' }
-  const look = await lookAtSchema(client, address, files)
-  refuseSchema(look, address)
-  const { plan, applied, schemaExists } = look
-  const file = plan.kind === 'pending' ? plan.files[0] : undefined
-  if (file === undefined) {
-    await client.query({ text: 'rollback' })
-    return { kind: 'current', applied }
-  }
-  const step = stepOf(file, schema)
-  // Not `if not exists`: that asks for the right to create schemas even when a DBA has made this one.
-  if (!schemaExists) await client.query({ text: `create schema ${quoted(schema)}` })
-  await client.query({ text: step.sql })
-  await client.query(sql.record(file))
+  const look = await lookAtSchema(client, address, shipped.files)
+  refuseSchema(look, shipped, address)
+  const {
+    steps: [step],
+    functions,
+  } = stepsFor(look, shipped, schema)
+  const next = step ?? functions
+  if (next !== undefined) await client.query({ text: next.sql })
   const { command } = await client.query({ text: 'commit' })
   // PostgreSQL answers COMMIT of a failed transaction with this tag and no error.
-  if (command !== 'COMMIT') return { kind: 'busy', why: `COMMIT of ${file.name} was answered with ${command}` }
-  return { kind: 'applied', step }
+  if (command !== 'COMMIT') return { kind: 'busy', why: `COMMIT was answered with ${command}` }
+  return step === undefined
+    ? { kind: 'current', applied: look.applied, installed: functions }
+    : { kind: 'applied', step }
 }
 
 /** False, and outside a transaction, if another process has the lock. */
@@ -175,10 +195,20 @@ async function beginLocked(client: PgClient, schema: string, lockTimeoutMs: numb
   return false
 }
 
-function stepOf(file: MigrationFile, schema: string): MigrationStep {
+/** All that the schema lacks. The SQL of each step is whole, so that a dry run's output can be applied by hand. */
+function stepsFor(look: SchemaLook, shipped: Shipped, schema: string) {
   // `::schema` would be a cast; everything else that says `:schema` is ours.
-  const sql = file.sql.replaceAll(/(?<!:):schema\b/g, quoted(schema))
-  return { version: file.version, name: file.name, breaking: file.breaking, sql }
+  const filled = (sql: string) => sql.replaceAll(/(?<!:):schema\b/g, quoted(schema))
+  const files = look.plan.kind === 'pending' ? look.plan.files : []
+  const steps = files.map(({ version, name, checksum, breaking, sql }, at): MigrationStep => {
+    // Not `if not exists`: that asks for the right to create schemas even when a DBA has made this one.
+    const create = at === 0 && !look.schemaExists ? 'create schema :schema;\n' : ''
+    // sql-built: the values come from a file of this package, whose name is checked.
+    const record = `insert into :schema.migration (version, name, checksum, breaking) values (${version}, '${name}', '${checksum}', ${breaking});`
+    return { version, name, breaking, sql: filled(`${create}${sql}\n${record}\n`) }
+  })
+  const functions = functionsStep(shipped.functions, look.functions)
+  return { steps, functions: functions && { ...functions, sql: filled(functions.sql) } }
 }
 
 function newest(applied: readonly { readonly version: number }[]): number | null {

@@ -15,14 +15,22 @@ import { type DatabaseAddress, serverAt } from '../connection/database-address.t
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { hiddenRows, notMigrated, readOnly, toOnceError } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
+import { type Functions, functionsStep, type Revision, storedRevision } from './functions.ts'
 import { incompatibleDatabaseError } from './incompatible-databases.ts'
 import { sessionError } from './incompatible-settings.ts'
 import { statements } from './migrate.sql.ts'
+
+/** What a release brings to a schema. */
+export interface Shipped {
+  readonly files: readonly MigrationFile[]
+  readonly functions?: Functions | undefined
+}
 
 /** The state of a schema at one moment. */
 export interface SchemaLook {
   readonly plan: MigrationPlan
   readonly applied: readonly AppliedMigration[]
+  readonly functions: Revision | undefined
   readonly schemaExists: boolean
   /** As `server_version_num`: 170010 is 17.10. */
   readonly serverVersion: number
@@ -42,35 +50,40 @@ const SERVER_VERSION_MIN = 140_000
 /**
  * Refuses a database that this release cannot work with. Reads only.
  *
- * @throws {OnceError} `SCHEMA_MISSING` our tables are missing or older; `SCHEMA_NEWER`; `REPLICA_REFUSED`.
+ * @throws {OnceError} `SCHEMA_MISSING` our tables or functions are missing or older; `SCHEMA_NEWER`; `REPLICA_REFUSED`.
  */
 export async function checkSchema(
   pool: PgPool,
   options: { readonly schema?: string | undefined; readonly signal?: AbortSignal | undefined } = {},
 ): Promise<void> {
   const schema = schemaName('schema', options.schema ?? SCHEMA_DEFAULT)
-  const files = await shippedMigrations()
+  const shipped = { files: await shippedMigrations(), functions: await shippedFunctions() }
   const address = { pool, schema }
-  const look = await firstLook(address, files, options.signal, CHECK_MS)
+  const look = await firstLook(address, shipped, options.signal, CHECK_MS)
   const { plan } = look
   if (plan.kind === 'pending') {
     const names = plan.files.map((file) => file.name).join(', ')
     if (look.applied.length === 0) throw notMigrated('missing', `schema ${schema} was never migrated`, address)
     throw notMigrated('outdated', `schema ${schema} lacks ${names}`, address)
   }
+  const step = functionsStep(shipped.functions, look.functions)
+  if (step !== undefined) {
+    const has = step.before === null ? '' : ` and has revision ${step.before}`
+    throw notMigrated('outdated', `schema ${schema} lacks revision ${step.after} of the SQL functions${has}`, address)
+  }
 }
 
 /** Reads the state of the schema. Throws if this release must not touch it, or cannot work with the session's settings. */
 export async function firstLook(
   address: SchemaAddress,
-  files: readonly MigrationFile[],
+  shipped: Shipped,
   signal: AbortSignal | undefined,
   boundMs?: number,
 ): Promise<SchemaLook> {
   const read = async (client: PgClient) =>
     (await incompatibleDatabaseError(client, address)) ??
     (await sessionError((statement) => client.query(owned(statement)), address)) ??
-    (await lookAtSchema(client, address, files))
+    (await lookAtSchema(client, address, shipped.files))
   const look = await withClient(address, signal, async (client) => {
     if (boundMs === undefined) return await read(client)
     const answer = await bounded(read(client), boundMs)
@@ -79,16 +92,20 @@ export async function firstLook(
   })
   // Thrown here, because `withClient` takes an error without an SQLSTATE for a lost connection.
   if (look instanceof Error) throw look
-  refuseSchema(look, address)
+  refuseSchema(look, shipped, address)
   return look
 }
 
-let shipped: Promise<readonly MigrationFile[]> | undefined
+let parsed: Promise<readonly MigrationFile[]> | undefined
 
 /** The files of this release in order. Loaded at the first use: only a check of the schema and `migrate` need them. */
 export function shippedMigrations(): Promise<readonly MigrationFile[]> {
-  shipped ??= import('./migration-files.ts').then(({ MIGRATIONS }) => parseMigrations(MIGRATIONS))
-  return shipped
+  parsed ??= import('./migration-files.ts').then(({ MIGRATIONS }) => parseMigrations(MIGRATIONS))
+  return parsed
+}
+
+export async function shippedFunctions(): Promise<Functions> {
+  return (await import('./migration-files.ts')).FUNCTIONS
 }
 
 function parseMigrations(texts: Readonly<Record<string, string>>): readonly MigrationFile[] {
@@ -117,6 +134,7 @@ export async function lookAtSchema(
   return {
     plan: planMigrations(files, applied),
     applied,
+    functions: storedRevision(facts['functions_revision']),
     schemaExists,
     serverVersion: Number(facts['server_version']),
   }
@@ -133,7 +151,7 @@ async function readApplied(client: PgClient, schema: string): Promise<readonly A
 }
 
 /** Throws if this release must not touch the schema. */
-export function refuseSchema(look: SchemaLook, { pool, schema }: SchemaAddress): void {
+export function refuseSchema(look: SchemaLook, { functions }: Shipped, { pool, schema }: SchemaAddress): void {
   if (look.serverVersion < SERVER_VERSION_MIN) {
     throw new Error(
       `effectively-once needs PostgreSQL 14 or newer; ${serverAt({ pool })} has version ${Math.floor(look.serverVersion / 10_000)}`,
@@ -151,6 +169,13 @@ export function refuseSchema(look: SchemaLook, { pool, schema }: SchemaAddress):
       'SCHEMA_NEWER',
       `Schema ${schema} in ${serverAt({ pool })} was migrated with another version of ${plan.name} than this release contains`,
       { hint: 'Find out which build applied it; migration files of a release must never be edited.' },
+    )
+  }
+  if (functions?.revision === look.functions?.revision && functions?.checksum !== look.functions?.checksum) {
+    throw new OnceError(
+      'SCHEMA_NEWER',
+      `Schema ${schema} in ${serverAt({ pool })} has other SQL functions under revision ${functions?.revision} than this release contains`,
+      { hint: 'Find out which build installed them; changed functions need a higher revision.' },
     )
   }
 }

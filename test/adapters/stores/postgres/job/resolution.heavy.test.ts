@@ -46,6 +46,18 @@ test.each([
   expect((await jobs.find(job.id))?.state).toBe(answer === 'resolved' ? 'processing' : 'unknown')
 })
 
+/** The model for the store's answers: functions that a later migration drops, as their last migrations define them. */
+const EARLIER_FUNCTIONS = Object.entries({
+  effect_unaccounted: '0051_extra_hashes',
+  effect_resolve: '0010_unaccounted',
+  effect_answer: '0011_late_answer',
+}).map(([name, file]) => {
+  const definition = new RegExp(String.raw`create (or replace )?function :schema\.${name}\(.*?(\$\w*\$).*?\2;`, 's')
+  return definition
+    .exec(readFileSync(`sql/postgres/${file}.sql`, 'utf8'))?.[0]
+    .replaceAll(':schema', 'effectively_once')
+})
+
 /** Every situation twice: once for the store, and once for the database functions that earlier releases call. */
 const SITUATIONS = `
   set local search_path = effectively_once;
@@ -94,6 +106,7 @@ const LISTED_AS_POSSIBLE = '(done,0,1,,t) (done,1,reconciled) present'
 test('I11: in 480 situations the store answers and writes the same as earlier releases, but lists ten more calls', async () => {
   const { admin } = database
   const jobs = database.jobs()
+  await admin.query(EARLIER_FUNCTIONS.join('\n'))
   await admin.query(SITUATIONS)
   const answers = new Map<string, string>()
   const result = { result: '7', resultVersion: 1 }

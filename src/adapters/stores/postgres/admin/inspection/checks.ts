@@ -15,7 +15,7 @@ import { StatementRunner } from '../../connection/statement-runner.ts'
 import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { owned } from '../../connection/type-parsers.ts'
 import { lackingIndexes } from '../../schema/concurrent-indexes.ts'
-import { checkSchema, shippedMigrations, withClient } from '../../schema/schema.ts'
+import { checkSchema, shippedFunctions, shippedMigrations, withClient } from '../../schema/schema.ts'
 import { statements as moveStatements } from '../move/move.sql.ts'
 import { FOUND, indexesOf, type Row, rightsOf, settingsOf, unloggedOf } from './check-findings.ts'
 import { statements } from './checks.sql.ts'
@@ -126,6 +126,7 @@ export function postgresChecks(
 
 /** The names of our tables or functions. The schema may also hold those of the application. */
 async function created(what: 'table' | 'function'): Promise<string[]> {
-  const creates = new RegExp(`^create ${what} :schema\\.(\\w+)`, 'gm')
-  return (await shippedMigrations()).flatMap(({ sql }) => Array.from(sql.matchAll(creates), ([, name = '']) => name))
+  const creates = new RegExp(`^create (?:or replace )?${what} :schema\\.(\\w+)`, 'gm')
+  const sources = what === 'table' ? await shippedMigrations() : [await shippedFunctions()]
+  return sources.flatMap(({ sql }) => Array.from(sql.matchAll(creates), ([, name = '']) => name))
 }

@@ -1,12 +1,9 @@
--- 0060_job_suspects.sql (postgres)
--- why:        the jobs beside one that crashes its process were claimed with it nine times, and repeated their calls each time (I15).
--- lock:       none on tables.
--- compatible: yes, a worker of the previous release also claims a spared job in a turn of its own.
+-- A worker's claim of due jobs.
 
 -- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones without
 -- counting the claim (src/contracts/store/rules/job-prefetch.ts). Looks for the lease of an earlier run only if the job has one.
 -- Returns a row for each claimed or parked job, and a last row without a job.
--- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the search for the next one has read.
+-- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the searches for the next one have read.
 -- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
 --
 -- A function for the sake of its settings, which also hold in the functions that it calls: plans are made once, and stay right if the
@@ -36,6 +33,7 @@ declare
   v_until timestamptz;
   v_checked record;
   v_name text;
+  v_entries bigint := 0;
   v_due_at timestamptz;
   v_places integer[];
   v_allowed record;
@@ -68,6 +66,7 @@ begin
     p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, v_name, null), 'finish:' || v_name, null);
   end loop;
   for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
+    v_entries := v_entries - pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
     select pg_catalog.min(oldest.due_at), pg_catalog.array_agg(place) filter (where oldest.due_at <= v_now) into v_due_at, v_places
     from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place
     cross join lateral (
@@ -75,6 +74,7 @@ begin
       where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_ceiling
       order by job.due_at limit 1
     ) oldest;
+    v_entries := v_entries + pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
     r_limited_since := least(r_limited_since, v_due_at);
     v_room[v_of] := 0;
     v_opens_at[v_of] := v_due_at;
@@ -207,7 +207,24 @@ begin
     where job.kind = sent.kind and job.kind_version = sent.version and job.due_at between p_floor and p_ceiling
     order by job.due_at limit 1
   ) waiting;
-  r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index) - r_entries;
+  r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index) - r_entries + v_entries;
   return next;
+end
+$function$;
+
+-- A session keeps its plans until the next ANALYZE. Those for a nearly empty table scan all of it for each job, and so does the
+-- check of a foreign key, which no statement can influence. So a session plans anew after the table has grown sixteenfold.
+create or replace function :schema.replan_if_grown(p_table regclass)
+  returns void
+  language plpgsql
+as $function$
+declare
+  v_name text := 'effectively_once.size_of_' || p_table::oid;
+  v_digits text := pg_catalog.length(pg_catalog.to_hex(pg_catalog.pg_relation_size(p_table)));
+begin
+  if pg_catalog.current_setting(v_name, true) is distinct from v_digits then
+    discard plans;
+    perform pg_catalog.set_config(v_name, v_digits, false);
+  end if;
 end
 $function$;

@@ -1,0 +1,165 @@
+-- Storing steps under a lease.
+
+-- Stores steps of operations that are owned by live leases and not locked, with their evidence, facts and hashes, and the
+-- verdict of a call with `mayStay`. Answers one letter for each: s = stored, e = a step of this name is there,
+-- f = not owned, or locked.
+create or replace function :schema.job_write_steps(p_id uuid[], p_token uuid[], p_fence bigint[],
+    p_name text[], p_position integer[], p_type :schema.step_type[], p_state :schema.step_state[],
+    p_result_version smallint[], p_result text[], p_delivery text[], p_request text[], p_request_hash text[],
+    p_provider_key text[], p_evidence text[], p_facts text[], p_verdict text[], p_reference_hash bigint[],
+    p_id_hash bigint[])
+  returns text
+  language plpgsql
+  set enable_seqscan to 'off'
+  set enable_hashjoin to 'off'
+  set enable_mergejoin to 'off'
+as $function$
+declare
+  v_flags text;
+begin
+  with given as materialized (
+    select u.id, u.token, coalesce(u.fence, p_fence[1]) as fence, coalesce(u.name, p_name[1]) as name,
+      coalesce(u.position, p_position[1]) as position, coalesce(u.type, p_type[1]) as type,
+      coalesce(u.state, p_state[1]) as state, coalesce(u.result_version, p_result_version[1]) as result_version,
+      u.result, u.delivery, u.request, u.request_hash, u.provider_key, u.evidence, u.facts, u.verdict, u.reference_hash, u.id_hash,
+      u.n
+    from rows from (
+      pg_catalog.unnest(p_id), pg_catalog.unnest(p_token), pg_catalog.unnest(p_fence), pg_catalog.unnest(p_name),
+      pg_catalog.unnest(p_position), pg_catalog.unnest(p_type), pg_catalog.unnest(p_state),
+      pg_catalog.unnest(p_result_version), pg_catalog.unnest(p_result), pg_catalog.unnest(p_delivery),
+      pg_catalog.unnest(p_request), pg_catalog.unnest(p_request_hash), pg_catalog.unnest(p_provider_key),
+      pg_catalog.unnest(p_evidence), pg_catalog.unnest(p_facts), pg_catalog.unnest(p_verdict),
+      pg_catalog.unnest(p_reference_hash), pg_catalog.unnest(p_id_hash)
+    ) with ordinality as u(id, token, fence, name, position, type, state, result_version, result, delivery, request,
+      request_hash, provider_key, evidence, facts, verdict, reference_hash, id_hash, n)
+  ), mine as materialized (
+    select u.n from given u join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = u.fence
+      and o.state = 'processing' and o.lease_until > pg_catalog.clock_timestamp()
+    for share of o skip locked
+  ), stored as (
+    insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result, delivery, request,
+      request_hash, provider_key, evidence, facts, verdict, reference_hash, id_hash,
+      key_generation, attempts, looks, first_attempt_at, last_attempt_at,
+      unknown_since)
+    select u.id, u.fence, u.name, u.position, u.type, u.state, u.result_version, u.result, u.delivery, u.request,
+      u.request_hash, u.provider_key, u.evidence, u.facts, u.verdict, u.reference_hash, u.id_hash,
+      case when u.delivery is not null then 0 end,
+      case when u.delivery is not null then 1 end, case when u.delivery is not null then 0 end,
+      case when u.delivery is not null then pg_catalog.clock_timestamp() end,
+      case when u.delivery is not null then pg_catalog.clock_timestamp() end,
+      case when u.state = 'unknown' then pg_catalog.clock_timestamp() end
+    from given u join mine m on m.n = u.n order by u.n
+    on conflict (operation_id, name) do nothing
+    returning operation_id, name
+  )
+  select case when (select count(*) from stored) = pg_catalog.cardinality(p_id)
+      then pg_catalog.repeat('s', pg_catalog.cardinality(p_id))
+      else (select pg_catalog.string_agg(
+          case when s.name is not null then 's' when m.n is null then 'f' else 'e' end, '' order by g.n)
+        from given g left join mine m on m.n = g.n
+          left join stored s on s.operation_id = g.id and s.name = g.name) end
+    into v_flags;
+  return v_flags;
+end
+$function$;
+
+-- Opens a step's transaction for the owner of a live lease, and returns the transaction's id. It takes no lock: the
+-- heartbeat goes on while the step works. The statement that stores the step compares the fence again and holds the
+-- operation's row until COMMIT.
+--   EO008  the lease is not ours any more          EO005, EO007  as in open
+create or replace function :schema.step_gate(p_id uuid, p_token uuid, p_fence bigint, p_timeout_ms text)
+  returns text
+  language plpgsql
+as $function$
+declare
+  v_xid text := :schema.open(p_timeout_ms);
+begin
+  perform from :schema.operation
+    where id = p_id and token = p_token and fence = p_fence and state = 'processing'
+      and lease_until > pg_catalog.clock_timestamp();
+  if not found then
+    raise exception 'lease lost' using errcode = 'EO008';
+  end if;
+  return v_xid;
+end
+$function$;
+
+-- Seals a step's transaction, right before the step is stored: the lease must still be ours, and the row is kept from
+-- takeovers until COMMIT. Waits for nothing but single statements of ours (a renewal, a release), which wait for nobody.
+-- p_xid null: nothing ran in it so far, so nobody can have ended it.
+--   EO004  it is not the transaction that opened          EO008  the lease is not ours any more
+create or replace function :schema.step_seal(p_id uuid, p_token uuid, p_fence bigint, p_xid text)
+  returns void
+  language plpgsql
+as $function$
+begin
+  if p_xid is not null and pg_catalog.pg_current_xact_id_if_assigned() is distinct from p_xid::xid8 then
+    raise exception 'transaction ended' using errcode = 'EO004';
+  end if;
+  perform from :schema.operation
+    where id = p_id and token = p_token and fence = p_fence and state = 'processing'
+      and lease_until > pg_catalog.clock_timestamp()
+    for share;
+  if not found then
+    raise exception 'lease lost' using errcode = 'EO008';
+  end if;
+end
+$function$;
+
+-- Completes the jobs of a batch in its transaction, and raises EO008 unless all of them are still held.
+-- It may wait for a renewal. It gives up long before a deadlock with a transaction that cancels several of these jobs.
+create or replace function :schema.job_seal_batch(p_xid text, p_retention_ms bigint,
+    p_id uuid[], p_token uuid[], p_outcome_version smallint[], p_outcome text[])
+  returns void
+  language plpgsql
+  set lock_timeout to '100ms'
+  set plan_cache_mode to 'force_generic_plan'
+  set enable_seqscan to 'off'
+  set enable_hashjoin to 'off'
+  set enable_mergejoin to 'off'
+as $function$
+declare
+  v_now timestamptz := pg_catalog.clock_timestamp();
+  v_count integer;
+begin
+  if p_xid is not null and pg_catalog.pg_current_xact_id_if_assigned() is distinct from p_xid::xid8 then
+    raise exception 'transaction ended' using errcode = 'EO004';
+  end if;
+  update :schema.operation job
+  set state = 'succeeded', outcome = given.outcome, outcome_version = coalesce(given.version, p_outcome_version[1]),
+    expires_at = v_now + p_retention_ms * interval '1 millisecond',
+    lease_until = null, due_at = null, payload = null, reason = null, resolved = null
+  from unnest(p_id, p_token, p_outcome_version, p_outcome) as given (id, token, version, outcome)
+  where job.id = given.id
+    and (job.token = coalesce(given.token, p_token[1]) and job.fence = 1 and job.state = 'processing' and job.lease_until > v_now) is true;
+  get diagnostics v_count = row_count;
+  if v_count < pg_catalog.cardinality(p_id) then
+    raise exception 'lease lost' using errcode = 'EO008';
+  end if;
+end
+$function$;
+
+create or replace function :schema.step_keep_key()
+  returns trigger
+  language plpgsql
+as $function$
+begin
+  new.former_keys := pg_catalog.array_append(old.former_keys, old.provider_key);
+  return new;
+end
+$function$;
+
+-- Removes the facts and the hashes when an erasure empties request_hash. The erasure of an older release does not know them,
+-- and a later one skips what is erased.
+create or replace function :schema.step_erase_facts()
+  returns trigger
+  language plpgsql
+as $function$
+begin
+  new.facts := null;
+  new.reference_hash := null;
+  new.id_hash := null;
+  new.extra_hashes := null;
+  return new;
+end
+$function$;
