@@ -307,9 +307,9 @@ test('control: re-reading without the lock is wrong each time when COMMIT is lat
         outcome: '1',
         retentionMs: 60_000,
       }
-      const opened = await operations.open(attempt, { gated: true, idleTimeoutMs: 30_000 })
+      const opened = await operations.openGuarded(attempt, { gated: true, idleTimeoutMs: 30_000 })
       await insertOrder(opened.tx, `control ${n}`)
-      expect(await opened.finish(record, [])).toBe('unresolved')
+      expect(await opened.commit(record, [])).toBe('unresolved')
       return attempt
     }),
   )

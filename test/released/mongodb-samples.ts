@@ -7,7 +7,6 @@ import type { DriverDb } from '../../src/adapters/stores/mongodb/driver-types.ts
 import { MongoHolding } from '../../src/adapters/stores/mongodb/inbox/waiting-and-quarantine.ts'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import type { InboxMark } from '../../src/contracts/store/inbox/inbox-store.ts'
-import { openInbox } from '../../src/contracts/store/rules/open-transaction.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
 import { createOnce, found, type LiveOnce, type LiveOp, notApplied } from '../../src/index.ts'
 import { markOf, OPTIONS, quarantineOf, waitingOf } from '../../tools/conformance/store/inbox-setup.ts'
@@ -113,7 +112,7 @@ async function events({ once, store }: App): Promise<void> {
 }
 
 async function deliveries({ once, store: { inbox } }: App, db: Db): Promise<void> {
-  const applying = await openInbox(inbox, [{ mark: mark('applied') }], OPTIONS)
+  const applying = await inbox.openGuarded([{ mark: mark('applied') }], OPTIONS)
   await applying.ask()
   await applying.ifNewer('billing', 'order-1', 2n ** 60n)
   applying.keepResults?.(new Map([[mark('applied').id, 'a result']]))

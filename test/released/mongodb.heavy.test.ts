@@ -10,7 +10,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { PREFIX } from '../../src/adapters/stores/mongodb/schema/collection-declaration.ts'
 import { COLLECTIONS } from '../../src/adapters/stores/mongodb/store.ts'
 import type { UndoableAct } from '../../src/contracts/store/admin/repair.ts'
-import { openInbox } from '../../src/contracts/store/rules/open-transaction.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
 import { deliveryOf, OPTIONS } from '../../tools/conformance/store/inbox-setup.ts'
 import { ANN } from '../admin/orders.ts'
@@ -82,7 +81,7 @@ const READERS: Readonly<Record<string, (app: App, samples: readonly Sample[]) =>
     expect(await store.inbox.readResult?.(mark('applied').id)).toBe('a result')
   },
   async inbox_version({ store }) {
-    const open = await openInbox(store.inbox, [{ mark: mark('quarantined') }], OPTIONS)
+    const open = await store.inbox.openGuarded([{ mark: mark('quarantined') }], OPTIONS)
     try {
       await open.ask()
       const isNewer = (more: bigint) => open.ifNewer('billing', 'order-1', 2n ** 60n + more)

@@ -19,7 +19,6 @@ import {
 import { RESTORED_STEP } from '../../contracts/store/job/lost-window.ts'
 import { referenceHashOf } from '../../contracts/store/rules/call-hashes.ts'
 import { isEncryptedResult } from '../../contracts/store/rules/is-result-encrypted.ts'
-import { openStep } from '../../contracts/store/rules/open-transaction.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted, keyMissing } from '../../encryption/text.ts'
@@ -35,8 +34,6 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     | 'takeOver'
     | 'steps'
     | 'openGuarded'
-    | 'openStep'
-    | 'ownOpen'
     | 'claim'
     | 'writeStep'
     | 'changeEffect'
@@ -67,8 +64,6 @@ export function ownerEngine<Tx>(engine: Engine<Tx>, encryption: Encryption | und
 }
 
 function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): OwnerStore<Tx>['jobs'] {
-  // Not `bind`: a store that has `openGuarded` may lack this method.
-  const ownOpen: JobStore<Tx>['openStep'] = (lease, options) => jobs.openStep(lease, options)
   /** The store compares the hash with the one that is there. */
   async function asStored(call: EffectCall): Promise<EffectCall> {
     const { id, name } = call
@@ -99,9 +94,7 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
       )
     },
     // The transaction is the store's own; its record is encrypted by `encryptStep`.
-    openGuarded: (lease, options) => openStep(jobs, lease, options),
-    openStep: ownOpen,
-    ownOpen,
+    openGuarded: (lease, options) => jobs.openGuarded(lease, options),
     async resolveEffect(reference, proof, act) {
       if (proof.state === 'notApplied') return await jobs.resolveEffect(reference, proof, act)
       const stored = await jobs.effect(reference)

@@ -1,10 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
-import type { Store } from '../../../src/contracts/store/store.ts'
-import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { ACT } from '../../domain/job/cancel/cancel.cases.ts'
 import { Desk } from './desk.ts'
-import { reopenCases, soldOut } from './reopen.cases.ts'
+import { reopenCases } from './reopen.cases.ts'
 import { rerunCases } from './rerun.cases.ts'
 
 const open = () => new Desk(memory())

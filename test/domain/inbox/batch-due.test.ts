@@ -49,9 +49,9 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
     const scene = await openScene(harness)
     try {
       const store = wrapped(scene.inbox, {
-        async open(runs, options) {
+        async openGuarded(runs, options) {
           if (runs.some(({ mark }) => mark.messageId === 'odd')) throw new TypeError('not this one')
-          return await scene.inbox.open(runs, options)
+          return await scene.inbox.openGuarded(runs, options)
         },
       })
       const good = ['a', 'b', 'c', 'd', 'e']

@@ -165,7 +165,7 @@ describe.each(Object.entries(STORES))('on %s', (name, harness) => {
 
   test.each(['throw', 'store'] as const)('an unavailable database rejects every call with %s', async (whenFailed) => {
     const down = () => Promise.reject(new OnceError('STORE_UNAVAILABLE', 'down'))
-    const inbox = make({ whenFailed }, storeWith({ open: down, claimDue: down, quarantine: down }))
+    const inbox = make({ whenFailed }, storeWith({ openGuarded: down, claimDue: down, quarantine: down }))
     const calls = [inbox.receive(paid('a')), inbox.receive(paid('')), inbox.receiveAll([paid('a')]), inbox.drain()]
     const codes = await Promise.all(calls.map((call) => call.catch((error: OnceError) => error.code)))
     expect(codes).toEqual(calls.map(() => 'STORE_UNAVAILABLE'))

@@ -73,11 +73,11 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
           renewed.open()
           return found
         },
-        async open(...args) {
-          const opened = await scene.inbox.open(...args)
-          const finish = opened.finish.bind(opened)
-          opened.finish = async (rows) => {
-            const answer = await finish(rows)
+        async openGuarded(...args) {
+          const opened = await scene.inbox.openGuarded(...args)
+          const commit = opened.commit.bind(opened)
+          opened.commit = async (record, rows) => {
+            const answer = await commit(record, rows)
             if (answer === 'committed') {
               committed.open()
               await renewed.opened

@@ -19,8 +19,8 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
     try {
       for (const messageId of ['held 1', 'held 2']) {
         const mark = markOf('other', { id: markId('billing', '', messageId), consumer: 'billing', messageId })
-        const open = await scene.inbox.open([{ mark }], OPTIONS)
-        expect(await open.begin()).toEqual(['new'])
+        const open = await scene.inbox.openGuarded([{ mark }], OPTIONS)
+        expect(await open.ask()).toEqual(['new'])
         frozen.push(open)
       }
       await scene.publish({ id: 'held 1' }, { id: 'held 2' }, { id: 'good 1' }, { id: 'good 2' })

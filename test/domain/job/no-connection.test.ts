@@ -52,12 +52,12 @@ function narrow(on = pool) {
 test('SC55: a step that gets no connection is tried again, and its operation does not fail', async () => {
   const { store, once, hold } = narrow()
   const { jobs } = store
-  const openStep = jobs.openStep.bind(jobs)
+  const openGuarded = jobs.openGuarded.bind(jobs)
   let refused: unknown
   let release = async (): Promise<unknown> => undefined
-  jobs.openStep = async (lease, options) => {
+  jobs.openGuarded = async (lease, options) => {
     try {
-      return await openStep(lease, options)
+      return await openGuarded(lease, options)
     } catch (error) {
       refused = error
       await release()

@@ -1,7 +1,6 @@
 /** Listeners with `handleBatch`, and the claims of all listeners, on any store. */
 import { randomUUID } from 'node:crypto'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { openInbox } from '../../../src/contracts/store/rules/open-transaction.ts'
 import type { ListenOptions, LiveListener } from '../../../src/domain/listener/options.ts'
 import { waitingRows } from '../../../src/domain/listener/outbox-to-inbox-rows.ts'
 import { createOnce, type Message, unprocessable } from '../../../src/index.ts'
@@ -148,7 +147,7 @@ export function batchTests(harness: StoreHarness): void {
     async (when) => {
       const shop = await shopOn(harness, [placed('a1')])
       const mark = await shop.markOf()
-      const apply = async () => (await openInbox(shop.opened.store.inbox, [{ mark }], OPTIONS)).commit(undefined, [])
+      const apply = async () => (await shop.opened.store.inbox.openGuarded([{ mark }], OPTIONS)).commit(undefined, [])
       if (when === 'before its claim') await apply()
       const applyLate = async () => {
         await apply()
@@ -168,7 +167,7 @@ export function batchTests(harness: StoreHarness): void {
     const mark = await shop.markOf()
     const verdicts: unknown[] = []
     const handle = async () => {
-      const other = await openInbox(shop.opened.store.inbox, [{ mark }], OPTIONS)
+      const other = await shop.opened.store.inbox.openGuarded([{ mark }], OPTIONS)
       verdicts.push(...(await other.ask()))
       await other.rollback()
     }

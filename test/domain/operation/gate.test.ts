@@ -92,9 +92,9 @@ test('I12: a verdict that is not awaited does not crash the process', async () =
   try {
     const attempt = newAttempt({ scope: 'gate', key: 'dropped verdict', payload: 1 })
     const options = { gated: true, isolation: undefined, idleTimeoutMs: 30_000 }
-    const opened = await postgres(pool).operations.open(attempt, options)
+    const opened = await postgres(pool).operations.openGuarded(attempt, options)
     await expect(insertOrder(opened.tx, 'dropped verdict')).rejects.toThrow()
-    expect(opened.verdict()).toBeInstanceOf(Promise)
+    expect(opened.isAsked).toBe(true)
     await opened.rollback()
     await new Promise((resolve) => setImmediate(resolve))
     expect(unhandled).toBe(0)
@@ -109,7 +109,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
     const pool = new pg.Pool({ connectionString: db.url, ...config })
     try {
       const { operations } = postgres(pool)
-      const opened = await operations.open(newAttempt({ scope: 'gate', key: `tag ${name}`, payload: 1 }), {
+      const opened = await operations.openGuarded(newAttempt({ scope: 'gate', key: `tag ${name}`, payload: 1 }), {
         gated: true,
         isolation: undefined,
         idleTimeoutMs: 30_000,
@@ -120,7 +120,7 @@ describe.each(POOLS)('%s pool', (name, config) => {
       await opened.tx.query('select 1 / 0').catch(() => {})
       // Once the driver knows the status, COMMIT is sent alone and only its tag shows the failure.
       await until(() => wire.status === 'E')
-      await expect(opened.finish(undefined, [])).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
+      await expect(opened.commit(undefined, [])).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
       expect(await db.count(`tag ${name}`)).toBe(0)
     } finally {
       await pool.end()
@@ -132,10 +132,10 @@ describe.each(POOLS)('%s pool', (name, config) => {
     const { operations } = postgres(pool)
     const ref = `cut ${name}`
     const attempt = newAttempt({ scope: 'gate', key: ref, payload: 1 })
-    const opened = await operations.open(attempt, { gated: true, isolation: undefined, idleTimeoutMs: 30_000 })
+    const opened = await operations.openGuarded(attempt, { gated: true, isolation: undefined, idleTimeoutMs: 30_000 })
     await insertOrder(opened.tx, ref)
     opened.abort(new Error('cut off'))
-    await expect(opened.finish(undefined, [])).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE', retryable: true })
+    await expect(opened.commit(undefined, [])).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE', retryable: true })
     expect(await db.count(ref)).toBe(0)
     await pool.end()
   })
@@ -180,9 +180,9 @@ test.each([true, false])('a change of the session counts from the next transacti
   const limitAfter = async (change: string): Promise<unknown> => {
     await pool.query(change)
     const attempt = newAttempt({ scope: 'gate', key: 'session', payload: 1 })
-    const opened = await operations.open(attempt, { gated, isolation: undefined, idleTimeoutMs: 30_000 })
+    const opened = await operations.openGuarded(attempt, { gated, isolation: undefined, idleTimeoutMs: 30_000 })
     try {
-      await opened.decide()
+      await opened.ask()
       return (await opened.tx.query(`show ${limit}`)).rows[0][limit]
     } finally {
       await opened.rollback()

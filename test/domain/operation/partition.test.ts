@@ -6,11 +6,10 @@ import { processor } from '../../../src/adapters/runners/bullmq/index.ts'
 import { task } from '../../../src/adapters/runners/graphile-worker/index.ts'
 import { workHandler } from '../../../src/adapters/runners/pg-boss/index.ts'
 import { custom } from '../../../src/adapters/webhooks/index.ts'
-import type { InboxPart } from '../../../src/contracts/store/partial-store.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { createOnce, type ReceivedMessage } from '../../../src/index.ts'
 import { withOverrides } from '../../../src/shared/with-overrides.ts'
-import { type MemoryTx, memory } from '../../../tools/memory/store/index.ts'
+import { memory } from '../../../tools/memory/store/index.ts'
 import { bareStore } from '../../support/scenes/partial-store.ts'
 
 const ORDER = { scope: 'orders', key: 'order-8812', payload: null }
@@ -43,13 +42,11 @@ function partitioned(options: object = {}) {
       running: (id, partition) => noting(partition, operations.running(id)),
     },
   )
-  const own = whole.inbox as InboxPart<MemoryTx>
+  const own = whole.inbox
   const inbox = withOverrides(own, {
-    open: undefined,
-    ownOpen: undefined,
     openGuarded: (runs, open) => noting(runs[0]?.mark.partition, own.openGuarded(runs, open)),
     firstContent: async (id, partition) => await noting(partition, own.firstContent?.(id)),
-  } as Partial<typeof own>)
+  })
   return { seen, once: createOnce({ store: { ...bare, inbox }, quiet: true, ...options }) }
 }
 

@@ -7,7 +7,6 @@ import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import type { ClaimedWaiting, InboxStore } from '../../../src/contracts/store/inbox/inbox-store.ts'
-import { openInbox } from '../../../src/contracts/store/rules/open-transaction.ts'
 import { deliveryOf, markOf, OPTIONS, waitingOf } from '../../../tools/conformance/store/inbox-setup.ts'
 import { seededRandom } from '../seeded-random.ts'
 
@@ -142,7 +141,7 @@ export class SleepingRows {
 
   async #apply(list: readonly ClaimedWaiting[]): Promise<void> {
     const runs = list.map(({ mark, claim, delivery }) => ({ mark, claim, stopKey: delivery.orderingKey }))
-    const open = await openInbox(this.#inbox, runs, OPTIONS)
+    const open = await this.#inbox.openGuarded(runs, OPTIONS)
     const verdicts = await open.ask()
     if ((await open.commit(undefined, [])) !== 'committed') return
     for (const held of list.filter((_, index) => verdicts[index] === 'new')) {

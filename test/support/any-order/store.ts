@@ -10,8 +10,6 @@ type Transaction = GuardedTransaction<MemoryTx, unknown, unknown>
 type Method = (...given: unknown[]) => Promise<unknown>
 
 const PARTS = ['operations', 'outbox', 'inbox', 'jobs', 'progress'] as const
-/** Members that a store answers without its server, or that are only compared. */
-const LOCAL: ReadonlySet<string | symbol> = new Set(['failureOf', 'open', 'openStep', 'ownOpen'])
 const ALWAYS: readonly Fault[] = ['slowCall', 'slowAnswer', 'crash']
 const FAULTS: readonly Fault[] = [...ALWAYS, 'refused', 'lostAnswer', 'lateCall']
 
@@ -27,7 +25,7 @@ function remotePart(part: string, real: object, life: Life): object {
   return new Proxy(real, {
     get(_, name) {
       const member: unknown = Reflect.get(real, name)
-      if (typeof member !== 'function' || LOCAL.has(name)) return member
+      if (typeof member !== 'function' || name === 'failureOf') return member
       // Only events need it, and without it they would have no exact count of takeovers.
       if (name === 'history') return member.bind(real)
       const method = `${part}.${String(name)}`

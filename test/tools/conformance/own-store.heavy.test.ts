@@ -95,7 +95,8 @@ describe('SC60: the published suites find fault with a store', () => {
       'that opens every attempt without its gate',
       'operations',
       (own) => ({
-        open: (attempt: never, options: object) => own['open']?.(attempt, { ...options, gated: false } as never),
+        openGuarded: (attempt: never, options: object) =>
+          own['openGuarded']?.(attempt, { ...options, gated: false } as never),
       }),
     ],
     [

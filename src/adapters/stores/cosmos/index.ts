@@ -4,8 +4,9 @@
  * @module
  */
 
+import type { InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
 import type { OutboxStore } from '../../../contracts/store/outbox/outbox-store.ts'
-import type { InboxPart, OperationPart, PartialStore } from '../../../contracts/store/partial-store.ts'
+import type { OperationPart, PartialStore } from '../../../contracts/store/partial-store.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import { Account } from './connection/call-runner.ts'
 import { InternalPartition } from './connection/internal-partitions.ts'
@@ -27,7 +28,7 @@ export interface CosmosStore extends Pick<PartialStore<CosmosTx>, 'name' | 'trai
     OperationPart<CosmosTx>,
     'statement' | 'assertTransaction' | 'addIn' | 'claimIn' | 'lookupIn' | 'succeedIn'
   >
-  readonly inbox: InboxPart<CosmosTx>
+  readonly inbox: InboxStore<CosmosTx>
   readonly outbox: OutboxStore
 }
 

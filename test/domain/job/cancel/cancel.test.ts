@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { withOverrides } from '../../../../src/shared/with-overrides.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { callCases } from './calls.cases.ts'
 import { ACT, cancelCases, down, Shop } from './cancel.cases.ts'

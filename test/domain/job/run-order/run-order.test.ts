@@ -1,7 +1,6 @@
 import { describe, expect, test, vi } from 'vitest'
-import { withOverrides } from '../../../../src/shared/with-overrides.ts'
 import { memoryHarness } from '../../../support/harnesses/memory.ts'
-import { callThenWrite, holdThenWrite, openerOf, turnCases, write } from './run-order.cases.ts'
+import { openerOf, turnCases, write } from './run-order.cases.ts'
 
 const open = openerOf(() => memoryHarness.open())
 

@@ -10,8 +10,8 @@ import type {
   InboxMark,
   InboxOpenOptions,
   InboxRun,
+  InboxStore,
 } from '../../../../contracts/store/inbox/inbox-store.ts'
-import type { InboxPart } from '../../../../contracts/store/partial-store.ts'
 import type { Purged } from '../../../../contracts/store/purge.ts'
 import type { InboxTransaction, InboxVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { hash, randomUUID } from '../../../../shared/crypto.ts'
@@ -41,7 +41,7 @@ import { CosmosHoldingDocuments } from './waiting-and-quarantine.ts'
 /** A mark stays this long after its retention, so that a late repeat is reported as `expired` and not applied again. */
 const GRACE_MS = 7 * 86_400_000
 
-export class CosmosInbox extends Holding implements InboxPart<CosmosTx> {
+export class CosmosInbox extends Holding implements InboxStore<CosmosTx> {
   readonly #account: Account
   readonly #marks: Marks
   readonly #held: InternalPartition

@@ -4,7 +4,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { EVENTS_MAX, JOBS, LATEST, STEPS } from '../../../../../src/adapters/stores/mongodb/job/documents.ts'
 import { JOB_BYTES_MAX } from '../../../../../src/adapters/stores/mongodb/job/update-expressions.ts'
-import { openStep } from '../../../../../src/contracts/store/rules/open-transaction.ts'
 import type { OpenStore } from '../../../../../tools/conformance/store/harness.ts'
 import {
   ACT,
@@ -58,7 +57,7 @@ describe.skipIf(sharedMongo === undefined).each([
     async (bench) => {
       const { jobs, opened } = bench
       const lease = await bench.claim()
-      const steps = await Promise.all(Array.from({ length: 6 }, () => openStep(jobs, lease, OPTIONS)))
+      const steps = await Promise.all(Array.from({ length: 6 }, () => jobs.openGuarded(lease, OPTIONS)))
       await Promise.all(steps.map(({ tx }) => opened.write(tx, 'booked')))
       expect(await jobs.renew([{ lease, leaseMs: LEASE_MS }])).toEqual(['renewed'])
       const memos = await Promise.all(steps.map((_, n) => jobs.writeStep(lease, stepOf(`memo ${n}`, { type: 'memo' }))))
@@ -74,7 +73,7 @@ describe.skipIf(sharedMongo === undefined).each([
       async (bench) => {
         const { jobs, opened } = bench
         const lease = await bench.claim()
-        const step = await openStep(jobs, lease, OPTIONS)
+        const step = await jobs.openGuarded(lease, OPTIONS)
         await opened.write(step.tx, 'booked')
         const held = holdNextCommit()
         const committing = step.commit(stepOf('book'), [])

@@ -76,10 +76,14 @@ async function scene({ config, Pool = pg.Pool }: Setup = {}) {
       outcomeVersion: 1,
       retentionMs: 60_000,
     }
-    const opened = await store.operations.open(attempt, { gated: true, isolation: undefined, idleTimeoutMs: 60_000 })
+    const opened = await store.operations.openGuarded(attempt, {
+      gated: true,
+      isolation: undefined,
+      idleTimeoutMs: 60_000,
+    })
     transactions.push(opened)
     const write = () => insertOrder(opened.tx, ref)
-    return { ref, opened, write, commit: () => opened.finish(record, []), count: () => db.count(ref) }
+    return { ref, opened, write, commit: () => opened.commit(record, []), count: () => db.count(ref) }
   }
   const first = await open()
   await first.write()
@@ -98,7 +102,7 @@ async function skipsPool({ first, clients, open }: Scene, meanwhile?: () => unkn
     () => undefined,
   )
   const started = meanwhile?.()
-  expect(await first.commit()).toBe('stored')
+  expect(await first.commit()).toBe('committed')
   const opened = await next
   const returns: unknown = Reflect.get(clients[0] as object, '_poolUseCount')
   await opened?.rollback()
@@ -156,7 +160,7 @@ describe.each([false, true])('with pipeline: %s', (pipeline) => {
     await first.commit().catch(() => {})
     const next = await waiting
     await next.write()
-    expect([await next.commit(), await first.count(), await next.count()]).toEqual(['stored', 0, 1])
+    expect([await next.commit(), await first.count(), await next.count()]).toEqual(['committed', 0, 1])
   })
 
   test('I1: the next transaction commits once after the previous COMMIT has failed', async () => {
@@ -166,7 +170,7 @@ describe.each([false, true])('with pipeline: %s', (pipeline) => {
     await expect(first.commit()).rejects.toMatchObject({ code: 'P0001' })
     const next = await waiting
     await next.write()
-    expect([await next.commit(), await first.count(), await next.count()]).toEqual(['stored', 0, 1])
+    expect([await next.commit(), await first.count(), await next.count()]).toEqual(['committed', 0, 1])
   })
 
   test('T6: a waiting transaction gives up if the previous COMMIT hangs, and that COMMIT still gets its answer', async () => {
@@ -180,7 +184,7 @@ describe.each([false, true])('with pipeline: %s', (pipeline) => {
     vi.useRealTimers()
     expect(await refused).toMatchObject({ code: 'TOO_BUSY' })
     await unblockCommits()
-    expect([await committed, await first.count()]).toEqual(['stored', 1])
+    expect([await committed, await first.count()]).toEqual(['committed', 1])
   })
 
   test('B105: the previous work can neither write in the next transaction nor end it', async () => {
@@ -192,7 +196,7 @@ describe.each([false, true])('with pipeline: %s', (pipeline) => {
     await expect(first.write()).rejects.toMatchObject({ code: 'NOT_A_TRANSACTION' })
     first.opened.abort(new Error('too late'))
     await first.opened.rollback()
-    expect([await next.commit(), await first.count(), await next.count()]).toEqual(['stored', 1, 1])
+    expect([await next.commit(), await first.count(), await next.count()]).toEqual(['committed', 1, 1])
   })
 
   test('B105: a client that was given up as broken does not go to the next caller', async () => {

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
-import type { InboxMark, InboxOpenOptions, OpenInbox } from '../../../../../src/contracts/store/inbox/inbox-store.ts'
+import type { InboxMark, InboxOpenOptions } from '../../../../../src/contracts/store/inbox/inbox-store.ts'
 import type { Store } from '../../../../../src/contracts/store/store.ts'
 import { migratedDatabase } from '../../../../support/database.ts'
 import { rawClients } from '../../../../support/raw-client.ts'
@@ -34,14 +34,14 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a pool with $pipeline'
     await pool.query('create table if not exists work (id text)')
     // The connection has seen a COMMIT answered: from now on endings are counted and not asked for.
     await pool.query('begin; commit')
-    const warm = await store.inbox.open([{ mark: markOf() }], OPTIONS)
-    expect(await warm.finish([])).toBe('committed')
+    const warm = await store.inbox.openGuarded([{ mark: markOf() }], OPTIONS)
+    expect(await warm.commit(undefined, [])).toBe('committed')
   })
   afterAll(() => pool.end())
 
-  const open = async (): Promise<{ mark: InboxMark; opened: OpenInbox<pg.PoolClient> }> => {
+  const open = async () => {
     const mark = markOf()
-    return { mark, opened: await store.inbox.open([{ mark }], OPTIONS) }
+    return { mark, opened: await store.inbox.openGuarded([{ mark }], OPTIONS) }
   }
   const count = async (id: string): Promise<number> =>
     (await pool.query('select count(*)::int as n from work where id = $1', [id])).rows[0].n
@@ -49,7 +49,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a pool with $pipeline'
   test('I9: a work that writes and ends nothing commits with its mark', async () => {
     const { mark, opened } = await open()
     await opened.tx.query('insert into work values ($1)', [mark.id])
-    expect(await opened.finish([])).toBe('committed')
+    expect(await opened.commit(undefined, [])).toBe('committed')
     expect(await count(mark.id)).toBe(1)
     expect(await store.inbox.lookup([mark])).toEqual(['duplicate'])
   })
@@ -60,7 +60,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a pool with $pipeline'
       const { mark, opened } = await open()
       await opened.tx.query('insert into work values ($1)', [mark.id])
       await raw().query(sql)
-      expect(await opened.finish([])).toBe('ended')
+      expect(await opened.commit(undefined, [])).toBe('endedByWork')
     },
   )
 
@@ -72,7 +72,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a pool with $pipeline'
       raw()
         .query(sql)
         .catch(() => {})
-      expect(['ended', 'unresolved']).toContain(await opened.finish([]))
+      expect(['endedByWork', 'unresolved']).toContain(await opened.commit(undefined, []))
       expect(await store.inbox.lookup([mark])).toEqual([sql.startsWith('commit') ? 'duplicate' : 'new'])
       expect(await count(mark.id)).toBe(sql.startsWith('commit') ? 1 : 0)
     },
@@ -83,7 +83,7 @@ describe.each([{ pipeline: true }, { pipeline: false }])('a pool with $pipeline'
     await opened.tx.query('savepoint a')
     await opened.tx.query('insert into work values ($1)', [mark.id])
     await opened.tx.query('rollback to savepoint a')
-    expect(await opened.finish([])).toBe('committed')
+    expect(await opened.commit(undefined, [])).toBe('committed')
     expect(await count(mark.id)).toBe(0)
     expect(await store.inbox.lookup([mark])).toEqual(['duplicate'])
   })

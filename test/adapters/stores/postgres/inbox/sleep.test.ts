@@ -5,7 +5,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { statements } from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import type { ClaimedWaiting, InboxStore, NewWaiting } from '../../../../../src/contracts/store/inbox/inbox-store.ts'
-import { openInbox } from '../../../../../src/contracts/store/rules/open-transaction.ts'
 import {
   ACT,
   deliveryOf,
@@ -85,7 +84,7 @@ function newKey() {
 }
 
 async function begin({ mark, claim }: ClaimedWaiting, isolation?: 'repeatable read' | 'serializable') {
-  const open = await openInbox(inbox, [{ mark, claim, stopKey: 'k' }], { ...OPTIONS, isolation })
+  const open = await inbox.openGuarded([{ mark, claim, stopKey: 'k' }], { ...OPTIONS, isolation })
   expect(await open.ask()).toEqual(['new'])
   return open
 }

@@ -15,11 +15,11 @@ test('SC7, SC47, I5, I12: an owner frozen half way through its COMMIT blocks no 
   const job = newJob({ kind: 'frozen', payload: '{}' })
   const lease: Lease = { id: job.id, token: job.token, fence: 1n }
   await owner.claim(job, 3_000)
-  const open = await owner.openStep(lease, { idleTimeoutMs: 8_000 })
+  const open = await owner.openGuarded(lease, { idleTimeoutMs: 8_000 })
   await open.tx.query("insert into business values ('frozen')")
   let chunks = 0
   const frozen = proxy.hold((packet) => packet.length > 16_384 && ++chunks === 2)
-  const finish = open.finish(newStep('a', { result: JSON.stringify('x'.repeat(4_000_000)) }), [])
+  const finish = open.commit(newStep('a', { result: JSON.stringify('x'.repeat(4_000_000)) }), [])
   await frozen.met
   const free = 'select from effectively_once.operation where id = $1 for no key update skip locked'
   await eventually('the seal holds the row', async () => (await database.admin.query(free, [job.id])).rowCount === 0)

@@ -45,11 +45,11 @@ test.each(['commit', 'rollback'])('B110: a step whose work gets %s past tx is no
   const raw = rawClients(jobs.pool)
   const job = newJob()
   expect(await jobs.claim(job, 60_000)).toEqual({ kind: 'claimed', fence: 1n, life: expect.any(Number) })
-  const opened = await jobs.openStep({ id: job.id, token: job.token, fence: 1n }, { idleTimeoutMs: 10_000 })
+  const opened = await jobs.openGuarded({ id: job.id, token: job.token, fence: 1n }, { idleTimeoutMs: 10_000 })
   await opened.tx.query('insert into business (name) values ($1)', [end])
   await raw().query(end)
   await raw().query('begin')
-  expect(await opened.finish(newStep('ended', { type: 'transaction' }), [])).toBe('ended')
+  expect(await opened.commit(newStep('ended', { type: 'transaction' }), [])).toBe('endedByWork')
   expect(await jobs.steps(job.id)).toEqual([])
 })
 

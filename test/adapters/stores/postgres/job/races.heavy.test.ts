@@ -72,10 +72,10 @@ test('renewals, completions, claims, hand-backs and step commits of the same ope
       const [renewed, ...others] = await Promise.all([
         jobs.renew(renewals),
         ...mine.slice(0, 5).map(async (lease, n) => {
-          const step = await jobs.openStep(lease, { idleTimeoutMs: 10_000 })
+          const step = await jobs.openGuarded(lease, { idleTimeoutMs: 10_000 })
           await step.tx.query('insert into business (name) values ($1)', [`${lease.id} ${round}`]).catch(() => {})
           return await step
-            .finish(newStep(`${round} ${n} ${randomUUID()}`, { type: 'transaction' }), [])
+            .commit(newStep(`${round} ${n} ${randomUUID()}`, { type: 'transaction' }), [])
             .catch(() => 'fenced')
         }),
         ...mine.map((lease) => jobs.writeStep(lease, newStep(`memo ${round} ${randomUUID()}`))),
@@ -98,7 +98,9 @@ test('renewals, completions, claims, hand-backs and step commits of the same ope
   }
   await Promise.all(stores.map(life))
   expect(finished).toBe(all.length)
-  expect([...answers].filter((answer) => answer === 'retry' || answer === 'unresolved')).toEqual([])
+  expect(
+    [...answers].filter((answer) => answer === 'retry' || answer === 'conflict' || answer === 'unresolved'),
+  ).toEqual([])
   // PostgreSQL 14 reports a deadlock at once, and has no such function.
   if (inject('postgresMajor') !== 14) await database.admin.query('select pg_stat_force_next_flush()')
   expect(await deadlocks()).toBe(before)
@@ -120,16 +122,16 @@ test('I5: a step that is committing when its lease ends is not taken over before
 
   const job = newJob()
   await jobs.claim(job, 700)
-  const step = await jobs.openStep(leaseOf(job), { idleTimeoutMs: 10_000 })
+  const step = await jobs.openGuarded(leaseOf(job), { idleTimeoutMs: 10_000 })
   await step.tx.query('insert into slow values ($1)', ['x'])
-  const finished = step.finish(newStep('slow', { type: 'transaction' }), [])
+  const finished = step.commit(newStep('slow', { type: 'transaction' }), [])
   await until(async () => (await waiting()) === 1 && (await jobs.find(job.id))?.leaseLeftMs === null)
 
   const next = { id: job.id, former: job.token, token: randomUUID(), leaseMs: 60_000, claimsMax: 3 }
   expect(await jobs.takeOver(next)).toEqual({ kind: 'busy' })
   await holder.query('select pg_advisory_unlock(42)')
   holder.release()
-  expect(await finished).toBe('stored')
+  expect(await finished).toBe('committed')
   expect(await jobs.takeOver(next)).toMatchObject({ kind: 'claimed', fence: 2n })
   expect((await jobs.steps(job.id)).map(({ name }) => name)).toEqual(['slow'])
   expect(await jobs.writeStep(leaseOf(job), newStep('late'))).toBe('fenced')

@@ -29,10 +29,10 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () =
           expect(await jobs.renew([{ lease, leaseMs: 60_000 }])).toEqual(['renewed'])
           expect(await jobs.writeStep(lease, newStep('memo'))).toBe('stored')
           const write = async () => {
-            const step = await jobs.openStep(lease, { idleTimeoutMs: 10_000 })
+            const step = await jobs.openGuarded(lease, { idleTimeoutMs: 10_000 })
             try {
               await step.tx.query('insert into business (name) values ($1)', [`${kind} ${n}`])
-              return await step.finish(newStep('write', { type: 'transaction' }), [])
+              return await step.commit(newStep('write', { type: 'transaction' }), [])
             } finally {
               await step.rollback()
             }
@@ -42,7 +42,7 @@ describe.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode', () =
             expect(failureOf(error, jobs.settings)).toBe('retry')
             return write()
           }
-          expect(await write().catch(forgotten)).toBe('stored')
+          expect(await write().catch(forgotten)).toBe('committed')
           return await jobs.complete(lease, recordOf(newJob({ id: lease.id })))
         }),
       )
