@@ -23,6 +23,7 @@ export async function writeCommonJs(entryPoints: readonly EntryPoint[], folder: 
     format: 'cjs',
     preserveModules: true,
     entryFileNames: ({ isEntry, name }) => (isEntry ? '[name].cjs' : `${folder}/${basename(name)}.js`),
+    charset: 'ascii',
     minify: false,
     comments: { legal: true, annotation: false, jsdoc: false },
   })

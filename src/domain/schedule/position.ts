@@ -5,6 +5,7 @@
  */
 
 import { type CatchUpPolicy, dueTicks, LATE_MS } from './catch-up.ts'
+import { storedCron } from './cron.ts'
 import type { Schedule } from './cron-ticks.ts'
 import { scheduleOf, type Times } from './timing-options.ts'
 
@@ -62,7 +63,7 @@ export function isTick(schedule: Schedule, at: Date): boolean {
 /** Another release or version of Node.js may have known an expression or a time zone that this one does not. */
 export function readable(times: Times): Schedule | undefined {
   try {
-    return scheduleOf(times)
+    return scheduleOf({ ...times, cron: times.cron && storedCron(times.cron) })
   } catch {
     return undefined
   }

@@ -382,6 +382,9 @@ test.each([
   '* * L * *',
   '* * ? * *',
   '* * * * 1#2',
+  '* * 15W * *',
+  '* * * * FRIL',
+  '* * 1 * +1',
   '-1 * * * *',
   '* * * foo *',
   '0 0 30 2 *',
@@ -394,6 +397,22 @@ test.each([
   7 as unknown as string,
 ])('the expression %j is refused', (expression) => {
   expect(() => cronSchedule(expression)).toThrow(TypeError)
+})
+
+test.each([
+  ['*/90 * * * *', /"\*\/90 \* \* \* \*": minute: .*steps cannot be greater .*60/],
+  ['0 */36 * * *', /hour: .*steps cannot be greater .*24/],
+  ['0 0 * * 0-SUN', /0-sun is ambiguous/],
+])('the refusal of %j says what is wrong', (expression, message) => {
+  expect(() => cronSchedule(expression)).toThrow(message)
+})
+
+test.each([
+  ['@annually', '2027-01-01T00:00'],
+  ['0 0 * jul wed', '2026-07-01T00:00'],
+  ['0 0 * * sat-sun', '2026-03-14T00:00'],
+])('the names in %j are read', (expression, local) => {
+  expect(cronSchedule(expression).next(at('2026-03-10T00:00Z'))?.local).toBe(local)
 })
 
 test.each(['constructor', '__proto__', 'toString'])('the name %j of something every object has is no macro', (name) => {
