@@ -91,7 +91,7 @@ test('its worker and listener keep working through the migration, and it starts 
   let isMigrated = false
   const migration = today.migrate().finally(() => (isMigrated = true))
   for (let after = 0; after < 30; after += Number(isMigrated)) await load()
-  await migration
+  expect((await migration).functions).toMatchObject({ before: null })
   await eventually('all is done', async () => (await notes()).length >= 2 * count)
   const all: string[] = await notes()
   expect(all.filter((one) => !one.startsWith('job'))).toEqual(numbers(count).map(String))
@@ -101,8 +101,9 @@ test('its worker and listener keep working through the migration, and it starts 
       .sort(),
   )
   const restarted = release.createOnce({ store: release.postgres(pool), quiet: true })
-  await restarted.migrate()
+  expect((await restarted.migrate()).steps).toEqual([])
   await restarted.check()
+  expect(await today.migrate()).not.toHaveProperty('functions')
 })
 
 test('it runs each job once that a dead worker had prefetched', async () => {

@@ -48,6 +48,19 @@ describe('SQL rules', () => {
     expect(problems('// sql-built:\nq(`with w as (${user.text}) select 1`)')).toHaveLength(1)
   })
 
+  test.for(['create function', 'CREATE OR REPLACE\n  FUNCTION', 'alter function'])(
+    'only a released migration may say %j',
+    (words) => {
+      const problemsOf = (name: string) =>
+        migrationProblems(
+          name,
+          `-- ${name} (postgres)\n-- why: x.\n-- lock: none.\n-- compatible: yes.\n${words} :schema.f()`,
+        )
+      expect(problemsOf('0058_a.sql')).toEqual([])
+      expect(problemsOf('0059_a.sql')).toEqual([expect.stringContaining('NAME.functions.sql')])
+    },
+  )
+
   test('T9: a migration that makes an object outside of :schema is found', () => {
     const header = '-- 0001_a.sql (postgres)\n-- why:        x.\n-- lock:       none.\n-- compatible: yes.\n'
     expect(migrationProblems('0001_a.sql', `${header}create table :schema.a (id int);`)).toEqual([])

@@ -1,4 +1,4 @@
-import { execFile, spawn } from 'node:child_process'
+import { execFile, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,6 +9,7 @@ import { INDEX_FILES } from '../../../src/adapters/stores/postgres/schema/concur
 import { shippedFunctions, shippedMigrations } from '../../../src/adapters/stores/postgres/schema/schema.ts'
 import { command, install } from '../../support/built.ts'
 import { createDatabase } from '../../support/database.ts'
+import { postgres15 } from '../../support/services/postgres-15.ts'
 import { withoutWaiting } from '../../support/watches.ts'
 
 const main = command()
@@ -96,10 +97,27 @@ describe('cli', () => {
     expect((await cli(['migrate'], env)).stdout).toMatch(/nothing to do\n$/)
   })
 
+  test.skipIf(postgres15 === undefined)(
+    'the output of a dry run, applied with psql, leaves migrate nothing to do',
+    async () => {
+      await install(folder, 'pg')
+      const env = { DATABASE_URL: database.url }
+      const { stdout: input, stderr } = await cli(['migrate', '--dry-run'], env)
+      expect(stderr).toContain('of the functions would be installed')
+      const psql = spawnSync(`${postgres15}/psql`, ['--no-psqlrc', '--set=ON_ERROR_STOP=1', database.url], {
+        input,
+        encoding: 'utf8',
+      })
+      expect(psql).toMatchObject({ status: 0, stderr: '' })
+      expect((await cli(['migrate'], env)).stdout).toMatch(/nothing to do\n$/)
+    },
+  )
+
   test('migrate --json prints one line: the report, or the error with its code', async () => {
     await install(folder, 'pg')
     const done = await cli(['migrate', '--json', '--schema', 'other'], { DATABASE_URL: database.url })
     expect(JSON.parse(done.stdout)).toMatchObject({ schema: 'other', dryRun: false, before: null })
+    expect(JSON.parse(done.stdout).functions).toEqual({ before: null, after: (await shippedFunctions()).revision })
     await admin.query(`insert into other.migration values (9999, '9999_breaking', 'x', true)`)
     const refused = await cli(['migrate', '--json', '--schema', 'other'], { DATABASE_URL: database.url })
     expect(refused).toMatchObject({ code: 1, stderr: '' })

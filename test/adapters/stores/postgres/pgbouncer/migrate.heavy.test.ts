@@ -18,9 +18,11 @@ test.skipIf(!canStartPgBouncer)(
       const reports = await Promise.all(pools.map((pool) => migrate(pool)))
       const names = reports.flatMap((report) => report.steps.map((step) => step.name))
       expect(names.sort()).toEqual((await shippedMigrations()).map(({ name }) => name))
+      expect(reports.filter(({ functions }) => functions !== undefined)).toHaveLength(1)
       await Promise.all(pools.map((pool) => checkSchema(pool)))
       const path = await pools[0]?.query('show search_path')
       expect(path?.rows).toEqual([{ search_path: '"$user", public' }])
+      expect((await pools[0]?.query('show check_function_bodies'))?.rows).toEqual([{ check_function_bodies: 'on' }])
     } finally {
       await Promise.all(pools.map((pool) => pool.end()))
       await bouncer.stop()
