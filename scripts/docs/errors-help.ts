@@ -218,7 +218,7 @@ Tables of later releases need the same rights. Run the statements again after ea
 error.
 
 **What to do.** Deploy the newer release in every process that uses this database. If the message says that a migration file
-differs, an installed package was changed: install it again.`,
+or the functions differ, an installed package was changed: install it again.`,
 
   REPLICA_REFUSED: `
 **Cause.** The pool is connected to a standby, to a server that is read-only after a failover, or with a role that has

@@ -219,7 +219,7 @@ begin
 end
 $function$;
 
--- Nor is there an entry without movements when its transaction ends.
+-- An entry must have movements when its transaction ends.
 create or replace function :schema.ledger_moved()
   returns trigger
   language plpgsql
@@ -252,7 +252,7 @@ begin
 end
 $function$;
 
--- Nothing is changed or removed, by nobody (EO011). Always: not even in sessions that skip triggers for replication.
+-- Refuses every change and removal (EO011), also in sessions that skip triggers for replication.
 create or replace function :schema.ledger_refuse()
   returns trigger
   language plpgsql

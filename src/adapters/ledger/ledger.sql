@@ -1,4 +1,4 @@
--- The ledger. Its rules are in the functions of sql/postgres/0006_ledger.sql.
+-- The ledger. Its rules are in ledger.functions.sql.
 --
 -- These statements run on the application's connections, so they are not prepared. Amounts and instants are returned
 -- as text, which no type parser of the application changes.

@@ -3,7 +3,7 @@
  *
  * A balance is the sum of movements and is not stored, so two writers cannot overwrite each other. A repeated post
  * finds its entry by id. A reversal is a new entry, so the balance at any past instant stays readable. The database
- * enforces these rules (sql/postgres/0006_ledger.sql), also for other programs.
+ * enforces these rules (./ledger.functions.sql), also for other programs.
  *
  * @module
  */

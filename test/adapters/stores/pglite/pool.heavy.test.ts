@@ -22,6 +22,11 @@ beforeAll(async () => {
 }, 180_000)
 afterAll(() => pool.end())
 
+test('migrate has installed the functions, and does not repeat that', async () => {
+  expect((await pool.query('select * from effectively_once.functions_revision()')).rows).toHaveLength(1)
+  expect(await once.migrate()).not.toHaveProperty('functions')
+})
+
 test('a guarded transaction runs once, and ten callers at once get its outcome', async () => {
   const operations = await Promise.all(Array.from({ length: 10 }, () => order('k-1')))
   expect(operations.filter(({ replayed }) => !replayed)).toHaveLength(1)

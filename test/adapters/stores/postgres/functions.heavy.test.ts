@@ -15,10 +15,13 @@ import {
   shippedFunctions,
   shippedMigrations,
 } from '../../../../src/adapters/stores/postgres/schema/schema.ts'
+import { postgresJs } from '../../../../src/adapters/stores/postgres-js/index.ts'
 import { createOnce } from '../../../../src/index.ts'
+import { checksOf } from '../../../../tools/cli/doctor/checks.ts'
 import { esbuildOf } from '../../../../tools/drill/file/compile.ts'
 import { createDatabase, migratedDatabase } from '../../../support/database.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { DRIVERS } from '../../../support/postgres-js.ts'
 import { programOf } from '../../../support/processes/program.ts'
 
 const FILES = await shippedMigrations()
@@ -28,7 +31,7 @@ const OF_0_6 = FILES.filter(({ version }) => version <= 58)
 /** The functions of a later release, in which `cluster_id` returns the number of revisions since today's. */
 const later = (by: number, more = ''): Functions => ({
   revision: TODAY.revision + by,
-  checksum: `later${by}`,
+  checksum: `other${Math.abs(by)}`,
   sql: `${TODAY.sql}create or replace function :schema.cluster_id() returns bigint language sql as $$ select ${by} $$;\n${more}\n`,
 })
 
@@ -121,7 +124,8 @@ test.for([
   await expect(once.check()).rejects.toMatchObject(refusal)
   const worker = once.worker({ kinds: [once.define('mail', { handler: () => {} })] })
   await expect(worker.start()).rejects.toMatchObject(refusal)
-  expect(JSON.stringify((await once.admin.doctor()).findings)).toContain(lack)
+  const doctor = (await checksOf(once, false)).find(({ name }) => name === 'schema')
+  expect(await doctor?.run()).toMatchObject([{ level: 'error', fact: expect.stringContaining(lack) }])
   await once.migrate()
   await once.check()
 })
@@ -179,6 +183,15 @@ test('a trigger that is written as the README shows is made once, and later inst
   await holder.query('begin; lock table effectively_once.step in row exclusive mode')
   await install(later(2, source)).finally(() => holder.release(true))
   expect(await column(`select tgname from pg_trigger where tgname = 'step_count'`)).toEqual(['step_count'])
+})
+
+test.for(['3', '4'] as const)('postgres.js %s installs the functions once', async (major) => {
+  const { url, pool } = await open(createDatabase)
+  const sql = DRIVERS[major](url)
+  onTestFinished(() => sql.end())
+  expect((await postgresJs(sql).migrate()).functions).toMatchObject({ after: TODAY.revision })
+  expect(await postgresJs(sql).migrate()).not.toHaveProperty('functions')
+  await checkSchema(pool)
 })
 
 test('a bundle of the built package installs the functions without any file of the package', async () => {

@@ -38,7 +38,7 @@ begin
 end
 $function$;
 
--- These two are in SQL so that the planner inlines them: without row security they cost no call.
+-- This function and the next are in SQL so that the planner inlines them: without row security they cost no call.
 create or replace function :schema.sees_operations()
   returns boolean
   language sql

@@ -1,4 +1,7 @@
 -- Claiming and waking the messages that wait.
+--
+-- These functions fix their plans, because the table is often empty when it is analysed, and full a moment later. `is true`
+-- hides a condition from the indexes, which leaves the planner one index for each table that it reads.
 
 -- Writes down that a redelivered message is about to run, before it runs: attempt 1, claimed (I15).
 --   'claimed'      it runs now, alone
@@ -201,6 +204,7 @@ begin
 end
 $function$;
 
+-- Wakes the row that slept behind a deleted one.
 create or replace function :schema.inbox_wake_next()
   returns trigger
   language plpgsql

@@ -3,7 +3,7 @@
 -- A claim sets `owner`, counts an attempt, and moves `due_at` to the end of its lease. Owner and attempts together are the
 -- fence. A due row that still has an owner is a suspect: it may have crashed that owner's process.
 --
--- A row behind another one of its key sleeps until that one leaves (0024_inbox_sleep.sql). Its `due_at` is 'epoch' meanwhile.
+-- A row behind another one of its key sleeps until that one leaves (`wakes` in schema/inbox.sql). Its `due_at` is 'epoch' meanwhile.
 -- A row without a handler sleeps too, unless its type is too long for an index.
 --
 -- Updates name their ids in an array. If the table was empty when it was analysed, a join would walk the whole index.
@@ -76,7 +76,7 @@ where id = any(array(
 returning id, fingerprint;
 
 -- name: inbox.claim
--- Stores a redelivered message as a claimed row before it runs. 0003_inbox.sql lists the answers.
+-- Stores a redelivered message as a claimed row before it runs. Its function lists the answers.
 select :schema.inbox_claim(
   :id::uuid, :lockHigh::int, :lockLow::int, :consumer::text, :source::text, :messageId::text, :fingerprint::bytea,
   :owner::uuid, :leaseMs::bigint, :queue::text, :topic::text, :type::text, :contentType::text, :orderingKey::text,
@@ -84,7 +84,7 @@ select :schema.inbox_claim(
 ) as answer;
 
 -- name: inbox.claim_due
--- 0024_inbox_sleep.sql explains the answer. If it claims nothing, it returns one row with a null id.
+-- Its function explains the answer. If it claims nothing, it returns one row with a null id.
 select paused, r_suspects as suspects, r_more as more, id, consumer, source, message_id, fingerprint, reason, attempts, override,
   queue, topic, type, content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq,
   r_entries::float8 as entries, extract(epoch from r_oldest_at) * 1000 as oldest_at_ms

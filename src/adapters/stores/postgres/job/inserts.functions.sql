@@ -86,7 +86,7 @@ end
 $function$;
 
 -- Gives a job that nobody has claimed yet new content. p_delay_ms null: it stays due when it was. The lock of the key is
--- taken as by enqueue. Answers replaced, started (it was claimed before, is finished, or is another kind's), missing, busy.
+-- taken as by job_enqueue. Answers replaced, started (it was claimed before, is finished, or is another kind's), missing, busy.
 create or replace function :schema.job_replace(p_id uuid, p_key_lock bigint, p_token uuid,
     p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text, p_fingerprint bytea,
     p_kind text, p_version integer, p_payload text, p_delay_ms bigint)
@@ -173,6 +173,7 @@ begin
 end
 $function$;
 
+-- Keeps the earlier runs of a key when a new one becomes the latest.
 create or replace function :schema.job_latest_moved()
   returns trigger
   language plpgsql

@@ -1,4 +1,8 @@
 -- Renewing a lease, and ending it with an outcome.
+--
+-- Statements over many operations are functions for the sake of their settings. A connection keeps a plan until the table is
+-- analysed, and a plan for a small table would read all of it after it has grown. The settings force a look-up by id.
+-- An array may be shorter than p_id: the other rows have no value, or that of the first row where one is required.
 
 -- Renews leases that are live and whose rows nobody has locked. Answers as job_complete does.
 create or replace function :schema.job_renew(p_id uuid[], p_token uuid[], p_fence bigint[],
@@ -68,7 +72,7 @@ begin
 end
 $function$;
 
--- Lists the steps that a rejection leaves, and keeps the payload that names their order. Not through effect_unaccounted, whose
+-- Lists the steps that a rejection leaves, and keeps the payload that names their order. Not through effect_list, whose
 -- event would forbid an undo. Other stores use src/contracts/store/rules/uncompensated-steps.ts.
 create or replace function :schema.operation_ended()
   returns trigger

@@ -1,4 +1,4 @@
--- Storing steps under a lease.
+-- Storing steps under a lease. leases.functions.sql explains the settings and the arrays of job_write_steps.
 
 -- Stores steps of operations that are owned by live leases and not locked, with their evidence, facts and hashes, and the
 -- verdict of a call with `mayStay`. Answers one letter for each: s = stored, e = a step of this name is there,
@@ -139,6 +139,7 @@ begin
 end
 $function$;
 
+-- Keeps the former key of an effect that gets a new one.
 create or replace function :schema.step_keep_key()
   returns trigger
   language plpgsql

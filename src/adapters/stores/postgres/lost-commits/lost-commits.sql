@@ -1,4 +1,4 @@
--- Lost commits. The functions are in schema/server.sql. A loss is a row of `progress`, which is never purged. Its id ends with the start of
+-- Lost commits. A loss is a row of `progress`, which is never purged. Its id ends with the start of
 -- the new server, so that all processes write the same row. No hash of a stream begins with so many zeros.
 
 -- name: lost.raise

@@ -1,6 +1,6 @@
 /**
  * Witness: shows a new server what the former one had confirmed to this process, and checks a new server before claims. Loaded at its
- * first use. The database decides, so that all processes agree (schema/server.sql).
+ * first use. The database decides, so that all processes agree (./lost-commits.functions.sql).
  *
  * @module
  */

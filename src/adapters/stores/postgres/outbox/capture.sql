@@ -1,5 +1,4 @@
--- Whether Debezium gets the outbox's inserts, and the messages that were kept while it did not. The functions are in
--- sql/postgres/0050_outbox_kept.sql.
+-- Whether Debezium gets the outbox's inserts, and the messages that were kept while it did not.
 
 -- name: capture.gap
 -- prepared: no

@@ -33,7 +33,7 @@ select pg_catalog.version() as version;
 -- prepared: no
 -- The settings under which our statements would mean something else. If `search_path` names a schema before pg_catalog, an
 -- operator or a type of that schema can replace the built-in one, so this statement qualifies both. Other statements qualify
--- only functions, except for `count` in table file 0005.
+-- only functions, except for `count` in job_write_steps.
 with path as (
   select namespace.oid, namespace.nspname
   from pg_catalog.pg_namespace namespace, pg_catalog.current_schemas(true) as names

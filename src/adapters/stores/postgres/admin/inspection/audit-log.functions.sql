@@ -1,5 +1,6 @@
 -- The triggers that guard the audit log.
 
+-- The writer of an entry cannot choose its database user or its time.
 create or replace function :schema.audit_sign()
   returns trigger
   language plpgsql

@@ -1,4 +1,4 @@
--- A database that was moved, upgraded or copied. The functions are in schema/move.sql.
+-- A database that was moved, upgraded or copied. The functions are in copies.functions.sql and sequences.functions.sql.
 -- The name of the environment is the row of `progress` with the id zero, which no hash of a stream has.
 
 -- name: move.visible

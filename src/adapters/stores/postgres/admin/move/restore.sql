@@ -1,4 +1,4 @@
--- A database that was restored to an earlier time. The functions are in sql/postgres/0056_restore.sql.
+-- A database that was restored to an earlier time.
 
 -- name: restore.operations
 -- prepared: no

@@ -1,7 +1,7 @@
 /**
  * Moves on PostgreSQL: the checks before a part of the application starts to work, and the acts after a move or a copy.
  *
- * The database itself recognises a dump (`is_copy` in schema/move.sql). A physical copy looks exactly like a standby after
+ * The database itself recognises a dump (`is_copy` in ./copies.functions.sql). A physical copy looks exactly like a standby after
  * a fail-over. Only the application knows the difference, so it names its environment.
  *
  * @module
