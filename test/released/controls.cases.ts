@@ -51,6 +51,6 @@ export function controlCases(loaded: () => Loaded): void {
   test('a job has the retention of its kind, which this process does not define', async () => {
     const { id } = identify(named('retained').scope, named('retained').key)
     const evidence = await loaded().store.evidence?.()
-    expect(await evidence?.runs?.(id)).toEqual([{ kind: 'retained', retentionMs: 90 * DAY_MS }])
+    expect(await evidence?.runs(id)).toEqual([{ kind: 'retained', retentionMs: 90 * DAY_MS }])
   })
 }

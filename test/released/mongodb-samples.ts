@@ -115,7 +115,7 @@ async function deliveries({ once, store: { inbox } }: App, db: Db): Promise<void
   const applying = await inbox.openGuarded([{ mark: mark('applied') }], OPTIONS)
   await applying.ask()
   await applying.ifNewer('billing', 'order-1', 2n ** 60n)
-  applying.keepResults?.(new Map([[mark('applied').id, 'a result']]))
+  applying.keepResults(new Map([[mark('applied').id, 'a result']]))
   await applying.commit(undefined, [])
   await inbox.wait([waitingOf(mark('waiting'))])
   await inbox.quarantine(ENTRIES.slice(0, -1).map((name) => quarantineOf(mark(name))))

@@ -78,7 +78,7 @@ const READERS: Readonly<Record<string, (app: App, samples: readonly Sample[]) =>
   },
   async inbox({ store }) {
     expect(await store.inbox.lookup([mark('applied')])).toEqual(['duplicate'])
-    expect(await store.inbox.readResult?.(mark('applied').id)).toBe('a result')
+    expect(await store.inbox.readResult(mark('applied').id)).toBe('a result')
   },
   async inbox_version({ store }) {
     const open = await store.inbox.openGuarded([{ mark: mark('quarantined') }], OPTIONS)

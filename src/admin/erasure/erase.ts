@@ -54,16 +54,11 @@ export async function erase<Tx>(
   // The id of the key would match no record, and the report would call that complete.
   if (key !== undefined && engine.traits.partitioned === true)
     throw new TypeError('a partitioned store cannot erase by key')
-  const { search } = eraser
-  if (id !== undefined && search === undefined) throw new TypeError('this store cannot erase by id')
   const batches = new EraseBatches(eraser, dryRun ? undefined : { actor, reason }, batchRows, signal)
   if (id === AUDIT_ID) await eraseAudit(batches)
   else if (id !== undefined) await eraseId(batches, id)
   else if (parts !== undefined && key === undefined) await eraseScope(batches, parts)
-  else if (parts !== undefined && key !== undefined) {
-    if (search === undefined) await batches.operations(JSON.stringify(parts), identify(parts, key).id)
-    else await eraseKey(batches, search, parts, key)
-  }
+  else if (parts !== undefined && key !== undefined) await eraseKey(batches, eraser.search, parts, key)
   const matcher = matches && new Matcher(matches, engine)
   if (matcher !== undefined) await eraseMessages(batches, engine, matcher)
   const named = parts !== undefined && key !== undefined ? identify(parts, key).id : id

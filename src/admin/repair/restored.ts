@@ -49,7 +49,7 @@ export async function restored(store: Store<unknown>, options: RestoredOptions):
     throw new TypeError(`${WHERE} skipSequences takes a count of numbers, got ${describe(skipSequences)}`)
   if (!Array.isArray(keepSequences)) throw new TypeError(`${WHERE} keepSequences takes a list of names`)
   const confirm = flagOf('confirm', options.confirm)
-  const prepare = store.moves?.restored?.bind(store.moves) ?? store.restored
+  const prepare = store.moves?.restored.bind(store.moves) ?? store.restored
   if (prepare === undefined) throw new TypeError(`${WHERE} needs PostgreSQL or MongoDB, not the store ${store.name}`)
   const tickIds = window === undefined ? [] : await lostTicks(store, window)
   return await prepare({ actor, reason }, { window, tickIds, skipSequences, keepSequences, confirm })

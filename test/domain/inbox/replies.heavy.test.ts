@@ -206,7 +206,4 @@ test('R65: replies is refused with alreadyDone, with a source that cannot reply 
   await expect(
     replying(onPostgres(), { source: { name: 'q', subscribe: () => Promise.reject(new Error('unused')) } }),
   ).rejects.toThrow('replies needs')
-  const store = memory()
-  Object.defineProperty(store.inbox, 'readResult', { value: undefined })
-  await expect(replying(createOnce({ store }))).rejects.toThrow('replies needs a store')
 })

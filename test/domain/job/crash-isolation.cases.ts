@@ -48,7 +48,7 @@ function scene(store: Store<unknown>) {
       const kinds = names.map((kind) => ({ kind, version: 1, leaseMs: LEASE_MS, claimsMax: 1_000 }))
       for (let crashes = 0; crashes < times; crashes++) {
         expect((await store.jobs.claimDue(kinds, 100)).claimed).not.toEqual([])
-        await (await store.wiper?.())?.endLeases?.()
+        await (await store.wiper?.())?.endLeases()
       }
     },
     started: (key: string) => eventually(`${key} starts`, () => met.has(key)),

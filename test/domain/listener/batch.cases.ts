@@ -37,7 +37,7 @@ async function shopOn(harness: StoreHarness, messages: readonly Message[]) {
     /** Writes the mark of the only waiting row, as an earlier delivery has. */
     async markOf() {
       const { id, consumer, source, messageId } = single(await inbox.listWaiting({ limit: 2 }))
-      const first = await inbox.firstContent?.(id)
+      const first = await inbox.firstContent(id)
       return { id, consumer, source, messageId, fingerprint: first?.fingerprint ?? new Uint8Array() }
     },
   }

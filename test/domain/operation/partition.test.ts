@@ -45,7 +45,7 @@ function partitioned(options: object = {}) {
   const own = whole.inbox
   const inbox = withOverrides(own, {
     openGuarded: (runs, open) => noting(runs[0]?.mark.partition, own.openGuarded(runs, open)),
-    firstContent: async (id, partition) => await noting(partition, own.firstContent?.(id)),
+    firstContent: async (id, partition) => await noting(partition, own.firstContent(id)),
   })
   return { seen, once: createOnce({ store: { ...bare, inbox }, quiet: true, ...options }) }
 }

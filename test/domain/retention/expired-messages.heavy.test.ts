@@ -186,15 +186,6 @@ test('R39: a listener does not apply a message again that the outbox sends after
   expect([runs, (await once.admin.quarantined()).inbox]).toMatchObject([1, [{ reason: 'expired' }]])
 })
 
-test('R39: on a store that does not know its purged marks, an old message is applied and reported', async () => {
-  const store = memory()
-  Object.defineProperty(store.inbox, 'purgedUntilMs', { value: undefined })
-  const codes: string[] = []
-  const inbox = createOnce({ store, onEvent: ({ code }) => codes.push(code) }).inbox({ name: 'billing', handle() {} })
-  const { outcome } = await inbox.receive({ id: 'm-1', body: '{}', sentAtMs: daysAgo(20) })
-  expect([outcome, codes]).toEqual(['applied', ['expired-applied']])
-})
-
 test('R39: a listener keeps a message that the outbox hands over too late, and one redrive applies it', async () => {
   const store = memory()
   const once = createOnce({ store, quiet: true })

@@ -3,19 +3,15 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import type { StoreCase } from '../../../tools/conformance/store/suite.ts'
 import {
-  eraseCases,
-  inboxCases,
   inboxWaitingCases,
-  jobCases,
   memory,
   outboxCases,
   partialHarness,
-  progressCases,
   type StoreHarness,
   skipReason,
 } from '../../../tools/testing/index.ts'
 import { memoryHarness } from '../../support/harnesses/memory.ts'
-import { pinnedSkips, skipOf } from './skips.ts'
+import { pinnedSkips } from './skips.ts'
 import { storeCases } from './store-cases.ts'
 
 type Change = (store: Store<unknown>) => void
@@ -31,19 +27,12 @@ function without(path: string): Change {
     })
 }
 
-const ignoringDueOptions: Change = ({ jobs }) => {
-  const claimDue = jobs.claimDue.bind(jobs)
-  jobs.claimDue = (kinds, limit) => claimDue(kinds, limit)
+const ignoringChecks: Change = ({ inbox }) => {
+  const claimDue = inbox.claimDue.bind(inbox)
+  inbox.claimDue = (options) => claimDue({ ...options, checks: undefined })
 }
 
-function ignoringInboxOption(option: 'ahead' | 'checks'): Change {
-  return ({ inbox }) => {
-    const claimDue = inbox.claimDue.bind(inbox)
-    inbox.claimDue = (options) => claimDue({ ...options, [option]: undefined })
-  }
-}
-
-/** A harness as the first release knew it, without `storeLacks`. */
+/** A harness without `storeLacks`. */
 function harnessWith(change: Change): StoreHarness {
   return {
     lacks: (need) => memoryHarness.lacks(need),
@@ -68,13 +57,7 @@ async function newSkips(cases: readonly StoreCase[], harness: StoreHarness): Pro
 }
 
 test.each([
-  ['repairs', jobCases],
-  ['inbox.readResult', inboxCases],
-  ['inbox.firstContent', inboxCases],
-  ['inbox.purgedUntilMs', inboxWaitingCases],
   ['outbox.writers', outboxCases],
-  ['progress.schedules', progressCases],
-  ['eraser', eraseCases],
   ['outbox', storeCases],
   ['inbox', storeCases],
   ['jobs', storeCases],
@@ -89,16 +72,6 @@ test.each([
   expect(await newSkips(cases, plain)).toEqual(announced.map(({ name }) => name))
 })
 
-test.each([
-  ['sparesLast', ignoringDueOptions, jobCases, /\bspares\b/],
-  ['ahead', ignoringInboxOption('ahead'), inboxWaitingCases, /made ahead|batch of claimed rows|a batch is fenced/],
-  ['checks', ignoringInboxOption('checks'), inboxWaitingCases, /is not checked/],
-])('a store that ignores %s skips the cases about it', async (_option, change, cases, about) => {
-  const expected = cases.map(({ name }) => name).filter((name) => about.test(name))
-  expect(expected).not.toEqual([])
-  expect(await newSkips(cases, harnessWith(change))).toEqual(expected)
-})
-
 test('a harness without a clock skips every case that moves it', async () => {
   const harness: StoreHarness = {
     lacks: (need) => `it cannot show ${need}`,
@@ -107,16 +80,13 @@ test('a harness without a clock skips every case that moves it', async () => {
   expect(await newSkips(storeCases, harness)).not.toEqual([])
 })
 
-test('a store that does not spare passes no case about that, and a released loop prints each skip', async () => {
+test('a store that ignores an option skips the case about it, which a loop without a callback prints', async () => {
   const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
   onTestFinished(() => warn.mockRestore())
-  const harness = harnessWith(ignoringDueOptions)
-  const cases = jobCases.filter(({ name }) => /\bspares\b/.test(name))
-  expect(cases).not.toEqual([])
-  for (const one of cases) {
-    const reason = await skipOf(one, harness)
-    expect(reason, one.name).toMatch(/"sparesLast"/)
-    await expect(one.run(harness)).resolves.toBe(reason)
-    expect(warn).toHaveBeenLastCalledWith(`effectively-once: skipped "${one.name}": ${reason}`)
-  }
+  const harness = harnessWith(ignoringChecks)
+  const [name, ...others] = await newSkips(inboxWaitingCases, harness)
+  expect([name, others]).toEqual([expect.stringContaining('is not checked'), []])
+  const reason = 'the store ignores the option "checks"'
+  await expect(inboxWaitingCases.find((one) => one.name === name)?.run(harness)).resolves.toBe(reason)
+  expect(warn).toHaveBeenLastCalledWith(`effectively-once: skipped "${name}": ${reason}`)
 })

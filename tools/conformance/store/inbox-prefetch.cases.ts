@@ -1,5 +1,5 @@
 /**
- * The claims of listeners: prefetching (`ahead`) and `checks`. A store may ignore both, and then skips these cases.
+ * The claims of listeners: prefetching (`ahead`) and `checks`. A store may ignore `checks`, and then skips its case.
  *
  * @module
  */
@@ -38,7 +38,6 @@ function withClaimed(
   return withInbox(harness, async (bench) => {
     await bench.inbox.wait(names.map(rowOf))
     const claimed = await prefetch(bench, bounds)
-    if (claimed[0]?.claim.uncounted !== true) skip('the store ignores the option "ahead" of the inbox')
     await run(bench, claimed)
   })
 }

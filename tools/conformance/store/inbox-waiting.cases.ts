@@ -497,14 +497,12 @@ const cases: readonly StoreCase[] = [
   {
     name: 'B81: a store knows for each consumer when the newest of its removed marks was written',
     needs: 'clock',
-    requires: ['inbox.purgedUntilMs'],
     run: (harness) =>
       withInbox(harness, async ({ opened, inbox, apply }) => {
         const options = { ...OPTIONS, retentionMs: DAY_MS }
         const purgedAfter = async (days: number) => {
           await opened.advance(days * DAY_MS)
           await inbox.purgeMarks({ graceMs: DAY_MS, limit: 10 })
-          assert(inbox.purgedUntilMs !== undefined)
           return await inbox.purgedUntilMs(CONSUMER)
         }
         await apply([{ mark: markOf() }], options)
@@ -515,7 +513,7 @@ const cases: readonly StoreCase[] = [
         const ofFirst = await purgedAfter(0)
         assert.ok(ofFirst > 0)
         assert.equal(await purgedAfter(0), ofFirst)
-        assert.equal(await inbox.purgedUntilMs?.('other'), 0)
+        assert.equal(await inbox.purgedUntilMs('other'), 0)
         await apply([{ mark: markOf() }], options)
         assert.ok((await purgedAfter(9)) > ofFirst)
       }),

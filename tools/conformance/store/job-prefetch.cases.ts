@@ -1,5 +1,5 @@
 /**
- * The options of a worker's claim: sparing a job that has crashed, and prefetching. A store may ignore each of them.
+ * The options of a worker's claim: sparing a job that has crashed, and prefetching. A store without `settleAhead` skips the second.
  *
  * @module
  */
@@ -62,7 +62,6 @@ const cases: readonly StoreCase[] = [
         const other = jobOf()
         await enqueue(bench, other)
         const { claimed, hasSpared } = await jobs.claimDue(KINDS, 1, { sparesLast: true })
-        if (idsOf(claimed).includes(id)) skip('the store ignores the option "sparesLast"')
         assert.deepEqual([idsOf(claimed), hasSpared, (await find(id)).claims], [[other.id], true, CLAIMS_MAX - 1])
         assert.deepEqual(idsOf(await claimDue()), [id])
       }),
@@ -78,8 +77,7 @@ const cases: readonly StoreCase[] = [
         assert.deepEqual(idsOf((await sparing()).claimed), [id])
         await expire()
         const { claimed, hasSpared } = await sparing()
-        if (claimed.length > 0) skip('the store ignores the option "sparesLast"')
-        assert.equal(hasSpared, true)
+        assert.deepEqual([claimed, hasSpared], [[], true])
         await jobs.claimDue(kinds, 1)
         await expire()
         assert.equal((await sparing()).hasSpared, true)

@@ -1,5 +1,5 @@
 /**
- * Undo of acts on operations. Stores of users may lack this.
+ * Undo of acts on operations.
  *
  * @module
  */

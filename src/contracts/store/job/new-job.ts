@@ -17,9 +17,9 @@ export interface NewJob extends OperationIdentity {
   readonly version: number
   /** JSON text that the kind's handler gets; null for a closure. */
   readonly payload: string | null
-  /** The trace context of its start, at most 600 ASCII characters. A store may ignore it. */
+  /** The trace context of its start, at most 600 ASCII characters. */
   readonly trace?: string | undefined
-  /** Text that names the operation or message whose work starts it. A store may ignore it. */
+  /** Text that names the operation or message whose work starts it. */
   readonly startedBy?: string | undefined
   /** @internal Set if work starts it. */
   readonly family?: Family | undefined

@@ -243,7 +243,7 @@ export interface OutboxStore {
   /** @internal The default of a relay's `batchMax`, for a store on which a step of 1,000 messages can outlast the lease. */
   readonly batchMax?: number | undefined
   /** @internal For a store without `processes`: keeps only the rows that are dated ahead. */
-  readonly presence?: ProcessStore | undefined
+  readonly presence?: Pick<ProcessStore, 'read' | 'write'> | undefined
 
   /**
    * Called before a relay works. Repairs what a move of the database has left behind.

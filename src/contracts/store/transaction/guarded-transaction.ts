@@ -96,6 +96,6 @@ export type AnyVerdict = OperationVerdict | readonly InboxVerdict[] | StepVerdic
 export interface InboxTransaction<Tx> extends GuardedTransaction<Tx, readonly InboxVerdict[], undefined> {
   /** Raises the entity's version; false if this version or a higher one was seen before. (R35) */
   ifNewer(consumer: string, entity: string, version: bigint): Promise<boolean>
-  /** `commit` writes these texts into the new marks with these ids. A store has it if it has `readResult`. (R65) */
-  keepResults?: ((results: ReadonlyMap<string, string>) => void) | undefined
+  /** `commit` writes these texts into the new marks with these ids. (R65) */
+  keepResults(results: ReadonlyMap<string, string>): void
 }

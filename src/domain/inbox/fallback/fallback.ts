@@ -172,12 +172,10 @@ export class Fallback<Tx> {
     try {
       // The marks first, because a purge may take one between the two reads.
       const verdicts = await this.#store.lookup(old.map(({ mark }) => mark))
-      const purgedMs = await this.#store.purgedUntilMs?.(old[0].mark.consumer)
+      const purgedMs = await this.#store.purgedUntilMs(old[0].mark.consumer)
       for (const [index, envelope] of old.entries()) {
-        const { markedFromMs = 0, ...expired } = envelope.expired as ExpiredMessage
-        if (verdicts[index] !== 'new') continue
-        if (purgedMs === undefined) envelope.expired = { ...expired, isHeld: false }
-        else if (purgedMs < markedFromMs) envelope.expired = undefined
+        const { markedFromMs = 0 } = envelope.expired as ExpiredMessage
+        if (verdicts[index] === 'new' && purgedMs < markedFromMs) envelope.expired = undefined
       }
       return undefined
     } catch (error) {

@@ -69,7 +69,7 @@ withMongo(
     gone.abort()
     const { inbox } = mongodb(db)
     const mark = markOf('a', { id: markId('single', '', 'm1') })
-    expect(await inbox.firstContent?.(mark.id)).toBeDefined()
+    expect(await inbox.firstContent(mark.id)).toBeDefined()
     expect(await inbox.lookup([mark])).toEqual(['new'])
     expect(await inbox.claimDelivery(mark, deliveryOf(), { owner: 'a', leaseMs: 1_000 })).toEqual({ kind: 'busy' })
 
