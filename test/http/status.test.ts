@@ -8,9 +8,8 @@ import { idempotency, onceOf, operationStatus } from '../../src/adapters/framewo
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { engineOf } from '../../src/domain/operation/engine.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
-import { outageOf } from '../../src/http/reports/outage.ts'
 import { References } from '../../src/http/routes/operation-url-references.ts'
-import { createOnce, type LiveOnce, type Warning } from '../../src/index.ts'
+import { createOnce, type LiveOnce } from '../../src/index.ts'
 import { createDatabase } from '../support/database.ts'
 
 let database: Awaited<ReturnType<typeof createDatabase>>
@@ -66,16 +65,15 @@ describe('references', () => {
     }
   })
 
-  test('while the secret cannot be read, references stay as they were and that is reported', async () => {
-    const warnings: Warning[] = []
-    const store = postgres(pool, { schema: 'not_migrated' })
-    const once = createOnce({ store, onEvent: (event) => warnings.push(event) })
-    const refs = await references(once)
-    outageOf(engineOf('test', once).reporter).served(true)
-    const id = randomUUID()
-    expect(refs.of(id)).toBe(formerRef(id))
-    expect(await refs.idOf(formerRef(id))).toBe(id)
-    expect(warnings).toMatchObject([{ code: 'reference-secret-missing' }])
+  test('an emptied table of secrets is named with its cure, which brings no guessable name back', async () => {
+    const once = createOnce({ store: postgres(pool, { schema: 'emptied' }) })
+    await once.migrate()
+    await once.transaction({ scope: 'acme', key: 'payout:4711', payload: null }, () => 1)
+    await pool.query('delete from emptied.secret')
+    const error = await references(once).catch((error: unknown) => error)
+    expect(error).toMatchObject({ code: 'SCHEMA_MISSING', message: expect.stringContaining('lacks the secret') })
+    await pool.query(/INSERT .*;/.exec(String(error))?.[0] ?? '')
+    expect(await (await references(once)).idOf(formerRef(identify('acme', 'payout:4711').id))).toBeUndefined()
   })
 })
 

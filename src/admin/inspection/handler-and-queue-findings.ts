@@ -81,7 +81,7 @@ function waiting(consumers: readonly Report[]): Finding[] {
 function shared(consumers: readonly Report[]): Finding[] {
   const newest = new Map<string, Report & Reader>()
   for (const report of consumers.toReversed()) {
-    const { name, broker, queue, state = 'running', places = placesOfOlder(report) } = report
+    const { name, broker, queue, state = 'running', places = [] } = report
     const instances = consumers.filter((other) => other.name === name).length
     // In an outage the counts are missing, which tell two brokers apart.
     const own = state !== 'running' || hasOnlyOwn(queue?.consumers, instances) ? [] : places
@@ -97,11 +97,6 @@ function shared(consumers: readonly Report[]): Finding[] {
     }
   }
   return [...found.values()]
-}
-
-/** 0.3.0 names no places. Its queue stands for them if the broker counts the consumers, and is not a log. */
-function placesOfOlder({ queue }: Report): readonly string[] {
-  return queue?.consumers === undefined || queue.lag !== undefined ? [] : [queue.name]
 }
 
 /** Each consumer of a group may report the same loss, so the counts are not added up. */

@@ -10,13 +10,12 @@
 export interface Reader {
   readonly name: string
   readonly places: readonly string[]
-  /** Undefined in a row of 0.3.0. */
   readonly broker?: string | undefined
 }
 
 export function sharedPlaces(one: Reader, other: Reader): string[] {
-  const isSameBroker = one.broker === other.broker || one.broker === undefined || other.broker === undefined
-  return one.name !== other.name && isSameBroker ? one.places.filter((place) => other.places.includes(place)) : []
+  if (one.name === other.name || one.broker !== other.broker) return []
+  return one.places.filter((place) => other.places.includes(place))
 }
 
 /** Whether the processes of one name explain all the consumers that their broker has counted. */

@@ -3,7 +3,7 @@ import { STEPS_MAX } from '../../../src/domain/job/step/history.ts'
 import { createOnce, type LiveOp } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { passTime } from '../../../tools/testing/pass-time.ts'
-import { sampleNow, writeRow } from '../../support/process-rows.ts'
+import { sampleNow } from '../../support/process-rows.ts'
 import { Shop } from './cancel/cancel.cases.ts'
 import { call, inOrder } from './ending/left.cases.ts'
 import { orderOf, workAll } from './refund-shop.ts'
@@ -102,7 +102,7 @@ describe('stranded jobs', () => {
         .filter(({ state }) => state === 'no-handler')
         .map(({ name }) => name)
         .sort()
-    return { store, once, stranded }
+    return { once, stranded }
   }
 
   test('are named by kind and version, with advice, while a worker runs that lacks them', async ({
@@ -116,11 +116,5 @@ describe('stranded jobs', () => {
     await sampleNow(once)
     expect(await stranded()).toEqual(['bill 2', 'delayed 1', 'renamed 1'])
     expect((await once.admin.standstills()).advice).toMatchObject([{ text: expect.stringContaining('rollback') }])
-  })
-
-  test('are not those whose kind a worker of 0.4.0 reports', async () => {
-    const { store, stranded } = await afterRollback()
-    await writeRow(store, { parts: ['bill', 'kept'].map((name) => ({ part: 'worker', name, counts: {} })) })
-    expect(await stranded()).toEqual(['delayed 1', 'renamed 1'])
   })
 })

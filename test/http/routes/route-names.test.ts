@@ -6,7 +6,7 @@ import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
 import { runMigrations } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
 import { shippedMigrations } from '../../../src/adapters/stores/postgres/schema/schema.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
-import { createOnce, type Warning } from '../../../src/index.ts'
+import { createOnce } from '../../../src/index.ts'
 import { type Database, migratedDatabase } from '../../support/database.ts'
 import type { Adapter, Call, ScenarioOptions } from '../../support/http/adapter.ts'
 import { nodeAdapter } from '../../support/http/adapters/node.ts'
@@ -33,8 +33,7 @@ interface Release {
 
 /** One process of an application. Each run of its handler answers with another payment. */
 async function release(path: string, { store = postgres(pool), adapter = nodeAdapter, options }: Release = {}) {
-  const warnings: Warning[] = []
-  const once = createOnce({ store, onEvent: (event) => warnings.push(event) })
+  const once = createOnce({ store, quiet: true })
   const handler = async (call: Call<unknown>) => json(201, { payment: randomUUID(), ref: call.once.operationRef })
   const served = await adapter.serve(once, [{ path, options: { writes: 'none', ...options }, handler }])
   onTestFinished(() => served.close())
@@ -45,7 +44,7 @@ async function release(path: string, { store = postgres(pool), adapter = nodeAda
     return answer.json()
   }
   const status = (ref: unknown) => send(served.port, { method: 'GET', path: `/operations/${String(ref)}` })
-  return { post, pay, status, warnings }
+  return { post, pay, status }
 }
 
 test.each(ADAPTERS)(
@@ -80,13 +79,6 @@ test.each(['atomic', 'run'] as const)(
   },
 )
 
-test('a process that knows no table of routes and one that does answer the retries of each other', async () => {
-  const older = await release('/mixed/:id', { store: { ...postgres(pool), routes: undefined } })
-  const newer = await release('/mixed/:id')
-  expect(await newer.pay('k')).toEqual(await older.pay('k'))
-  expect(await older.pay('l')).toEqual(await newer.pay('l'))
-})
-
 test('records under each name from before table file 0015 are found, also by a route that is renamed with the update', async () => {
   const schema = 'earlier'
   await runMigrations(
@@ -98,9 +90,9 @@ test('records under each name from before table file 0015 are found, also by a r
   await pool.query(`alter table ${schema}.operation add member_digests bytea, add links text`)
   await pool.query(`create function ${schema}.sees_operations() returns boolean language sql as 'select true'`)
   const store = postgres(pool, { schema })
-  const before = await release('/orders/:id', { store })
-  const payments = [await before.pay('key-k'), await (await release('/orders/:no', { store })).pay('key-l')]
-  expect(before.warnings).toMatchObject([{ code: 'route-names-missing', message: expect.stringContaining('migrate') }])
+  const earlier = { store: { ...store, routes: undefined } }
+  const before = await release('/orders/:id', earlier)
+  const payments = [await before.pay('key-k'), await (await release('/orders/:no', earlier)).pay('key-l')]
   await pool.query(
     `drop function ${schema}.sees_operations(); alter table ${schema}.operation drop member_digests, drop links`,
   )

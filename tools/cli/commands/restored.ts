@@ -55,7 +55,6 @@ function textOf({ answer, operations, messages, ticks, sequences }: RestorePlan,
     `  the jobs of ${ticks} ticks of schedules, and of ${messages} messages that wait`,
     '  the jobs that all of these start, such as children and refunds',
     'A keyed call repeats while a key of that age lives. Otherwise reconcile or you decide. An at-least-once call repeats.',
-    'Processes of release 0.5.0 or earlier cannot run this work: they fail it with SECRET_MISSING, and call nothing.',
   ]
   const numbers = sequences.map((sequence) => `  ${flattened(sequence.name)} ${skipText(sequence, flags)}`)
   if (numbers.length > 0)

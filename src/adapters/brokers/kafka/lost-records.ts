@@ -22,7 +22,7 @@ const WARNINGS = {
   forgotten: (offsets: string, group: string): string =>
     `Kafka has deleted ${offsets}, and has no offset of group "${group}" there, which was last seen before them. ${RETAIN}`,
   moved: (offsets: string, group: string): string =>
-    `A reset, another program or release 0.3.0 has moved group "${group}" past ${offsets}. If their messages were not applied and you need them, reset the group to the first of these offsets`,
+    `A reset or another program has moved group "${group}" past ${offsets}. If their messages were not applied and you need them, reset the group to the first of these offsets`,
 }
 
 export class LostRecords {

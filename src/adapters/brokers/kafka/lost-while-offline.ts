@@ -57,7 +57,7 @@ export function warningWithoutCopy(group: string, all: readonly PartitionOffsets
   return `Group "${group}" has no offsets for topic "${first.topic}", whose oldest records Kafka has deleted. Unless the group is new there, it may have missed them. Send those messages again that were not applied.`
 }
 
-/** Kafka resets only a group without consumers. Consumers of 0.3.0 move the offsets without metadata too. */
+/** Kafka resets only a group without consumers. Consumers of another program move the offsets without metadata too. */
 async function movedByOthers(
   group: Group,
   all: readonly PartitionOffsets[],

@@ -120,7 +120,11 @@ export function storeOn(
     calls: async () => (await import('./admin/compared-calls.ts')).mongoCalls(database),
     restored: async (act, restore) => (await import('./admin/restored.ts')).restored(database, events, act, restore),
     wiper: async () => (await import('./admin/test-data-wiper.ts')).mongoWiper(database, COLLECTIONS),
-    migrate: async (options = {}) => (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options),
+    async migrate(options = {}) {
+      const report = await (await import('./schema/migrate.ts')).migrate(database, COLLECTIONS, options)
+      if (!report.dryRun) await (await import('./job/backfill-unread-signals.ts')).backfillUnreadSignals(database)
+      return report
+    },
     check: () => checkSchema(database, COLLECTIONS),
   }
 }

@@ -31,7 +31,7 @@ export async function strandedFindings(store: Store<unknown>, running: readonly 
   const all = await laterJobs(
     store,
     ({ kind, version }) =>
-      !hasKind(timed.kinds, kind, version) && !running.some((row) => hasWorker(row, kind, version)),
+      !hasKind(timed.kinds, kind, version) && !running.some(({ kinds = [] }) => hasKind(kinds, kind, version)),
   )
   return all
     .filter(({ oldestMs }) => oldestMs >= NEW_MS)
@@ -100,11 +100,4 @@ export async function nextJobs(
 
 function dueAfter(pages: JobPages, queue: JobQueue, nowMs: number): Promise<readonly PagedJob[]> {
   return pages.page(queue, { atMicros: Math.ceil(nowMs + 1) * 1_000, id: FIRST_ID }, JOBS_MAX)
-}
-
-function hasWorker({ kinds, parts }: ProcessRow, kind: string, version?: number): boolean {
-  if (kinds !== undefined) return hasKind(kinds, kind, version)
-  const name = withoutScope(kind)
-  // Release 0.4.0 names neither versions nor the kinds of its listeners.
-  return parts.some(({ part, name: own }) => part === 'listener' || (part === 'worker' && own === name))
 }

@@ -1,6 +1,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { mongodb } from '../../../../src/adapters/stores/mongodb/index.ts'
+import { JOBS } from '../../../../src/adapters/stores/mongodb/job/documents.ts'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
@@ -11,7 +12,7 @@ import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
 import { Gate, Shop } from '../cancel/cancel.cases.ts'
-import { idOf, inOrder } from '../ending/left.cases.ts'
+import { idOf, inOrder, listed } from '../ending/left.cases.ts'
 import { storeCases } from './store.cases.ts'
 import { awaitPayment, DAY_MS, event, PAID, PAYMENT, waiting } from './wait.cases.ts'
 
@@ -99,6 +100,16 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   afterAll(() => database.close())
   storeCases(onMongo)
   serverCases(onMongo)
+
+  test('migrate lists the signal of a job that release 0.3.0 has ended', async () => {
+    const shop = onMongo()
+    await (await waiting(shop)).signal(shop.name, 'unread', null)
+    const ended = { state: 'succeeded', outcomeVersion: 1, outcome: 'null' }
+    await database.db.collection<{ _id: string }>(JOBS.name).updateOne({ _id: idOf(shop) }, { $set: ended })
+    expect(await listed(shop)).toEqual([])
+    await shop.once.migrate()
+    expect(await listed(shop)).toEqual(['unread#signal signal'])
+  })
 })
 
 test('serializable senders for different jobs do not roll each other back', async () => {

@@ -1,6 +1,6 @@
 /**
- * Backfill unread signals: release 0.3.0 ends a job without a look at its signals, and MongoDB has no trigger that could list them.
- * Such a job is found by its count of signals, which this release removes at every ending.
+ * Backfill unread signals: `migrate` lists the signals of jobs that release 0.3.0 has ended without a look at them.
+ * Such a job is found by its count of signals, which later releases remove at every ending.
  *
  * @module
  */
@@ -13,22 +13,15 @@ import { listLeft } from './uncompensated-steps.ts'
 
 const DOING = 'listing unread signals'
 
-/** Lists them, and returns the jobs that remain, for example because this database user may only read. */
-export async function listUnlistedSignals(database: MongoDatabase): Promise<string[]> {
+export async function backfillUnreadSignals(database: MongoDatabase): Promise<void> {
   const records = new JobRecords(database)
   const jobs = database.collection(JOBS)
   const ended = await database.run(DOING, () => jobs.find(ENDED_WITH_SIGNALS, { projection: { _id: 1 } }).toArray())
-  const ids = ended.map(({ _id }) => _id)
-  for (const [index, _id] of ids.entries()) {
-    try {
-      await database.transaction(DOING, async (session) => {
-        const [found] = await records.readAll({ _id, ...ENDED_WITH_SIGNALS }, [], { session })
-        if (found === undefined) return
-        await records.updateIn(session, _id, await listLeft(database, session, found as ReadJob, 'signal'))
-      })
-    } catch {
-      return ids.slice(index)
-    }
+  for (const { _id } of ended) {
+    await database.transaction(DOING, async (session) => {
+      const [found] = await records.readAll({ _id, ...ENDED_WITH_SIGNALS }, [], { session })
+      if (found === undefined) return
+      await records.updateIn(session, _id, await listLeft(database, session, found as ReadJob, 'signal'))
+    })
   }
-  return []
 }

@@ -6,18 +6,16 @@
 
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import type { LeasedParts } from '../operation/documents.ts'
-import { listUnlistedSignals } from './backfill-unread-signals.ts'
 import { LATEST, STEPS, UNACCOUNTED } from './documents.ts'
 import { neededChildren } from './family.ts'
 
 export function dependentDocuments(database: MongoDatabase): LeasedParts {
   return {
     async spared() {
-      const unlisted = await listUnlistedSignals(database)
       const pipeline = [{ $match: { accountedAt: null, cause: { $exists: true } } }, { $group: { _id: '$operation' } }]
       const list = database.collection(UNACCOUNTED)
       const listed = await database.run('listing effects', () => list.aggregate(pipeline).toArray())
-      return [...unlisted, ...listed.map(({ _id }) => _id)]
+      return listed.map(({ _id }) => _id)
     },
     needed: (children) => neededChildren(database, children),
     async remove(ids, session) {

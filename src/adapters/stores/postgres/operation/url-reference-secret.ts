@@ -5,6 +5,7 @@
  */
 
 import type { ReferenceStore } from '../../../../contracts/store/operation/url-reference-store.ts'
+import { OnceError } from '../../../../shared/errors.ts'
 import type { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import { StatementRunner } from '../connection/statement-runner.ts'
@@ -22,11 +23,12 @@ export class PostgresReferences<C extends PgClient> implements ReferenceStore {
     this.#sql = statements(settings.schema)
   }
 
+  /** @throws {OnceError} SCHEMA_MISSING if its row was deleted. */
   async secret(): Promise<Uint8Array> {
     const { rows } = await this.#runner.ask(this.#sql.secret(), 'reading the secret of references')
     const value = rows[0]?.['value']
     const secret = Buffer.from(typeof value === 'string' ? value : '', 'hex')
-    if (secret.byteLength !== 32) throw new Error(`${this.#schema}.secret has no row reference of 32 bytes`)
+    if (secret.byteLength !== 32) throw secretMissing(`${this.#schema}.secret`)
     return secret
   }
 
@@ -34,4 +36,11 @@ export class PostgresReferences<C extends PgClient> implements ReferenceStore {
     const { rows } = await this.#runner.ask(this.#sql.older({ id }), 'reading the age of an operation')
     return rows[0]?.['older'] === 'true'
   }
+}
+
+/** The new row is dated `-infinity`, or every stored operation would get back the name that can be computed from its key. */
+function secretMissing(table: string): OnceError {
+  const insert = `INSERT INTO ${table} VALUES ('reference', uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid()), '-infinity');`
+  const hint = `Copy the row back from a backup. Or give up the status URLs that callers have, run this as the owner of the tables, and restart all processes: ${insert}`
+  return new OnceError('SCHEMA_MISSING', `The table ${table} lacks the secret that names operations in URLs`, { hint })
 }
