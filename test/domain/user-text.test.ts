@@ -13,7 +13,7 @@ test('half an emoji is written as its escape, and JSON that was sent with one ke
   expect(fingerprintBytes(Buffer.from('["\\ud83c"]')).mode).toBe('raw')
 })
 
-test('only a job with a long integer lacks the member `key`, without which earlier workers refuse it', () => {
+test('only a job with a long integer is stored with `exactKey` in place of `key`', () => {
   expect(encodeJob('key', { id: 9007199254740993n }, 100)).toBe('{"exactKey":"key","payload":{"id":9007199254740993}}')
   expect(encodeJob('key', ['9007199254740993', 2 ** 60], 100)).toBe(
     '{"key":"key","payload":["9007199254740993",1152921504606847000]}',

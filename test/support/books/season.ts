@@ -69,7 +69,7 @@ export class Season {
     await this.#inProcess(1, async (other) => {
       const billing = { ...shop, more: await announce(world, shop, 'billing') }
       const shipping = { ...other, more: await announce(world, other, 'shipping') }
-      // A rollout ends. Until then 0.3.0 may win each claim of a job that only a new worker finishes (docs/operate/upgrading.md).
+      // A rollout ends. Until then the last release may win each claim of a job that only a new worker finishes.
       if (world.plan.beside !== undefined && world.round >= ROUNDS_MAX - ROUNDS_AFTER_ROLLOUT)
         return await work([billing])
       await work(world.round % 2 === 0 ? [billing, shipping] : [shipping, billing])
@@ -134,7 +134,7 @@ export class Season {
       purge: false,
     })
     try {
-      return await use(openShop(this.#world, this.#crashes, once, release !== undefined))
+      return await use(openShop(this.#world, this.#crashes, once))
     } finally {
       await once.close()
     }

@@ -148,11 +148,11 @@ export interface Shop {
   readonly handleRequest: Handler
 }
 
-export function openShop(world: World, crashes: Crashes, once: LiveOnce<unknown>, isOld: boolean): Shop {
+export function openShop(world: World, crashes: Crashes, once: LiveOnce<unknown>): Shop {
   const handlerOf =
     (shape: Shape, version: number): Handler =>
     async (op, payload) => {
-      const steps = new Steps(world, op, payload, isOld)
+      const steps = new Steps(world, op, payload)
       if (world.mustRest(steps.order)) steps.order.faults.add('ran during a pause')
       crashes.follow(op.id, steps.order)
       if (version === 2) await op.memo('added-by-the-deploy', () => true)
@@ -167,7 +167,7 @@ export function openShop(world: World, crashes: Crashes, once: LiveOnce<unknown>
       ...(world.isDeployed && shape !== 'request'
         ? { version: 2, handler: handlerOf(shape, 2), earlier: { 1: earlierOf(shape) } }
         : { handler: handlerOf(shape, 1) }),
-      ...(world.plan.parksRefused && !isOld && { whenRefused: 'park' as const }),
+      ...(world.plan.parksRefused && { whenRefused: 'park' as const }),
       ...SLOW,
       // Waits count against an explicit limit.
       failuresMax: shape === 'outage' ? undefined : FAILURES_MAX,
@@ -220,7 +220,7 @@ function defineRefund(world: World, crashes: Crashes, once: LiveOnce<unknown>): 
       const order = world.orderOf(tenant)
       const name = `refund-${id.split('_')[0]}`
       crashes.follow(op.id, order)
-      await new Steps(world, op, order.job().payload, false).call(name, { refunds: id })
+      await new Steps(world, op, order.job().payload).call(name, { refunds: id })
       order.note(`job ${name}`)
     },
   })

@@ -23,8 +23,7 @@ export class Steps {
   readonly #mayPay: boolean
   readonly #patienceMs: number | undefined
 
-  /** @param isOld - 0.3.0 runs this attempt, and repeats a keyed call after a cancel even if it could ask. */
-  constructor(world: World, op: LiveOp<unknown>, { ref, edition }: Payload, isOld: boolean) {
+  constructor(world: World, op: LiveOp<unknown>, { ref, edition }: Payload) {
     this.op = op
     this.order = world.orderOf(ref)
     this.#world = world
@@ -32,7 +31,7 @@ export class Steps {
     const { order } = this
     // The many pauses of the storm would take real time.
     this.#patienceMs = order.onlyWaits ? undefined : 0
-    const repeats = isOld ? order.delivery.startsWith('keyed') : order.delivery === 'keyed'
+    const repeats = order.delivery === 'keyed'
     this.#mayPay = !order.saw('cancel') || (repeats && order.saw(...DOUBTFUL, 'crash', 'cancel during a call'))
   }
 

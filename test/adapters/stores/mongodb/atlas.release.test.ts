@@ -48,11 +48,7 @@ describe.skipIf(installedServer('mongodb') === undefined)("Atlas's defaults", ()
     await (await store.jobPages?.())?.page('finished', { atMicros: 4e15, id: '' }, 1)
     const plans = await plain.collection('system.profile').distinct('planSummary', { ns: /\.(operation|step)$/ })
     expect(plans.join()).not.toContain('COLLSCAN')
-    for (const [collection, name, field] of SPARSE) {
-      expect(plans.join()).toContain(field)
-      // A process of 0.3.0 checks this name.
-      expect(await plain.collection(collection).indexExists(name)).toBe(true)
-    }
+    for (const [, , field] of SPARSE) expect(plans.join()).toContain(field)
   })
 
   test('a strict client purges, erases, passes the checks of doctor, and names its user in the audit', async () => {

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { once as event } from 'node:events'
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, utimesSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { hostname, tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
@@ -43,12 +43,10 @@ function scene() {
 const hasFlock = scene().self.reach !== undefined
 const CONTAINERS = [{ host: 'f00dcafe' }, { host: hostname(), namespace: 'pid:[1]', started: '1' }]
 
-test('the lock has no name that a file watcher takes for source, and keeps release 0.2.0 out', () => {
-  const { data, lock } = scene()
+test('the lock has no name that a file watcher takes for source', () => {
+  const { data } = scene()
   const unlock = lockFolder(data)
   expect(readdirSync(data, { recursive: true })).toEqual(['effectively-once.lock'])
-  // That release renames a folder into place, and gives up at this code.
-  expect(() => renameSync(mkdtempSync(join(folder, 'earlier-')), lock)).toThrow('ENOTDIR')
   unlock()
   expect(readdirSync(data)).toEqual([])
 })

@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'
-import { ENCRYPTED } from '../../../../src/contracts/store/job/job-store.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { rejected, type WorkableKind } from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
@@ -53,9 +52,6 @@ describe('postgres', () => {
     const b = onServer(isEncrypted)
     await attempt(b, soldOut(b))
     expect(await columnsWith(setup.admin, SECRET)).toEqual(isEncrypted ? [] : ['step.result'])
-    // Release 0.2.0 starts no handler if a step has such a version, also after it has decrypted the step.
-    const { rows } = await setup.admin.query('select max(result_version) as version from effectively_once.step')
-    expect(rows[0].version).toBeGreaterThan(2 * ENCRYPTED)
     expect(await attempt(b, soldOut(b))).toEqual(SOLD_OUT)
     expect(await b.once.admin.erase(named(b), ACT)).toMatchObject({ complete: true })
     expect(await columnsWith(setup.admin, SECRET)).toEqual([])

@@ -1,4 +1,4 @@
-/** The keys of children whose kind has no `key`: after a restore, in a later run, and beside release 0.5.0. */
+/** The keys of children whose kind has no `key`: after a restore, in a later run, and as release 0.5.0 has stored them. */
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
 import { postgres } from '../../../../src/adapters/stores/postgres/index.ts'

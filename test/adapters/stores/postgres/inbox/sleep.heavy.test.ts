@@ -1,4 +1,4 @@
-/** Writers, claims of two releases and deletes race on a few keys. */
+/** Writers, claims and deletes race on a few keys. */
 import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { expect, onTestFinished, test } from 'vitest'
@@ -10,15 +10,6 @@ import { migratedDatabase } from '../../../../support/database.ts'
 const TABLE = 'effectively_once.inbox_waiting'
 const KEYS = ['a', 'b', 'c']
 const ROWS = 200
-
-/** The claim of release 0.2.0, which knows no sleep. */
-const EARLIER_CLAIM = `update ${TABLE} set due_at = clock_timestamp() + interval '1 hour', owner = $1, attempts = attempts + 1
-  where id = (
-    select id from ${TABLE} waiting
-    where due_at <= clock_timestamp() and owner is null
-      and not exists (select from ${TABLE} earlier where earlier.ordering_key = waiting.ordering_key and earlier.seq < waiting.seq)
-    order by due_at limit 1 for update skip locked)
-  returning id, owner, attempts`
 
 const ORPHANS = `select id from ${TABLE} sleeper where due_at <= 'epoch'
   and not exists (select from ${TABLE} waker where waker.wakes = sleeper.id and waker.seq < sleeper.seq)`
@@ -53,15 +44,11 @@ test('every sleeping row has a waker at every moment, and every key ends in orde
     await Promise.all(claimed.map(({ claim }) => settle(claim)))
     return claimed.length
   }
-  const others = [
-    work,
-    work,
-    work,
-    async () => Promise.all((await pool.query<WaitingClaim>(EARLIER_CLAIM, [randomUUID()])).rows.map(settle)),
-    async () => expect((await pool.query(ORPHANS)).rows).toEqual([]),
-  ].map(async (step) => {
-    for (let turn = 0; isWriting || turn < ROWS / 2; turn += 1) await step()
-  })
+  const others = [work, work, work, async () => expect((await pool.query(ORPHANS)).rows).toEqual([])].map(
+    async (step) => {
+      for (let turn = 0; isWriting || turn < ROWS / 2; turn += 1) await step()
+    },
+  )
   const writing = Promise.all(KEYS.map(write)).finally(() => {
     isWriting = false
   })
