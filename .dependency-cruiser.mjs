@@ -131,7 +131,7 @@ export default {
       },
       to: {
         path: '^src/adapters/(stores|brokers|frameworks|runners)/',
-        pathNot: '^src/adapters/$1/($2|delivery|documents|kit|waiting)/',
+        pathNot: '^src/adapters/$1/($2|admission|delivery|documents|kit)/',
       },
     },
     {

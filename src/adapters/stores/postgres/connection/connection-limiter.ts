@@ -2,14 +2,14 @@
  * Connection limiter: how our transactions take and give back clients of the user's pool.
  *
  * At most `limit` of our transactions hold a client at once, so that the pool keeps room for the application's own
- * queries; the others wait in turns (../../waiting/admission-queue.ts), without a connection, and no longer than `acquireTimeoutMs`. Their handlers may all
+ * queries; the others wait in turns (../../admission/admission-queue.ts), without a connection, and no longer than `acquireTimeoutMs`. Their handlers may all
  * wait for a single statement of ours, as in `once.admin`, so one such statement can always run (B107).
  *
  * @module
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
-import { type AdmissionLine, AdmissionQueue, type InLine } from '../../waiting/admission-queue.ts'
+import { type AdmissionLine, AdmissionQueue, type InLine } from '../../admission/admission-queue.ts'
 import { poolMax } from '../options.ts'
 import { classify } from './classify.ts'
 import { ClientCheckout } from './client-checkout.ts'

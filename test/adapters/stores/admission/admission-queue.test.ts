@@ -3,7 +3,7 @@ import {
   type AdmissionLine,
   AdmissionQueue,
   type InLine,
-} from '../../../../src/adapters/stores/waiting/admission-queue.ts'
+} from '../../../../src/adapters/stores/admission/admission-queue.ts'
 
 const waiter = (scope: string, line: AdmissionLine = 'request'): InLine => ({ scope, line, refuse() {} })
 const users = (length: number) => Array.from({ length }, (_, n) => waiter(`user-${n}`))
