@@ -24,13 +24,13 @@ import { INBOX_OPTIONS } from '../../src/domain/inbox/hosted/create-inbox.ts'
 import { CONSUMER_OPTIONS } from '../../src/domain/inbox/settings.ts'
 import { KIND_OPTIONS } from '../../src/domain/job/kind.ts'
 import { RUN_OPTIONS, START_OPTIONS, STEP_OPTIONS, STOP_OPTIONS } from '../../src/domain/job/options.ts'
-import { REFUND_OPTIONS } from '../../src/domain/job/refund-kind.ts'
 import { START_MANY_OPTIONS } from '../../src/domain/job/start-many.ts'
 import { WORKER_OPTIONS } from '../../src/domain/job/worker/options.ts'
 import { TIMED_WORK_OPTIONS } from '../../src/domain/lifecycle/timed-options.ts'
 import { LISTEN_OPTIONS } from '../../src/domain/listener/options.ts'
 import { STATEMENT_OPTIONS, TRANSACTION_OPTIONS } from '../../src/domain/operation/options.ts'
 import { OUTBOX_OPTIONS } from '../../src/domain/outbox/options.ts'
+import { REFUND_OPTIONS } from '../../src/domain/payment/refund-kind.ts'
 import { RELAY_OPTIONS } from '../../src/domain/relay/options.ts'
 import { HORIZON_OPTIONS } from '../../src/domain/retention/retry-horizon-check.ts'
 import { SCHEDULER_OPTIONS } from '../../src/domain/schedule/options.ts'
@@ -90,7 +90,7 @@ const SECTIONS: readonly Section[] = [
   { title: 'op.effect', options: ['src/domain/effect/undo-options.ts', 'AllEffectOptions', EFFECT_OPTIONS] },
   { title: 'once.stop', options: ['src/domain/job/options.ts', 'StopOptions', STOP_OPTIONS] },
   { title: 'once.define', options: ['src/domain/job/kind.ts', 'AllKindOptions', KIND_OPTIONS] },
-  { title: 'once.defineRefund', options: ['src/domain/job/refund-kind.ts', 'OwnRefundOptions', REFUND_OPTIONS] },
+  { title: 'once.defineRefund', options: ['src/domain/payment/refund-kind.ts', 'OwnRefundOptions', REFUND_OPTIONS] },
   { title: 'add, start and startIn of a kind', options: ['src/domain/job/options.ts', 'StartOptions', START_OPTIONS] },
   { title: 'startMany of a kind', options: ['src/domain/job/start-many.ts', 'StartManyOptions', START_MANY_OPTIONS] },
   {

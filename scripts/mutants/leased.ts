@@ -280,7 +280,7 @@ export const leasedMutants: readonly Mutant[] = [
       'I11, at-most-once: a result that is too large to be kept is no failure: the operation goes on with it',
     ],
   }),
-  ...inFile('src/domain/effect/fetch-response.ts', {
+  ...inFile('src/domain/provider/fetch-response.ts', {
     'declined-fetch-taken-for-a-result': [
       'if (!isFetched(result) || result.ok) return result',
       'if (!isFetched(result) || result.status > 0) return result',

@@ -1,7 +1,7 @@
 /** Mutants of `whenUnused` and `undo`: each would keep a payment, or refund one that was used. */
 import { inFile, type Mutant } from './mutant.ts'
 
-const TEST = 'test/domain/job/refund-job.test.ts'
+const TEST = 'test/domain/payment/refund-job.test.ts'
 
 export const refundMutants: readonly Mutant[] = [
   ...inFile('src/domain/job/owner/unused-payments.ts', {
@@ -18,14 +18,14 @@ export const refundMutants: readonly Mutant[] = [
     'caught-refusal-settles': ['last !== undefined && hasFailed(last)', 'false', TEST, 'catches a refusal'],
     'small-refund-settles': ['!isTooLittle(own, paid)', 'true', TEST, 'refunds too little'],
   }),
-  ...inFile('src/domain/job/refund-claim.ts', {
+  ...inFile('src/domain/payment/refund-claim.ts', {
     'second-kind-credits-again': ['first.kind !== kind &&', 'false &&', TEST, 'two kinds make one credit refund'],
     'second-undo-refunds-again': ['paying.kind !== kind', 'false', TEST, 'are two refunds'],
   }),
-  ...inFile('src/domain/effect/payment-direction.ts', {
+  ...inFile('src/domain/payment/direction.ts', {
     'refund-undoes-a-transfer': ["undone === 'out'", 'false', TEST, 'a refund undoes no transfer'],
   }),
-  ...inFile('src/domain/job/step/other-refunds.ts', {
+  ...inFile('src/domain/payment/other-refunds.ts', {
     'other-refund-allowed': [
       "if (movement.direction !== 'refund' && !hasOtherUndo) return",
       'return',

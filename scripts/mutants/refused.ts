@@ -8,7 +8,7 @@ export const refusedMutants: readonly Mutant[] = [
     'rerun-repeats-steps': ['!isUndone || ', '', REFUSED, 'an earlier step that stays'],
     'cancelled-job-can-run-again': [' || isCancelled(job)', '', REFUSED, 'ends after a cancel'],
   }),
-  ...inFile('src/domain/effect/payment-decline.ts', {
+  ...inFile('src/domain/payment/decline.ts', {
     'category-hides-refusal': ['codes.find(', 'codes.findLast(', REFUSED, 'a decline is not listed'],
   }),
   ...inFile('src/domain/effect/reopen-refused.ts', {

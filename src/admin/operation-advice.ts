@@ -5,8 +5,8 @@
  */
 
 import type { JobSummary } from '../contracts/store/job/job-store.ts'
-import { isSecondRefundReason } from '../domain/job/second-refund-reason.ts'
 import { EXPIRED } from '../domain/operation/expired/permit.ts'
+import { isSecondRefundReason } from '../domain/payment/second-refund-reason.ts'
 import { ACT_FLAGS } from '../shared/cli-command.ts'
 import { refusedCallIn } from '../shared/refused-reason.ts'
 

@@ -6,9 +6,9 @@
 
 import { inspect } from 'node:util'
 import { isOfRefundJob } from '../../src/admin/inspection/unaccounted-calls.ts'
-import type { FactFields } from '../../src/domain/effect/options.ts'
-import { MissingDirection } from '../../src/domain/effect/payment-facts.ts'
-import { type ProviderProfile, providers } from '../../src/domain/effect/provider/index.ts'
+import type { FactFields } from '../../src/domain/payment/facts.ts'
+import { MissingDirection } from '../../src/domain/payment/facts.ts'
+import { type ProviderProfile, providers } from '../../src/domain/provider/index.ts'
 import type { OnceEvent, Part } from '../../src/shared/events/event.ts'
 import type { Span, Tracer } from '../../src/shared/events/tracer.ts'
 import { withTimers } from './clock.ts'

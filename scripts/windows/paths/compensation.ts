@@ -1,6 +1,6 @@
 /** Paths of the booking in docs/guides/compensation.md: no seat without a charge, and no charge without a seat or one refund. */
 import { createLedger, transfer } from '../../../src/adapters/ledger/index.ts'
-import { providers } from '../../../src/domain/effect/provider/index.ts'
+import { providers } from '../../../src/domain/provider/index.ts'
 import { rejected } from '../../../src/index.ts'
 import { chargeEffect } from '../../../test/support/scenes/charge.ts'
 import type { DrillFile, FakeProvider } from '../../../tools/testing/index.ts'

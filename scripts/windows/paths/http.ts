@@ -8,7 +8,7 @@ import {
 } from '../../../src/adapters/frameworks/node/index.ts'
 import { createOperation, resumeOperations } from '../../../src/client/index.ts'
 import { fileStorage } from '../../../src/client/storages/file.ts'
-import { providers } from '../../../src/domain/effect/provider/index.ts'
+import { providers } from '../../../src/domain/provider/index.ts'
 import { chargeAndBook } from '../../../test/support/scenes/charge.ts'
 import { type DrillFile, defineDrill, type FakeProvider } from '../../../tools/testing/index.ts'
 import { fakeProvider } from '../../../tools/testing/provider/index.ts'

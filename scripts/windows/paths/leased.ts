@@ -1,7 +1,7 @@
 /** Paths of leased operations: claim, steps, effects, completion, failures, hand-backs, takeovers and manual decisions. */
 import type pg from 'pg'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import { providers } from '../../../src/domain/effect/provider/index.ts'
+import { providers } from '../../../src/domain/provider/index.ts'
 import {
   createOnce,
   type Delivery,

@@ -5,8 +5,8 @@
  */
 
 import type { EffectOptions } from '../../domain/effect/options.ts'
-import { retryAfterOf } from '../../domain/effect/provider/classify-answer.ts'
 import { RECEIVER, type Receiver } from '../../domain/effect/receivers.ts'
+import { retryAfterOf } from '../../domain/provider/classify-answer.ts'
 import { isUnderTest } from '../../domain/standstill/background-checks-allowed.ts'
 import type { SignOptions, WebhookProvider } from '../../http/webhook/provider.ts'
 import { isOnceError } from '../../shared/errors.ts'

@@ -6,7 +6,7 @@
 
 import type { CallRow } from '../../contracts/store/admin/call-finder.ts'
 import type { OperationRow } from '../../contracts/store/admin/finder.ts'
-import type { StoredFacts } from '../../domain/effect/payment-facts.ts'
+import type { StoredFacts } from '../../domain/payment/facts.ts'
 import { decimalOf } from '../minor-unit-conversion.ts'
 import type { CallSearch } from './calls.ts'
 import { HITS_DEFAULT, type Hit, type HitCall, type Question } from './query.ts'

@@ -7,10 +7,10 @@
 
 import type { NewStep } from '../../contracts/store/job/job-store.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
+import type { Refusing } from '../payment/declined-result.ts'
+import type { AnswerKind } from '../provider/index.ts'
 import { attemptCall } from './call-with-timeout.ts'
-import type { Refusing } from './declined-result.ts'
 import { pauseOf, shareRetryAfter } from './pause-and-limit.ts'
-import type { AnswerKind } from './provider/index.ts'
 import { EffectRefused } from './refused-error.ts'
 import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 import { RetryPolicy } from './retry-policy.ts'

@@ -7,8 +7,8 @@
  */
 
 import { LOOKS_PROVEN, LOOKS_REFUTED, type StepState, type StoredEffect } from '../../contracts/store/job/job-store.ts'
+import type { Classified } from '../provider/index.ts'
 import { aftermath, type SpoiledKey } from './next-action.ts'
-import type { Classified } from './provider/index.ts'
 
 export interface CallState {
   readonly attempts: number

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { isError, member, objectAt, statusAt } from './provider/error-members.ts'
+import { isError, member, objectAt, statusAt } from '../provider/error-members.ts'
 
 /** The members in which clients keep the request. */
 const OF_REQUEST: ReadonlySet<string> = new Set(['config', 'options', 'req', 'request'])

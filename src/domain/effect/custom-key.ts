@@ -7,8 +7,8 @@
  */
 
 import { describe } from '../../shared/options.ts'
-import { KEY_FITS, providerKey } from './provider/key.ts'
-import type { KeyCharset, ProviderProfile } from './provider/profile.ts'
+import { KEY_FITS, providerKey } from '../provider/key.ts'
+import type { KeyCharset, ProviderProfile } from '../provider/profile.ts'
 
 const CHARACTERS: Readonly<Record<KeyCharset, string>> = {
   'visible-ascii': 'visible ASCII characters, without spaces',

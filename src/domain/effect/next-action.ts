@@ -9,8 +9,8 @@
  * @module
  */
 
+import type { AnswerKind } from '../provider/index.ts'
 import type { Delivery } from './options.ts'
-import type { AnswerKind } from './provider/index.ts'
 
 /**
  * Why a key does not lead to the result. `useless`: a repeat only gets a stored failure, or is refused as another payload.

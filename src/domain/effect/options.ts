@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { AnswerKind, ProviderName, ProviderProfile } from './provider/index.ts'
+import type { CallFacts } from '../payment/facts.ts'
+import type { AnswerKind, ProviderName, ProviderProfile } from '../provider/index.ts'
 
 /**
  * What happens if a call gets no clear answer, so that it may or may not have taken effect. There is no default.
@@ -57,24 +58,6 @@ export function stillUnknown(): Reconciled<never> {
 export function isReconciled(value: unknown): value is Reconciled<unknown> {
   return typeof value === 'object' && value !== null && BRAND in value
 }
-
-export interface FactFields {
-  /** Whole minor units by ISO 4217: 1250 is 12.50 EUR, 1250 JPY or 1.250 KWD. It needs `currency` and `direction`. */
-  readonly amount?: number | bigint | string | undefined
-  /** Three letters, such as `EUR`. */
-  readonly currency?: string | undefined
-  /** Your name for this one payment, as the provider's statement shows it. At most 255 characters. */
-  readonly reference?: string | undefined
-  /**
-   * Which way the money moves. `in`: to you, as with a charge. `out`: to a third party, such as a seller. `refund`: back to its
-   * payer. `reversal`: back to you from a third party. Default none; state it for every call that moves money.
-   */
-  readonly direction?: 'in' | 'out' | 'refund' | 'reversal' | undefined
-}
-
-/** What a call does with money. Declines, refunds, `once.admin.compare` and `find` read it. */
-export type CallFacts = FactFields &
-  ({ readonly direction: NonNullable<FactFields['direction']> } | { readonly amount?: undefined })
 
 export interface EffectOptions<Request, Result> {
   /** Plain JSON data. It is stored before the first call, and every attempt sends exactly this request. */

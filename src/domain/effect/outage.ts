@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Classified } from './provider/index.ts'
-import { isFailedFetch, isNetworkCode } from './provider/network-failure.ts'
+import type { Classified } from '../provider/index.ts'
+import { isFailedFetch, isNetworkCode } from '../provider/network-failure.ts'
 import type { FailingReceivers } from './receivers.ts'
 
 export interface CallFailure {

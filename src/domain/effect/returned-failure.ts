@@ -7,11 +7,11 @@
  * @module
  */
 
+import { isError, member, objectAt, statusAt } from '../provider/error-members.ts'
+import { isFetched } from '../provider/fetch-response.ts'
+import { answerOf } from '../provider/index.ts'
+import { codeOf, isNetworkCode } from '../provider/network-failure.ts'
 import { statusOfResponse } from './client-response.ts'
-import { isFetched } from './fetch-response.ts'
-import { isError, member, objectAt, statusAt } from './provider/error-members.ts'
-import { answerOf } from './provider/index.ts'
-import { codeOf, isNetworkCode } from './provider/network-failure.ts'
 
 export interface ReturnedFailure {
   /** In the shape of a thrown one. */

@@ -2,14 +2,14 @@
  * Sent requests: the requests that one call sends with `fetch` or `node:http`, as their diagnostics channels report them.
  *
  * Clients follow redirects and retry, often without a trace in their errors. Some count both there
- * (./provider/earlier-requests.ts).
+ * (../provider/earlier-requests.ts).
  *
  * @module
  */
 
+import type { EarlierRequests } from '../provider/earlier-requests.ts'
+import type { AnswerHeaders, ProviderAnswer } from '../provider/index.ts'
 import { runStep, stepAround } from '../transaction/current-work.ts'
-import type { EarlierRequests } from './provider/earlier-requests.ts'
-import type { AnswerHeaders, ProviderAnswer } from './provider/index.ts'
 
 interface Sent {
   readonly target: string

@@ -12,9 +12,9 @@ import { isOnceError } from '../../shared/errors.ts'
 import type { Identity } from '../../shared/events/event.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
 import type { Reporter } from '../../shared/reporter.ts'
+import { failureText } from '../provider/failure-text.ts'
+import type { ProviderProfile } from '../provider/index.ts'
 import { type CallFailure, isDenied } from './outage.ts'
-import { failureText } from './provider/failure-text.ts'
-import type { ProviderProfile } from './provider/index.ts'
 
 /** The operation that makes a call. */
 export interface Caller {

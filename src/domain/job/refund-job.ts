@@ -1,35 +1,29 @@
 /**
- * Refund job: how `whenUnused` and the `undo` of an effect reach the job of a refund kind (./refund-kind.ts).
- *
- * That job may end without a refund, for example because a person cancels it. So each sender also gives it a signal. Like any signal
- * it is listed when the job ends, unless the owner has settled it (./owner/settle-refund.ts).
+ * Refund job: how `whenUnused` and the `undo` of an effect reach the job of a refund kind (../payment/refund-kind.ts).
  *
  * @module
  */
 
 import { inOwnWords } from '../../shared/error-name.ts'
-import type { Direction } from '../effect/payment-direction.ts'
-import type { Money } from '../effect/payment-facts.ts'
 import type { RefundKind } from '../effect/undo-options.ts'
 import { type ScopeInput, scopeParts } from '../operation/identity.ts'
+import type { FIXED, OwnRefundOptions } from '../payment/refund-kind.ts'
+import { type Paid, UNDONE_CALL, UNUSED_PAYMENT } from '../payment/refund-signals.ts'
 import type { Cause } from '../transaction/links.ts'
-import { definedKind, type LiveKind, PARENT } from './kind.ts'
+import { definedKind, type KeyedKind, type LiveKind, type LiveKindOptions, PARENT } from './kind.ts'
 import type { LeaseSettings, Payer, Refunds } from './options.ts'
 import { isClosedByOperator } from './start.ts'
 import type { SignalAnswer } from './step/signal-value-and-answers.ts'
 import { checkName } from './step/step-name.ts'
 
-/** The signal of `undo`, for a payment that may have been made. */
-export const UNDONE_CALL = 'undone-call'
-/** The signal for a payment that has arrived. */
-export const UNUSED_PAYMENT = 'unused-payment'
+/** The options of `once.define`, without those that are the same for every refund kind. */
+export interface RefundOptions<Tx, Payment, Result>
+  extends Omit<LiveKindOptions<Tx, Payment, Result>, (typeof FIXED)[number] | 'retentionMs'>,
+    OwnRefundOptions {}
 
-/** The value of both signals. */
-export interface Paid {
-  readonly id: string
-  readonly paid?: Money | undefined
-  /** The undone call declares this direction, and has not only opened a payment. So a look is not enough. */
-  readonly moved?: Direction | undefined
+/** A kind from `once.defineRefund`. Later releases add members. */
+export interface LiveRefundKind<Tx, Payload, Result> extends KeyedKind<Tx, Payload, Result> {
+  readonly isRefund: true
 }
 
 /** Checks the option `whenUnused`. @throws {TypeError} */

@@ -6,8 +6,8 @@
  * @module
  */
 
-import { GivenBack } from '../../domain/job/owner/release-without-failure.ts'
 import { isHeldReason, OTHER_SECRET, OTHER_TYPE, SHARED_ID } from '../../domain/job/parked-webhook-reasons.ts'
+import { GivenBack } from '../../domain/lease/release-without-failure.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { EXPIRED } from '../../domain/operation/expired/permit.ts'
 import { hash } from '../../shared/crypto.ts'

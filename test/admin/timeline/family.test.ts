@@ -6,7 +6,7 @@ import { story } from '../../../tools/console/acts/story.ts'
 import { ACT, DOWN, Shop } from '../../domain/job/cancel/cancel.cases.ts'
 import { call, idOf } from '../../domain/job/ending/left.cases.ts'
 import { numbers, partOf, UNTIL } from '../../domain/job/family/family.cases.ts'
-import { orderOf, refundOf, workAll } from '../../domain/job/refund-shop.ts'
+import { orderOf, refundOf, workAll } from '../../domain/payment/refund-shop.ts'
 import { onPostgres } from '../../support/scenes/list.ts'
 
 const idOfJob = ({ scope, key }: { scope: unknown; key: string }) => identify(scope as string, key).id

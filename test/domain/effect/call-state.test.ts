@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { LOOKS_PROVEN, LOOKS_REFUTED } from '../../../src/contracts/store/job/job-store.ts'
 import { after, beginning, type CallState, type EffectEvent } from '../../../src/domain/effect/call-state.ts'
-import type { AnswerKind } from '../../../src/domain/effect/provider/index.ts'
+import type { AnswerKind } from '../../../src/domain/provider/index.ts'
 
 const failed = (kind: AnswerKind, decides: 'attempt' | 'effect' = 'attempt'): EffectEvent => ({
   kind: 'failed',

@@ -1,7 +1,7 @@
 /** Natural mistakes in a first checkout. Each works or names its cure, and the right program beside it gets no warning. */
 import Stripe from 'stripe'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { providers } from '../../../src/domain/effect/provider/index.ts'
+import { providers } from '../../../src/domain/provider/index.ts'
 import { createOnce, EffectRefused, type LiveOp, type Warning } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { eventually } from '../../support/eventually.ts'

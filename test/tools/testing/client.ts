@@ -1,4 +1,4 @@
-import { type Classified, classifyAnswer, classifyFailure } from '../../../src/domain/effect/provider/index.ts'
+import { type Classified, classifyAnswer, classifyFailure } from '../../../src/domain/provider/index.ts'
 import type { FakeProvider } from '../../../tools/testing/provider/index.ts'
 
 export interface AttemptResult {

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { afterEach, describe, expect, test } from 'vitest'
-import { type AnswerKind, classifyAnswer } from '../../../src/domain/effect/provider/index.ts'
+import { type AnswerKind, classifyAnswer } from '../../../src/domain/provider/index.ts'
 import {
   type FakeProvider,
   type FakeProviderOptions,

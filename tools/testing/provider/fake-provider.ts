@@ -11,7 +11,7 @@
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
-import type { ProviderProfile } from '../../../src/domain/effect/provider/index.ts'
+import type { ProviderProfile } from '../../../src/domain/provider/index.ts'
 import { randomUUID } from '../../../src/shared/crypto.ts'
 import { choiceOption, integerOption, refuseUnknownOptions } from '../../../src/shared/options.ts'
 import { type ControlCommand, obey } from './control.ts'

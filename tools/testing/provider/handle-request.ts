@@ -5,7 +5,7 @@
  * @module
  */
 
-import { KEY_FITS } from '../../../src/domain/effect/provider/index.ts'
+import { KEY_FITS } from '../../../src/domain/provider/index.ts'
 import { hash } from '../../../src/shared/crypto.ts'
 import type { MetFault } from './fault.ts'
 import type { KeyRecord, ProviderEffect, ProviderLedger, StoredAnswer } from './ledger.ts'

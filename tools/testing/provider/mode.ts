@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type ProviderProfile, providers } from '../../../src/domain/effect/provider/index.ts'
+import { type ProviderProfile, providers } from '../../../src/domain/provider/index.ts'
 
 /**
  * How a fake provider treats idempotency keys.

@@ -7,10 +7,10 @@
 import { commandOf } from '../../../shared/cli-command.ts'
 import { isOnceError } from '../../../shared/errors.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
-import { isDecline } from '../../effect/payment-decline.ts'
 import type { EffectRefused } from '../../effect/refused-error.ts'
 import { finisherOf } from '../../operation/unfinished-request-data.ts'
 import { factsOf, named, type Subject } from '../../operation/warning-subject.ts'
+import { isDecline } from '../../payment/decline.ts'
 
 /** Reports a released job if it does not fit the steps that its caller has stored. */
 export function reportOtherSteps(

@@ -13,8 +13,8 @@ import { sourceOf } from '../../../shared/error-source.ts'
 import { originalOf } from '../../../shared/on-error.ts'
 import { EffectRefused } from '../../effect/refused-error.ts'
 import { Suspended } from '../../effect/suspended.ts'
+import { isGivenBack } from '../../lease/release-without-failure.ts'
 import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
-import { isGivenBack } from './release-without-failure.ts'
 
 /** Leaves room for the place in an encrypted summary. */
 const REASON_CHARS_MAX = 150

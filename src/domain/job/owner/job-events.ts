@@ -8,13 +8,13 @@ import { isOnceError } from '../../../shared/errors.ts'
 import { type Activity, during } from '../../../shared/events/activity-span.ts'
 import { reasonOf } from '../../../shared/events/error-code.ts'
 import { carriersOfTrace } from '../../../shared/events/stored-trace.ts'
+import { isGivenBack } from '../../lease/release-without-failure.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
 import type { Attempted, Claimed } from './claimed.ts'
 import { followsEndedLease } from './detect-takeover.ts'
 import { attemptNumber } from './failure-count.ts'
 import { Stopping } from './lease-release-errors.ts'
-import { isGivenBack } from './release-without-failure.ts'
 
 /** Runs the attempt of a defined kind as an activity. */
 export async function runAsActivity<Tx>(

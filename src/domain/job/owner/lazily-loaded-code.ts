@@ -6,6 +6,6 @@
 
 export { keeperOf } from '../../lease/lease.ts'
 export { encodeCaller } from '../../operation/unfinished-request-data.ts'
+export { refundClaims } from '../../payment/refund-claim.ts'
 export { decryptedRecord, encryptedPayload } from '../encrypted.ts'
-export { refundClaims } from '../refund-claim.ts'
 export { claimAndRun } from './claim-and-run.ts'

@@ -8,8 +8,8 @@ import type { KindControls } from '../../../contracts/store/job/limits.ts'
 import type { OperationIdentity } from '../../../contracts/store/operation/operation-store.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import type { CallGate } from '../../lease/pause-and-limit-interface.ts'
+import { GivenBack } from '../../lease/release-without-failure.ts'
 import type { KindLimit } from '../limit.ts'
-import { GivenBack } from './release-without-failure.ts'
 
 /** One response must not stop all other jobs for hours. Its own job waits for the whole time. */
 const HOLD_MAX_MS = 300_000

@@ -8,9 +8,10 @@
 import type { CompensationVerdict, CompensationVerdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
 import { signalName } from '../../../contracts/store/rules/wait-names.ts'
 import { readAgain, writeStep } from '../../effect/step-writes.ts'
+import { paymentIdIn } from '../../payment/refund-signals.ts'
 import { payerOf } from '../refund-job.ts'
 import type { OpRun } from '../step/op-run.ts'
-import { decodeSignal, isSignal, paymentIdIn } from '../step/signal-value-and-answers.ts'
+import { decodeSignal, isSignal } from '../step/signal-value-and-answers.ts'
 import { timeOutRow } from '../step/waits.ts'
 
 /**

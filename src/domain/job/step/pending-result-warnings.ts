@@ -6,8 +6,8 @@
  */
 
 import { isOnceError } from '../../../shared/errors.ts'
-import { paymentStateOf } from '../../effect/provider/payment-state.ts'
 import { type EffectPort, writeVerdicts } from '../../effect/step-writes.ts'
+import { paymentStateOf } from '../../payment/state.ts'
 import type { OpenStep } from './finished-steps.ts'
 
 const GUIDE = 'effectively-once/docs/guides/waits.md'

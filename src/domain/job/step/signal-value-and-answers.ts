@@ -7,7 +7,6 @@
 import { ENCRYPTED } from '../../../contracts/store/job/job-store.ts'
 import { SIGNAL_VERSION, type Signal, type StoredEnd } from '../../../contracts/store/job/signal.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
-import { scopePart } from '../../operation/identity.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'
 
 /**
@@ -61,12 +60,6 @@ export function encodeSignal(value: unknown, isOfOperator?: true): string {
 
 export function decodeSignal(text: string): { readonly value?: unknown; readonly isOfOperator?: true } {
   return JSON.parse(text) as object
-}
-
-/** The `id` of a call's result or of a signal, as text. */
-export function paymentIdIn(value: unknown): string | undefined {
-  const id = scopePart((value as { readonly id?: unknown } | null | undefined)?.id)
-  return typeof id === 'string' && id !== '' ? id : undefined
 }
 
 /** False for a time-out. Needs no key. */

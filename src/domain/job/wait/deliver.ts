@@ -9,10 +9,11 @@ import type { LibraryTransaction } from '../../../contracts/store/transaction/or
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { identify } from '../../operation/identity.ts'
+import { paymentIdIn } from '../../payment/refund-signals.ts'
 import { joinedOf, workInTransaction } from '../../transaction/current-work.ts'
 import { absentPayer } from '../family/cause.ts'
 import type { JobReference } from '../naming.ts'
-import { paymentIdIn, type SignalAnswer } from '../step/signal-value-and-answers.ts'
+import { type SignalAnswer } from '../step/signal-value-and-answers.ts'
 import { type Receiving, signalsOf } from './kind-methods.ts'
 
 export interface Deliveries<Tx> {

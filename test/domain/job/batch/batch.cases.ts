@@ -8,8 +8,8 @@ import {
   rejected,
   type ShownOperation,
 } from '../../../../src/index.ts'
+import { workAll } from '../../payment/refund-shop.ts'
 import { ACT, CANCELLED, DOWN, Gate, type Shop } from '../cancel/cancel.cases.ts'
-import { workAll } from '../refund-shop.ts'
 
 type Job = BatchedJob<number>
 type More = Partial<BatchKindOptions<unknown, number, unknown>>

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { identify } from '../../../../src/domain/operation/identity.ts'
 import { type KeyedKind, type LiveOp, rejected, type WaitUntilOptions } from '../../../../src/index.ts'
 import { ageKeys, passTime } from '../../../../tools/testing/pass-time.ts'
+import { workAll } from '../../payment/refund-shop.ts'
 import { ACT, CANCELLED, DOWN, type Shop } from '../cancel/cancel.cases.ts'
 import { call, idOf, listed } from '../ending/left.cases.ts'
-import { workAll } from '../refund-shop.ts'
 import { DAY_MS } from '../wait/wait.cases.ts'
 
 type Op = LiveOp<unknown>

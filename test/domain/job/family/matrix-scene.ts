@@ -2,8 +2,8 @@
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { createOnce, type LiveOnce } from '../../../../src/index.ts'
 import { keyOf } from '../../../support/scenes/card.ts'
+import { workAll } from '../../payment/refund-shop.ts'
 import { Shop } from '../cancel/cancel.cases.ts'
-import { workAll } from '../refund-shop.ts'
 import { workOn } from './family.cases.ts'
 
 export type Guard = 'erasure' | 'encryption' | 'purge' | 'pause' | 'cancel' | 'cancel of the starter' | 'timeline'

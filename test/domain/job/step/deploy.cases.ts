@@ -1,9 +1,9 @@
 /** A deploy meets jobs that wait. The cases hold on every store. */
 import { expect, test } from 'vitest'
 import { type LiveOp, providers } from '../../../../src/index.ts'
+import { orderOf, workAll } from '../../payment/refund-shop.ts'
 import { ACT, down, type Shop } from '../cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY, MONEY_BACK } from '../ending/left.cases.ts'
-import { orderOf, workAll } from '../refund-shop.ts'
 import { passDays, rest, stateOf } from '../wait/loop.cases.ts'
 
 type Op = LiveOp<unknown>

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { EffectRefused, type LiveOp, OnceError } from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { SEED, seededRandom } from '../../../support/seeded-random.ts'
+import { orderOf, workAll } from '../../payment/refund-shop.ts'
 import { Shop } from '../cancel/cancel.cases.ts'
 import { call } from '../ending/left.cases.ts'
-import { orderOf, workAll } from '../refund-shop.ts'
 import { passDays, rest } from '../wait/loop.cases.ts'
 
 class Named extends Error {

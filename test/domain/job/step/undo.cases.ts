@@ -2,9 +2,9 @@
 import { expect, test } from 'vitest'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
 import { type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
+import { orderOf, type Refund, refundOf, workAll, YEAR_MS } from '../../payment/refund-shop.ts'
 import { ACT, down, Gate, type Shop } from '../cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY } from '../ending/left.cases.ts'
-import { orderOf, type Refund, refundOf, workAll, YEAR_MS } from '../refund-shop.ts'
 
 type Op = LiveOp<unknown>
 

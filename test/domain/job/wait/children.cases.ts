@@ -2,9 +2,9 @@
 import { expect, test, vi } from 'vitest'
 import { type ChildOptions, found, type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
+import { workAll } from '../../payment/refund-shop.ts'
 import { ACT, CANCELLED, DOWN, type Shop } from '../cancel/cancel.cases.ts'
 import { call, idOf, listed, MONEY } from '../ending/left.cases.ts'
-import { workAll } from '../refund-shop.ts'
 import { DAY_MS } from './wait.cases.ts'
 
 type Op = LiveOp<unknown>

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { type LiveOp, notApplied, rejected } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { eventually } from '../../../support/eventually.ts'
+import { orderOf, type Refund, refundOf, workAll } from '../../payment/refund-shop.ts'
 import { ACT, DOWN, Gate, type Shop } from '../cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY, MONEY_BACK, undo } from '../ending/left.cases.ts'
-import { orderOf, type Refund, refundOf, workAll } from '../refund-shop.ts'
 import { DAY_MS, event } from './wait.cases.ts'
 
 type Op = LiveOp<unknown>

@@ -2,9 +2,9 @@
 import { expect, test } from 'vitest'
 import { EffectRefused, type LiveOp, rejected } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
+import { orderOf, refundOf, workAll } from '../../payment/refund-shop.ts'
 import { ACT, type Shop } from '../cancel/cancel.cases.ts'
 import { call, inOrder, listed, MONEY, MONEY_BACK } from '../ending/left.cases.ts'
-import { orderOf, refundOf, workAll } from '../refund-shop.ts'
 import { DAY_MS, UNREAD } from './wait.cases.ts'
 
 type Op = LiveOp<unknown>

@@ -1,8 +1,8 @@
 /** The claims about waits, children and refunds that each store repeats. */
 import { describe } from 'vitest'
+import { directionCases } from '../../payment/direction.cases.ts'
+import { refundJobCases } from '../../payment/refund-job.cases.ts'
 import type { Shop } from '../cancel/cancel.cases.ts'
-import { directionCases } from '../direction.cases.ts'
-import { refundJobCases } from '../refund-job.cases.ts'
 import { deployCases } from '../step/deploy.cases.ts'
 import { undoCases } from '../step/undo.cases.ts'
 import { childrenCases } from './children.cases.ts'

@@ -2,13 +2,13 @@ import { describe, expect, test } from 'vitest'
 import { rejected } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { keyOf } from '../../support/scenes/card.ts'
-import { Shop } from './cancel/cancel.cases.ts'
+import { Shop } from '../job/cancel/cancel.cases.ts'
+import { call } from '../job/ending/left.cases.ts'
+import { charge, undoCases } from '../job/step/undo.cases.ts'
+import { deliverCases } from '../job/wait/deliver.cases.ts'
 import { directionCases } from './direction.cases.ts'
-import { call } from './ending/left.cases.ts'
 import { refundJobCases } from './refund-job.cases.ts'
 import { orderOf, refundOf, workAll } from './refund-shop.ts'
-import { charge, undoCases } from './step/undo.cases.ts'
-import { deliverCases } from './wait/deliver.cases.ts'
 
 const open = () => new Shop(memory())
 const handler = () => {}

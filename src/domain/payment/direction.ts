@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { CallFacts } from './options.ts'
+import type { CallFacts } from './facts.ts'
 
 export type Direction = NonNullable<CallFacts['direction']>
 

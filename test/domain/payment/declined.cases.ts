@@ -4,8 +4,8 @@ import { expect, test, vi } from 'vitest'
 import { type EffectOptions, found, type LiveOp, notApplied, stillUnknown } from '../../../src/index.ts'
 import { readsKey } from '../../support/reads-key.ts'
 import { sized } from '../../support/sized.ts'
+import { answer, keyOf, listed, SOON, stateOf, WAITS } from '../effect/failure-setup.ts'
 import { ACT, CANCELLED, DOWN, down, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
-import { answer, keyOf, listed, SOON, stateOf, WAITS } from './failure-setup.ts'
 
 type Options = Partial<EffectOptions<null, { id: string; status?: string; card?: { status: string } }>>
 

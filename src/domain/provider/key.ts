@@ -11,8 +11,8 @@
  * @module
  */
 
-import { hash } from '../../../shared/crypto.ts'
-import { describe } from '../../../shared/options.ts'
+import { hash } from '../../shared/crypto.ts'
+import { describe } from '../../shared/options.ts'
 import { checkProfile, type KeyCharset, type ProviderProfile } from './profile.ts'
 
 const PREFIX = 'eo1-'

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { isOnceError } from '../../../shared/errors.ts'
-import { isFetched } from '../fetch-response.ts'
+import { isOnceError } from '../../shared/errors.ts'
 import type { AnswerHeaders, ProviderAnswer } from './classify-answer.ts'
 import { member, objectAt, statusAt, textAt } from './error-members.ts'
+import { isFetched } from './fetch-response.ts'
 import { isInventedStatus } from './network-failure.ts'
 
 /** Braintree's SDK keeps nothing of a response but this `type`. */

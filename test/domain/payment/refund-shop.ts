@@ -1,6 +1,6 @@
 /** A shop with a refund kind, for the cases of `whenUnused` and `undo`. */
 import type { KeyedKind, LiveKindOptions, LiveOp, LiveRefundKind, RefundOptions } from '../../../src/index.ts'
-import type { Shop } from './cancel/cancel.cases.ts'
+import type { Shop } from '../job/cancel/cancel.cases.ts'
 
 export const YEAR_MS: number = 365 * 86_400_000
 

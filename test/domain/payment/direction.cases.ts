@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest'
 import { type CallFacts, type LiveOp, rejected } from '../../../src/index.ts'
 import { meaningless, misleading } from '../../support/step-names.ts'
-import type { Shop } from './cancel/cancel.cases.ts'
-import { call, cancelAfter, idOf, inOrder, listed, undo } from './ending/left.cases.ts'
+import type { Shop } from '../job/cancel/cancel.cases.ts'
+import { call, cancelAfter, idOf, inOrder, listed, undo } from '../job/ending/left.cases.ts'
+import { charge } from '../job/step/undo.cases.ts'
+import { DAY_MS } from '../job/wait/wait.cases.ts'
 import { orderOf, type Refund, refundOf, workAll } from './refund-shop.ts'
-import { charge } from './step/undo.cases.ts'
-import { DAY_MS } from './wait/wait.cases.ts'
 
 type Op = LiveOp<unknown>
 type Step = (op: Op) => unknown

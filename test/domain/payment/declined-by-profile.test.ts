@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest'
 import { type EffectOptions, found, type ProviderName } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
+import { answer, keyOf, listed, SOON, WAITS } from '../effect/failure-setup.ts'
 import { ACT, DOWN, down, Shop } from '../job/cancel/cancel.cases.ts'
-import { answer, keyOf, listed, SOON, WAITS } from './failure-setup.ts'
 
 type Options = Partial<EffectOptions<null, unknown>>
 

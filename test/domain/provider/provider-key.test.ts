@@ -6,7 +6,7 @@ import {
   type ProviderProfile,
   providerKey,
   providers,
-} from '../../../src/domain/effect/provider/index.ts'
+} from '../../../src/domain/provider/index.ts'
 import { fc } from '../../support/seeded-fast-check.ts'
 
 function limits(lengthMax: number, charset: KeyCharset): ProviderProfile {

@@ -6,7 +6,24 @@
 
 import { inOwnWords } from '../../shared/error-name.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
-import type { CallFacts, FactFields } from './options.ts'
+
+export interface FactFields {
+  /** Whole minor units by ISO 4217: 1250 is 12.50 EUR, 1250 JPY or 1.250 KWD. It needs `currency` and `direction`. */
+  readonly amount?: number | bigint | string | undefined
+  /** Three letters, such as `EUR`. */
+  readonly currency?: string | undefined
+  /** Your name for this one payment, as the provider's statement shows it. At most 255 characters. */
+  readonly reference?: string | undefined
+  /**
+   * Which way the money moves. `in`: to you, as with a charge. `out`: to a third party, such as a seller. `refund`: back to its
+   * payer. `reversal`: back to you from a third party. Default none; state it for every call that moves money.
+   */
+  readonly direction?: 'in' | 'out' | 'refund' | 'reversal' | undefined
+}
+
+/** What a call does with money. Declines, refunds, `once.admin.compare` and `find` read it. */
+export type CallFacts = FactFields &
+  ({ readonly direction: NonNullable<FactFields['direction']> } | { readonly amount?: undefined })
 
 /** The stored form, as JSON. `amount` is a safe integer, and `currency` is in upper case. */
 export interface StoredFacts extends FactFields {

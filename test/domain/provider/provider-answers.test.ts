@@ -9,7 +9,7 @@ import {
   KEY_LIFETIME_ASSUMED_MS,
   keyLifetimeOf,
   providers,
-} from '../../../src/domain/effect/provider/index.ts'
+} from '../../../src/domain/provider/index.ts'
 
 type Name = keyof typeof providers
 interface Case {

@@ -6,8 +6,8 @@
  * @module
  */
 
-import type { PaymentObject } from './profile.ts'
-import { providers } from './profiles.ts'
+import type { PaymentObject } from '../provider/profile.ts'
+import { providers } from '../provider/profiles.ts'
 
 export interface PaymentState {
   readonly id: string

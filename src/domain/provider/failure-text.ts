@@ -7,9 +7,9 @@
  * @module
  */
 
-import { withoutData } from '../../../shared/error-name.ts'
-import { causeOf, wordsOf } from '../../../shared/error-text.ts'
-import { ERRORS, isOnceError, type OnceError } from '../../../shared/errors.ts'
+import { withoutData } from '../../shared/error-name.ts'
+import { causeOf, wordsOf } from '../../shared/error-text.ts'
+import { ERRORS, isOnceError, type OnceError } from '../../shared/errors.ts'
 import { answerOf } from './answer-in-error.ts'
 import { codesIn, readBody } from './body-error-codes.ts'
 import { codeOf, NO_RESPONSE } from './network-failure.ts'

@@ -10,7 +10,7 @@
  * @module
  */
 
-import { describe, shown } from '../../../shared/options.ts'
+import { describe, shown } from '../../shared/options.ts'
 
 /** Characters that the provider accepts in a key. All are ASCII. */
 export type KeyCharset =
@@ -178,7 +178,7 @@ export interface ProviderProfile {
   /** Paths of the id of the object that a refusal leaves at the provider. The first that exists is stored with the refusal. */
   readonly refusedIdAt?: readonly string[] | undefined
   /**
-   * Read only from the built-in profiles (./payment-state.ts).
+   * Read only from the built-in profiles (../payment/state.ts).
    *
    * @internal
    */

@@ -8,11 +8,19 @@
  */
 
 import { hash } from '../../shared/crypto.ts'
+import { GivenBack } from '../lease/release-without-failure.ts'
 import type { Engine } from '../operation/engine.ts'
 import { runTransaction } from '../operation/retry-loop.ts'
-import type { RefundStep } from './options.ts'
-import { GivenBack } from './owner/release-without-failure.ts'
 import { secondRefundReason } from './second-refund-reason.ts'
+
+/** A new step of the job that refunds the payment `id` of the operation with the mark `payer`. */
+export interface RefundStep {
+  readonly payer: string
+  readonly id: string
+  /** `add`: the application has started the job in a transaction. `undo`: that of a call has reached it. */
+  readonly askedBy: 'add' | 'undo' | 'delivery'
+  readonly movesMoney: boolean
+}
 
 const SCOPE = 'effectively-once:refund'
 

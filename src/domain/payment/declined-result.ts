@@ -9,10 +9,10 @@
 
 import { providerIdOf } from '../../contracts/store/rules/call-hashes.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
-import { DECLINED, PAYMENT_REQUIRED } from './payment-decline.ts'
-import type { Movement } from './payment-direction.ts'
-import { readBody, valuesAt } from './provider/body-error-codes.ts'
-import type { Classified, ProviderProfile } from './provider/index.ts'
+import { readBody, valuesAt } from '../provider/body-error-codes.ts'
+import type { Classified, ProviderProfile } from '../provider/index.ts'
+import { DECLINED, PAYMENT_REQUIRED } from './decline.ts'
+import type { Movement } from './direction.ts'
 
 export type Refusing = Pick<Classified, 'status' | 'codes' | 'refusedId'>
 

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Release } from '../../../contracts/store/job/job-store.ts'
-import { inOwnWords } from '../../../shared/error-name.ts'
+import type { Release } from '../../contracts/store/job/job-store.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
 
 /** The handler and its worker may come from two copies of this package. */
 const TAG = Symbol.for('effectively-once.given-back')

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isOnceError } from '../../../shared/errors.ts'
+import { isOnceError } from '../../shared/errors.ts'
 import { chainOf, isError, member, textAt } from './error-members.ts'
 
 /** Stands for the code of a failed connection whose client has dropped the cause. */

@@ -10,8 +10,6 @@ import { inOwnWords } from '../../shared/error-name.ts'
 import { boolean, integer, OptionTable } from '../../shared/option-table.ts'
 import { identify, type ScopeInput, scopeParts } from '../operation/identity.ts'
 import { RETENTION_MAX_MS } from '../retention/bounds.ts'
-import type { Job, KeyedKind, LiveKindOptions } from './kind.ts'
-import type { Naming } from './naming.ts'
 
 export interface OwnRefundOptions {
   /** Each tenant has its own payment ids. The payload is then `{ id, tenant }`. Default false. */
@@ -21,21 +19,22 @@ export interface OwnRefundOptions {
 }
 
 /** Options of `once.define` that a refund kind does not take. */
-const FIXED = ['key', 'scope', 'exactScope', 'schema', 'ignoreMembers', 'whenRefused', 'whenUnused'] as const
-
-/** The options of `once.define`, without those that are the same for every refund kind. */
-export interface RefundOptions<Tx, Payment, Result>
-  extends Omit<LiveKindOptions<Tx, Payment, Result>, (typeof FIXED)[number] | 'retentionMs'>,
-    OwnRefundOptions {}
+export const FIXED = ['key', 'scope', 'exactScope', 'schema', 'ignoreMembers', 'whenRefused', 'whenUnused'] as const
 
 /** The payload of a refund job. */
 export type Payment<PerTenant = false, Tenant = string> = PerTenant extends true
   ? { readonly id: string; readonly tenant: Tenant }
   : { readonly id: string }
 
-/** A kind from `once.defineRefund`. Later releases add members. */
-export interface LiveRefundKind<Tx, Payload, Result> extends KeyedKind<Tx, Payload, Result> {
-  readonly isRefund: true
+interface Named {
+  readonly scope: ScopeInput
+  readonly key: string
+}
+
+/** How a kind derives the scope and key of a job. */
+interface Naming {
+  readonly hasTenants: boolean
+  ofPayload(payload: unknown): Named
 }
 
 export const REFUND_OPTIONS: OptionTable<OwnRefundOptions> = /* @__PURE__ */ new OptionTable(() => ({
@@ -63,7 +62,12 @@ export function kindOptionsOfRefund(options: OwnRefundOptions): object {
  * A start under another scope or key, or a further run of `latest`, would refund the payment a second time. Another payload would
  * make the later starts for this payment fail.
  */
-export function refuseSecondRefund(kind: string, naming: Naming, job: Job<unknown>, isLatest: boolean): void {
+export function refuseSecondRefund(
+  kind: string,
+  naming: Naming,
+  job: Named & { readonly payload: unknown },
+  isLatest: boolean,
+): void {
   const own = naming.ofPayload(job.payload)
   const payment = job.payload as Payment
   const isPayment = typeof payment.id === 'string' && Object.keys(payment).length === (naming.hasTenants ? 2 : 1)

@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest'
 import { found, type LiveOp, notApplied, rejected } from '../../../src/index.ts'
 import { passTime } from '../../../tools/testing/pass-time.ts'
-import { ACT, Gate, type Shop } from './cancel/cancel.cases.ts'
-import { call, inOrder, listed, MONEY_BACK, undo } from './ending/left.cases.ts'
+import { ACT, Gate, type Shop } from '../job/cancel/cancel.cases.ts'
+import { call, inOrder, listed, MONEY_BACK, undo } from '../job/ending/left.cases.ts'
+import { charge } from '../job/step/undo.cases.ts'
+import { DAY_MS } from '../job/wait/wait.cases.ts'
 import { orderOf, type Refund, refundOf, workAll } from './refund-shop.ts'
-import { charge } from './step/undo.cases.ts'
-import { DAY_MS } from './wait/wait.cases.ts'
 
 type Op = LiveOp<unknown>
 

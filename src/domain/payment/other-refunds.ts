@@ -2,28 +2,37 @@
  * Other refunds: those that a job with `whenUnused` makes without the kinds named there.
  *
  * The sender of a late payment cannot see them, and would start a second refund. So they are refused until the job has read its
- * payments. After that, ../owner/unused-payments.ts takes them into account.
+ * payments. After that, ../job/owner/unused-payments.ts takes them into account.
  *
  * @module
  */
 
-import { inOwnWords } from '../../../shared/error-name.ts'
-import type { LeaseSettings } from '../options.ts'
-import type { FinishedSteps, OpenStep } from './finished-steps.ts'
-import type { StepHistory } from './history.ts'
-import { paymentIdIn } from './signal-value-and-answers.ts'
+import { inOwnWords } from '../../shared/error-name.ts'
+import type { Movement } from './direction.ts'
+import { paymentIdIn } from './refund-signals.ts'
 
-/** The parts of ./op-run.ts that the checks need. */
+interface Refunds {
+  readonly kind: string
+}
+
+interface Step {
+  readonly name: string
+  readonly movement: Movement
+  /** Its `undo`. */
+  readonly refunds?: Refunds | undefined
+  readonly result?: unknown
+}
+
+/** The parts of ../job/step/op-run.ts that the checks need. */
 export interface PayingRun {
-  readonly settings: LeaseSettings
-  readonly history: StepHistory
-  readonly finished: FinishedSteps
+  readonly settings: { readonly refunds?: ReadonlyMap<string, Refunds> | undefined }
+  readonly finished: { readonly ended: readonly Step[] }
   readonly isHalted: boolean
   readonly unreadPayments: Set<string> | undefined
 }
 
 /** Call it before the call is sent. @throws {TypeError} */
-export function checkOtherRefund({ settings, unreadPayments }: PayingRun, { name, movement, refunds }: OpenStep): void {
+export function checkOtherRefund({ settings, unreadPayments }: PayingRun, { name, movement, refunds }: Step): void {
   if (unreadPayments?.size === 0) return
   const declared = [...(settings.refunds?.values() ?? [])]
   const hasOtherUndo = refunds !== undefined && !declared.some(({ kind }) => kind === refunds.kind)
