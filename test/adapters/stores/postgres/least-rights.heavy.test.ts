@@ -147,7 +147,7 @@ test('the server refuses the application nothing, also where the package would h
   expect(refusedFeatures).toEqual([])
 })
 
-test("the application has the rights for every statement of the package, except the owner's", async () => {
+test('the application has the rights for every statement of the package', async () => {
   const refused: string[] = []
   for (const { label, text } of [...sqlFiles().values()].flat()) {
     // A block of PL/pgSQL and a change of a table have no plan.
@@ -157,7 +157,7 @@ test("the application has the rights for every statement of the package, except 
       if (error.code === DENIED.code) refused.push(label)
     })
   }
-  expect(refused).toEqual(['migrate.record'])
+  expect(refused).toEqual([])
 })
 
 test('the read-only role cannot read any column that holds a payload, an idempotency key or an error text', async () => {
