@@ -28,7 +28,9 @@ const config: KnipConfig = {
     // Named as a runner in vitest.config.ts.
     'test/support/further-stores.ts',
     'test/adapters/stores/postgres/libraries/applications/*.mjs',
+    // Only compiled.
     'test/adapters/stores/postgres/libraries/types/*.ts',
+    'test/package/*.types.ts',
   ],
   project: [
     '{src,tools}/**/*.ts',

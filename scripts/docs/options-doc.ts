@@ -86,7 +86,7 @@ const SECTIONS: readonly Section[] = [
   },
   { title: 'once.statement', options: ['src/domain/operation/options.ts', 'StatementOptions', STATEMENT_OPTIONS] },
   { title: 'once.run', options: ['src/domain/job/options.ts', 'RunOptions', RUN_OPTIONS] },
-  { title: 'op.transaction', options: ['src/domain/job/options.ts', 'LiveStepOptions', STEP_OPTIONS] },
+  { title: 'op.transaction', options: ['src/domain/job/options.ts', 'StepTransactionOptions', STEP_OPTIONS] },
   { title: 'op.effect', options: ['src/domain/effect/undo-options.ts', 'AllEffectOptions', EFFECT_OPTIONS] },
   { title: 'once.stop', options: ['src/domain/job/options.ts', 'StopOptions', STOP_OPTIONS] },
   { title: 'once.define', options: ['src/domain/job/kind.ts', 'AllKindOptions', KIND_OPTIONS] },
@@ -96,7 +96,7 @@ const SECTIONS: readonly Section[] = [
   {
     title: 'once.worker',
     options: ['src/domain/job/worker/options.ts', 'WorkerOptions', WORKER_OPTIONS],
-    events: ['src/domain/job/worker/events.ts', 'WorkerReport'],
+    events: ['src/domain/job/worker/events.ts', 'WorkerEvent'],
   },
   {
     title: 'once.work with forMs',
@@ -105,17 +105,17 @@ const SECTIONS: readonly Section[] = [
   {
     title: 'once.schedule',
     options: ['src/domain/schedule/options.ts', 'SchedulerOptions', SCHEDULER_OPTIONS],
-    events: ['src/domain/schedule/events.ts', 'SchedulerReport'],
+    events: ['src/domain/schedule/events.ts', 'SchedulerEvent'],
   },
   {
     title: 'once.relay',
     options: ['src/domain/relay/options.ts', 'RelayOptions', RELAY_OPTIONS],
-    events: ['src/domain/relay/events.ts', 'RelayReport'],
+    events: ['src/domain/relay/events.ts', 'RelayEvent'],
   },
   {
     title: 'once.consumer',
-    options: ['src/domain/inbox/options.ts', 'ConsumerOptions', CONSUMER_OPTIONS],
-    events: ['src/domain/inbox/events.ts', 'ConsumerReport'],
+    options: ['src/domain/inbox/options.ts', 'LiveConsumerOptions', CONSUMER_OPTIONS],
+    events: ['src/domain/inbox/events.ts', 'ConsumerEvent'],
   },
   {
     title: 'once.inbox',
@@ -124,7 +124,7 @@ const SECTIONS: readonly Section[] = [
   },
   { title: 'sqsLambda', options: ['src/adapters/brokers/sqs/lambda.ts', 'SqsLambdaOptions', LAMBDA_OPTIONS] },
   { title: 'once.listen', options: ['src/domain/listener/options.ts', 'ListenOptions', LISTEN_OPTIONS] },
-  { title: 'A listener', options: ['src/domain/listener/options.ts', 'Listener'] },
+  { title: 'A listener', options: ['src/domain/listener/options.ts', 'LiveListener'] },
   {
     title: 'asCloudEvents',
     options: ['src/adapters/brokers/cloud-events.ts', 'CloudEventsOptions', CLOUD_EVENTS_OPTIONS],
@@ -239,7 +239,7 @@ Most applications need only these options. The links lead to their defaults and 
 
 const CONVENTIONS = `An unknown option, or one out of its bounds, is a \`TypeError\` that names it. Names say the unit: \`...Ms\` is milliseconds,
 \`...Bytes\` is bytes. An \`onEvent\` callback gets one of the events listed below the options; its name is in the field
-\`event\`. Names of earlier versions still work: see [Upgrading](../operate/upgrading.md).
+\`event\`.
 
 An option that is "only for the horizon" changes no setting of the broker. The package uses it to calculate
 [how late a duplicate can arrive](../operate/late-repeats.md). The [glossary](glossary.md) explains words such as lane, lease and mark.
@@ -288,10 +288,7 @@ const NAMED = /(`[^`]+`) \(default\)/
 
 function optionRows([file, name, table]: NonNullable<Section['options']>, only: Section['only']): readonly string[] {
   const type = checker.getTypeAtLocation(declarationOf(file, name))
-  const current = checker
-    .getPropertiesOfType(type)
-    .filter((option) => !option.getJsDocTags().some((tag) => tag.name === 'deprecated'))
-    .filter((option) => only?.includes(option.name) ?? true)
+  const current = checker.getPropertiesOfType(type).filter((option) => only?.includes(option.name) ?? true)
   return current.map((option) => {
     const docstring = ts.displayPartsToString(option.getDocumentationComment(checker))
     const missing = table === undefined ? '' : missingFacts(table, option.name, docstring).join('; ')

@@ -36,7 +36,6 @@ import type { Scheduler, SchedulerOptions } from '../domain/schedule/index.ts'
 import type { LiveWorkContext } from '../domain/transaction/context.ts'
 import type { OnceEvent } from '../shared/events/event.ts'
 import type { InputOf, StandardSchema } from '../shared/standard-schema.ts'
-import type { DeprecatedMembers } from './deprecated-members.ts'
 
 /** Only a kind with `key` takes a short reference in `cancel` and `signal`. */
 type KindWith<Key, Tx, Payload, Result> = [Key] extends [object]
@@ -53,7 +52,7 @@ type EarlierPayload<Schema, Payload> = Schema extends undefined ? Payload : neve
  * - Messages: `listen`, `relay`, `consumer`, `wake`.
  * - Setup and operations: `migrate`, `check`, `health`, `close`, `subscribe`, `admin`.
  */
-export interface LiveOnce<Tx> extends DeprecatedMembers {
+export interface LiveOnce<Tx> {
   /** Functions for operators: list and repair stuck work, and delete expired data. */
   readonly admin: LiveAdmin
   /**
@@ -226,7 +225,7 @@ export interface LiveOnce<Tx> extends DeprecatedMembers {
    * @throws {TypeError} An unknown option, or a value out of range.
    * @throws {OnceError} HORIZON_TOO_SHORT if messages can be delivered again after the consumer has forgotten them.
    */
-  consumer<Body = unknown>(options: LiveConsumerOptions<Tx, Body>): Required<Consumer>
+  consumer<Body = unknown>(options: LiveConsumerOptions<Tx, Body>): Consumer
   /**
    * A consumer without a loop, for a host that delivers the messages: a function, a framework or your own loop. It shares
    * marks and quarantine with a consumer of the same name.

@@ -284,13 +284,13 @@ describe.each(HARNESSES)('%s', (_name, harness) => {
       expect([await undo(1), await undo(2)]).toEqual(['overtaken', 'undone'])
     }))
 
-  test('I1: a resolved operation keeps the retention of its caller, and once.resolve is final', async () => {
+  test('I1: a resolved operation keeps the retention of its caller, and a final one cannot be undone', async () => {
     const { opened, once, admin } = await open()
     const order = { scope: 'orders', key: 'k' }
     const retry = () =>
       once.run({ ...order, payload: null }, () => Promise.reject(new Error('ran')), { retentionMs: 90 * DAY_MS })
     await expect(retry()).rejects.toThrow('ran')
-    await once.resolve(order, found('paid'), ANN)
+    await admin.resolve({ ...order, final: true }, found('paid'), ANN)
     expect(await admin.undo({ resolve: order }, ANN)).toBe('notFound')
     await opened.advance(60 * DAY_MS)
     expect(await retry()).toMatchObject({ value: 'paid' })

@@ -140,3 +140,10 @@ test.each<[string, () => unknown]>([
     new RegExp(`^${where} takes an object of options, got an AbortSignal`),
   )
 })
+
+test('once.stop and once.worker refuse a time limit under another name', async () => {
+  const options = { graceMs: 1 } as object
+  const refusal = /unknown option "graceMs".* stopTimeoutMs/
+  await expect(once.stop(options)).rejects.toThrow(refusal)
+  expect(() => once.worker({ kinds: [parts().kind], ...options })).toThrow(refusal)
+})

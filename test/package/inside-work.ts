@@ -48,7 +48,7 @@ const tables = independent('tables belong to the deployment')
 
 /** These exports compute a value or build an object. None has a database to write to when it is called. */
 export const WITHOUT_DATABASE: Readonly<Record<string, string>> = {
-  '.': `EffectRefused InvalidPayload OnceError canonicalJson classifyAnswer classifyFailure createOnce createRelaySteps fingerprint found
+  '.': `EffectRefused InvalidPayload OnceError canonicalJson createOnce createRelaySteps fingerprint found
     isOnceError notApplied providerKey rejected requestFingerprint stillUnknown unprocessable`,
   './postgres': 'guardedPool joinPool postgres uniqueViolation',
   './postgres-js': 'guardedSql poolOf postgresJs',
@@ -139,18 +139,6 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
   const message = { topic: 'a', payload: 1 }
   const noLetters = { count: 0, take: async () => undefined, putBack: async () => {}, close: async () => {} }
   const withoutDead = Object.assign(memoryBroker(), { openDeadLetters: async () => noLetters })
-  const ofAdmin = {
-    unfinished: reads(() => admin.unfinished()),
-    history: reads(() => admin.history(missing)),
-    unaccounted: reads(() => admin.unaccounted()),
-    quarantined: reads(() => admin.quarantined()),
-    resolve: act(() => admin.resolve({ ...missing, effect: 'charge' }, notApplied(), by)),
-    redrive: act(() => admin.redrive(missing, by)),
-    accountFor: act(() => admin.accountFor({ providerKey: 'missing' }, by)),
-    redriveMessages: act(() => admin.redriveMessages({ outbox: [randomUUID()] }, by)),
-    discardMessages: act(() => admin.discardMessages({ outbox: [randomUUID()] }, by)),
-    purge: act(() => admin.purge()),
-  }
   const entry = () => ({
     id: randomUUID(),
     movements: [1n, -1n].map((amount) => ({ account: `account ${amount}`, amount, currency: 'EUR' })),
@@ -243,8 +231,16 @@ export async function publicApi(pool: pg.Pool): Promise<PublicApi> {
     'steps.claimBatch': loop(() => steps.claimBatch({ limit: 1, leaseMs: 1_000 })),
     'steps.markPublished': loop(() => steps.markPublished(randomUUID(), 'none')),
     'steps.releaseForRetry': loop(() => steps.releaseForRetry(randomUUID(), 'none', 'refused')),
-    ...Object.fromEntries(Object.entries(ofAdmin).map(([name, one]) => [`once.${name}`, one])),
-    ...Object.fromEntries(Object.entries(ofAdmin).map(([name, one]) => [`once.admin.${name}`, one])),
+    'once.admin.unfinished': reads(() => admin.unfinished()),
+    'once.admin.history': reads(() => admin.history(missing)),
+    'once.admin.unaccounted': reads(() => admin.unaccounted()),
+    'once.admin.quarantined': reads(() => admin.quarantined()),
+    'once.admin.resolve': act(() => admin.resolve({ ...missing, effect: 'charge' }, notApplied(), by)),
+    'once.admin.redrive': act(() => admin.redrive(missing, by)),
+    'once.admin.accountFor': act(() => admin.accountFor({ providerKey: 'missing' }, by)),
+    'once.admin.redriveMessages': act(() => admin.redriveMessages({ outbox: [randomUUID()] }, by)),
+    'once.admin.discardMessages': act(() => admin.discardMessages({ outbox: [randomUUID()] }, by)),
+    'once.admin.purge': act(() => admin.purge()),
     'once.admin.standstills': reads(() => admin.standstills()),
     'once.admin.overview': reads(() => admin.overview()),
     'once.admin.matching': reads(() => admin.matching({ of: 'inbox' })),

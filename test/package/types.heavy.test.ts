@@ -3,9 +3,7 @@ import { compile } from '../support/compile.ts'
 
 const using = (statement: string): string => `
 import pg from 'pg'
-import { type BatchHandler, type LiveChunkContext, createOnce, type LiveMessageContext, type LiveKind, type KindHandler, type LiveKindOptions, type LiveOp, rejected, type LiveWorkContext } from '../../src/index.ts'
-import type { HandlerOf } from '../../src/domain/inbox/options.ts'
-import type { AtomicHandler } from '../../src/adapters/runners/bullmq/index.ts'
+import { createOnce, type KindHandler, rejected } from '../../src/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { type LiveRouteContext, onceOf } from '../../src/adapters/frameworks/express/index.ts'
 const once = createOnce({ store: postgres(new pg.Pool({ max: 2 })) })
@@ -34,8 +32,7 @@ describe('types', () => {
       `once.run({ scope: 'a', key: 'k', payload: 1 }, async () => ({ id: 1 })).then((outcome) => outcome.state === 'rejected' ? outcome.rejection.codes : outcome.value.id)`,
     ),
     unknownOption: using(`createOnce({ store: postgres(new pg.Pool(), { shema: 'x' }) })`),
-    atomicRoute: using('(({ tx, op }: LiveRouteContext<pg.PoolClient>) => [tx, op])(onceOf(once, {}))'),
-    runRoute: using('(({ tx, op }: LiveRouteContext<pg.PoolClient>) => [tx, op])(onceOf(once, {}))'),
+    pickedRoute: using("(({ tx, op }: Pick<LiveRouteContext<pg.PoolClient>, 'tx'>) => [tx, op])(onceOf(once, {}))"),
     once: using('once'),
     transaction: using(
       `await once.transaction(${order}, async () => Math.random() < 0.5 ? rejected({ code: 'NO' }) : { id: 1 })`,
@@ -46,25 +43,12 @@ describe('types', () => {
     dateInRun: using(`once.run(${order}, async () => new Date())`),
     dateInKind: using(`once.define('pay', { handler: async () => ({ at: new Date() }) })`),
     dateOrNull: using(`once.transaction(${order}, async () => ({ at: null as Date | null }))`),
-    byHand: using(`(work: Pick<LiveWorkContext<1>, 'tx' | 'outbox' | 'now' | 'signal'>, any: never) => [
-      work satisfies LiveWorkContext<1>,
-      { ...work, position: 1, number: 1 } satisfies LiveChunkContext<1, number>,
-      (handle: HandlerOf<LiveMessageContext<1>>) => handle({ ...work, message: any, ifNewer: any }),
-      (handle: BatchHandler<1>) => handle({ ...work, messages: [], ifNewer: any }),
-      { ...work, key: 'k', operationRef: 'r' } satisfies LiveRouteContext<1>,
-      { op: any, signal: any, key: 'k', operationRef: 'r' } satisfies LiveRouteContext<1>,
-      (handle: AtomicHandler<1, null, void>) => handle(work, null),
-      (handle: KindHandler<1, null, void>, op: Omit<LiveOp<1>, 'id' | 'scope' | 'attempt' | 'onRejected'>) => handle(op, null),
-      (op: Omit<LiveOp<pg.PoolClient>, 'id' | 'onRejected'>, rest: Omit<LiveRouteContext<pg.PoolClient>, 'op'>, kind: LiveKindOptions<pg.PoolClient, null, void>) =>
-        [{ ...rest, op } satisfies LiveRouteContext<pg.PoolClient>, kind.handler(op, null), once.define('a', kind)],
-      { name: 'a', version: 1, start: any, startIn: any, run: any } satisfies LiveKind<1, null, void>,
-      once.define('a', { handler: () => 1 }) satisfies LiveKind<pg.PoolClient, null, number>,
-    ]`),
     given: using(`(source: never) => [
       once.transaction(${order}, ({ downstreamKey }) => downstreamKey('a')),
       once.run(${order}, (op) => op.transaction('a', ({ downstreamKey }) => downstreamKey('a'))),
       once.define('a', { handler: (op) => op.onRejected(op.id, () => op.scope[op.attempt + 1]) }),
       [once.define('a', { handler() {} })].map((kind) => [kind.cancel(source), kind.startMany([])]),
+      ((op) => op.sleep('a', 1)) satisfies KindHandler<pg.PoolClient, null, unknown>,
       onceOf(once, {}).op.onRejected('a', () => {}),
       once.chunk({ scope: 'a', name: 'a' }, ({ downstreamKey }) => downstreamKey('a')),
       once.consumer({ name: 'a', source, handle: ({ downstreamKey }) => downstreamKey('a') }),
@@ -111,13 +95,12 @@ describe('types', () => {
     expect(errors['judgedRun']).toEqual([])
   })
 
-  test('the context type of a mode lacks the member that throws in that mode', () => {
-    expect(errors['atomicRoute']).toEqual([expect.stringContaining("'op' does not exist")])
-    expect(errors['runRoute']).toEqual([expect.stringContaining("'tx' does not exist")])
+  test('a function that picks members of a route context takes the real one, and cannot use the others', () => {
+    expect(errors['pickedRoute']).toEqual([expect.stringContaining("'op' does not exist")])
   })
 
-  test('a context that is built by hand needs no downstreamKey, and one that a callback gets has it', () => {
-    expect([errors['byHand'], errors['given']]).toEqual([[], []])
+  test('no member of a context, an op or a kind is optional', () => {
+    expect(errors['given']).toEqual([])
   })
 
   test('a misspelt option does not compile', () => {

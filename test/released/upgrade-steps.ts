@@ -38,4 +38,17 @@ export const UPGRADE_STEPS: readonly UpgradeStep[] = [
       'effectively-once/webhooks types': 'WebhookContext',
     },
   },
+  {
+    step: 'Call the functions for operators on `once.admin`.',
+    removes: {
+      once: 'accountFor discardMessages history purge quarantined redrive redriveMessages resolve unaccounted unfinished',
+    },
+  },
+  {
+    step: 'Give `op.effect` a `provider` or `classify`, and let it classify the call.',
+    removes: {
+      'effectively-once values': 'classifyAnswer classifyFailure',
+      'effectively-once types': 'Classified ProviderAnswer',
+    },
+  },
 ]

@@ -50,7 +50,7 @@ describe('createOnce', () => {
       },
     })
     expect(await listens.transaction(weak, () => 1)).toMatchObject({ value: 1 })
-    expect(events).toMatchObject([{ kind: 'warning', code: 'weak-key' }])
+    expect(events).toMatchObject([{ event: 'warning', code: 'weak-key' }])
     expect(JSON.parse(JSON.stringify(events))).toEqual(events)
     await createOnce({ store: memory(), quiet: true }).transaction(weak, () => 1)
     expect(lines).toEqual([

@@ -14,6 +14,7 @@ import { chmod, chown, mkdir, mkdtemp, open, readdir, readFile, rm, symlink, wri
 import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import { refuseUnknownOptions } from '../../src/shared/options.ts'
 import { bounded, pause } from '../../src/shared/waiting.ts'
 import { freePort } from './postgres.ts'
 import { findRabbit, pathFor, type RabbitSearch, startScriptOf } from './rabbitmq-search.ts'
@@ -207,6 +208,7 @@ export interface RabbitObtained {
  * why in one line.
  */
 export async function obtainRabbit(search: RabbitSearch = {}): Promise<RabbitObtained | { readonly reason: string }> {
+  refuseUnknownOptions('obtainRabbit', search, ['url'])
   const found = await findRabbit(search)
   if (found.kind === 'none') return { reason: found.reason }
   if (found.kind === 'url') return { url: found.url, how: 'RabbitMQ named by AMQP_URL', stop: async () => {} }

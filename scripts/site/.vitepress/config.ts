@@ -17,7 +17,7 @@ const apiLinks = entryPoints().map(({ specifier }) => ({
 const SEARCHED = /^(index|CHANGELOG|SECURITY|(docs|api)\/.+(?<!\/index))\.md$/
 /** These headings stand on hundreds of API pages. The search counts their text as part of the section above. */
 const API_PARTS =
-  /<h\d id="(call-signature|deprecated|examples?|extended-by|extends|inherited-from|methods|overrides|parameters|properties|remarks|returns|see|throws|type-declaration|type-literal|type-parameters|union-members)(-\d+)?".*?<\/h\d>/g
+  /<h\d id="(call-signature|examples?|extended-by|extends|inherited-from|methods|overrides|parameters|properties|remarks|returns|see|throws|type-declaration|type-literal|type-parameters|union-members)(-\d+)?".*?<\/h\d>/g
 const INDEX = { fields: Object.keys(boost), extractField, processTerm }
 
 export default defineConfig({

@@ -69,7 +69,7 @@ describe.each(Object.entries(STORES))('on %s', (_store, harness) => {
       await scene.publish({ id: 'odd' }, ...good.map((id) => ({ id })))
       await eventually('the others are applied', () => scene.reported('applied').length === good.length)
       await eventually('it is reported', () => scene.reported('error').length > 0)
-      expect(scene.reported('error')[0]).toMatchObject({ id: 'odd', error: 'TypeError' })
+      expect(scene.reported('error')[0]).toMatchObject({ id: 'odd', errorName: 'TypeError' })
       for (const id of good) expect(await scene.applied(id), id).toBe(1)
       await eventually('all but it are acknowledged', () => scene.queue.length === 1)
       expect(scene.reported('state').filter(({ state }) => state === 'paused')).toEqual([])

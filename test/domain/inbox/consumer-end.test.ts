@@ -28,7 +28,7 @@ describe.each(Object.entries(STORES))('ends of a consumer on %s', (name, harness
     })
     await eventually('it is applied', async () => (await scene.applied('m')) === 1)
     await eventually('the first run was reported', () => aborted)
-    expect(scene.reported('waiting')).toMatchObject([{ reason: 'failed', attempt: 1, error: 'TOO_BUSY' }])
+    expect(scene.reported('waiting')).toMatchObject([{ reason: 'failed', attempt: 1, errorName: 'TOO_BUSY' }])
     expect(runs).toBe(2)
   })
 

@@ -1,7 +1,8 @@
 /** Mollie answers 409 both for a key in use and for a second refund of the same amount. */
 
 import { describe, expect, test } from 'vitest'
-import { classifyAnswer, providers } from '../../../src/index.ts'
+import { classifyAnswer } from '../../../src/domain/provider/index.ts'
+import { providers } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { passTime } from '../../../tools/testing/pass-time.ts'
 import { readsKey } from '../../support/reads-key.ts'

@@ -2,7 +2,8 @@
 import { Readable } from 'node:stream'
 import Stripe from 'stripe'
 import { expect, test } from 'vitest'
-import { classifyAnswer, classifyFailure, createOnce, providers } from '../../../src/index.ts'
+import { classifyAnswer, classifyFailure } from '../../../src/domain/provider/index.ts'
+import { createOnce, providers } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 
 const body = {

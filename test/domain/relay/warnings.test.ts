@@ -5,13 +5,13 @@ import { missingTopic } from '../../../src/adapters/brokers/kafka/warnings.ts'
 import { ADVICE_ON_COSMOS } from '../../../src/adapters/stores/cosmos/outbox/advice.ts'
 import { ADVICE_ON_MONGO } from '../../../src/adapters/stores/mongodb/outbox/advice.ts'
 import { ADVICE_ON_POSTGRES } from '../../../src/adapters/stores/postgres/outbox/advice.ts'
-import type { RelayReport } from '../../../src/domain/relay/events.ts'
+import type { RelayEvent } from '../../../src/domain/relay/events.ts'
 import { ANY_STORE, RELAY, reportUnpublished } from '../../../src/domain/relay/warnings.ts'
 import { Reporter } from '../../../src/shared/reporter.ts'
 import { memoryBroker } from '../../../tools/testing/index.ts'
 
 const MESSAGE = { lane: 0, messageId: 'm-1', topic: 'order.placed' }
-const EVENTS: readonly RelayReport[] = [
+const EVENTS: readonly RelayEvent[] = [
   { event: 'laneForeign', lane: 0 },
   { event: 'quarantined', ...MESSAGE, reason: 'invalid' },
   { event: 'waiting', ...MESSAGE, reason: 'returned', attempt: 1, delayMs: 1 },

@@ -3,6 +3,7 @@ import { mkdir, mkdtemp, realpath, rm, symlink, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { obtainRabbit } from '../../../tools/services/rabbitmq.ts'
 import { findRabbit, pathFor } from '../../../tools/services/rabbitmq-search.ts'
 import { reservePorts } from '../../../tools/services/reserved-ports.ts'
 
@@ -29,4 +30,8 @@ test('the first server on PATH is started without its wrapper, and on the Erlang
 
   expect(await findRabbit({ url: false })).toMatchObject({ kind: 'server', server })
   expect((await pathFor(server)).split(delimiter)[0]).toBe(join(prefix, 'lib/erlang/bin'))
+})
+
+test('obtainRabbit refuses an unknown option', async () => {
+  await expect(obtainRabbit({ install: true } as never)).rejects.toThrow('obtainRabbit: unknown option "install"')
 })
