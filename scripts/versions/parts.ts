@@ -26,7 +26,7 @@ const ABOVE_STORES = [
   ...below('adapters', 'brokers/', 'frameworks/', 'stores/pglite/', 'webhooks/'),
   ...below('tools', 'cli/demo.', 'memory/', 'services/', 'testing/'),
   'client/',
-  'domain/effect/',
+  ...below('domain', 'effect/', 'provider/'),
   'fingerprint/',
   'http/',
   'shared/',
