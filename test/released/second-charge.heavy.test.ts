@@ -5,6 +5,7 @@ import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce, type EncryptionKeys, found, notApplied } from '../../src/index.ts'
 import { migratedDatabase } from '../support/database.ts'
+import { restoreDroppedFunctions } from '../support/dropped-functions.ts'
 import { freshDatabase, sharedMongo } from '../support/mongodb.ts'
 import { codeOf } from '../support/released-code.ts'
 import { keyOf } from '../support/scenes/card.ts'
@@ -23,6 +24,7 @@ const PLACES = {
     const database = await migratedDatabase()
     const pool = new pg.Pool({ connectionString: database.url })
     onTestFinished(() => pool.end().then(() => database.drop()))
+    await restoreDroppedFunctions(pool)
     return (code: Code) => code.postgres(pool)
   },
   async MongoDB() {

@@ -5,6 +5,7 @@ import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/
 import { migrate } from '../../../../src/adapters/stores/postgres/schema/migrate.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import type { LiveOp } from '../../../../src/index.ts'
+import { restoreDroppedFunctions } from '../../../support/dropped-functions.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
 import { type Commit, codeOf, PREVIOUS } from '../../../support/released-code.ts'
@@ -82,6 +83,7 @@ function besideOldRelease(open: () => Shop, storeOf: (release: Stores) => unknow
 
 describe('postgres', () => {
   const open = () => shopOn(postgres(pool))
+  beforeAll(() => restoreDroppedFunctions(pool))
   familyCases(open)
   besideOldRelease(open, (release) => release.postgres(pool))
 })

@@ -1,6 +1,7 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
+import { restoreDroppedFunctions } from '../../../support/dropped-functions.ts'
 import { memoryHarness } from '../../../support/harnesses/memory.ts'
 import { mongoHarness } from '../../../support/harnesses/mongodb.ts'
 import { pgliteHarness, pglitePool } from '../../../support/harnesses/pglite.ts'
@@ -36,6 +37,7 @@ describe('postgres', () => {
   tickCases(open)
 
   test('SC52: a parked run that release 0.3.0 has overtaken takes no step after a redrive', async () => {
+    await restoreDroppedFunctions(pool)
     const [plan, release] = [await open(write, { failuresMax: 1 }), await codeOf('21815d9')]
     await plan.change(1)
     const old = release.createOnce({ store: release.postgres(pool) })
