@@ -9,12 +9,12 @@
  */
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
+import { inPool } from '../../src/shared/in-pool.ts'
 import { compile } from '../../tools/drill/file/compile.ts'
 import type { DrillFile } from '../../tools/drill/file/format.ts'
 import { steps as storyOf } from '../../tools/drill/report/story.ts'
 import { boundaryText } from '../../tools/drill/run/boundary.ts'
 import { isGood } from '../../tools/drill/run/judge.ts'
-import { inPool } from '../../tools/drill/run/pool.ts'
 import { startPostgres } from '../../tools/services/postgres.ts'
 import { startRabbit } from '../../tools/services/rabbitmq.ts'
 import { type PathResult, runPath } from './run.ts'

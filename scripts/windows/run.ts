@@ -1,12 +1,12 @@
 /** Run: one path from its traces to the verdict on each of its windows. */
 
+import { inPool } from '../../src/shared/in-pool.ts'
 import type { Compiled } from '../../tools/drill/file/compile.ts'
 import type { DrillFile } from '../../tools/drill/file/format.ts'
 import { checkedDrill } from '../../tools/drill/file/validate.ts'
 import { baselineOf } from '../../tools/drill/run/baseline.ts'
 import { execute, type RunResult } from '../../tools/drill/run/execute.ts'
 import { isGood } from '../../tools/drill/run/judge.ts'
-import { inPool } from '../../tools/drill/run/pool.ts'
 import { openResources, type Resources } from '../../tools/drill/run/resources.ts'
 import type { Moment } from './moment.ts'
 import { type Observation, observe } from './observe.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-const DAY_MS = 86_400_000
+import { DAY_MS } from './time-units.ts'
 
 /** For example `1209600000 ms (14 days)`. The exact number is the one that an option takes. */
 export function duration(ms: number): string {

@@ -1,10 +1,11 @@
 /** Refusals and undo through `once.admin`, with the same answers on each store. */
+
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { UNDO_MS } from '../../src/contracts/store/admin/repair.ts'
 import { type ActNotice, createOnce, found, notApplied } from '../../src/index.ts'
+import { DAY_MS } from '../../src/shared/time-units.ts'
 import type { StoreHarness } from '../../tools/conformance/store/harness.ts'
 import {
-  DAY_MS,
   deliveryOf,
   markOf,
   otherContent,

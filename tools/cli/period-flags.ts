@@ -5,8 +5,8 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander'
-import { clockOf } from '../statement/clock.ts'
 import type { Zone } from '../statement/zone.ts'
+import { clockOf } from '../statement/zone.ts'
 
 /** Milliseconds since 1970. */
 export interface PeriodFlags {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isObject } from '../../src/shared/unknown-values.ts'
 import type { Place } from './place.ts'
 import type { Finding } from './result.ts'
 import { withoutIds } from './schedule.ts'
@@ -78,8 +79,4 @@ function jsonOf(request: unknown): string | undefined {
 function changes(before: unknown, now: unknown, path: string): string[] {
   if (!isObject(before) || !isObject(now)) return before === now ? [] : [path]
   return Object.keys({ ...before, ...now }).flatMap((name) => changes(before[name], now[name], `${path}.${name}`))
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null
 }

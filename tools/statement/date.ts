@@ -17,7 +17,6 @@ export interface WrittenDate {
   readonly zone: string
 }
 
-export const DAY_MS = 86_400_000
 const DATE_CHARS_MAX = 100
 /** 1 January 1970 in the days that spreadsheets count. */
 const SERIAL_1970 = 25_569

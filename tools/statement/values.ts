@@ -10,10 +10,11 @@
 import type { StoredIds } from '../../src/admin/comparison/file-reader-interface.ts'
 import type { StatementRow } from '../../src/admin/comparison/statement-row.ts'
 import { decimalsOf } from '../../src/admin/minor-unit-conversion.ts'
+import { DAY_MS } from '../../src/shared/time-units.ts'
 import { currencyOf, jsonNumber, numberOf, shifted, writtenAmount } from './amount.ts'
 import { type Cells, idIn, plain, textAt } from './cells.ts'
 import { type Columns, currencyInName, type Money } from './columns.ts'
-import { DAY_MS, dayOf, writtenDate } from './date.ts'
+import { dayOf, writtenDate } from './date.ts'
 import { DATE_ORDERS, DECIMALS, quoted, type Role, StatementError, type StatementOptions } from './options.ts'
 import { type Zone, zoneOf } from './zone.ts'
 

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { DAY_MS } from './date.ts'
+import { type Zone as Rules, zoneOf as rulesOf } from '../../src/domain/schedule/zone.ts'
+import { DAY_MS } from '../../src/shared/time-units.ts'
 
 /** From the time on a zone's clocks, counted as if it were UTC, to the instant. */
 export type Zone = (clockMs: number) => number
@@ -38,7 +39,6 @@ const REGIONS = new Map(
   }),
 )
 const OFFSET = /^(?:GMT|UTC)?([+-])(0?\d|1[0-4])(?::?([0-5]\d))?(?: [A-Z]+)?$/
-const DAYS_KEPT_MAX = 1_000
 
 export function zoneOf(name: string): Zone | undefined {
   const offsetMs = fixedOffsetMs(name)
@@ -47,10 +47,16 @@ export function zoneOf(name: string): Zone | undefined {
   const timeZone = name.includes('/') ? name : (REGIONS.get(name) ?? zoneOfCity(name))
   if (timeZone === undefined) return undefined
   try {
-    return ruled(new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }))
+    return ruled(rulesOf(timeZone))
   } catch {
     return undefined
   }
+}
+
+/** The inverse of `zone`. The second step corrects the first near a change of the offset. */
+export function clockOf(zone: Zone, atMs: number): number {
+  const nearMs = atMs + (atMs - zone(atMs))
+  return nearMs + (atMs - zone(nearMs))
 }
 
 function zoneOfCity(city: string): string | undefined {
@@ -66,16 +72,11 @@ function fixedOffsetMs(name: string): number | undefined {
 }
 
 /** An hour that the clocks show twice is read as the first. */
-function ruled(format: Intl.DateTimeFormat): Zone {
-  const offsetAt = (atMs: number) => fixedOffsetMs(format.format(atMs).replace(/^.* /, '')) ?? 0
-  // Intl is too slow to ask for each row.
-  const days = new Map<number, readonly [number, number]>()
+function ruled({ offsetAt }: Rules): Zone {
   return (clockMs) => {
+    // Intl is too slow to ask for each row, and the rules remember their answers for these instants.
     const dayMs = clockMs - (clockMs % DAY_MS)
-    if (days.size > DAYS_KEPT_MAX) days.clear()
-    const offsets = days.get(dayMs) ?? [offsetAt(dayMs - DAY_MS), offsetAt(dayMs + 2 * DAY_MS)]
-    days.set(dayMs, offsets)
-    const [before, after] = offsets
+    const [before, after] = [offsetAt(dayMs - DAY_MS), offsetAt(dayMs + 2 * DAY_MS)]
     return clockMs - (before === after || offsetAt(clockMs - before) === before ? before : after)
   }
 }

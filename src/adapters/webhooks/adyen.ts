@@ -8,9 +8,11 @@
 
 import { wholeReply } from '../../http/webhook/handler-reply.ts'
 import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.ts'
-import { DAY_MS, defineProvider, NO_MATCH, type ProviderOptions, type Scheme, type Unchecked } from './define.ts'
+import { DAY_MS } from '../../shared/time-units.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
+import { defineProvider, NO_MATCH, type ProviderOptions, type Scheme, type Unchecked } from './define.ts'
 import { hmacOf, hmacScheme, isSameText } from './hmac.ts'
-import { jsonOf, memberOf, textOf } from './payload.ts'
+import { jsonOf, textOf } from './payload.ts'
 
 export interface AdyenOptions<Payload = Unchecked> extends ProviderOptions<Payload> {
   /** `true` runs only live events, `false` only test events. The others are acknowledged. Default: both run. */

@@ -8,8 +8,8 @@ import { type WebhookReply, wholeReply } from '../../http/webhook/handler-reply.
 import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.ts'
 import { describeError, inOwnWords } from '../../shared/error-name.ts'
 import { choiceOption, functionOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { DAY_MS } from '../../shared/time-units.ts'
 import {
-  DAY_MS,
   type Delivery,
   defineProvider,
   NO_MATCH,

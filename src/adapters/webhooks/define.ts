@@ -12,6 +12,7 @@ import { hash, randomUUID } from '../../shared/crypto.ts'
 import { stringifyExactly } from '../../shared/exact-json.ts'
 import { excusedInBuild } from '../../shared/next-build.ts'
 import { booleanOption, functionOption, integerOption, refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { DAY_MS } from '../../shared/time-units.ts'
 import { utf8Post } from './convert-to-utf8.ts'
 import { matchingSecret, type Scheme } from './match-secret.ts'
 import { instantOf, payloadOf } from './payload.ts'
@@ -19,9 +20,6 @@ import { LookedUpHashes } from './secret-hashes-for-workers.ts'
 import { type KeyMaker, readLookedUp, readSecrets, type Secret, type WebhookSecrets } from './secrets.ts'
 
 export { NO_MATCH, type Scheme } from './match-secret.ts'
-
-export const HOUR_MS = 3_600_000
-export const DAY_MS: number = 24 * HOUR_MS
 
 /** The payload of a provider until you pass its type, as in `github<PushEvent>(...)`. */
 // biome-ignore lint/suspicious/noExplicitAny: as the result of JSON.parse

@@ -6,9 +6,11 @@
  */
 
 import type { WebhookProvider } from '../../http/webhook/provider.ts'
-import { DAY_MS, defineProvider, type ProviderOptions, type Unchecked } from './define.ts'
+import { DAY_MS } from '../../shared/time-units.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
+import { defineProvider, type ProviderOptions, type Unchecked } from './define.ts'
 import { hmacScheme } from './hmac.ts'
-import { memberOf, payloadOrField } from './payload.ts'
+import { payloadOrField } from './payload.ts'
 
 /**
  * Events of GitHub. Handlers by type are named as `push`, `issues`, or with the action as `issues.opened`.

@@ -61,10 +61,3 @@ export function instantOf(time: string): number {
   if (/^\d{13}$/.test(time)) return Number(time)
   return ISO_TIME.test(time) ? Date.parse(time) : Number.NaN
 }
-
-/** The member at a path; undefined if the payload has another shape. */
-export function memberOf(payload: unknown, ...path: readonly string[]): unknown {
-  let value = payload
-  for (const name of path) value = typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined
-  return value
-}

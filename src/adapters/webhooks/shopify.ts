@@ -10,10 +10,11 @@
 
 import type { WebhookProvider, WebhookRequest } from '../../http/webhook/provider.ts'
 import { hash } from '../../shared/crypto.ts'
-import { type Delivery, defineProvider, HOUR_MS, type ProviderOptions, type Unchecked } from './define.ts'
+import { HOUR_MS } from '../../shared/time-units.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
+import { type Delivery, defineProvider, type ProviderOptions, type Unchecked } from './define.ts'
 import { hmacScheme } from './hmac.ts'
 import { isWholeXml } from './malformed-body-checks.ts'
-import { memberOf } from './payload.ts'
 
 /** The element `id` of the root: its first child, or a child by its indentation. */
 const XML_ID = /(?:^(?:<\?[^>]*>)?\s*<[\w-]+>|\n {2})<id(?: [^<>]*)?>([\w-]+)</

@@ -10,9 +10,11 @@ import { NO_BODY, type WholeResponse } from '../../http/response/response.ts'
 import { wholeReply } from '../../http/webhook/handler-reply.ts'
 import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.ts'
 import { hash } from '../../shared/crypto.ts'
-import { type Delivery, defineProvider, HOUR_MS, type TimedOptions, toleranceOf, type Unchecked } from './define.ts'
+import { HOUR_MS } from '../../shared/time-units.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
+import { type Delivery, defineProvider, type TimedOptions, toleranceOf, type Unchecked } from './define.ts'
 import { hmacScheme } from './hmac.ts'
-import { formOf, memberOf, payloadOrField, textOf } from './payload.ts'
+import { formOf, payloadOrField, textOf } from './payload.ts'
 
 const TIMESTAMP = 'x-slack-request-timestamp'
 

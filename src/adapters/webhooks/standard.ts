@@ -7,18 +7,11 @@
 
 import { createPublicKey, verify } from 'node:crypto'
 import type { WebhookProvider, WebhookRequest } from '../../http/webhook/provider.ts'
-import {
-  DAY_MS,
-  defineProvider,
-  HOUR_MS,
-  type Scheme,
-  type TimedOptions,
-  toleranceOf,
-  type Unchecked,
-} from './define.ts'
+import { DAY_MS, HOUR_MS } from '../../shared/time-units.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
+import { defineProvider, type Scheme, type TimedOptions, toleranceOf, type Unchecked } from './define.ts'
 import { type HmacSettings, hmacScheme } from './hmac.ts'
 import { isDeclaredJson } from './malformed-body-checks.ts'
-import { memberOf } from './payload.ts'
 import { decodeSecret } from './secrets.ts'
 
 type Family = 'webhook' | 'svix'

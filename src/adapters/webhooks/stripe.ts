@@ -8,9 +8,10 @@
 import type { WebhookProvider } from '../../http/webhook/provider.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { choiceOption } from '../../shared/options.ts'
-import { DAY_MS, defineProvider, type TimedOptions, toleranceOf, type Unchecked } from './define.ts'
+import { DAY_MS } from '../../shared/time-units.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
+import { defineProvider, type TimedOptions, toleranceOf, type Unchecked } from './define.ts'
 import { hmacScheme } from './hmac.ts'
-import { memberOf } from './payload.ts'
 
 /** An event that holds the object as it was at that moment. */
 export interface StripeSnapshotEvent {

@@ -10,9 +10,10 @@ import { wholeReply } from '../../http/webhook/handler-reply.ts'
 import type { WebhookPost, WebhookProvider } from '../../http/webhook/provider.ts'
 import { hash } from '../../shared/crypto.ts'
 import { isBuild } from '../../shared/next-build.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
 import { type Delivery, defineProvider, NO_MATCH, type ProviderOptions, type Scheme, type Unchecked } from './define.ts'
 import { hmacOf, isSameText, missingHeader } from './hmac.ts'
-import { FORM, formOf, jsonOf, memberOf, textOf } from './payload.ts'
+import { FORM, formOf, jsonOf, textOf } from './payload.ts'
 import { isSameQuery, spellingsOf } from './signed-query-variants.ts'
 
 export interface TwilioOptions<Payload = Unchecked> extends ProviderOptions<Payload> {

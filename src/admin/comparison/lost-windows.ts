@@ -10,10 +10,10 @@
 import type { Inspector } from '../../contracts/store/admin/inspector.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { DAY_MS } from '../../shared/time-units.ts'
 import { INSTANT_MAX_MS, type Period } from '../period.ts'
 import type { Origin } from './matching.ts'
 import { NO_AUDIT, NO_TIMES } from './sentences.ts'
-import { DAY_MS } from './statement-coverage.ts'
 import type { StatementRow } from './statement-row.ts'
 
 /** Statements often have whole seconds, and the provider's clock is not ours. */

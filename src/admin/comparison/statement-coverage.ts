@@ -5,10 +5,10 @@
  * @module
  */
 
+import { DAY_MS } from '../../shared/time-units.ts'
 import type { CallTable } from './call-table.ts'
 import type { StatementRow } from './statement-row.ts'
 
-export const DAY_MS = 86_400_000
 /** Bounds the search for a gap, which would be quadratic after an outage. */
 const NEIGHBOURS_MAX = 500
 

@@ -6,6 +6,7 @@
 
 import type { Position } from '../../contracts/store/admin/finder.ts'
 import type { JobPages, JobRange, PagedJob } from '../../contracts/store/admin/job-pages.ts'
+import { FIRST_ID } from '../../contracts/store/admin/job-pages.ts'
 import { isAboutToPark } from '../../contracts/store/job/park.ts'
 import type { Wait } from '../../contracts/store/job/signal.ts'
 import { referenceIn } from '../../contracts/store/rules/call-hashes.ts'
@@ -87,7 +88,6 @@ const WHERE = 'once.admin.jobs'
 /** Read in addition, one after the other, while the page is not full. */
 const FURTHER_ROWS = [1_000, 9_000]
 const CALLS_MAX = 5_000
-const FIRST_ID = '00000000-0000-0000-0000-000000000000'
 const LAST_MICROS = Date.UTC(4000, 0) * 1_000
 const FIRST_MEMBER = /^\{"\w+":"(?:[^"\\]|\\.)*"/
 

@@ -6,9 +6,9 @@
 
 import { causeOf } from '../../shared/error-text.ts'
 import { isOnceError } from '../../shared/errors.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
 import { certainDeclineOf } from '../payment/declined-result.ts'
 import { afterEarlierRequests } from '../provider/earlier-requests.ts'
-import { member } from '../provider/error-members.ts'
 import { refuseFailed } from '../provider/fetch-response.ts'
 import { type Classified, classifyFailure, isAnswerKind, readBodyOf } from '../provider/index.ts'
 import type { CallContext } from './options.ts'
@@ -87,7 +87,7 @@ export class Call<Request, Result> {
     if (this.#requests.endsWithCutSuccess) return { ...own, kind: 'ambiguous', decides: 'attempt', isResult: false }
     // Many clients have the status beside their error, so a `throw` loses it.
     const seen = this.#mayInfer() && isSilent(own, error) ? this.#requests.onlyFailure : undefined
-    return seen === undefined ? own : classifyFailure(profile, { ...seen, body: member(error, 'body') ?? error })
+    return seen === undefined ? own : classifyFailure(profile, { ...seen, body: memberOf(error, 'body') ?? error })
   }
 
   /** A call can act in ways that the watch does not see, which is too great a risk for money. A profile's rules need the body. */

@@ -6,7 +6,8 @@
  * @module
  */
 
-import { isError, member, objectAt, statusAt } from '../provider/error-members.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
+import { isError, objectAt, statusAt } from '../provider/error-members.ts'
 
 /** The members in which clients keep the request. */
 const OF_REQUEST: ReadonlySet<string> = new Set(['config', 'options', 'req', 'request'])
@@ -29,7 +30,7 @@ export function jsonWithoutRequests(result: unknown): string | undefined {
     const value: unknown = Reflect.get(this, name)
     const isResponse =
       value === result
-        ? looksLikeResponse(value) || member(value, 'ok') === false
+        ? looksLikeResponse(value) || memberOf(value, 'ok') === false
         : statusOfResponse(value) !== undefined
     if (!isResponse && !isError(value)) return json
     if (Symbol.asyncIterator in json) {
@@ -45,7 +46,7 @@ function looksLikeResponse(value: unknown): boolean {
 }
 
 function isRequest(value: unknown): boolean {
-  return isInstance(value) || member(value, 'headers') !== undefined
+  return isInstance(value) || memberOf(value, 'headers') !== undefined
 }
 
 /** By the length of its chain of prototypes, which holds for other realms too. */

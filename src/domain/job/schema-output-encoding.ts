@@ -8,6 +8,7 @@
  */
 
 import { isDeepEqual } from '../../shared/deep-equal.ts'
+import { isPlain } from '../../shared/unknown-values.ts'
 
 export interface FirstOutput {
   readonly value: unknown
@@ -58,10 +59,6 @@ export function withFirstDefaults(input: unknown, first: unknown, present: unkno
   const isSameType =
     typeof first === 'object' ? first instanceof Date && present instanceof Date : typeof first === typeof present
   return isSameType ? first : present
-}
-
-function isPlain(value: unknown): value is Members {
-  return typeof value === 'object' && value !== null && [Object.prototype, null].includes(Object.getPrototypeOf(value))
 }
 
 function mapMembers(value: Members, map: (member: unknown, key: string) => unknown): Members {

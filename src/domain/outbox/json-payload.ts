@@ -17,6 +17,7 @@ import {
   refusePart,
   refuseUnwritable,
 } from '../../shared/json-walk.ts'
+import { isPlain } from '../../shared/unknown-values.ts'
 
 /** @throws {TypeError} The message names the path, never the value. */
 export function jsonPayload(value: unknown): string {
@@ -26,13 +27,6 @@ export function jsonPayload(value: unknown): string {
   const text = walk.isLong ? stringifyExactly(value) : (JSON.stringify(value) as string | undefined)
   if (text === undefined) throw walk.error([], 'has a toJSON that returns nothing')
   return text
-}
-
-/** Whether an object keeps all its data in its members, unlike a Map or a class instance. */
-export function isPlain(object: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(object)
-  // The prototype of another realm's plain object has no prototype of its own either.
-  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
 }
 
 class PayloadWalk extends JsonWalk {

@@ -10,7 +10,8 @@
 import type { OutboxRow } from '../../contracts/store/outbox/outbox-store.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { choiceOption, describe, refuseUnknownOptions, shown } from '../../shared/options.ts'
-import { isPlain, jsonPayload } from './json-payload.ts'
+import { isPlain } from '../../shared/unknown-values.ts'
+import { jsonPayload } from './json-payload.ts'
 import { type OutboxLimits, refuseWithDebezium } from './options.ts'
 
 /** A message to publish after the transaction has committed. */

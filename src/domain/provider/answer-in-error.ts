@@ -5,8 +5,9 @@
  */
 
 import { isOnceError } from '../../shared/errors.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
 import type { AnswerHeaders, ProviderAnswer } from './classify-answer.ts'
-import { member, objectAt, statusAt, textAt } from './error-members.ts'
+import { objectAt, statusAt, textAt } from './error-members.ts'
 import { isFetched } from './fetch-response.ts'
 import { isInventedStatus } from './network-failure.ts'
 
@@ -44,51 +45,51 @@ export function answerOf(thrown: unknown): ProviderAnswer | undefined {
     statusAt(response, 'status', 'statusCode') ??
     statusAt(objectAt(thrown, '$metadata'), 'httpStatusCode') ??
     // Shopify. In other errors, `code` may be the provider's own number.
-    (member(response, 'statusText') === undefined ? undefined : statusAt(response, 'code')) ??
+    (memberOf(response, 'statusText') === undefined ? undefined : statusAt(response, 'code')) ??
     // SendGrid.
-    (member(response, 'headers') === undefined ? undefined : statusAt(thrown, 'code')) ??
+    (memberOf(response, 'headers') === undefined ? undefined : statusAt(thrown, 'code')) ??
     // Clients of Telegram.
     statusAt(
-      [thrown, response].find((body) => member(body, 'ok') === false),
+      [thrown, response].find((body) => memberOf(body, 'ok') === false),
       'error_code',
     ) ??
     // Slack.
-    (member(thrown, 'retryAfter') && RATE_LIMIT.test(textAt(thrown, 'code')) ? TOO_MANY_REQUESTS : undefined) ??
-    STATUS_OF_TYPE.get(member(thrown, 'type'))
+    (memberOf(thrown, 'retryAfter') && RATE_LIMIT.test(textAt(thrown, 'code')) ? TOO_MANY_REQUESTS : undefined) ??
+    STATUS_OF_TYPE.get(memberOf(thrown, 'type'))
   if (status === undefined) return undefined
   // Square's `rawResponse` gives only the headers: after an abort it has the invented status 499.
   const headers =
     objectAt(thrown, 'headers') ??
     objectAt(thrown, 'responseHeaders') ??
-    objectAt(response ?? member(thrown, 'rawResponse'), 'headers')
+    objectAt(response ?? memberOf(thrown, 'rawResponse'), 'headers')
   if (headers === undefined && response === undefined && isInventedStatus(thrown, status)) return undefined
   return { status, headers: headers as AnswerHeaders | undefined, body: bodyOf(thrown, response) }
 }
 
 function responseIn(thrown: unknown): object | undefined {
-  const context = member(thrown, 'context')
+  const context = memberOf(thrown, 'context')
   return objectAt(thrown, 'response') ?? objectAt(thrown, '$response') ?? (isFetched(context) ? context : undefined)
 }
 
 function bodyOf(thrown: unknown, response: object | undefined): unknown {
   const whole = [
     readBodies.get(thrown as object),
-    member(thrown, 'body'),
-    member(thrown, 'responseBody'),
+    memberOf(thrown, 'body'),
+    memberOf(thrown, 'responseBody'),
     // graphql-request spreads the body into `response`, so `data` is only a part of it.
-    Array.isArray(member(response, 'errors')) ? response : undefined,
-    ...['data', 'text', 'body'].map((name) => member(response, name)),
-    isFetched(response) ? member(thrown, 'data') : undefined,
+    Array.isArray(memberOf(response, 'errors')) ? response : undefined,
+    ...['data', 'text', 'body'].map((name) => memberOf(response, name)),
+    isFetched(response) ? memberOf(thrown, 'data') : undefined,
   ].find(isContent)
-  const ofShopify = member(member(whole, 'errors'), 'graphQLErrors')
-  if (ofShopify !== undefined) return { data: member(whole, 'data'), errors: ofShopify }
+  const ofShopify = memberOf(whole, 'errors', 'graphQLErrors')
+  if (ofShopify !== undefined) return { data: memberOf(whole, 'data'), errors: ofShopify }
   if (whole !== undefined) return whole
   // stripe: `raw` is the body's `error`.
   const raw = objectAt(thrown, 'raw')
   if (raw !== undefined) return { error: raw }
   // AWS: the error's name is the code. Mollie and others copy fields of the body to the error.
   const [__type, errors, title, field, detail] = ['name', 'errors', 'title', 'field', 'message'].map((name) =>
-    member(thrown, name),
+    memberOf(thrown, name),
   )
   return { __type, errors, title, field, detail }
 }

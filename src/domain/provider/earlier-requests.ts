@@ -5,8 +5,9 @@
  * @module
  */
 
+import { memberOf } from '../../shared/unknown-values.ts'
 import type { Classified } from './classify-answer.ts'
-import { chainOf, member, textAt } from './error-members.ts'
+import { chainOf, textAt } from './error-members.ts'
 
 export interface EarlierRequests {
   readonly isRetry: boolean
@@ -38,7 +39,7 @@ export function earlierRequestsIn(thrown: unknown): EarlierRequests {
   const counts = (places: Readonly<Record<string, number>>) =>
     Object.entries(places).some(([path, first]) =>
       chain
-        .map((error) => path.split('.').reduce<unknown>(member, error))
+        .map((error) => memberOf(error, ...path.split('.')))
         .some((count) => typeof count === 'number' && count > first),
     )
   const isWorded = chain.some((error) => RETRIED.test(textAt(error, 'message')))

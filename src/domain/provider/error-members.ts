@@ -4,26 +4,24 @@
  * @module
  */
 
+import { memberOf } from '../../shared/unknown-values.ts'
+
 const CAUSES_MAX = 8
 
-export function member(value: unknown, name: string): unknown {
-  return typeof value === 'object' && value !== null ? (Reflect.get(value, name) as unknown) : undefined
-}
-
 export function objectAt(value: unknown, name: string): object | undefined {
-  const found = member(value, name)
+  const found = memberOf(value, name)
   return typeof found === 'object' && found !== null ? found : undefined
 }
 
 /** Empty for any other type. */
 export function textAt(value: unknown, name: string): string {
-  const text = member(value, name)
+  const text = memberOf(value, name)
   return typeof text === 'string' ? text : ''
 }
 
 /** The first of these members that is a number, if it is an HTTP status. */
 export function statusAt(value: unknown, ...names: readonly string[]): number | undefined {
-  const found = names.map((name) => member(value, name)).find((status) => typeof status === 'number')
+  const found = names.map((name) => memberOf(value, name)).find((status) => typeof status === 'number')
   return typeof found === 'number' && Number.isInteger(found) && found >= 100 && found <= 599 ? found : undefined
 }
 

@@ -8,7 +8,8 @@
  */
 
 import { isOnceError } from '../../shared/errors.ts'
-import { chainOf, isError, member, textAt } from './error-members.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
+import { chainOf, isError, textAt } from './error-members.ts'
 
 /** Stands for the code of a failed connection whose client has dropped the cause. */
 export const NO_RESPONSE = 'NO_RESPONSE'
@@ -76,24 +77,24 @@ export function neverSent(thrown: unknown): boolean {
   for (const error of chainOf(thrown)) {
     // The reason of our own abort may wrap a failed connection to the database.
     if (isOnceError(error)) return false
-    const attempts = member(error, 'errors')
+    const attempts = memberOf(error, 'errors')
     // One error for each address that was tried. Square's SDK has a placeholder there, beside the cause.
-    if (Array.isArray(attempts) && attempts.length > 0 && member(error, 'name') !== 'SquareError')
+    if (Array.isArray(attempts) && attempts.length > 0 && memberOf(error, 'name') !== 'SquareError')
       return attempts.every(neverSent)
     const code = codeAt(error)
     isOfNetwork ||= isNetworkCode(code) || hasNoResponse(error)
     if (NOT_SENT.has(code ?? '') || BEFORE_SENDING.test(textAt(error, 'syscall'))) return true
     if (textAt(error, 'message') === REFUSED_STREAM) return true
     if (isOfNetwork && ['message', 'details'].some((name) => WORDED.test(textAt(error, name)))) return true
-    if (member(error, 'syscall') !== undefined) return false
+    if (memberOf(error, 'syscall') !== undefined) return false
   }
   return false
 }
 
 /** Status 0 is the convention of `fetch`. A client that returns its errors may have only this name for them. */
 function hasNoResponse(error: object): boolean {
-  const status = member(error, 'status') ?? member(error, 'statusCode') ?? member(member(error, 'meta'), 'statusCode')
-  return status === 0 || isOfFetch(error) || member(error, 'name') === 'application_error'
+  const status = memberOf(error, 'status') ?? memberOf(error, 'statusCode') ?? memberOf(error, 'meta', 'statusCode')
+  return status === 0 || isOfFetch(error) || memberOf(error, 'name') === 'application_error'
 }
 
 /** `fetch` has one message for a broken connection, and one for a broken body. Supabase puts the error's name before it. */

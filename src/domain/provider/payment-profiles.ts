@@ -6,10 +6,9 @@
  * @module
  */
 
+import { DAY_MS, HOUR_MS } from '../../shared/time-units.ts'
 import type { AnswerRule, PaymentObject, ProviderProfile } from './profile.ts'
 
-const HOUR_MS = 3_600_000
-const DAY_MS = 86_400_000
 const REPLAYED = { name: 'idempotent-replayed', value: 'true' }
 
 const STRIPE_KEYS = 'https://docs.stripe.com/api/idempotent_requests'

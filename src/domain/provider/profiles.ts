@@ -4,10 +4,9 @@
  * @module
  */
 
+import { DAY_MS } from '../../shared/time-units.ts'
 import { adyen, braintree, gocardless, mollie, paypal, square, stripeV1, stripeV2 } from './payment-profiles.ts'
 import type { ProviderProfile } from './profile.ts'
-
-const DAY_MS = 86_400_000
 
 const shopify: ProviderProfile = {
   name: 'shopify',

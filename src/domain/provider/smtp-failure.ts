@@ -6,7 +6,8 @@
  * @module
  */
 
-import { member, textAt } from './error-members.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
+import { textAt } from './error-members.ts'
 
 const REPLY = /^[45]\d\d\b/
 /** Enhanced codes (RFC 3463) for the recipient's address or mailbox, and for the size or the content. */
@@ -24,10 +25,10 @@ const BEFORE_GREETING = /^(Connection timeout|Greeting never received)/
  * delays its refusal of a client or a sender until the recipient, and Gmail answers the content when the day's quota is used.
  */
 export function smtpFailureOf(thrown: unknown): { kind: 'refused' | 'transient'; code?: string } | undefined {
-  const command = member(thrown, 'command')
+  const command = memberOf(thrown, 'command')
   const response = textAt(thrown, 'response')
   const reply = REPLY.exec(response)?.[0]
-  if (reply === undefined || member(thrown, 'responseCode') !== Number(reply)) {
+  if (reply === undefined || memberOf(thrown, 'responseCode') !== Number(reply)) {
     const isUnsent = command === 'CONN' && BEFORE_GREETING.test(textAt(thrown, 'message'))
     return isUnsent ? { kind: 'transient' } : undefined
   }

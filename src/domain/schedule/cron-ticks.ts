@@ -15,6 +15,7 @@
  */
 
 import { refuseUnknownOptions, shown } from '../../shared/options.ts'
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../shared/time-units.ts'
 import { type CronFields, parseCron } from './cron.ts'
 import { firstInstantOf, isSteady, offsetsAround, type Zone, zoneOf } from './zone.ts'
 
@@ -46,9 +47,6 @@ export interface ScheduleOptions {
   readonly timeZone?: string | undefined
 }
 
-const MINUTE_MS = 60_000
-const HOUR_MS = 3_600_000
-const DAY_MS = 86_400_000
 /** February 29th on a given day of the week comes after at most 40 years. */
 const DAYS_MAX = 36_525
 const LIMIT_MAX = 100_000

@@ -5,9 +5,8 @@
  */
 
 import { integerOption } from '../../shared/options.ts'
+import { DAY_MS } from '../../shared/time-units.ts'
 import type { Schedule, Tick } from './cron-ticks.ts'
-
-const DAY_MS = 86_400_000
 
 /** @throws {TypeError} when `everyMs` is not a whole number of milliseconds from a second to 366 days. */
 export function everySchedule(everyMs: number): Schedule {

@@ -5,10 +5,7 @@
  */
 
 import { shown } from '../../shared/options.ts'
-
-const MINUTE_MS = 60_000
-const HOUR_MS = 3_600_000
-const DAY_MS = 86_400_000
+import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../shared/time-units.ts'
 
 export interface Zone {
   readonly name: string
@@ -18,7 +15,7 @@ export interface Zone {
 
 /** Schedules share a zone, because `Intl` is slow and large, and they all ask for the same full hours. */
 const zones = new Map<string, Zone>()
-const REMEMBERED_MAX = 500
+const REMEMBERED_MAX = 1_000
 
 /** @throws {TypeError} There is no such time zone. */
 export function zoneOf(name: string): Zone {

@@ -8,6 +8,8 @@
  * @module
  */
 
+import { isObject } from '../../shared/unknown-values.ts'
+
 type Members = Record<string | symbol, unknown>
 
 /** @param request - The framework's request, or the context of Koa or Hono. */
@@ -38,8 +40,4 @@ export function leaveSessionUnsaved(request: unknown): void {
 /** Not enumerable, so that it is no entry of the session. */
 function replace(target: object, name: string, value: unknown): void {
   Reflect.defineProperty(target, name, { value, configurable: true, writable: true })
-}
-
-function isObject(value: unknown): value is Members {
-  return typeof value === 'object' && value !== null
 }

@@ -12,12 +12,12 @@ import { RETENTION_MAX_MS } from '../../domain/retention/bounds.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { duration } from '../../shared/format-duration.ts'
 import { describe, shown } from '../../shared/options.ts'
+import { DAY_MS } from '../../shared/time-units.ts'
 import { type Policy, readPolicy } from '../policy.ts'
 import { callSite } from '../reports/call-site.ts'
 import { WEBHOOK_OPTIONS, type WebhookHandler, type WebhookOptions, type WebhookSettings } from './options.ts'
 import type { ReadEvent, WebhookEvent } from './provider.ts'
 
-const DAY_MS = 86_400_000
 const RETENTION_MIN_MS = 35 * DAY_MS
 /** For a provider whose queue is late. */
 const MARGIN_MS = 5 * DAY_MS

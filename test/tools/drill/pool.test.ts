@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { inPool } from '../../../src/shared/in-pool.ts'
 import { phasesOf } from '../../../tools/drill/run/campaign.ts'
-import { inPool } from '../../../tools/drill/run/pool.ts'
 import type { Fault } from '../../../tools/drill/run/window.ts'
 
 test('pool: each worker has one item at a time, and the results keep the order of the items', async () => {

@@ -7,12 +7,12 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import type { ClaimedWaiting, WaitingClaim } from '../../../src/contracts/store/inbox/inbox-store.ts'
+import { DAY_MS } from '../../../src/shared/time-units.ts'
 import { skip } from '../skip.ts'
 import { inboxPrefetchCases } from './inbox-prefetch.cases.ts'
 import {
   ACT,
   CONSUMER,
-  DAY_MS,
   deliveryOf,
   LEASE_MS,
   markOf,

@@ -11,7 +11,8 @@ import {
   type Lease,
   LOOKS_PROVEN,
 } from '../../../src/contracts/store/job/job-store.ts'
-import { ACT, again, DAY_MS, effectOf, type JobBench, jobOf, recordOf, releaseOf, withJobs } from './job-setup.ts'
+import { DAY_MS } from '../../../src/shared/time-units.ts'
+import { ACT, again, effectOf, type JobBench, jobOf, recordOf, releaseOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 
 const PAID = { result: '"paid"', resultVersion: 1 } as const

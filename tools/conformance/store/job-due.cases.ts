@@ -7,6 +7,7 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
+import { HOUR_MS } from '../../../src/shared/time-units.ts'
 import {
   ACT,
   again,
@@ -21,8 +22,6 @@ import {
   withJobs,
 } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
-
-const HOUR_MS = 3_600_000
 
 export const jobDueCases: readonly StoreCase[] = [
   {

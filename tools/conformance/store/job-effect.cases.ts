@@ -6,10 +6,10 @@
 
 import assert from 'node:assert/strict'
 import { type EffectChange, LOOKS_REFUTED } from '../../../src/contracts/store/job/job-store.ts'
+import { HOUR_MS } from '../../../src/shared/time-units.ts'
 import { ACT, effectOf, jobOf, present, recordOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 
-const HOUR_MS = 3_600_000
 const ATTEMPT: EffectChange = { to: 'attempt', attempt: 2, keyAgeMaxMs: null }
 
 /** An age is at least the time that the clock was advanced, and at most that plus the duration of the case. */

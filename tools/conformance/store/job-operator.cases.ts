@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { type JobRecord, type Lease, LOOKS_PROVEN, NO_RESULT } from '../../../src/contracts/store/job/job-store.ts'
 import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
+import { HOUR_MS } from '../../../src/shared/time-units.ts'
 import {
   ACT,
   CLAIMS_MAX,
@@ -22,7 +23,6 @@ import {
 } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 
-const HOUR_MS = 3_600_000
 const PAID = { state: 'done', result: '{"id":"ch_1"}', resultVersion: 2 } as const
 const NOT_APPLIED = { state: 'notApplied' } as const
 

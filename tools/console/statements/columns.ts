@@ -5,11 +5,10 @@
  */
 
 import type { StatementRow } from '../../../src/admin/comparison/statement-row.ts'
-import { clockOf } from '../../statement/clock.ts'
-import { DAY_MS } from '../../statement/date.ts'
+import { DAY_MS } from '../../../src/shared/time-units.ts'
 import { StatementError } from '../../statement/options.ts'
 import { openTable, type Statement, statementOf } from '../../statement/read.ts'
-import { zoneOf } from '../../statement/zone.ts'
+import { clockOf, zoneOf } from '../../statement/zone.ts'
 import type { Upload } from '../handler-types.ts'
 import type { Failure } from '../protocol.ts'
 import { forPage, inPageWords } from './error-texts.ts'

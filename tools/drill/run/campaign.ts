@@ -4,6 +4,7 @@
  * @module
  */
 
+import { inPool } from '../../../src/shared/in-pool.ts'
 import { resultOf, type WindowResult } from '../result.ts'
 import { DrillRefused } from '../safety-checks.ts'
 import type { ResultCollector } from './collect-results.ts'
@@ -12,7 +13,6 @@ import { execute, PLAIN, type RunResult } from './execute.ts'
 import { deliveryWindows, dependsOnTiming, type FoundWindow, pairsOf, windowsOf } from './find-windows.ts'
 import { isGood } from './judge.ts'
 import { notTried } from './not-tried.ts'
-import { inPool } from './pool.ts'
 import type { Resources } from './resources.ts'
 import { firstFaultOf, matching, named, namesPair, withEqualOnes } from './select-windows.ts'
 import { type Fault, type Window, windowName } from './window.ts'

@@ -5,6 +5,7 @@
  */
 
 import { type ProviderProfile, providers } from '../../../src/domain/provider/index.ts'
+import { DAY_MS } from '../../../src/shared/time-units.ts'
 
 /**
  * How a fake provider treats idempotency keys.
@@ -18,8 +19,6 @@ import { type ProviderProfile, providers } from '../../../src/domain/provider/in
 export type ProviderKeys = 'none' | 'stripe-v1' | 'stripe-v2' | '24h'
 
 export const PROVIDER_KEYS: readonly ProviderKeys[] = ['none', 'stripe-v1', 'stripe-v2', '24h']
-
-const DAY_MS = 86_400_000
 
 /** A refusal in the format of a mode. */
 export interface Refusal {

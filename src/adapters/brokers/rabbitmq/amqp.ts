@@ -6,6 +6,7 @@
  */
 
 import type { Buffer } from 'node:buffer'
+import { memberOf } from '../../../shared/unknown-values.ts'
 
 /** An error of a channel or connection. `code` is the AMQP reply code; the ids name the method that caused it. */
 export interface AmqpError extends Error {
@@ -128,16 +129,16 @@ export interface PeerFacts {
 
 /** Reads amqplib's `connection.connection`. With another client the facts are undefined. */
 export function peerFacts(connection: AmqpConnection): PeerFacts {
-  const inner = member(connection, 'connection')
-  const version = member(member(inner, 'serverProperties'), 'version')
-  const frameMax = member(inner, 'frameMax')
-  const stream = member(inner, 'stream')
+  const inner = memberOf(connection, 'connection')
+  const version = memberOf(inner, 'serverProperties', 'version')
+  const frameMax = memberOf(inner, 'frameMax')
+  const stream = memberOf(inner, 'stream')
   return {
     version: typeof version === 'string' ? version : undefined,
     frameMax: typeof frameMax === 'number' && frameMax > 0 ? frameMax : undefined,
-    bytesRead: member(stream, 'bytesRead'),
+    bytesRead: memberOf(stream, 'bytesRead'),
     destroy: () => {
-      const destroy = member(stream, 'destroy')
+      const destroy = memberOf(stream, 'destroy')
       // amqplib listens for 'error' and 'end', not for 'close': without an error it would not notice.
       if (typeof destroy === 'function') Reflect.apply(destroy, stream, [new Error('cut: no answer to close')])
     },
@@ -160,8 +161,4 @@ export async function onOwnChannel<T>(
   const answer = await ask(channel)
   await channel.close()
   return answer
-}
-
-export function member(value: unknown, name: string): unknown {
-  return typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined
 }

@@ -11,7 +11,8 @@
  */
 
 import { Buffer } from 'node:buffer'
-import { type AmqpConnection, member } from './amqp.ts'
+import { memberOf } from '../../../shared/unknown-values.ts'
+import { type AmqpConnection } from './amqp.ts'
 
 /** A list or table at this level is delivered as its bytes. The inbox stores this many levels. */
 const DEPTH_MAX = 256
@@ -42,11 +43,11 @@ const FIXED_BYTES: Readonly<Record<string, number>> = {
 }
 
 export function limitHeaderDepth(connection: AmqpConnection): AmqpConnection {
-  const inner = member(connection, 'connection')
-  const receive = member(inner, 'recvFrame')
+  const inner = memberOf(connection, 'connection')
+  const receive = memberOf(inner, 'recvFrame')
   if (typeof receive !== 'function') return connection
   Reflect.set(inner as object, 'recvFrame', (): unknown => {
-    const rest = member(inner, 'rest') ?? member(member(inner, 'unparsed'), 'bytes')
+    const rest = memberOf(inner, 'rest') ?? memberOf(inner, 'unparsed', 'bytes')
     if (Buffer.isBuffer(rest)) flattenFrame(rest)
     return Reflect.apply(receive, inner, [])
   })

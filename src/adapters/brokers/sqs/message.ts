@@ -11,6 +11,7 @@
 import { isUtf8 } from 'node:buffer'
 import type { Delivery, OutgoingMessage } from '../../../contracts/broker/contract.ts'
 import { hash } from '../../../shared/crypto.ts'
+import { isRecord } from '../../../shared/unknown-values.ts'
 import { deliveryOf, headersOf, headerText, ofString } from '../kit/headers.ts'
 
 /** The members that entries of `SendMessageBatch` and `PublishBatch` share. */
@@ -187,7 +188,7 @@ function foreign({ text, headers }: Parts): Opened {
   }
   const { Headers, Body, S3BodyKey } = (text.includes('"NServiceBus.MessageId"') ? objectIn(text) : undefined) ?? {}
   const body = typeof Body === 'string' ? fromBase64(Body === NSERVICEBUS_EMPTY ? '' : Body) : undefined
-  if (body === undefined || !isObject(Headers)) return { body: Buffer.from(text), headers }
+  if (body === undefined || !isRecord(Headers)) return { body: Buffer.from(text), headers }
   // A large message has an empty body, and only this key leads to its content.
   const large = typeof S3BodyKey === 'string' && { S3BodyKey }
   return { body, headers: { ...headers, ...Headers, ...large } }
@@ -200,8 +201,8 @@ function unpacked(headers: Record<string, unknown>, name: string): Record<string
 }
 
 function valuesOf(attributes: unknown): Record<string, unknown> {
-  const entries = Object.entries(isObject(attributes) ? attributes : {})
-  return Object.fromEntries(entries.flatMap(([name, one]) => (isObject(one) ? [[name, attributeValue(one)]] : [])))
+  const entries = Object.entries(isRecord(attributes) ? attributes : {})
+  return Object.fromEntries(entries.flatMap(([name, one]) => (isRecord(one) ? [[name, attributeValue(one)]] : [])))
 }
 
 function attributeValue(one: SqsAttribute): unknown {
@@ -219,7 +220,7 @@ function fromBase64(text: string): Buffer | undefined {
 export function objectIn(json: string): Record<string, unknown> | undefined {
   try {
     const value: unknown = JSON.parse(json)
-    return isObject(value) ? value : undefined
+    return isRecord(value) ? value : undefined
   } catch {
     return undefined
   }
@@ -227,8 +228,4 @@ export function objectIn(json: string): Record<string, unknown> | undefined {
 
 export function wholeNumber(text: string | undefined): number | undefined {
   return /^\d{1,15}$/.test(text ?? '') ? Number(text) : undefined
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -7,8 +7,7 @@
 import type { OutgoingMessage } from '../../../contracts/broker/contract.ts'
 import { AS_GIVEN, integer, OptionTable } from '../../../shared/option-table.ts'
 import { describe } from '../../../shared/options.ts'
-
-const DAY_MS = 86_400_000
+import { DAY_MS } from '../../../shared/time-units.ts'
 
 export interface SqsOptions {
   /** The URL of the queue, or a function that returns it for a message. A name that ends with `.fifo` is a FIFO queue. */

@@ -9,7 +9,7 @@
 
 import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../contracts/store/inbox/inbox-store.ts'
 import { storedAttempts } from '../../../contracts/store/rules/inbox-claimed-attempts.ts'
-import { inGroups, REQUESTS_MAX } from './bounded-concurrency.ts'
+import { fewAtATime, REQUESTS_MAX } from './bounded-concurrency.ts'
 import type { HeldMessages } from './chunked-message-storage.ts'
 import type { HoldingDocuments } from './compare-and-set-interface.ts'
 import type { Shelf } from './documents.ts'
@@ -47,7 +47,7 @@ export class DueClaims {
       while (rows.length > 0 && room() > 0) {
         // The size of a row is only known after its claim, so the groups start small.
         const count = options.ahead === undefined ? room() : Math.min(room(), REQUESTS_MAX, won.length + 1)
-        await inGroups(rows.splice(0, count), async (row) => {
+        await fewAtATime(rows.splice(0, count), async (row) => {
           const claimed = await this.#claim(row, options)
           if (claimed === undefined) return
           won.push([row, claimed])
@@ -93,7 +93,7 @@ export class DueClaims {
     const rows = await this.#documents.due({ consumer, shelves, nowMs, types, except, limit })
     const firsts = await this.#rows.ends(headsOnly ? rows.map((row) => row.key) : [], 'first')
     const free = new Set(rows)
-    await inGroups(rows, async (row) => {
+    await fewAtATime(rows, async (row) => {
       const first = firsts.get(row.key)
       if (row.leaving !== null) await this.#rows.finish(row)
       else if (first !== undefined && first.seq < row.seq) await this.#block(row, first)

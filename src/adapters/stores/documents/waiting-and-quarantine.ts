@@ -30,7 +30,7 @@ import type {
 } from '../../../contracts/store/inbox/inbox-store.ts'
 import { summaryIn } from '../../../contracts/store/rules/failure-text.ts'
 import { isRedriveFor } from '../../../contracts/store/rules/repair.ts'
-import { inGroups } from './bounded-concurrency.ts'
+import { fewAtATime } from './bounded-concurrency.ts'
 import { contended, HeldMessages, TURNS_MAX } from './chunked-message-storage.ts'
 import { DueClaims } from './claim-due-messages.ts'
 import type { HoldingDocuments } from './compare-and-set-interface.ts'
@@ -175,7 +175,7 @@ export class Holding {
 
   async renew(claims: readonly WaitingClaim[], leaseMs: number): Promise<readonly string[]> {
     const renewed = new Set<WaitingClaim>()
-    await inGroups(claims, async (claim) => {
+    await fewAtATime(claims, async (claim) => {
       if (await this.#change(claim, (_, nowMs) => ({ dueAtMs: nowMs + leaseMs }))) renewed.add(claim)
     })
     return claims.filter((claim) => renewed.has(claim)).map((claim) => claim.id)
@@ -193,7 +193,7 @@ export class Holding {
   }
 
   async release(claims: readonly WaitingClaim[], dueInMs: number): Promise<void> {
-    await inGroups(claims, (claim) =>
+    await fewAtATime(claims, (claim) =>
       this.#change(claim, (row, nowMs) => ({
         owner: null,
         attempts: claim.attempts - 1,
@@ -248,7 +248,7 @@ export class Holding {
     const rows = await (id === undefined
       ? (this.#documents.misplaced?.(consumer, handled, PAGE) ?? [])
       : this.#documents.get('waiting', id).then((row) => (row === undefined ? [] : [row])))
-    await inGroups(rows, (row) => this.#rows.setAside(row, handled?.includes(row.type ?? '') === false))
+    await fewAtATime(rows, (row) => this.#rows.setAside(row, handled?.includes(row.type ?? '') === false))
     if (rows.length === PAGE) await this.setAside(consumer, handled)
   }
 
@@ -262,10 +262,10 @@ export class Holding {
     for (let isFull = ids === undefined; isFull; ) {
       const before = count
       const rows = await this.#documents.notDue(consumer, nowMs, PAGE)
-      await inGroups(rows, (row) => hasten(row.id))
+      await fewAtATime(rows, (row) => hasten(row.id))
       isFull = rows.length === PAGE && count > before
     }
-    await inGroups(ids ?? [], hasten)
+    await fewAtATime(ids ?? [], hasten)
     return count
   }
 

@@ -4,8 +4,8 @@
  * @module
  */
 
+import { hasMethod, memberOf } from '../../../shared/unknown-values.ts'
 import type { PgClient } from '../postgres/connection/driver-types.ts'
-import { hasMethod, memberOf } from '../postgres/connection/read-property.ts'
 import { notOpen } from '../postgres/libraries/no-transaction-error.ts'
 import { asText, resultOf } from '../postgres/libraries/raw-queries.ts'
 import { transactionBehind } from '../postgres/transaction/user-handle.ts'

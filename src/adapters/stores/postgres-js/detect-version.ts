@@ -4,7 +4,7 @@
  * @module
  */
 
-import { hasMethod, memberOf } from '../postgres/connection/read-property.ts'
+import { hasMethod, memberOf } from '../../../shared/unknown-values.ts'
 import type { Sql, Version } from './driver-types.ts'
 import { version3 } from './version-3.ts'
 import { version4 } from './version-4.ts'

@@ -9,8 +9,8 @@
 
 import { withoutWork } from '../../../domain/transaction/current-work.ts'
 import { OnceError } from '../../../shared/errors.ts'
+import { memberOf } from '../../../shared/unknown-values.ts'
 import type { PgClient, PgPool, PgResult, PgStatement } from '../postgres/connection/driver-types.ts'
-import { memberOf } from '../postgres/connection/read-property.ts'
 import { currentTransaction } from '../postgres/guarded/current-transaction.ts'
 import { guardedPool } from '../postgres/guarded/guarded-pool.ts'
 import { type PlainPool, plainPool } from '../postgres/guarded/plain-pool.ts'

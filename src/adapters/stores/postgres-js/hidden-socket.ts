@@ -5,7 +5,7 @@
  */
 
 import { Socket } from 'node:net'
-import { memberOf } from '../postgres/connection/read-property.ts'
+import { memberOf } from '../../../shared/unknown-values.ts'
 import type { Query } from './driver-types.ts'
 import type { Connection } from './version-3-reserve.ts'
 

@@ -5,8 +5,8 @@
  */
 
 import { workInTransaction } from '../../../domain/transaction/current-work.ts'
+import { memberOf } from '../../../shared/unknown-values.ts'
 import type { PgResult, PgStatement } from '../postgres/connection/driver-types.ts'
-import { memberOf } from '../postgres/connection/read-property.ts'
 import { type Built, type Query, type Rows, rowsOf, type Sql, type Version } from './driver-types.ts'
 
 /** The guarded pool judges the text and the values. ./client.ts sends the query itself. */

@@ -5,7 +5,7 @@
  */
 
 import { handled } from '../../../shared/unawaited.ts'
-import { memberOf } from '../postgres/connection/read-property.ts'
+import { memberOf } from '../../../shared/unknown-values.ts'
 import { driverError, type End, type Link, type Query, type Rows, type Sql } from './driver-types.ts'
 import { destroy } from './hidden-socket.ts'
 import type { Connection } from './version-3-reserve.ts'

@@ -6,8 +6,8 @@
  * @module
  */
 
+import { memberOf } from '../../../shared/unknown-values.ts'
 import { sqlState } from '../postgres/connection/classify.ts'
-import { memberOf } from '../postgres/connection/read-property.ts'
 import { isConnectionLoss } from '../postgres/transaction/failure.ts'
 import {
   driverError,

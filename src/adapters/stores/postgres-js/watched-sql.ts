@@ -8,7 +8,7 @@
 import { Socket } from 'node:net'
 import { backgroundPause, microtask } from '../../../shared/fake-timer-safe-waits.ts'
 import { handled } from '../../../shared/unawaited.ts'
-import { memberOf } from '../postgres/connection/read-property.ts'
+import { memberOf } from '../../../shared/unknown-values.ts'
 import type { Asker, Wait, WatchedPool } from '../postgres/connection/silent-connections.ts'
 import { Client, type Source } from './client.ts'
 import { driverError, type Sql } from './driver-types.ts'

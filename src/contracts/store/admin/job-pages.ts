@@ -7,6 +7,9 @@
 
 import type { OperationRow, Position } from './finder.ts'
 
+/** Sorts before the id of every job, so the first page comes after it. */
+export const FIRST_ID = '00000000-0000-0000-0000-000000000000'
+
 export interface JobQueue {
   readonly kind: string
   readonly version: number

@@ -12,6 +12,7 @@
 import type { KeyObject } from 'node:crypto'
 import { createHmac, createSecretKey, hash, hkdfSync } from '../../../shared/crypto.ts'
 import { parseExactly } from '../../../shared/exact-json.ts'
+import { memberOf } from '../../../shared/unknown-values.ts'
 
 /** The data has no such text. Data without any hash was stored by an earlier release. */
 export const NO_TEXT = 0
@@ -75,11 +76,7 @@ export function providerIdIn(result: string): string | undefined {
 
 export function providerIdOf(value: unknown): string | undefined {
   if (typeof value !== 'object') return searchable(value)
-  return ID_PATHS.map((path) => searchable(path.reduce<unknown>(memberOf, value))).find((id) => id !== undefined)
-}
-
-function memberOf(value: unknown, name: string): unknown {
-  return (value as Record<string, unknown> | null | undefined)?.[name]
+  return ID_PATHS.map((path) => searchable(memberOf(value, ...path))).find((id) => id !== undefined)
 }
 
 function searchable(value: unknown): string | undefined {

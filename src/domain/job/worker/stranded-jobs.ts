@@ -8,13 +8,13 @@
  */
 
 import type { JobPages, JobQueue, PagedJob } from '../../../contracts/store/admin/job-pages.ts'
+import { FIRST_ID } from '../../../contracts/store/admin/job-pages.ts'
 import type { ProcessRow } from '../../../contracts/store/process-rows.ts'
 import { controlName, withoutScope } from '../../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import type { Finding } from '../../standstill/finding.ts'
 import { hasKind, timedWorkersIn } from '../../standstill/timed-workers.ts'
 
-const FIRST_ID = '00000000-0000-0000-0000-000000000000'
 const JOBS_MAX = 100
 /** The process that has started younger jobs may not have written its first row. */
 const NEW_MS = 180_000

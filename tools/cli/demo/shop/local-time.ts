@@ -4,7 +4,8 @@
  * @module
  */
 
-const DAY_MS = 86_400_000
+import { DAY_MS } from '../../../../src/shared/time-units.ts'
+
 const ZONE = new Intl.DateTimeFormat('en', { timeZone: 'Europe/Berlin', timeZoneName: 'shortOffset' })
 
 const offsetHours = (atMs: number) => Number(ZONE.format(atMs).split('GMT')[1])

@@ -8,13 +8,12 @@ import { randomUUID } from 'node:crypto'
 import { found, stillUnknown } from '../../../../src/domain/effect/options.ts'
 import { engineOf } from '../../../../src/domain/operation/engine.ts'
 import { References } from '../../../../src/http/routes/operation-url-references.ts'
+import { DAY_MS, MINUTE_MS } from '../../../../src/shared/time-units.ts'
 import { type App, COUNTED, CUSTOMERS, definePay, orderOf, PAID, type Shop, startApp } from './app.ts'
 import { Backdating } from './backdate.ts'
 import { localTime, startOfDay } from './local-time.ts'
 import { chargeId, type Order, type Payments } from './provider.ts'
 
-const MINUTE_MS = 60_000
-const DAY_MS = 86_400_000
 const OLDEST_MINUTES = 260
 const YESTERDAY = { first: 1_001, orders: 39, chargedTwice: 1_023 }
 const QUARANTINED = 1_000

@@ -15,7 +15,7 @@ import type {
 import type { Purged } from '../../../../contracts/store/purge.ts'
 import type { InboxTransaction, InboxVerdict } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { hash, randomUUID } from '../../../../shared/crypto.ts'
-import { inGroups } from '../../documents/bounded-concurrency.ts'
+import { fewAtATime } from '../../documents/bounded-concurrency.ts'
 import { base64 } from '../../documents/rows.ts'
 import { Holding } from '../../documents/waiting-and-quarantine.ts'
 import type { Account } from '../connection/call-runner.ts'
@@ -111,7 +111,7 @@ export class CosmosInbox extends Holding implements InboxStore<CosmosTx> {
   }
 
   lookup(marks: readonly InboxMark[]): Promise<readonly MarkVerdict[]> {
-    return inGroups(marks, (mark) => this.#marks.verdictOn(mark))
+    return fewAtATime(marks, (mark) => this.#marks.verdictOn(mark))
   }
 
   async firstContent(id: string, partition?: string): Promise<FirstContent | undefined> {

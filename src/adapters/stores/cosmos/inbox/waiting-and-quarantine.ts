@@ -5,7 +5,7 @@
  * @module
  */
 
-import { inGroups } from '../../documents/bounded-concurrency.ts'
+import { fewAtATime } from '../../documents/bounded-concurrency.ts'
 import type { DueQuery, HoldingDocuments, QuarantineQuery, Read } from '../../documents/compare-and-set-interface.ts'
 import type {
   BegunAct,
@@ -113,7 +113,7 @@ export class CosmosHoldingDocuments implements HoldingDocuments {
   async endsOf(keys: readonly string[], end: 'first' | 'last'): Promise<readonly Read<WaitingDocument>[]> {
     const order = end === 'first' ? 'seq' : 'seq desc'
     const find = (key: string) => this.#find('waiting', { key, limit: 1 }, order, ['c.held.key = @key'])
-    return (await inGroups([...new Set(keys)], find)).flat()
+    return (await fewAtATime([...new Set(keys)], find)).flat()
   }
 
   waiting(consumer: string | undefined, limit: number): Promise<readonly Read<WaitingDocument>[]> {

@@ -10,7 +10,7 @@
 
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
 import { isPartitionThrottled } from '../../../../contracts/store/rules/partition-throttled-error.ts'
-import { inGroups } from '../../documents/bounded-concurrency.ts'
+import { fewAtATime } from '../../documents/bounded-concurrency.ts'
 import type { Account } from '../connection/call-runner.ts'
 import { errorOf } from '../connection/classify.ts'
 import type { InternalPartition } from '../connection/internal-partitions.ts'
@@ -231,7 +231,7 @@ export class ChangeFeed {
     const left = [...undeleted]
     const throttled = new Set(left.map(([, key]) => key))
     const hasRoom = () => left.length < UNDELETED_MAX.originals && throttled.size <= UNDELETED_MAX.partitions
-    await inGroups(spent, async ([id, key]) => {
+    await fewAtATime(spent, async ([id, key]) => {
       if (throttled.has(key) && hasRoom()) return void left.push([id, key])
       await this.#delete(id, key).catch((error: unknown) => {
         throttled.add(key)

@@ -5,8 +5,9 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
+import { isPlain } from '../../../../shared/unknown-values.ts'
 import type { Sent } from '../transaction/contention-interface.ts'
-import { isPlain, JOURNAL_CALLS_MAX } from '../transaction/journal.ts'
+import { JOURNAL_CALLS_MAX } from '../transaction/journal.ts'
 
 const FIND_HOLDER = 'If an idle transaction holds it, `effectively-once doctor` names its session.'
 const RELIEVE = 'Read and write a document that many want last, move slow calls to a job, or split the document.'

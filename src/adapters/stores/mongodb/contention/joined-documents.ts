@@ -7,7 +7,7 @@
  * @module
  */
 
-import { isPlain } from '../transaction/journal.ts'
+import { isPlain } from '../../../../shared/unknown-values.ts'
 
 interface Join {
   readonly from: string
@@ -33,7 +33,7 @@ export function joinedIn(stages: unknown, found: readonly unknown[], limit: numb
     const named = joins.filter((join) => join.field === field)
     const owners = named.length > 0 || (field === undefined && !replacesRoot(stages)) ? named : joins
     for (const own of new Set(owners.map(({ from }) => ids.get(from) ?? [])))
-      if ('_id' in value && own.length < limit) own.push(value._id)
+      if ('_id' in value && own.length < limit) own.push(value['_id'])
     for (const [name, member] of Object.entries(value)) visit(member, name)
   }
   if (joins.length > 0) visit(found, undefined)

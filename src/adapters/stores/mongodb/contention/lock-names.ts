@@ -7,10 +7,11 @@
  */
 
 import { hash } from 'node:crypto'
+import { isPlain } from '../../../../shared/unknown-values.ts'
 import type { Document } from '../driver-types.ts'
 import type { Sent } from '../transaction/contention-interface.ts'
 import { filtersOf } from '../transaction/filters.ts'
-import { isPlain, textOf } from '../transaction/journal.ts'
+import { textOf } from '../transaction/journal.ts'
 import { joinedIn } from './joined-documents.ts'
 
 /** Of one call. */

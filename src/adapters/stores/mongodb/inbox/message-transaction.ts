@@ -16,7 +16,7 @@ import type {
   WaitingClaim,
 } from '../../../../contracts/store/inbox/inbox-store.ts'
 import { sameBytes } from '../../../../shared/bytes-equal.ts'
-import { inGroups } from '../../documents/bounded-concurrency.ts'
+import { fewAtATime } from '../../documents/bounded-concurrency.ts'
 import type { Holding } from '../../documents/waiting-and-quarantine.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
@@ -91,7 +91,7 @@ export class InboxHooks implements MongoHooks<Verdicts, undefined> {
       })
       await this.#parts.database.collection(MARKS).bulkWrite(writes, { session })
     }
-    const held = await inGroups([...this.#claims.values()].flat(), (claim) => this.#parts.holding.holds(claim))
+    const held = await fewAtATime([...this.#claims.values()].flat(), (claim) => this.#parts.holding.holds(claim))
     return held.includes(false) ? 'fenced' : undefined
   }
 
@@ -101,7 +101,7 @@ export class InboxHooks implements MongoHooks<Verdicts, undefined> {
 
   /** A row that leaves unblocks the next one of its key, so those of one key leave one after the other. */
   async #removeRows(): Promise<void> {
-    await inGroups([...this.#claims.values()], async (claims) => {
+    await fewAtATime([...this.#claims.values()], async (claims) => {
       for (const claim of claims) await this.#parts.holding.applied(claim)
     })
   }

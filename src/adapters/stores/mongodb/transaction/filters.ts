@@ -4,9 +4,9 @@
  * @module
  */
 
+import { isPlain } from '../../../../shared/unknown-values.ts'
 import type { Document } from '../driver-types.ts'
 import type { Sent } from './contention-interface.ts'
-import { isPlain } from './journal.ts'
 
 export function filtersOf(call: Sent): Document[] {
   return call.collection === '' ? [] : (givenAsFilters(call).filter(isPlain) as Document[])

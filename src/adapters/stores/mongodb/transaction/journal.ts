@@ -8,6 +8,7 @@
  */
 
 import { inspect, types } from 'node:util'
+import { isPlain } from '../../../../shared/unknown-values.ts'
 import type { MongoSession } from '../driver-types.ts'
 
 /** Sends one call of the work with these arguments. */
@@ -104,7 +105,7 @@ export class Journal {
 /** With `includeResultMetadata`, and in the driver 5, `findOneAnd…` returns the server's whole answer. */
 function withoutTimes(result: unknown): unknown {
   const isAnswer = isPlain(result) && 'lastErrorObject' in result && '$clusterTime' in result && 'value' in result
-  return isAnswer ? [result.lastErrorObject, result.value] : result
+  return isAnswer ? [result['lastErrorObject'], result['value']] : result
 }
 
 /** For a warning. It misses a field whose new value was seen under the same name elsewhere in the result. */
@@ -170,10 +171,4 @@ function copyOf(value: unknown, spend: Spend, withoutId: [Identified, Identified
   const own = Object.fromEntries(members) as Identified
   if (own._id == null) withoutId.push([value, own])
   return own
-}
-
-export function isPlain(value: unknown): value is object {
-  if (typeof value !== 'object' || value === null) return false
-  const prototype: unknown = Object.getPrototypeOf(value)
-  return prototype === Object.prototype || prototype === null
 }

@@ -10,10 +10,10 @@
 import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
 import { detached } from '../../../../shared/detach-async-context.ts'
 import type { Reporter } from '../../../../shared/reporter.ts'
+import { isPlain } from '../../../../shared/unknown-values.ts'
 import type { DriverDb } from '../driver-types.ts'
 import type { Sent } from './contention-interface.ts'
 import { filtersOf } from './filters.ts'
-import { isPlain } from './journal.ts'
 
 const HEX_ID = /^[\da-f]{24}$/i
 const DEPTH_MAX = 8

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { memberOf } from './read-property.ts'
+import { memberOf } from '../../../../shared/unknown-values.ts'
 
 /**
  * - `connection`: no answer, or the server ended the session. Statements in flight are undecided.

@@ -13,9 +13,9 @@
 import { connectionChecks } from '../../../../shared/connection-checks.ts'
 import { detached } from '../../../../shared/detach-async-context.ts'
 import { backgroundPause } from '../../../../shared/fake-timer-safe-waits.ts'
+import { memberOf } from '../../../../shared/unknown-values.ts'
 import type { PgResult, PgStatement } from './driver-types.ts'
 import { statements } from './failover.sql.ts'
-import { memberOf } from './read-property.ts'
 
 const LOOK_MS = 1_000
 /** Asking takes two more. It begins before the default `answerTimeoutMs` ends, so the session of a lost COMMIT is ended too. */

@@ -8,10 +8,10 @@
  */
 
 import { withoutWork } from '../../../../domain/transaction/current-work.ts'
+import { hasMethod } from '../../../../shared/unknown-values.ts'
 import { answered, textOf } from '../connection/callback-or-promise.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { PgClient, PgResult } from '../connection/driver-types.ts'
-import { hasMethod } from '../connection/read-property.ts'
 import { codeOf } from '../transaction/strip-literals.ts'
 import { statements } from '../transaction/transaction.sql.ts'
 import { transactionAct } from '../transaction/transaction-control.ts'

@@ -9,9 +9,9 @@
  */
 
 import { OnceError } from '../../../../shared/errors.ts'
+import { hasMethod, memberOf } from '../../../../shared/unknown-values.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { PgClient } from '../connection/driver-types.ts'
-import { hasMethod, memberOf } from '../connection/read-property.ts'
 import { notOpen } from './no-transaction-error.ts'
 import { isPrisma } from './prisma.ts'
 import { type KyselyTransaction, type PrismaTransaction, throughKysely, throughPrisma } from './raw-queries.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { hasMethod, memberOf } from '../connection/read-property.ts'
+import { hasMethod, memberOf } from '../../../../shared/unknown-values.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { builtOnBluebird, ConnectionChooser, refuseOtherDatabase } from './choose-connection.ts'
 import { startJoinCheck } from './join-check.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { hasMethod } from '../connection/read-property.ts'
+import { hasMethod } from '../../../../shared/unknown-values.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 import { refuseOtherDatabase } from './choose-connection.ts'
 import { startJoinCheck } from './join-check.ts'

@@ -10,8 +10,8 @@
  */
 
 import { workInTransaction } from '../../../../domain/transaction/current-work.ts'
+import { hasMethod, memberOf } from '../../../../shared/unknown-values.ts'
 import type { PgPool } from '../connection/driver-types.ts'
-import { hasMethod, memberOf } from '../connection/read-property.ts'
 import { poolFor, poolInside } from '../guarded/guarded-pool.ts'
 import type { PlainPool } from '../guarded/plain-pool.ts'
 

@@ -7,8 +7,8 @@
  * @module
  */
 
+import { hasMethod, memberOf } from '../../../../shared/unknown-values.ts'
 import type { PgClient, PgResult, PgStatement } from '../connection/driver-types.ts'
-import { hasMethod, memberOf } from '../connection/read-property.ts'
 import { bytesText } from '../connection/wire/array.ts'
 import { serverErrorIn } from '../transaction/library-causes.ts'
 import { type HasExecutor, hasSeenEnd, watchEnd } from './kysely-late-queries.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
+import { memberOf } from '../../../../shared/unknown-values.ts'
 import { sqlState } from '../connection/classify.ts'
-import { memberOf } from '../connection/read-property.ts'
 
 /** Causes can form a circle. */
 const CAUSES_MAX = 8

@@ -1,9 +1,11 @@
 /** Jobs and effects on three nodes, whose primary dies while only it has a write. */
+
 import { randomUUID } from 'node:crypto'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { JOBS, STEPS } from '../../../../../src/adapters/stores/mongodb/job/documents.ts'
-import { DAY_MS, jobOf, KIND, recordOf } from '../../../../../tools/conformance/store/job-setup.ts'
+import { DAY_MS } from '../../../../../src/shared/time-units.ts'
+import { jobOf, KIND, recordOf } from '../../../../../tools/conformance/store/job-setup.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { openDatabase, type TestDatabase } from '../../../../support/mongodb.ts'
 import { isolate, retried } from '../../../../support/scenes/mongodb-fail-over.ts'

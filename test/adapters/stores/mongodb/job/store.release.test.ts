@@ -4,11 +4,11 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { EVENTS_MAX, JOBS, LATEST, STEPS } from '../../../../../src/adapters/stores/mongodb/job/documents.ts'
 import { JOB_BYTES_MAX } from '../../../../../src/adapters/stores/mongodb/job/update-expressions.ts'
+import { DAY_MS } from '../../../../../src/shared/time-units.ts'
 import type { OpenStore } from '../../../../../tools/conformance/store/harness.ts'
 import {
   ACT,
   again,
-  DAY_MS,
   effectOf,
   type JobBench,
   jobOf,

@@ -1,0 +1,9 @@
+/**
+ * Time units in milliseconds. A day has 24 hours here, also if clocks change.
+ *
+ * @module
+ */
+
+export const MINUTE_MS = 60_000
+export const HOUR_MS = 3_600_000
+export const DAY_MS = 86_400_000
