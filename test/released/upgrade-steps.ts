@@ -51,4 +51,11 @@ export const UPGRADE_STEPS: readonly UpgradeStep[] = [
       'effectively-once types': 'Classified ProviderAnswer',
     },
   },
+  {
+    step: 'Only the stores of this package have `jobs` and the parts for operators. Remove them from your own store.',
+    removes: {
+      'effectively-once/testing types': 'CallStore Eraser Inspector JobPart MoveStore RepairStore',
+      'effectively-once/testing values': 'eraseCases jobCases',
+    },
+  },
 ]

@@ -210,7 +210,6 @@ export function adviceFor({ standstills, findings = [] }: Standstills, storeName
       unaccounted: ACCOUNT_STEP,
       quarantined: quarantineStep(of),
     }
-    // A user's store may know other states.
     const [text, ...commands] = steps[state] ?? []
     if (text !== undefined) advice.set(`${of} ${state}`, { of, state, text: `${text}.`, commands })
   }

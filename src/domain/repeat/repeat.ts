@@ -24,6 +24,7 @@ export type Repeat = readonly [
 ]
 
 export interface RepeatHost {
+  /** @internal */
   readonly store: Pick<Store<unknown>, 'repeats'>
   readonly reporter: Reporter
   readonly registry: Registry

@@ -11,6 +11,7 @@ import {
   type Source,
   type SubscriptionOptions,
 } from '../../../src/index.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import type { OpenStore } from '../../../tools/conformance/store/harness.ts'
 import { eventually } from '../../support/eventually.ts'
 import { QUICK, STORES } from '../../support/scenes/inbox.ts'
@@ -162,8 +163,7 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
       await now?.()
       return record
     }
-    const advanceIn = opened.store.progress.advanceIn.bind(opened.store.progress)
-    const store = Object.create(opened.store, { progress: { value: { read, advanceIn } } })
+    const store = Object.create(opened.store, { progress: { value: withOverrides(opened.store.progress, { read }) } })
     const second = await owner({ name: 'renamed' }, { store })
     overtake = () => first.positions?.reach('invoices', { 0: 7 })
     await second.positions?.reach('invoices', { 2: 9 })
@@ -171,7 +171,9 @@ describe.each(Object.entries(STORES))('on %s', (_name, harness) => {
   })
 
   test('a takeover that cannot be recorded is suspected, with a warning', async () => {
-    const progress = { ...opened.store.progress, read: () => Promise.reject(new Error('permission denied')) }
+    const progress = withOverrides(opened.store.progress, {
+      read: () => Promise.reject(new Error('permission denied')),
+    })
     const store = Object.create(opened.store, { progress: { value: progress } })
     expect(await (await owner({}, { store })).takes(7)).toBe(true)
     expect(warnings).toEqual(['takeover-unrecorded'])

@@ -39,7 +39,10 @@ function processOn(store: Store<unknown>) {
 function cutOff(store: Store<unknown>, code: 'STORE_UNAVAILABLE' | 'SCHEMA_MISSING' = 'STORE_UNAVAILABLE') {
   const link = { isCut: false, store }
   const refuse = () => Promise.reject(new OnceError(code, 'cut by a test'))
-  link.store = { ...store, processes: async () => (link.isCut ? { read: refuse, write: refuse } : store.processes!()) }
+  link.store = {
+    ...store,
+    processes: async () => (link.isCut ? { read: refuse, write: refuse, ends: refuse } : store.processes!()),
+  }
   return link
 }
 

@@ -13,6 +13,7 @@ import {
   type Operation,
   type Warning,
 } from '../../../src/index.ts'
+import { withOverrides } from '../../../src/shared/with-overrides.ts'
 import { ENTRY_TABLES } from '../../../tools/cli/list/entries.ts'
 import { tableText } from '../../../tools/cli/table.ts'
 import type { OpenStore } from '../../../tools/conformance/store/harness.ts'
@@ -199,10 +200,7 @@ describe.each(Object.entries(EVERY_STORE))('%s', (name, harness) => {
   test('R39: a job that a crash left between storing and parking does not run, and the next start parks it', async () => {
     const { once, operation, parked, applied } = scene()
     const { kind, work } = kindOf(once, operation, 'keep')
-    const jobs = new Proxy(opened.store.jobs, {
-      get: (target, member) =>
-        member === 'park' ? () => Promise.reject(new Error('crash')) : Reflect.get(target, member)?.bind(target),
-    })
+    const jobs = withOverrides(opened.store.jobs, { park: () => Promise.reject(new Error('crash')) })
     const crashing = createOnce({ store: { ...opened.store, jobs }, quiet: true })
     const same = crashing.define(kind.name, { whenExpired: 'keep', handler: (_op, _payload: number) => {} })
     await expect(same.start(operation)).rejects.toThrow('crash')

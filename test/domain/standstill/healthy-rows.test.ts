@@ -85,7 +85,7 @@ describe.each(Object.entries(await sized(inQuickRun, inReleaseRun)()))('in %s', 
     const rows = await (await open()).store.processes?.()
     await rows?.write(randomUUID(), 'first', HOUR_MS)
     await rows?.write(randomUUID(), 'other', HOUR_MS)
-    expect((await rows?.ends?.(HOUR_MS))?.map(({ sample }) => sample).sort()).toEqual(['first', 'other'])
+    expect((await rows?.ends(HOUR_MS))?.map(({ sample }) => sample).sort()).toEqual(['first', 'other'])
   })
 })
 

@@ -1,13 +1,13 @@
 /**
- * The suites as the author of a store gets them: through the entry point for tests, with nothing but an object that has
- * the contract's methods. A sound store passes; each wrong variant fails a case.
+ * The suites on an object that has nothing but the contract's methods, as the author of a store runs them.
+ * A sound store passes; each wrong variant fails a case.
  */
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
 import {
   type ConformanceCase,
   inboxCases,
   inboxWaitingCases,
-  jobCases,
   operationCases,
   outboxCases,
   progressCases,

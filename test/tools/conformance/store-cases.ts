@@ -1,9 +1,9 @@
+import { eraseCases } from '../../../tools/conformance/store/erase.cases.ts'
+import { jobCases } from '../../../tools/conformance/store/job.cases.ts'
 import type { StoreCase } from '../../../tools/conformance/store/suite.ts'
 import {
-  eraseCases,
   inboxCases,
   inboxWaitingCases,
-  jobCases,
   operationCases,
   outboxCases,
   progressCases,

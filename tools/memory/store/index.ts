@@ -5,6 +5,7 @@
  */
 
 import { randomBytes } from 'node:crypto'
+import { shippedJobs } from '../../../src/contracts/store/internal-parts.ts'
 import type { MigrationReport } from '../../../src/contracts/store/migration.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { memoryCallFinder } from './call-finder.ts'
@@ -69,11 +70,12 @@ export function memory(): MemoryStore {
   const nothingToMigrate: MigrationReport = { schema: 'memory', dryRun: false, before: null, after: null, steps: [] }
   return {
     name: 'memory',
+    shippedBy: 'effectively-once',
     database,
     operations,
     outbox,
     inbox,
-    jobs,
+    jobs: shippedJobs(jobs),
     progress,
     references: { secret: async () => secret, isOlder: async () => false },
     routes: new MemoryRoutes(),

@@ -14,8 +14,10 @@
  */
 
 import type { InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
+import { shippedJobs } from '../../../contracts/store/internal-parts.ts'
 import type { OutboxStore } from '../../../contracts/store/outbox/outbox-store.ts'
 import type { OperationPart, PartialStore } from '../../../contracts/store/partial-store.ts'
+import type { Store } from '../../../contracts/store/store.ts'
 import type { ProgressStore } from '../../../contracts/store/stream-and-schedule-progress.ts'
 import type { StoreTraits } from '../../../contracts/store/traits.ts'
 import { mongoRepairs } from './admin/repair/store.ts'
@@ -31,7 +33,7 @@ import { INBOX_COLLECTIONS } from './inbox/documents.ts'
 import { MongoInbox } from './inbox/store.ts'
 import { dependentDocuments } from './job/dependent-documents.ts'
 import { JOB_COLLECTIONS } from './job/documents.ts'
-import { type MongoJobs, mongoJobs } from './job/store.ts'
+import { mongoJobs } from './job/store.ts'
 import { OPERATIONS } from './operation/documents.ts'
 import { MongoOperations } from './operation/store.ts'
 import { LANES, MESSAGES } from './outbox/documents.ts'
@@ -52,7 +54,7 @@ export interface MongoStore<Tx> extends PartialStore<Tx> {
   readonly inbox: InboxStore<Tx>
   readonly progress: ProgressStore<Tx>
   readonly outbox: OutboxStore
-  readonly jobs: MongoJobs<Tx>
+  readonly jobs: Store<Tx>['jobs']
 }
 
 export const COLLECTIONS: readonly CollectionDeclaration[] = /* @__PURE__ */ merged([
@@ -90,6 +92,7 @@ export function storeOn(
   const events = mongoOutbox(outbox)
   return {
     name: 'mongodb',
+    shippedBy: 'effectively-once',
     identity,
     traits: TRAITS,
     reportTo(reporter) {
@@ -97,7 +100,7 @@ export function storeOn(
       database.clusterTime.reporter = reporter
     },
     operations: new MongoOperations(host, dependentDocuments(database)),
-    jobs: mongoJobs(host),
+    jobs: shippedJobs(mongoJobs(host)),
     references: mongoReferences(database),
     routes: mongoRoutes(database),
     inbox,
