@@ -14,7 +14,7 @@ export const refusedMutants: readonly Mutant[] = [
   ...inFile('src/domain/effect/reopen-refused.ts', {
     'reopened-call-keeps-its-key': ['effect.keyGeneration + 1', 'effect.keyGeneration', REFUSED, 'parks at once'],
   }),
-  ...inFile('tools/console/acts/account-all.ts', {
+  ...inFile('tools/console/acts/bulk.ts', {
     'console-closes-unseen-entries': [
       'given.marks === undefined && versions',
       'versions',

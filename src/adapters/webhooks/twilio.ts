@@ -14,7 +14,9 @@ import { memberOf } from '../../shared/unknown-values.ts'
 import { type Delivery, defineProvider, NO_MATCH, type ProviderOptions, type Scheme, type Unchecked } from './define.ts'
 import { hmacOf, isSameText, missingHeader } from './hmac.ts'
 import { FORM, formOf, jsonOf, textOf } from './payload.ts'
-import { isSameQuery, spellingsOf } from './signed-query-variants.ts'
+
+/** Escapes of the characters that people write as they are: `$ , / : ; ? @ [ ]`. */
+const OPTIONAL_ESCAPES = /%(?:2[4CF]|3[ABF]|40|5[BD])/g
 
 export interface TwilioOptions<Payload = Unchecked> extends ProviderOptions<Payload> {
   /** The route's address as Twilio knows it. If it has no path, or no query, those of the request are used. */
@@ -147,4 +149,36 @@ function contentId({ search }: URL, { payload, url, body }: Delivery<unknown>): 
 
 function firstOf(payload: unknown, names: readonly string[]): unknown {
   return names.map((name) => memberOf(payload, name)).find((value) => value !== undefined)
+}
+
+/**
+ * The spellings in which a provider may have signed a query. Twilio sorts the parameters after it has signed them, and a
+ * gateway passes them decoded, in any order.
+ *
+ * All results have the parameters of `received`, so the handler sees none that was not signed.
+ *
+ * @param known - Queries as the provider may know them.
+ */
+function spellingsOf(received: string, known: readonly string[]): string[] {
+  const parameters = new URLSearchParams(received)
+  const escaped = `?${[...parameters].map((pair) => pair.map(encodeURIComponent).join('=')).join('&')}`
+  const written = [escaped, `?${String(parameters)}`].flatMap((query) => [
+    query,
+    query.replaceAll(OPTIONAL_ESCAPES, decodeURIComponent),
+  ])
+  // Python and PHP escape these too.
+  const strict = escaped.replaceAll(/[!'()*]/g, (sign) => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`)
+  const others = parameters.size === 0 ? [] : [...known, ...written, strict]
+  return [...new Set([received, ...others.filter((query) => isSameQuery(query, received))])]
+}
+
+/** The order counts only among the values of one name. */
+function isSameQuery(one: string, other: string): boolean {
+  return sorted(one) === sorted(other)
+}
+
+function sorted(query: string): string {
+  const parameters = new URLSearchParams(query)
+  parameters.sort()
+  return String(parameters)
 }

@@ -6,10 +6,9 @@
 
 import type { ShownOperation, ShownStep } from '../../../src/admin/inspection/show.ts'
 import { needsCaller, reasonText } from '../../../src/admin/operation-advice.ts'
-import { parentOf } from '../../../src/admin/timeline/parents.ts'
+import { parentOf, type TimelineParent } from '../../../src/admin/timeline/parents.ts'
 import type { Timeline } from '../../../src/admin/timeline/timeline.ts'
-import { age, flattened, paragraphs, tableText } from '../table.ts'
-import { childrenText } from './children.ts'
+import { age, command, flattened, paragraphs, stepText, tableText } from '../table.ts'
 import { NO_KIND, withCancelNote } from './groups.ts'
 import { escaped } from './message-data.ts'
 import { timelineText } from './timeline.ts'
@@ -89,4 +88,21 @@ function errorText({ history }: ShownOperation): string {
     '--data prints its message and stack, if errorDetails: true of createOnce has stored them.',
   ]
   return lines.map((line) => `Error      ${escaped(line)}`).join('\n')
+}
+
+function childrenText(parent: TimelineParent, shownId: string): string {
+  const { id, name = 'operation', summary, needPerson, unlisted, unread } = parent
+  const count = needPerson.length + unlisted
+  const whose = id === shownId ? '' : ` of ${flattened(name)} (${id})`
+  const need = count === 0 ? '' : ` ${count} ${count === 1 ? 'needs' : 'need'} a person.`
+  const steps = [
+    ...needPerson.map((child) =>
+      stepText([`The job ${flattened(child.kind)} is ${child.state}`, command(child.command)]),
+    ),
+    ...(unlisted > 0 ? [stepText([`Find ${unlisted} more among all stuck work`, command('list')])] : []),
+    ...(unread > 0
+      ? [stepText([`The children of ${unread} of them were not read, and may be stuck`, command('list')])]
+      : []),
+  ]
+  return [`Children${whose}: ${summary}.${need}`, ...steps].join('\n')
 }

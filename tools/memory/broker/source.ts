@@ -16,7 +16,6 @@ import type {
   SubscriptionOptions,
 } from '../../../src/contracts/broker/contract.ts'
 import type { MemoryLink } from './link.ts'
-import { deliveryOf } from './message.ts'
 import type { MemoryQueue, QueueConsumer, QueuedMessage } from './topology.ts'
 
 export class MemorySource implements Source {
@@ -149,5 +148,25 @@ class MemorySubscription implements Subscription, QueueConsumer {
       if (queued !== undefined && this.#unsettled.delete(delivery)) ours.push(queued)
     }
     return ours
+  }
+}
+
+/** The delivery of a queued message. It has only the sender's headers. */
+function deliveryOf(queued: QueuedMessage, queue: string): Delivery {
+  const { message } = queued
+  return {
+    body: queued.body,
+    headers: message.headers,
+    messageId: message.id,
+    contentType: message.contentType,
+    type: message.topic,
+    topic: message.topic,
+    source: queue,
+    redelivered: queued.deliveryCount > 0,
+    deliveryCount: queued.deliveryCount,
+    sentAtMs: message.createdAtMs,
+    orderingKey: message.orderingKey ?? undefined,
+    replyTo: message.replyTo,
+    correlationId: message.correlationId,
   }
 }

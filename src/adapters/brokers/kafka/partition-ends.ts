@@ -3,7 +3,7 @@
  * commit carries that.
  *
  * In one log, the first offset after the time of a look never falls. So a new log with fewer old records is certain.
- * One with more looks like records that were added with old timestamps. Both are reported, unless ./known-record.ts shows that the
+ * One with more looks like records that were added with old timestamps. Both are reported, unless a known record shows that the
  * log is the same.
  *
  * @module
@@ -11,8 +11,7 @@
 
 import { optional, type PartitionOffsets, withAdmin } from './admin.ts'
 import type { Admin, Batch, TopicPartition } from './client.ts'
-import { type End, parseMetadata } from './commit-metadata.ts'
-import { findRecord, stateOfRecord } from './known-record.ts'
+import { type End, type KnownRecord, parseMetadata } from './commit-metadata.ts'
 import type { LostRecords } from './lost-records.ts'
 import type { SourceSettings } from './options.ts'
 import { offsetsAt, steadyOffsetsAt } from './start-offset.ts'
@@ -112,4 +111,35 @@ async function hasOldRecords(admin: Admin, topic: string, ends: readonly KnownEn
   return ends.some(
     ({ partition, offset, committed = 0 }) => (recent[partition] ?? 0) > Math.max(offset, committed, lowOf(partition)),
   )
+}
+
+/**
+ * A record that the consumer has read, and that Kafka finds by its timestamp. While it is at its offset, the topic is the
+ * same one, however old the timestamps of later records are.
+ *
+ * @returns Undefined if an earlier record has a later timestamp, because Kafka then finds that one.
+ */
+async function findRecord(admin: Admin, topic: string, timestamp: number): Promise<KnownRecord | undefined> {
+  const all = await recordsAt(admin, topic, timestamp)
+  return all.toSorted((one, other) => other.offset - one.offset)[0]
+}
+
+/** `missing`: the topic is new, or compaction has removed the record. Retention has removed a `deleted` one. */
+async function stateOfRecord(
+  admin: Admin,
+  topic: string,
+  { partition, offset, timestamp }: KnownRecord,
+): Promise<'present' | 'missing' | 'deleted'> {
+  const all = await recordsAt(admin, topic, timestamp)
+  if (all.some((one) => one.partition === partition && one.offset === offset)) return 'present'
+  const lows = await admin.fetchTopicOffsets(topic)
+  return lows.some((one) => one.partition === partition && Number(one.low) > offset) ? 'deleted' : 'missing'
+}
+
+async function recordsAt(admin: Admin, topic: string, timestamp: number): Promise<KnownRecord[]> {
+  // In this order: without such a record both answers are the end, which may grow between them.
+  const later = await offsetsAt(admin, topic, timestamp + 1)
+  return Object.entries(await offsetsAt(admin, topic, timestamp))
+    .map(([partition, offset]) => ({ partition: Number(partition), offset, timestamp }))
+    .filter(({ partition, offset }) => offset < (later[partition] ?? 0))
 }

@@ -4,15 +4,16 @@
  * @module
  */
 
-import type { Check } from '../../../../contracts/store/admin/doctor-checks.ts'
+import type { Check, Finding } from '../../../../contracts/store/admin/doctor-checks.ts'
 import { refusalOf } from '../../../../contracts/store/rules/doctor-findings.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
 import { adminCommand } from '../connection/admin-command.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
+import { describeSilent, readSilent, SILENCE_MS_MAX } from '../connection/heartbeat/documents.ts'
+import { DEAD_CONSEQUENCE, DEAD_CURE } from '../connection/heartbeat/warnings.ts'
 import type { Document } from '../driver-types.ts'
 import { checkSchema } from '../schema/check.ts'
 import type { CollectionDeclaration } from '../schema/collection-declaration.ts'
-import { deadTransactions } from './dead-transactions.ts'
 import { idleTransactions } from './idle-transactions.ts'
 
 interface Privilege {
@@ -93,4 +94,18 @@ export function mongoChecks(database: MongoDatabase, collections: readonly Colle
     { name: 'heartbeats', needs: 'rights', run: () => deadTransactions(database) },
     { name: 'transactions', needs: 'connection', run: () => idleTransactions(askIfAllowed) },
   ]
+}
+
+/** Transactions that no process has ended. */
+async function deadTransactions(database: MongoDatabase): Promise<Finding[]> {
+  const { silent } = await database.run('reading the heartbeats', () => readSilent(database.db))
+  return silent
+    .filter(({ silentMs, limitMs }) => silentMs > limitMs && silentMs <= SILENCE_MS_MAX)
+    .map((one) => ({
+      code: 'dead-transaction',
+      level: 'warning',
+      fact: describeSilent(one),
+      consequence: DEAD_CONSEQUENCE,
+      cure: DEAD_CURE,
+    }))
 }

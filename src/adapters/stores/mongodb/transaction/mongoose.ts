@@ -8,17 +8,23 @@
  * @module
  */
 
+import { OnceError } from '../../../../shared/errors.ts'
 import { boolean, OptionTable } from '../../../../shared/option-table.ts'
 import { processWide } from '../../../../shared/process-wide.ts'
 import type { CallOptions, MongooseConnection, MongoSession } from '../driver-types.ts'
 import { BUILDERS, CALLS, type Method } from './bound-collection.ts'
-import { handleBehind } from './handle.ts'
+import { type Handle, handleBehind } from './handle.ts'
 import { type Joined, joinedOn, sendJoined } from './mongoose-calls.ts'
 import { type Classes, checkMongoose } from './mongoose-compatibility-check.ts'
-import { beforeSave, type MongooseDocument } from './mongoose-documents.ts'
 import { type DriverClasses, watchDriver } from './mongoose-raw-driver-calls.ts'
 import { joinSession, type OwnSession } from './mongoose-user-session.ts'
 import { allowFilter } from './unhandled-rejection-filter.ts'
+
+interface MongooseDocument {
+  $isNew: boolean
+}
+
+const lastSaves = /* @__PURE__ */ new WeakMap<object, { readonly handle: Handle; readonly wasNew: boolean }>()
 
 export interface JoinMongooseOptions {
   /**
@@ -158,4 +164,32 @@ function join<Self>(
 function isForeign(session: MongoSession | null | undefined, { handle }: Joined): boolean {
   if (session == null || handleBehind(session) === handle) return false
   return handleBehind(session)?.isCommitted !== true || session.inTransaction()
+}
+
+/**
+ * A document outlives its transaction if the application made it before a callback that runs again.
+ *
+ * A rollback does not reach its memory. A second `save` would send nothing for a change that the first one had sent, and
+ * `balance -= 10` would be applied twice.
+ *
+ * @throws {OnceError} NOT_A_TRANSACTION if the document no longer knows its difference from the stored one.
+ */
+function beforeSave(document: MongooseDocument, handle: Handle): void {
+  const last = lastSaves.get(document)
+  if (last?.handle === handle) return
+  // Mongoose only reads if the document is unchanged, and the route would get the warning `nothing-written`.
+  handle.writes.addEmpty()
+  if (last?.handle.isClosed === true && !last.handle.isCommitted) {
+    if (!last.wasNew) {
+      throw new OnceError(
+        'NOT_A_TRANSACTION',
+        'A document of Mongoose still has the changes of a transaction that was rolled back',
+        {
+          hint: 'Load the document inside the callback, which runs again after a conflict.',
+        },
+      )
+    }
+    document.$isNew = true
+  }
+  lastSaves.set(document, { handle, wasNew: document.$isNew })
 }
