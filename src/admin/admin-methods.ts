@@ -50,7 +50,7 @@ export function createAdminMethods<Tx>(
   workers: { notify(): void },
 ): Omit<LiveAdmin, 'routeCounts'> {
   const { store } = engine
-  const relays = { notify: () => store.outbox.bell.ring() }
+  const relays = { notify: () => store.outbox.notifier.notify() }
   // An empty answer must mean that nothing is there.
   const reading = async <Read>(read: () => Promise<Read>) => {
     await store.moves?.requireAllRows()

@@ -85,7 +85,7 @@ const REQUIRED: {
     overdueMs: true,
   },
   outbox: {
-    bell: true,
+    notifier: true,
     lanes: true,
     acquire: true,
     renew: true,

@@ -254,7 +254,7 @@ async function holdingPrefetched({ once, kinds, scope, data }: Customer, { store
   await worker.start()
   await eventually('the slot is held', () => unblock !== undefined)
   const prefetched = claims.mock.settledResults.flatMap(
-    ({ type, value }) => (type === 'fulfilled' && value.ahead) || [],
+    ({ type, value }) => (type === 'fulfilled' && value.prefetched) || [],
   )
   const held = prefetched.find(({ kind }) => kind === 'pay')?.id
   expect(held, 'the job is prefetched').toBeDefined()

@@ -106,7 +106,9 @@ describe.each([
       await worker.start()
       return worker
     })
-    expect(claims.mock.settledResults.some(({ type, value }) => type === 'fulfilled' && value.ahead)).toBe(sparesOne)
+    expect(claims.mock.settledResults.some(({ type, value }) => type === 'fulfilled' && value.prefetched)).toBe(
+      sparesOne,
+    )
   })
 
   test.each(['handle', 'handleBatch'])(

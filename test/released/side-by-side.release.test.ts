@@ -110,8 +110,8 @@ test('it runs each job once that a dead worker had prefetched', async () => {
   const { pool, store, old, notes } = await migrated()
   const kind = old.define('note', { claimsMax: 2, handler: (op, n: number) => noting(op, n) })
   for (const n of numbers(9)) await kind.start({ ...JOB, key: `${n}`, payload: n })
-  const kinds = [{ kind: 'note', version: 1, leaseMs: HOUR_MS, claimsMax: 2, mayAhead: true }]
-  expect((await store.jobs.claimDue(kinds, 1, { ahead: 8, sparesLast: false })).ahead).toHaveLength(8)
+  const kinds = [{ kind: 'note', version: 1, leaseMs: HOUR_MS, claimsMax: 2, mayPrefetch: true }]
+  expect((await store.jobs.claimDue(kinds, 1, { prefetch: 8, sparesLast: false })).prefetched).toHaveLength(8)
   expect(await work(old, kind)).toEqual([])
   await advance(pool, HOUR_MS)
   await work(old, kind)

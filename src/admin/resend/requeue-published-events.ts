@@ -72,7 +72,7 @@ export async function resend(
     // A slow run may reach an event after its marks have expired.
     const young = batch.filter(({ createdAtMs }) => !resending.needsOverride(createdAtMs))
     const moved = await history.resend(young, options)
-    engine.store.outbox.bell.ring()
+    engine.store.outbox.notifier.notify()
     const answer = (row: Judged) => (moved === 'busy' ? moved : moved.includes(row.place) ? 'resent' : 'notFound')
     return batch.map((row) => (young.includes(row) ? answer(row) : 'needsOverride'))
   }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { OutboxBell } from '../../contracts/store/outbox/outbox-store.ts'
+import type { OutboxNotifier } from '../../contracts/store/outbox/outbox-store.ts'
 import { detached } from '../../shared/detach-async-context.ts'
 
 /** Wakes a worker if it knows the kind, or if none is given. Returns whether it has a slot for the kind. */
@@ -17,10 +17,10 @@ export class WorkerWakeups {
   readonly workers: Set<WakeWorker> = new Set()
   /** Set once a job was announced whose commit we do not see, so that only a poll may find it. */
   mayComeEarly = false
-  readonly #notifier: OutboxBell
+  readonly #notifier: OutboxNotifier
   readonly #soon = new Set<string>()
 
-  constructor(notifier: OutboxBell) {
+  constructor(notifier: OutboxNotifier) {
     this.#notifier = notifier
   }
 
@@ -28,7 +28,7 @@ export class WorkerWakeups {
   notify(kind?: string, delayMs = 0): void {
     let hasSlot = false
     for (const wake of this.workers) hasSlot = wake(kind) || hasSlot
-    if (kind !== undefined && delayMs === 0 && !hasSlot) this.#notifier.ringJobs?.(kind)
+    if (kind !== undefined && delayMs === 0 && !hasSlot) this.#notifier.notifyJobs?.(kind)
   }
 
   /** For a transaction of the application, whose commit we do not see. */

@@ -49,7 +49,7 @@ export async function close<Tx>(engine: Engine<Tx>, timeoutMs: number | undefine
   await step(publishers.map(stop))
   await registry.endClose()
   // The first wakes the relays and workers of other processes. The second returns the connection that renews leases.
-  await step([store.outbox.bell.rung?.(), engine.parts.missing.includes('jobs') || store.jobs.renew([])])
+  await step([store.outbox.notifier.flush?.(), engine.parts.missing.includes('jobs') || store.jobs.renew([])])
 
   const left = new Set(registry.parts.map(({ kind, name }) => (kind === 'schedule' ? kind : `${kind} "${name}"`)))
   if (left.size > 0) {
@@ -67,7 +67,7 @@ function stop(part: RunningPart): Promise<unknown> {
 /** Waits for the messages that exist now. Other processes keep adding, so the outbox may never be empty. */
 async function published(outbox: OutboxStore, signal: AbortSignal): Promise<void> {
   const sinceMs = performance.now()
-  outbox.bell.ring()
+  outbox.notifier.notify()
   while (!signal.aborted) {
     const waitedMs = performance.now() - sinceMs
     const { oldestMs } = await outbox.pending()

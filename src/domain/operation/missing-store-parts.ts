@@ -25,7 +25,7 @@ const zero = async () => 0
 const purged = async () => ({ removed: 0 })
 const STAND_INS = {
   outbox: {
-    bell: { ring() {} },
+    notifier: { notify() {} },
     quarantined: none,
     purgeHistory: purged,
     overdueHistoryMs: zero,

@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { BellListener, BellState, OutboxBell } from '../../contracts/store/outbox/outbox-store.ts'
+import type { NotifierListener, NotifierState, OutboxNotifier } from '../../contracts/store/outbox/outbox-store.ts'
 
-export class LocalBell implements OutboxBell {
+export class LocalNotifier implements OutboxNotifier {
   readonly #listeners = new Set<() => void>()
 
   /** Relays in this process that listen for new messages. */
@@ -15,18 +15,18 @@ export class LocalBell implements OutboxBell {
     return this.#listeners.size
   }
 
-  ring(): void {
-    for (const onRing of this.#listeners) {
+  notify(): void {
+    for (const onNotified of this.#listeners) {
       try {
-        onRing()
+        onNotified()
       } catch {
         // A listener's fault must not reach the work that has just committed.
       }
     }
   }
 
-  listen(onRing: () => void, onState?: (state: BellState) => void): BellListener {
-    const listener = () => onRing()
+  listen(onNotified: () => void, onState?: (state: NotifierState) => void): NotifierListener {
+    const listener = () => onNotified()
     this.#listeners.add(listener)
     onState?.({ kind: 'hearing' })
     return {

@@ -11,7 +11,7 @@
  * 3. An operator redrives it, or a fail-over makes the store draw numbers again. Both end the store's *era*. Each read from
  *    a low-water mark also returns the era, and is repeated without a low-water mark if that has changed.
  *
- * The store contract calls it `floor`. It belongs to one ownership. A full read each minute finds rows that were inserted by hand, or
+ * It belongs to one ownership. A full read each minute finds rows that were inserted by hand, or
  * after a `setval` to a lower number, and the low-water mark then starts again.
  *
  * @module
@@ -105,7 +105,7 @@ export class LowWaterMark {
     reading: NextRead,
   ): Promise<ReadResult & { readonly kind: LaneStep }> {
     const lowWaterMark = this.#current()
-    const result = await settleAndRead({ ...reading, floor: lowWaterMark })
+    const result = await settleAndRead({ ...reading, lowWaterMark })
     if (result.kind === 'lost' || this.#accept(result, reading, lowWaterMark)) return result
     return { ...(await this.read(reading)), kind: result.kind }
   }

@@ -25,7 +25,7 @@ async function play(claimsMax: number, planned: readonly Planned[]) {
     })
     onTestFinished(() => void child.kill('SIGKILL'))
     child.stdout.on('data', (data: Buffer) => {
-      seen.wasPrefetched ||= data.includes('ahead')
+      seen.wasPrefetched ||= data.includes('prefetched')
       seen.starts += String(data).split('.').length - 1
     })
     const [, signal] = await event(child, 'close')

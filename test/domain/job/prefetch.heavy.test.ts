@@ -46,7 +46,7 @@ async function blocked(options: Pick<OnceOptions<never>, 'encryption' | 'secrets
     })
     await eventually('the slot is held', () => ran.includes('blocker'))
     const prefetched = claims.mock.settledResults.flatMap(
-      ({ type, value }) => (type === 'fulfilled' && value.ahead) || [],
+      ({ type, value }) => (type === 'fulfilled' && value.prefetched) || [],
     )
     const stored = (job: typeof next) => store.jobs.find(identify(job.scope, job.key).id)
     const finish = async () => {
@@ -136,8 +136,8 @@ test('SC52: a job whose worker fell silent after prefetching it may have begun, 
   const kind = createOnce({ store }).define('silent', { handler: () => {} })
   const job = { scope: 'acme', key: randomUUID(), payload: 'old' }
   await kind.start(job)
-  await store.jobs.claimDue([{ kind: 'silent', version: 1, leaseMs: 600_000, claimsMax: 3, mayAhead: true }], 0, {
-    ahead: 1,
+  await store.jobs.claimDue([{ kind: 'silent', version: 1, leaseMs: 600_000, claimsMax: 3, mayPrefetch: true }], 0, {
+    prefetch: 1,
   })
   await expect(kind.start({ ...job, payload: 'new' }, { whenExists: 'replace' })).rejects.toMatchObject({
     code: 'IDEMPOTENCY_KEY_REUSED',

@@ -139,7 +139,7 @@ test('of eight workers, the seven that keep losing answer few of 100 notificatio
 test('the workers and relays of all stores on a pool share one connection, which does not hold up its end', async () => {
   const { pool, listen, listenConnections } = open()
   await listen()
-  const relay = postgres(pool, { schema: 'tenant' }).outbox.bell.listen(() => {})
+  const relay = postgres(pool, { schema: 'tenant' }).outbox.notifier.listen(() => {})
   await eventually('the relay listens', async () => (await listenConnections('tenant_outbox')) === 1)
   expect(await listenConnections()).toBe(1)
   await pool.end()

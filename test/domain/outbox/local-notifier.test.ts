@@ -2,7 +2,7 @@
 import pg from 'pg'
 import { expect, test } from 'vitest'
 import { postgres } from '../../../src/adapters/stores/postgres/index.ts'
-import type { BellState } from '../../../src/contracts/store/outbox/outbox-store.ts'
+import type { NotifierState } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { createOnce } from '../../../src/index.ts'
 import { createDatabase } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -18,10 +18,10 @@ test('B34: a listening connection that is killed, twice, is made again and hears
   // Another store stands for another process: it has a notifier of its own.
   const there = open()
   await createOnce({ store: here.store }).migrate()
-  const states: BellState[] = []
+  const states: NotifierState[] = []
   const kinds = () => states.map(({ kind }) => kind).join(' ')
   let notifications = 0
-  const listener = here.store.outbox.bell.listen(
+  const listener = here.store.outbox.notifier.listen(
     () => {
       notifications += 1
     },
@@ -30,7 +30,7 @@ test('B34: a listening connection that is killed, twice, is made again and hears
   const heard = async () => {
     const before = notifications
     await eventually('a notification of another process is heard', () => {
-      there.store.outbox.bell.ring()
+      there.store.outbox.notifier.notify()
       return notifications > before
     })
   }
@@ -69,7 +69,7 @@ test('B34: no transaction of the application notifies: commits would stand in li
     await once.in(writer).outbox.add({ topic: 'order.created.v1', payload: 1 })
     await writer.query('commit')
     await eventually('the notifier of this process is heard', () => {
-      store.outbox.bell.ring()
+      store.outbox.notifier.notify()
       return senders.length > 0
     })
     // Notifications come in the order of their commits, so one of the writer would have come before.

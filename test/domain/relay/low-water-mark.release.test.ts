@@ -43,8 +43,8 @@ describe('beside the code of the last release', () => {
     const lane = await lowWaterMarkSceneOf(bench.store.outbox, () => bench.commit(ORDER))
     await bench.commit(LATE)
     const outbox = await lane.quarantine()
-    const { floor, last } = await lane.climb()
-    expect(floor).toBe(last + 1)
+    const { lowWaterMark, last } = await lane.climb()
+    expect(lowWaterMark).toBe(last + 1)
     await old.admin.redriveMessages({ outbox }, ACT)
     expect(await lane.payloads()).toEqual(['"late"'])
   })
@@ -102,8 +102,8 @@ test('I8: a prepared transaction holds the low-water mark, and another server en
   await pool.query("commit prepared 'late'")
   expect(await lane.payloads()).toEqual(['"late"'])
 
-  const { floor, last } = await lane.climb()
-  expect(floor).toBe(last + 1)
+  const { lowWaterMark, last } = await lane.climb()
+  expect(lowWaterMark).toBe(last + 1)
   // A promoted standby keeps the lease, and may not know the last numbers.
   await server.restart()
   await until('the server answers', () => pool.query(`select setval('${SEQUENCE}', 1)`).catch(() => false))

@@ -35,8 +35,8 @@ async function begin(statement = 'begin'): Promise<pg.PoolClient> {
 }
 
 async function expectAtTop(lane: LowWaterMarkScene): Promise<void> {
-  const { floor, last } = await lane.climb()
-  expect(floor).toBe(last + 1)
+  const { lowWaterMark, last } = await lane.climb()
+  expect(lowWaterMark).toBe(last + 1)
 }
 
 test('B103: an old snapshot and an old writer of another table do not hold the low-water mark', async () => {
@@ -89,9 +89,9 @@ test('the low-water mark rises although some writer is always open', async () =>
     await writers[++turn % 2]?.query('rollback; begin')
     await look()
   })
-  const { floor, last } = await lane.climb()
+  const { lowWaterMark, last } = await lane.climb()
   for (const writer of writers) await writer.query('rollback')
-  expect(floor).toBe(last)
+  expect(lowWaterMark).toBe(last)
 })
 
 test('I8: a row that is read and not settled stays above the low-water mark', async () => {
@@ -142,9 +142,9 @@ test('I8: a sequence that begins again ends the low-water mark', async () => {
 
 test('a sequence with a cache allows no low-water mark', async () => {
   await bench.pool.query(`alter sequence ${SEQUENCE} cache 10`)
-  const { floor } = await (await openLane()).climb()
+  const { lowWaterMark } = await (await openLane()).climb()
   await bench.pool.query(`alter sequence ${SEQUENCE} cache 1`)
-  expect(floor).toBeUndefined()
+  expect(lowWaterMark).toBeUndefined()
 })
 
 test('a row that was inserted by hand below the low-water mark is read after a minute', async () => {
@@ -177,11 +177,11 @@ test('a role without a right on the audit reads without a low-water mark', async
     grant all on ${SCHEMA}.outbox, ${SCHEMA}.outbox_lane to ${role}; grant select on ${SCHEMA}.progress to ${role}`)
   const pool = new pg.Pool({ connectionString: bench.url, options: `-c role=${role}` })
   onTestFinished(() => pool.end())
-  expect((await (await openLane(postgres(pool).outbox)).climb()).floor).toBeUndefined()
+  expect((await (await openLane(postgres(pool).outbox)).climb()).lowWaterMark).toBeUndefined()
   expect(await bench.pending()).toBe(0)
 })
 
-test('a wrapper that passes on neither `floor` nor `era` loses no row', async () => {
+test('a wrapper that passes on neither `lowWaterMark` nor `era` loses no row', async () => {
   const { outbox } = bench.store
   const lane = await openLane(
     withOverrides(outbox, {
@@ -204,7 +204,7 @@ test('SC28, I8: followers that return from below the low-water mark are publishe
       return outbox.read(...given)
     },
     settleAndRead(...given) {
-      lowWaterMarks.push(given[4].floor ?? 0)
+      lowWaterMarks.push(given[4].lowWaterMark ?? 0)
       return outbox.settleAndRead(...given)
     },
     settleParked(...given) {

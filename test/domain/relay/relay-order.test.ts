@@ -45,7 +45,7 @@ function scripted() {
 
 const commit = (store: MemoryStore, ...numbers: number[]) => {
   store.outbox.insert(numbers.map((n) => toRow({ topic: 'a.v1', orderingKey: 'a', payload: n }, outboxLimits())))
-  store.outbox.bell.ring()
+  store.outbox.notifier.notify()
 }
 
 let relay: Relay | undefined

@@ -54,7 +54,7 @@ test('R26, I13: with many published messages the backlog is read through outbox_
   const sql = statements(SCHEMA)
   const reading = {
     lane: 0,
-    floor: 0,
+    lowWaterMark: 0,
     inFlight: '{[1000001,1000002]}',
     limit: 1_000,
     bytesMax: 33_554_432,
@@ -95,7 +95,7 @@ test('a backlog that no ANALYZE has seen is read in the order of its index, also
     select 0, gen_random_uuid(), 't', '{}', 'text', 'application/json', '{}' from generate_series(1, 20000)`)
   const sql = statements(SCHEMA)
   const lease = { lane: 0, owner: '00000000-0000-4000-8000-000000000000', fence: 1, server: null, leaseMs: 30_000 }
-  const reading = { floor: 0, inFlight: '{}', limit: 1_000, bytesMax: 1, rowBytesMax: 1, topics: '{a}' }
+  const reading = { lowWaterMark: 0, inFlight: '{}', limit: 1_000, bytesMax: 1, rowBytesMax: 1, topics: '{a}' }
   const given = { ...lease, ...reading, seqs: '{1}', progress: true }
   for (const name of ['read', 'readLarge', 'readPast', 'settleAndRead'] as const) {
     const { text, values } = sql[name](given)

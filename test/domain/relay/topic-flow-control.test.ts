@@ -89,7 +89,7 @@ function readsUntilLate({ outbox }: MemoryStore, isDue: (reads: number) => boole
       if (committedAfter === undefined && isDue(reads)) {
         committedAfter = reads
         outbox.insert([toRow({ topic: 'late', payload: 0 }, outboxLimits())])
-        outbox.bell.ring()
+        outbox.notifier.notify()
       }
       if (result.rows.some(({ topic }) => topic === 'late')) resolve(reads - (committedAfter ?? 0))
       return result

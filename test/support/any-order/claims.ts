@@ -16,7 +16,7 @@ export function recordClaims(store: MemoryStore, history: History): void {
 function recordJobs(store: MemoryStore, history: History): void {
   const table = tableOf(store)
   const jobs = store.jobs as Jobs
-  const { claimDue, settleAhead, cancel, resolveCall } = jobs
+  const { claimDue, settlePrefetched, cancel, resolveCall } = jobs
   const unsettled = new Set<string>()
   const leasedNow = () => table.records.jobs().flatMap(({ id, leaseUntilMs }) => (leaseUntilMs === null ? [] : id))
   /** A late result of a call removes an ended lease, which its owner has not given back. */
@@ -37,14 +37,14 @@ function recordJobs(store: MemoryStore, history: History): void {
           history.takeovers.set(id, [...(history.takeovers.get(id) ?? []), fence])
         if (unsettled.delete(id)) history.reach('a job that was prefetched is taken over')
       }
-      for (const { id } of due.ahead ?? []) {
+      for (const { id } of due.prefetched ?? []) {
         history.claimed(id)
         unsettled.add(id)
         history.reach('a job is prefetched')
       }
       return due
     },
-    settleAhead(settlements) {
+    settlePrefetched(settlements) {
       for (const { job, hasBegun } of settlements) {
         const row = table.records.unfinished(job.id)
         if (row?.token !== job.token || row.claims > 0 || row.leaseUntilMs === null) continue
@@ -53,7 +53,7 @@ function recordJobs(store: MemoryStore, history: History): void {
         if (!hasBegun) history.givenBack(job.id)
         history.reach(hasBegun ? 'the claim of a begun job is counted' : 'a job is given back')
       }
-      return settleAhead(settlements)
+      return settlePrefetched(settlements)
     },
     cancel(asked, tx) {
       if (isPrefetched(table, asked.id)) history.reach('a cancel meets a job that is prefetched')
@@ -79,7 +79,7 @@ function recordEvents(inbox: MemoryInbox, history: History): void {
       const due = await claimDue(options)
       due.claimed.forEach(claimed)
       // The first claims of a batch are not counted either, but they only fill free slots.
-      if (options.ahead?.perKey === 1 && due.claimed.length > options.limit) history.reach('an event is prefetched')
+      if (options.prefetch?.perKey === 1 && due.claimed.length > options.limit) history.reach('an event is prefetched')
       return due
     },
     async claimSuspect(options) {

@@ -1,9 +1,9 @@
 /**
  * Lets the memory store prefetch jobs, which otherwise only PostgreSQL does. It follows `job_claim` and
- * `job.settle_ahead`, and passes the same conformance cases.
+ * `job.settle_prefetched`, and passes the same conformance cases.
  */
 import { randomUUID } from 'node:crypto'
-import type { AheadJob, ClaimableKind, JobStore } from '../../../src/contracts/store/job/job-store.ts'
+import type { ClaimableKind, JobStore, PrefetchedJob } from '../../../src/contracts/store/job/job-store.ts'
 import { controlName } from '../../../src/contracts/store/rules/job-limits.ts'
 import { PREFETCH_BYTES_MAX, whenSettled } from '../../../src/contracts/store/rules/job-prefetch.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
@@ -29,15 +29,15 @@ export function prefetchJobs(store: Store<MemoryTx>): void {
   const { cancel, replace } = jobs
   const claimDue = jobs.claimDue.bind(jobs)
   const settled = <Answer>(id: string, act: () => Promise<Answer>) =>
-    whenSettled<Answer>(async (waits) => (waits && isPrefetched(table, id) ? 'ahead' : await act()))
+    whenSettled<Answer>(async (waits) => (waits && isPrefetched(table, id) ? 'prefetched' : await act()))
   Object.assign(jobs, {
     async claimDue(kinds, limit, options) {
       const due = await claimDue(kinds, limit, options)
-      const ahead = prefetch(table, kinds, options?.ahead ?? 0)
-      if (ahead.length === 0) return due
-      return { ...due, ahead, nextDueInMs: (await claimDue(kinds, 0)).nextDueInMs }
+      const prefetched = prefetch(table, kinds, options?.prefetch ?? 0)
+      if (prefetched.length === 0) return due
+      return { ...due, prefetched, nextDueInMs: (await claimDue(kinds, 0)).nextDueInMs }
     },
-    async settleAhead(settlements) {
+    async settlePrefetched(settlements) {
       for (const { job, hasBegun } of settlements) {
         const row = table.records.unfinished(job.id)
         if (row?.token !== job.token || row.claims > 0 || row.leaseUntilMs === null) continue
@@ -50,19 +50,19 @@ export function prefetchJobs(store: Store<MemoryTx>): void {
   } satisfies Partial<Jobs>)
 }
 
-function prefetch(table: JobTable, kinds: readonly ClaimableKind[], limit: number): AheadJob[] {
-  const ahead: AheadJob[] = []
+function prefetch(table: JobTable, kinds: readonly ClaimableKind[], limit: number): PrefetchedJob[] {
+  const prefetched: PrefetchedJob[] = []
   const { now } = table
   const due = limit === 0 ? [] : table.records.jobs().filter(({ dueAtMs }) => dueAtMs !== null && dueAtMs <= now)
   for (const job of due.sort((one, other) => Number(one.dueAtMs) - Number(other.dueAtMs))) {
     const kind = kinds.find((one) => one.kind === job.kind && one.version === job.version)
     if (kind === undefined || pauseOf(table.operations.database, 'kind', controlName(kind.kind))) continue
     const isSmall = Buffer.byteLength(job.payload ?? '') <= PREFETCH_BYTES_MAX
-    if (ahead.length === limit || kind.mayAhead !== true || job.fence > 0n || !isSmall) break
+    if (prefetched.length === limit || kind.mayPrefetch !== true || job.fence > 0n || !isSmall) break
     const { leaseMs } = kind
     const lease = { id: job.id, token: randomUUID(), fence: 1n }
     const owned = table.put({ ...job, ...lease, leaseUntilMs: now + leaseMs, dueAtMs: now + leaseMs })
-    ahead.push({ ...recordOf(owned, now), claims: 1, lease, leaseMs, wasDueAtMs: Number(job.dueAtMs) })
+    prefetched.push({ ...recordOf(owned, now), claims: 1, lease, leaseMs, wasDueAtMs: Number(job.dueAtMs) })
   }
-  return ahead
+  return prefetched
 }

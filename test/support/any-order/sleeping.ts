@@ -89,9 +89,9 @@ export class SleepingRows {
   async #claim(): Promise<boolean> {
     const filter = { consumer: this.#consumer, owner: randomUUID(), leaseMs: HOUR_MS, headsOnly: true, except: [] }
     const perKey = this.#oneOf(undefined, undefined, 1, 3)
-    const ahead = perKey && { owner: randomUUID(), limit: this.#oneOf(2, 10), bytesMax: 1_000, perKey }
+    const prefetch = perKey && { owner: randomUUID(), limit: this.#oneOf(2, 10), bytesMax: 1_000, perKey }
     const checks = this.#oneOf(true, false)
-    const { claimed, suspects } = await this.#inbox.claimDue({ ...filter, limit: this.#oneOf(1, 3), ahead, checks })
+    const { claimed, suspects } = await this.#inbox.claimDue({ ...filter, limit: this.#oneOf(1, 3), prefetch, checks })
     const suspect = suspects ? await this.#inbox.claimSuspect(filter) : undefined
     const all = suspect === undefined ? claimed : [...claimed, suspect]
     this.trace.push(`claim ${namesOf(all)}, perKey ${perKey}`)

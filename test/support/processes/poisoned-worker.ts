@@ -1,5 +1,5 @@
 /**
- * Three workers that book their jobs until none is due. The job `poison` kills the process. Prints `ahead` if it prefetches that
+ * Three workers that book their jobs until none is due. The job `poison` kills the process. Prints `prefetched` if it prefetches that
  * job, and a dot for each start of a sound one.
  */
 import { writeSync } from 'node:fs'
@@ -14,7 +14,7 @@ const store = postgres(pool)
 const claimDue = store.jobs.claimDue.bind(store.jobs)
 store.jobs.claimDue = async (...given) => {
   const due = await claimDue(...given)
-  if (due.ahead?.some(({ payload }) => payload?.includes('poison')) === true) writeSync(1, 'ahead')
+  if (due.prefetched?.some(({ payload }) => payload?.includes('poison')) === true) writeSync(1, 'prefetched')
   return due
 }
 const once = createOnce({ store, quiet: true })

@@ -16,8 +16,8 @@ export interface LowWaterMarkScene {
   payloads(): Promise<string[]>
   /** Quarantines all pending rows, and returns their ids. */
   quarantine(): Promise<string[]>
-  /** Publishes messages until the low-water mark is as high as it can be. Returns it as `floor`, and the last seq. */
-  climb(): Promise<{ floor: number | undefined; last: number }>
+  /** Publishes messages until the low-water mark is as high as it can be. Returns it, and the last seq. */
+  climb(): Promise<{ lowWaterMark: number | undefined; last: number }>
 }
 
 /** @param commit - Commits one message to lane 0. */
@@ -61,7 +61,7 @@ export async function lowWaterMarkSceneOf(
       }
       await read()
       await read()
-      return { floor: from, last }
+      return { lowWaterMark: from, last }
     },
     readAfterSettling: async () =>
       (await lowWaterMark.readAfter((next) => store.settleAndRead(lease, LEASE_MS, [], SETTLED, next), reading)).rows,

@@ -34,7 +34,7 @@ test('no case returns early or branches on a member: it uses `requires` or `skip
 test.each([
   'if (idsOf(claimed).includes(id)) return',
   'if (open.keepResults === undefined) return void (await open.rollback())',
-  'await jobs.settleAhead?.([])',
+  'await jobs.settlePrefetched?.([])',
   'if (repairs !== undefined) {',
   'if (opened.store.repairs) {',
 ])('the check finds `%s`', (line) => {

@@ -1,5 +1,5 @@
 /**
- * The claims of listeners: prefetching (`ahead`) and `checks`. A store may ignore `checks`, and then skips its case.
+ * The claims of listeners: prefetching and `checks`. A store may ignore `checks`, and then skips its case.
  *
  * @module
  */
@@ -12,7 +12,7 @@ import type { StoreHarness } from './harness.ts'
 import { deliveryOf, type InboxBench, markOf, single, waitingOf, withInbox } from './inbox-setup.ts'
 import type { StoreCase } from './suite.ts'
 
-type Bounds = Partial<NonNullable<ClaimDueOptions['ahead']>>
+type Bounds = Partial<NonNullable<ClaimDueOptions['prefetch']>>
 
 const BODY_BYTES = 1_000
 const namesOf = (rows: readonly ClaimedWaiting[]) => rows.map(({ mark }) => mark.messageId)
@@ -25,8 +25,8 @@ function rowOf(name: string) {
 }
 
 function prefetch({ claimDue }: InboxBench, bounds: Bounds = {}): Promise<readonly ClaimedWaiting[]> {
-  const ahead = { owner: randomUUID(), limit: 100, bytesMax: 1_000_000, perKey: 100, ...bounds }
-  return claimDue({ headsOnly: true, ahead })
+  const prefetch = { owner: randomUUID(), limit: 100, bytesMax: 1_000_000, perKey: 100, ...bounds }
+  return claimDue({ headsOnly: true, prefetch })
 }
 
 function withClaimed(
@@ -49,7 +49,7 @@ async function attemptsOf({ inbox }: InboxBench): Promise<Record<string, number>
 
 export const inboxPrefetchCases: readonly StoreCase[] = [
   {
-    name: 'I15: a claim that is made ahead counts its attempt only if that fails',
+    name: 'I15: a prefetch counts its attempt only if that fails',
     requires: ['batches'],
     run: (harness) =>
       withClaimed(harness, ['a', 'b', 'c', 'd', 'e', 'f'], {}, async (bench, claimed) => {
@@ -68,7 +68,7 @@ export const inboxPrefetchCases: readonly StoreCase[] = [
       }),
   },
   {
-    name: 'I8: a claim that is made ahead takes the next rows of a key, and one transaction applies them',
+    name: 'I8: a prefetch takes the next rows of a key, and one transaction applies them',
     requires: ['batches'],
     run: (harness) =>
       withClaimed(harness, ['a1', 'a2', 'a3', 'a4', 'b1'], { perKey: 3 }, async (bench, claimed) => {
@@ -101,7 +101,7 @@ export const inboxPrefetchCases: readonly StoreCase[] = [
       }),
   },
   {
-    name: 'a claim that is made ahead keeps its bounds, and takes one row of any size',
+    name: 'a prefetch keeps its bounds, and takes one row of any size',
     requires: ['batches'],
     run: (harness) =>
       withClaimed(harness, ['a1', 'a2', 'b1', 'b2', 'c1', 'c2', 'c3'], { bytesMax: 1 }, async (bench, claimed) => {
@@ -117,8 +117,8 @@ export const inboxPrefetchCases: readonly StoreCase[] = [
         const applied = rowOf('b1')
         await apply([{ mark: applied.mark }])
         await inbox.wait([rowOf('a1'), rowOf('a2'), applied])
-        const ahead = { owner: randomUUID(), limit: 100, bytesMax: 1_000_000, perKey: 100 }
-        const claimed = await claimDue({ headsOnly: true, checks: true, ahead })
+        const prefetch = { owner: randomUUID(), limit: 100, bytesMax: 1_000_000, perKey: 100 }
+        const claimed = await claimDue({ headsOnly: true, checks: true, prefetch })
         const checked = claimed.filter((row) => row.checked)
         if (checked.length === 0) skip('the store ignores the option "checks"')
         assert.deepEqual(namesOf(checked), ['a1'])

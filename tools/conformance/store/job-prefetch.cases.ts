@@ -1,11 +1,11 @@
 /**
- * The options of a worker's claim: sparing a job that has crashed, and prefetching. A store without `settleAhead` skips the second.
+ * The options of a worker's claim: sparing a job that has crashed, and prefetching. A store without `settlePrefetched` skips the second.
  *
  * @module
  */
 
 import assert from 'node:assert/strict'
-import type { AheadJob, NewJob } from '../../../src/contracts/store/job/job-store.ts'
+import type { NewJob, PrefetchedJob } from '../../../src/contracts/store/job/job-store.ts'
 import { PREFETCH_BYTES_MAX } from '../../../src/contracts/store/rules/job-prefetch.ts'
 import { skip } from '../skip.ts'
 import {
@@ -22,8 +22,8 @@ import {
 } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 
-const KINDS = [{ ...KIND, mayAhead: true }]
-const IGNORES_PREFETCH = 'the store ignores the option "ahead" of jobs'
+const KINDS = [{ ...KIND, mayPrefetch: true }]
+const IGNORES_PREFETCH = 'the store ignores the option "prefetch" of jobs'
 const idsOf = (jobs: readonly { readonly id: string }[] = []) => jobs.map(({ id }) => id)
 
 /** Stores the jobs so that they are due in this order. */
@@ -34,18 +34,18 @@ async function enqueue({ jobs, opened }: JobBench, ...all: readonly NewJob[]): P
   }
 }
 
-function settle(jobs: JobBench['jobs'], job: AheadJob, hasBegun: boolean): Promise<readonly string[]> {
-  assert(jobs.settleAhead !== undefined, 'a store that claims ahead has settleAhead')
-  return jobs.settleAhead([{ job, hasBegun }])
+function settle(jobs: JobBench['jobs'], job: PrefetchedJob, hasBegun: boolean): Promise<readonly string[]> {
+  assert(jobs.settlePrefetched !== undefined, 'a store that prefetches has settlePrefetched')
+  return jobs.settlePrefetched([{ job, hasBegun }])
 }
 
 /** Runs `check` with the second of two jobs prefetched. */
-function withPrefetched(check: (bench: JobBench, held: AheadJob, job: NewJob) => Promise<void>): StoreCase['run'] {
+function withPrefetched(check: (bench: JobBench, held: PrefetchedJob, job: NewJob) => Promise<void>): StoreCase['run'] {
   return (harness) =>
     withJobs(harness, async (bench) => {
       const job = jobOf()
       await enqueue(bench, jobOf(), job)
-      const [held] = (await bench.jobs.claimDue(KINDS, 1, { ahead: 5 })).ahead ?? []
+      const [held] = (await bench.jobs.claimDue(KINDS, 1, { prefetch: 5 })).prefetched ?? []
       await check(bench, held ?? skip(IGNORES_PREFETCH), job)
     })
 }
@@ -87,7 +87,7 @@ const cases: readonly StoreCase[] = [
       }),
   },
   {
-    name: 'a claim ahead keeps the order, and stops at a job that is large, was begun, or whose kind does not allow it',
+    name: 'a prefetch keeps the order, and stops at a job that is large, was begun, or whose kind does not allow it',
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { jobs, claim } = bench
@@ -105,14 +105,14 @@ const cases: readonly StoreCase[] = [
           [limited, fourth],
           [begun, last],
         ] as const) {
-          const { claimed, ahead: prefetched } = await jobs.claimDue(kinds, 1, { ahead: 10 })
+          const { claimed, prefetched } = await jobs.claimDue(kinds, 1, { prefetch: 10 })
           if (prefetched === undefined && counted === first) skip(IGNORES_PREFETCH)
           assert.deepEqual([idsOf(claimed), idsOf(prefetched)], [[counted.id], [early.id]])
         }
       }),
   },
   {
-    name: 'a job that was claimed ahead and is given back has its former place, and no trace of that claim',
+    name: 'a job that was prefetched and is given back has its former place, and no trace of that claim',
     run: withPrefetched(async (bench, held) => {
       const { jobs, find, claimDue, happened } = bench
       await enqueue(bench, jobOf())
@@ -125,27 +125,27 @@ const cases: readonly StoreCase[] = [
     }),
   },
   {
-    name: 'a late repeat of giving a job back leaves its next claim ahead alone',
+    name: 'a late repeat of giving a job back leaves its next prefetch alone',
     run: withPrefetched(async ({ jobs, find }, held) => {
       await settle(jobs, held, false)
-      assert.deepEqual(idsOf((await jobs.claimDue(KINDS, 0, { ahead: 1 })).ahead), [held.id])
+      assert.deepEqual(idsOf((await jobs.claimDue(KINDS, 0, { prefetch: 1 })).prefetched), [held.id])
       const before = still(await find(held.id))
       assert.deepEqual(await settle(jobs, held, false), ['settled'])
       assert.deepEqual(still(await find(held.id)), before)
     }),
   },
   {
-    name: 'I15: a crash does not count against a job that was only claimed ahead',
+    name: 'I15: a crash does not count against a job that was only prefetched',
     run: withPrefetched(async ({ jobs, expire, claimDue, find }, held) => {
       assert.deepEqual(await claimDue(), [])
       await expire()
-      await jobs.claimDue(KINDS, 2, { ahead: 5 })
+      await jobs.claimDue(KINDS, 2, { prefetch: 5 })
       const { claims, fence } = await find(held.id)
       assert.deepEqual([claims, fence], [1, 2n])
     }),
   },
   {
-    name: 'I15: the claim of a job that was claimed ahead and has begun is counted once, and its lease goes on',
+    name: 'I15: the claim of a job that was prefetched and has begun is counted once, and its lease goes on',
     run: withPrefetched(async ({ jobs, find, runStep }, held) => {
       for (let times = 0; times < 2; times++) await settle(jobs, held, true)
       assert.equal((await find(held.id)).claims, 1)
@@ -153,7 +153,7 @@ const cases: readonly StoreCase[] = [
     }),
   },
   ...([false, true] as const).map((hasBegun) => ({
-    name: `SC52: a job that is claimed ahead and has ${hasBegun ? 'begun is not' : 'not begun is'} replaced`,
+    name: `SC52: a job that is prefetched and has ${hasBegun ? 'begun is not' : 'not begun is'} replaced`,
     run: withPrefetched(async ({ jobs, find }, held, job) => {
       const [answer] = await Promise.all([
         jobs.replace({ ...again(job), payload: '"newer"' }, 0),

@@ -129,7 +129,7 @@ export const outboxRowCases: readonly StoreCase[] = [
       }),
   },
   {
-    name: 'B37, I8: a store that names its writers reads from a floor, and a redrive ends its era',
+    name: 'B37, I8: a store that names its writers reads from a low-water mark, and a redrive ends its era',
     requires: ['outbox.writers'],
     run: (harness) =>
       withOutbox(harness, async ({ outbox, commit, own }) => {
@@ -260,21 +260,21 @@ export const outboxRowCases: readonly StoreCase[] = [
       }),
   },
   {
-    name: 'the bell calls each listener of this process until that listener is closed',
+    name: 'the notifier calls each listener of this process until that listener is closed',
     run: (harness) =>
       withOutbox(harness, async ({ outbox }) => {
         let [one, two] = [0, 0]
-        const first = outbox.bell.listen(() => {
+        const first = outbox.notifier.listen(() => {
           one += 1
         })
-        const second = outbox.bell.listen(() => {
+        const second = outbox.notifier.listen(() => {
           two += 1
         })
-        outbox.bell.ring()
+        outbox.notifier.notify()
         assert.ok(one >= 1 && two >= 1)
         await first.close()
         const heard = one
-        outbox.bell.ring()
+        outbox.notifier.notify()
         assert.equal(one, heard)
         await second.close()
       }),

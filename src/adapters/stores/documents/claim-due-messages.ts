@@ -39,14 +39,14 @@ export class DueClaims {
     if (nowMs === 'paused') return { claimed: [], suspects: false, paused: true }
     const shelves: Shelf[] = options.headsOnly ? ['ready', 'no-handler'] : ['ready', 'no-handler', 'blocked']
     const suspects = (await this.#page(options, ['claimed'], nowMs, PAGE_EXTRA)).free.length > 0
-    const { limit, bytesMax = Number.POSITIVE_INFINITY, perKey = 1 } = { ...options, ...options.ahead }
+    const { limit, bytesMax = Number.POSITIVE_INFINITY, perKey = 1 } = { ...options, ...options.prefetch }
     const won: [row: Row, claimed: ClaimedWaiting][] = []
     let bytes = 0
     const room = () => (bytes < bytesMax ? limit - won.length : 0)
     const claimAll = async (rows: Row[]) => {
       while (rows.length > 0 && room() > 0) {
         // The size of a row is only known after its claim, so the groups start small.
-        const count = options.ahead === undefined ? room() : Math.min(room(), REQUESTS_MAX, won.length + 1)
+        const count = options.prefetch === undefined ? room() : Math.min(room(), REQUESTS_MAX, won.length + 1)
         await fewAtATime(rows.splice(0, count), async (row) => {
           const claimed = await this.#claim(row, options)
           if (claimed === undefined) return
@@ -113,7 +113,7 @@ export class DueClaims {
 
   /** The attempt is counted by the write that claims the row, so it stays counted if the message kills its process. (I15) */
   async #claim(seen: Row, options: Options): Promise<ClaimedWaiting | undefined> {
-    const { ahead: prefetch, leaseMs } = options
+    const { prefetch, leaseMs } = options
     const { owner } = prefetch ?? options
     const row = await this.#messages.read('waiting', seen.id)
     if (row === undefined || row.leaving !== null || !isUnchanged(seen, row)) return undefined

@@ -141,8 +141,8 @@ export interface NextRead {
   readonly limit: number
   readonly bytesMax: number
   readonly pastTopics?: readonly string[] | undefined
-  // The low-water mark, as in `read`.
-  readonly floor?: number | undefined
+  // As in `read`.
+  readonly lowWaterMark?: number | undefined
 }
 
 /** A message that the broker did not accept, and that is to be parked. */
@@ -205,27 +205,27 @@ export interface QuarantinedView {
 }
 
 /** The notifier, which wakes relays after a commit. It is only a hint: delivery never depends on it. */
-export interface OutboxBell {
+export interface OutboxNotifier {
   /** Called after a commit that left messages. Never throws, never waits. */
-  ring(): void
+  notify(): void
   /** Resolves when the notifications so far have left this process, which may then be frozen. Never rejects. */
-  rung?(): Promise<void>
+  flush?(): Promise<void>
   /**
-   * Calls `onRing` for commits of this process, and of others if the store supports that.
+   * Calls `onNotified` for commits of this process, and of others if the store supports that.
    * @param onState - Called when the store stops or starts to hear other processes; polling goes on either way.
    */
-  listen(onRing: () => void, onState?: (state: BellState) => void): BellListener
-  /** @internal Like `ring`, after a commit that left a due job, for the workers of other processes. */
-  ringJobs?(kind: string): void
+  listen(onNotified: () => void, onState?: (state: NotifierState) => void): NotifierListener
+  /** @internal Like `notify`, after a commit that left a due job, for the workers of other processes. */
+  notifyJobs?(kind: string): void
   /** @internal */
-  listenJobs?(onRing: (kind: string) => void, pollMs?: number): BellListener | undefined
+  listenJobs?(onNotified: (kind: string) => void, pollMs?: number): NotifierListener | undefined
 }
 
-export type BellState = { readonly kind: 'hearing' } | { readonly kind: 'deaf'; readonly reason: string }
+export type NotifierState = { readonly kind: 'hearing' } | { readonly kind: 'deaf'; readonly reason: string }
 
-export interface BellListener {
+export interface NotifierListener {
   close(): Promise<void>
-  /** @internal Whether the rings of other processes arrive at this time. */
+  /** @internal Whether the notifications of other processes arrive at this time. */
   hears?(): boolean
 }
 
@@ -238,7 +238,7 @@ export interface OutboxAdvice {
 }
 
 export interface OutboxStore {
-  readonly bell: OutboxBell
+  readonly notifier: OutboxNotifier
   readonly advice?: OutboxAdvice | undefined
   /** @internal The default of a relay's `batchMax`, for a store on which a step of 1,000 messages can outlast the lease. */
   readonly batchMax?: number | undefined
@@ -286,7 +286,7 @@ export interface OutboxStore {
   /** Asks the owner of the most lanes for one, when it has at least two more than `owner`. */
   askForLane(owner: string, waitMs: number): Promise<void>
 
-  /** Undefined if the store cannot tell now. Without this method, no read gets a low-water mark (`floor`). */
+  /** Undefined if the store cannot tell now. Without this method, no read gets a low-water mark. */
   writers?(): Promise<Writers | undefined>
 
   /**
@@ -295,7 +295,7 @@ export interface OutboxStore {
    *
    * @param pastTopics - Leaves out the rows of these topics, and every later row of their keys (I8). Such a read may
    *   end early. If a store ignores this, their backlog delays other topics.
-   * @param floor - The low-water mark: leaves out the rows below this seq. The result then has `era`.
+   * @param lowWaterMark - Leaves out the rows below this seq. The result then has `era`.
    */
   read(
     lane: number,
@@ -303,7 +303,7 @@ export interface OutboxStore {
     limit: number,
     bytesMax: number,
     pastTopics?: readonly string[],
-    floor?: number,
+    lowWaterMark?: number,
   ): Promise<ReadResult>
 
   /** Removes confirmed rows, or moves them to the history. `progress`: deaths are forgotten. */

@@ -18,11 +18,11 @@ export const PREFETCH_BYTES_MAX = 16_384
 const LOOKS_MAX = 60
 const LOOK_MS = 25
 
-/** Repeats `act` while it answers `ahead`. Its last call gets `waits` = false, and must then treat the job as begun. */
-export async function whenSettled<Answer>(act: (waits: boolean) => Promise<Answer | 'ahead'>): Promise<Answer> {
+/** Repeats `act` while it answers `prefetched`. Its last call gets `waits` = false, and must then treat the job as begun. */
+export async function whenSettled<Answer>(act: (waits: boolean) => Promise<Answer | 'prefetched'>): Promise<Answer> {
   for (let looks = 1; ; looks++) {
     const answer = await act(looks < LOOKS_MAX)
-    if (answer !== 'ahead') return answer
+    if (answer !== 'prefetched') return answer
     await pause(LOOK_MS)
   }
 }

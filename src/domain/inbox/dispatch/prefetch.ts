@@ -118,7 +118,7 @@ export class Prefetch {
   }
 
   /** The bounds of the next claim; undefined if it must be an ordinary one. */
-  request(running: number): ClaimDueOptions['ahead'] {
+  request(running: number): ClaimDueOptions['prefetch'] {
     const { concurrency, batch, attemptsMax } = this.#settings
     this.#foundNothingMs = undefined
     const size = this.#size()

@@ -52,10 +52,10 @@ export class RowClaims<Tx> implements ClaimHolder {
     const running = this.#host.running()
     if (running === undefined) return undefined
     const limit = Math.max(0, this.#settings.concurrency - (this.prefetch ?? this.#queue).claimCount)
-    const ahead = this.prefetch?.request(running)
-    if (limit === 0 && ahead === undefined) return undefined
+    const prefetch = this.prefetch?.request(running)
+    if (limit === 0 && prefetch === undefined) return undefined
     const held = [...this.claims(), ...(this.prefetch?.returning ?? [])].map(({ id }) => id)
-    return { ...this.#filter(), limit, held, ...(this.prefetch && { checks: true, ahead }) }
+    return { ...this.#filter(), limit, held, ...(this.prefetch && { checks: true, prefetch }) }
   }
 
   emptyClaim(): ClaimDueOptions {

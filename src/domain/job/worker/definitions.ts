@@ -50,7 +50,7 @@ const all = /* @__PURE__ */ processWide('definitions', () => new WeakMap<object,
 
 /** Found by the registry, because a listener's worker has a copy of the engine. */
 export function definitionsOf({ registry, store }: Engine<unknown>): Definitions {
-  const own = all.get(registry) ?? new Definitions(new WorkerWakeups(store.outbox.bell))
+  const own = all.get(registry) ?? new Definitions(new WorkerWakeups(store.outbox.notifier))
   all.set(registry, own)
   return own
 }

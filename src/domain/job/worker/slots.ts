@@ -43,7 +43,7 @@ export class Slots {
       if (concurrency < max) this.#rooms.set(name, concurrency - (this.#usedBy.get(name) ?? 0))
       // With `claimsMax: 1` a crash must park the job, so its claim has to count from the start.
       const isPlain = settings.limit === undefined && (settings.batch?.max ?? 1) === 1
-      const mayAhead = concurrency >= max && claimsMax > 1 && isPlain
+      const mayPrefetch = concurrency >= max && claimsMax > 1 && isPlain
       // A cancelled job has its version negated.
       const versions = [...handlers.keys()].flatMap((version) => [version, -version])
       const limit = settings.limit && claimLimit(name, versions, settings.limit)
@@ -53,7 +53,7 @@ export class Slots {
           version,
           leaseMs,
           claimsMax,
-          mayAhead,
+          mayPrefetch,
           limit,
           headStartMs,
         })),

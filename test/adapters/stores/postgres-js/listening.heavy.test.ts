@@ -12,11 +12,11 @@ test.for(Object.entries(DRIVERS))('postgres.js %s hears of jobs', async ([versio
   const name = randomUUID()
   const sql = driver(url, { idle_timeout: 0.2, connection: { application_name: name } })
   onTestFinished(() => sql.end())
-  const { bell: notifier } = postgresJs(sql).outbox
+  const { notifier } = postgresJs(sql).outbox
   const heard = new Set<string>()
   const listener = notifier.listenJobs?.((kind) => heard.add(kind))
   await eventually('a notification arrives', () => {
-    notifier.ringJobs?.('pay')
+    notifier.notifyJobs?.('pay')
     return heard.has('pay')
   })
   await listener?.close()

@@ -155,7 +155,7 @@ export function matrixCases(open: () => ConstructorParameters<typeof Scene>, lac
     const [store] = open()
     const has: Record<Capability, boolean> = {
       claimAlong: store.jobs.claimAlong !== undefined,
-      settleAhead: store.jobs.settleAhead !== undefined,
+      settlePrefetched: store.jobs.settlePrefetched !== undefined,
       linking: (await store.inspector?.())?.linking !== undefined,
     }
     expect(Object.entries(has).flatMap(([name, isThere]) => (isThere ? [] : name))).toEqual(lacks)

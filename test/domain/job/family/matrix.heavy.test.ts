@@ -29,6 +29,6 @@ if (sized(true, false, true)) {
       await createOnce({ store: open() }).migrate()
     })
     afterAll(() => database.close())
-    matrixCases(() => [open(), open()], ['claimAlong', 'settleAhead'])
+    matrixCases(() => [open(), open()], ['claimAlong', 'settlePrefetched'])
   })
 }

@@ -6,4 +6,4 @@ describe('memory', () =>
   matrixCases(() => {
     const store = memory()
     return [store, store]
-  }, ['claimAlong', 'settleAhead', 'linking']))
+  }, ['claimAlong', 'settlePrefetched', 'linking']))

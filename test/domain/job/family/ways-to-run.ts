@@ -15,7 +15,7 @@ type Op = LiveOp<unknown>
 type Payload = { readonly key: string; readonly address: string }
 
 export interface WayToRun extends Row {
-  readonly needs?: 'claimAlong' | 'settleAhead'
+  readonly needs?: 'claimAlong' | 'settlePrefetched'
   /** Default 2. */
   readonly jobs?: number
   /** `halved`: a batch with all jobs fails. */
@@ -37,8 +37,8 @@ const SHORT = { key: '', address: '' }
 
 export const WAYS_TO_RUN: Readonly<Record<string, WayToRun>> = {
   "worker's claim": {},
-  'claimed ahead': {
-    needs: 'settleAhead',
+  prefetched: {
+    needs: 'settlePrefetched',
     jobs: 3,
     async start(run) {
       // The worker learns from these that its handlers are short.
@@ -48,8 +48,10 @@ export const WAYS_TO_RUN: Readonly<Record<string, WayToRun>> = {
     async run(run) {
       const claims = vi.spyOn(run.store.jobs, 'claimDue')
       await run.inWorker(1)
-      const ahead = claims.mock.settledResults.flatMap(({ type, value }) => (type === 'fulfilled' && value.ahead) || [])
-      run.hasMissedWay = !ahead.some(({ id }) => id !== run.begun[0] && run.ids.includes(id))
+      const prefetched = claims.mock.settledResults.flatMap(
+        ({ type, value }) => (type === 'fulfilled' && value.prefetched) || [],
+      )
+      run.hasMissedWay = !prefetched.some(({ id }) => id !== run.begun[0] && run.ids.includes(id))
     },
     settled: (run) =>
       eventually('the waiting jobs are given back', async () => {

@@ -152,7 +152,7 @@ test('a signal notifies the workers of other processes', async ({ onTestFinished
   const kind = await waiting(shop)
   const other = new pg.Pool({ connectionString: setup.url })
   const heard: string[] = []
-  const notifications = postgres(other).outbox.bell.listenJobs?.((name) => heard.push(name))
+  const notifications = postgres(other).outbox.notifier.listenJobs?.((name) => heard.push(name))
   onTestFinished(() => notifications?.close().then(() => other.end()))
   // The connection begins to listen in the background.
   await vi.waitFor(

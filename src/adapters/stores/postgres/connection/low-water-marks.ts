@@ -40,10 +40,10 @@ export class LowWaterMarks {
     return lowWaterMark !== undefined && performance.now() < lowWaterMark.untilMs ? lowWaterMark.atMs : null
   }
 
-  /** @param floorAtMs - The low-water mark that the poll had. */
+  /** @param lowWaterMarkMs - The one that the poll had. */
   learn(
     key: string,
-    floorAtMs: number | null,
+    lowWaterMarkMs: number | null,
     look: Look,
     deadEntries: number = Number(look[0]?.['entries'] ?? 0),
   ): void {
@@ -51,7 +51,7 @@ export class LowWaterMarks {
     if (this.#byKey.size > LOW_WATER_MARKS_MAX) this.#byKey.clear()
     const lowWaterMark = this.#byKey.get(key)
     const atMs = Math.min(...look.map((row) => Number(row['oldest_at_ms']))) - COMMIT_MS
-    if (floorAtMs !== null) {
+    if (lowWaterMarkMs !== null) {
       if (lowWaterMark !== undefined) lowWaterMark.atMs = atMs
     } else if (deadEntries < DEAD_MIN) {
       this.#byKey.delete(key)

@@ -13,5 +13,5 @@ from (
 ) control, :schema.inbox_claim_next(
   :consumer::text, :owner::uuid, :leaseMs::bigint, case when paused then 0 else :limit::int end,
   :among::int, :bytesMax::bigint, :perKey::int,
-  :counted::int, :except::uuid[], :types::text[], :mayPass::boolean, :floorAtMs::float8, :held::uuid[]
+  :counted::int, :except::uuid[], :types::text[], :mayPass::boolean, :lowWaterMarkMs::float8, :held::uuid[]
 );

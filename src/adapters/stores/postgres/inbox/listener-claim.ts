@@ -12,20 +12,20 @@ import { toClaimed } from './rows.ts'
 /** Rows that are read beyond those to claim, because other processes may be claiming the first ones. */
 const AMONG_EXTRA = 32
 
-export type Floor = Pick<Parameters<Statements['claimNext']>[0], 'floorAtMs' | 'held'>
+export type PollStart = Pick<Parameters<Statements['claimNext']>[0], 'lowWaterMarkMs' | 'held'>
 
 /** Undefined if nothing was claimed and a look at all rows may find more. */
 export async function claimNext(
   sql: Statements,
   options: ClaimDueOptions,
-  poll: (statement: (floor: Floor) => PgStatement) => Promise<PgResult['rows']>,
+  poll: (statement: (start: PollStart) => PgStatement) => Promise<PgResult['rows']>,
 ): Promise<ClaimedDue | undefined> {
-  const { consumer, leaseMs, except, types = null, ahead: prefetch } = options
+  const { consumer, leaseMs, except, types = null, prefetch } = options
   const { owner, limit, bytesMax, perKey } = prefetch ?? { ...options, bytesMax: Number.MAX_SAFE_INTEGER, perKey: 1 }
   const bounds = { limit, among: 2 * limit + AMONG_EXTRA, bytesMax, perKey, counted: prefetch === undefined ? 1 : 0 }
   const mayPass = options.limit > 0
-  const rows = await poll((floor) =>
-    sql.claimNext({ consumer, owner, leaseMs, except, types, mayPass, ...bounds, ...floor }),
+  const rows = await poll((start) =>
+    sql.claimNext({ consumer, owner, leaseMs, except, types, mayPass, ...bounds, ...start }),
   )
   if (rows[0]?.['paused'] === true) return { claimed: [], suspects: false, paused: true }
   const suspects = rows[0]?.['suspects'] === true

@@ -96,7 +96,7 @@ from (
     ) as paused where :schema.refuse_copy() offset 0
   ) control, :schema.inbox_claim_due(
     :consumer::text, :owner::uuid, :leaseMs::bigint, case when paused then 0 else :limit::int end,
-    :except::uuid[], :types::text[], :headsOnly::boolean, :sleepMax::int, :floorAtMs::float8, :held::uuid[]
+    :except::uuid[], :types::text[], :headsOnly::boolean, :sleepMax::int, :lowWaterMarkMs::float8, :held::uuid[]
   )
 ) claimed;
 
@@ -110,8 +110,8 @@ select given.consumer, r_entries::float8 as entries, extract(epoch from r_oldest
   ) or r_due_at is not null or given.consumer = any(array(
     select name from :schema.control where part = 'consumer' and paused_until > pg_catalog.now()
   )) as is_due
-from unnest(:consumers::text[], :floorsAtMs::float8[]) as given(consumer, floor_at_ms),
-  :schema.inbox_front(given.consumer, null, '-infinity', pg_catalog.clock_timestamp(), floor_at_ms, null);
+from unnest(:consumers::text[], :lowWaterMarksMs::float8[]) as given(consumer, low_water_mark_ms),
+  :schema.inbox_front(given.consumer, null, '-infinity', pg_catalog.clock_timestamp(), low_water_mark_ms, null);
 
 -- name: inbox.claim_suspect
 -- prepared: no

@@ -16,9 +16,9 @@ select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode,
   r_entries::float8 as entries, extract(epoch from least(r_next_due_at, r_limited_since, pg_catalog.now())) * 1000 as oldest_at_ms,
   extract(epoch from r_turn_at - pg_catalog.now()) * 1000 as turn_in_ms
 from :schema.job_claim(
-  :kind::text[], :version::integer[], :leaseMs::bigint[], :claimsMax::integer[], :mayAhead::boolean[],
-  case when :schema.server_is_checked() then :limit::integer end, :ahead::integer, :aheadBytesMax::integer, :sparesLast::boolean,
-  coalesce(pg_catalog.to_timestamp(:floorAtMs::float8 / 1000), '-infinity'),
+  :kind::text[], :version::integer[], :leaseMs::bigint[], :claimsMax::integer[], :mayPrefetch::boolean[],
+  case when :schema.server_is_checked() then :limit::integer end, :prefetch::integer, :prefetchBytesMax::integer, :sparesLast::boolean,
+  coalesce(pg_catalog.to_timestamp(:lowWaterMarkMs::float8 / 1000), '-infinity'),
   coalesce(pg_catalog.now() + :sightMs::integer * interval '1 millisecond', 'infinity'),
   :headStartMs::bigint[], :limitOf::integer[], :limited::text[], :everyMs::float8[], :concurrency::integer[],
   :perScope::integer[]
@@ -31,10 +31,10 @@ select r_id as id, r_scope as scope, r_payload as payload, r_trace as trace, r_c
   r_parent_start_ms as parent_start_ms
 from :schema.job_claim_along(
   :kind::text, :version::integer, :token::uuid, :leaseMs::bigint, :limit::integer, :bytesMax::integer,
-  coalesce(pg_catalog.to_timestamp(:floorAtMs::float8 / 1000), '-infinity')
+  coalesce(pg_catalog.to_timestamp(:lowWaterMarkMs::float8 / 1000), '-infinity')
 );
 
--- name: job.settle_ahead
+-- name: job.settle_prefetched
 -- prepared: no
 -- columns: done
 -- A job with `wasDueAtMs` becomes what it was before its claim. The claim of any other is counted.

@@ -123,7 +123,7 @@ select (select pg_catalog.count(*) from held)::int as held,
 -- prepared: no
 -- Only the lowest row of a key can be due (SC28). The outer join returns `next_in_ms` even if no row is.
 -- An index can use the clock only through a subquery.
-with front as materialized (select * from :schema.outbox_parked_front(:lane::smallint, :floorAtMs::float8))
+with front as materialized (select * from :schema.outbox_parked_front(:lane::smallint, :lowWaterMarkMs::float8))
 select page.*, r_entries::float8 as entries, extract(epoch from r_oldest_at) * 1000 as oldest_at_ms, (
   select pg_catalog.ceil(pg_catalog.date_part('epoch', next_at - pg_catalog.clock_timestamp()) * 1000)::bigint
   from :schema.outbox_parked

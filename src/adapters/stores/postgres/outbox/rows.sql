@@ -15,7 +15,7 @@
 -- `inFlight` is a multirange, because thousands of consecutive numbers are a few ranges. `<> all(array)` is a linear
 -- search in a generic plan (130 ms at 2,000 numbers), and `not in (select unnest(array))` hashes every number.
 --
--- The low-water mark `floor` is a subquery, so that its value does not change the plan: it is usually above all that the statistics know.
+-- The low-water mark is a subquery, so that its value does not change the plan: it is usually above all that the statistics know.
 -- So is `limit`: a planner that expects fewer rows than the limit fetches and sorts the whole backlog for each read.
 --
 -- Values that nearly every row has are returned as null, which saves a string in the server and in the driver.
@@ -34,7 +34,7 @@ select seq::text as seq, id::text as id, topic, ordering_key, nullif(encoding, '
 from (
   select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
   from :schema.outbox
-  where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
+  where lane = :lane::smallint and seq >= (select :lowWaterMark::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
   order by lane, seq
   limit (select :limit::int)
 ) pending
@@ -53,7 +53,7 @@ from (
   from (
     select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
     from :schema.outbox
-    where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
+    where lane = :lane::smallint and seq >= (select :lowWaterMark::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
     order by lane, seq
     limit (select :limit::int)
   ) pending
@@ -67,7 +67,7 @@ order by summed.seq;
 -- no index has them, and the planner may run a join or `not in` as a scan for each row.
 with other as materialized (
   select seq, ordering_key from :schema.outbox
-  where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
+  where lane = :lane::smallint and seq >= (select :lowWaterMark::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
     and topic <> all(:topics::text[])
   order by lane, seq
   limit (select :limit::int + 10000)
@@ -76,7 +76,7 @@ with other as materialized (
   from other where ordering_key is not null
 ), blocker as (
   select ordering_key, pg_catalog.min(seq) as seq from :schema.outbox
-  where lane = :lane::smallint and seq >= (select :floor::bigint) and seq < (select last from keyed)
+  where lane = :lane::smallint and seq >= (select :lowWaterMark::bigint) and seq < (select last from keyed)
     and topic = any(:topics::text[]) and (select keys from keyed) ? ordering_key
   group by ordering_key
 ), free as (
@@ -147,7 +147,7 @@ left join (
   from (
     select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
     from :schema.outbox
-    where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
+    where lane = :lane::smallint and seq >= (select :lowWaterMark::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
     order by lane, seq
     limit (select :limit::int)
   ) pending
@@ -209,7 +209,7 @@ left join (
   from (
     select lane, seq, id, topic, ordering_key, payload, encoding, content_type, headers, created_at
     from :schema.outbox
-    where lane = :lane::smallint and seq >= (select :floor::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
+    where lane = :lane::smallint and seq >= (select :lowWaterMark::bigint) and not seq <@ :inFlight::pg_catalog.int8multirange
     order by lane, seq
     limit (select :limit::int)
   ) pending

@@ -178,7 +178,7 @@ describe.concurrent.each(Object.entries(APPLICATIONS))('%s', (_, open) => {
   test('a listening connection that is dead is replaced', async (context) => {
     const { store, killOpenConnections, count } = await setUp(context)
     const states: string[] = []
-    const listener = store.outbox.bell.listen(
+    const listener = store.outbox.notifier.listen(
       () => {},
       (state) => states.push(state.kind === 'deaf' ? state.reason : state.kind),
     )

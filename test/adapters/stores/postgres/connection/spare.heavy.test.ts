@@ -42,7 +42,7 @@ function open(url = database.url, answerTimeoutMs?: number, max = 5) {
 /** Each returns the function that gives its connection up. */
 const KEEPERS = {
   async listening({ store }: ReturnType<typeof open>) {
-    const listener = store.outbox.bell.listen(() => {})
+    const listener = store.outbox.notifier.listen(() => {})
     onTestFinished(() => listener.close())
     return () => listener.close()
   },

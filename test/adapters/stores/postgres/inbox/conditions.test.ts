@@ -139,8 +139,8 @@ test('a row that was prefetched and goes back stays before newer rows', async ()
   const [older, newer] = [markOf('a', { consumer }), markOf('a', { consumer })]
   for (const mark of [older, newer]) await inbox.wait([waitingOf(mark)])
   const options = { consumer, owner: randomUUID(), limit: 1, leaseMs: 600_000, headsOnly: true, except: [] }
-  const ahead = { owner: randomUUID(), limit: 1, bytesMax: 1_000_000, perKey: 1 }
-  const { claimed }: ClaimedDue = await inbox.claimDue({ ...options, ahead })
+  const prefetch = { owner: randomUUID(), limit: 1, bytesMax: 1_000_000, perKey: 1 }
+  const { claimed }: ClaimedDue = await inbox.claimDue({ ...options, prefetch })
   const claims = claimed.map(({ claim }) => claim)
   expect(claims).toMatchObject([{ id: older.id, uncounted: true }])
   await inbox.release(claims, 0)

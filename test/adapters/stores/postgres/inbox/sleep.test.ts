@@ -188,7 +188,7 @@ test('rows that get new numbers after a move keep their order, and none sleeps o
 
 describe('a delete and a claim at the same time', () => {
   const lookOf = (key: ReturnType<typeof newKey>) =>
-    waiting.claimDue({ ...key.look(), types: null, sleepMax: 10, floorAtMs: null, held: null })
+    waiting.claimDue({ ...key.look(), types: null, sleepMax: 10, lowWaterMarkMs: null, held: null })
 
   test('no row falls asleep behind a row that is being deleted', async () => {
     const key = newKey()

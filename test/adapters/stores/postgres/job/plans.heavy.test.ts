@@ -87,15 +87,15 @@ const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
 const queueOfK1 = { kind: 'k1', version: 1, limit: 1_000 }
 const act = { actor: 'a', reason: 'r' }
 const verdict = { verdict: 'store', proof: 'done', operation: 'free', seen: '', listedKey: 'k', listedApplied: false }
-const kinds = columnsOf([1, 2, 3].map((n) => ({ version: 1, leaseMs: 1_000, claimsMax: n + 2, mayAhead: true })))
+const kinds = columnsOf([1, 2, 3].map((n) => ({ version: 1, leaseMs: 1_000, claimsMax: n + 2, mayPrefetch: true })))
 const claim = {
   ...kinds,
   kind: ['k1', 'k2', 'k3'],
   limit: 7,
-  ahead: 0,
-  aheadBytesMax: 100,
+  prefetch: 0,
+  prefetchBytesMax: 100,
   sparesLast: false,
-  floorAtMs: null,
+  lowWaterMarkMs: null,
   sightMs: null,
   ...limitValues([]),
 }
@@ -120,7 +120,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
       onlyStores: false,
     }),
   ],
-  ['settleAhead', sql.settleAhead(hundred({ id: lease.id, token: lease.token, wasDueAtMs: 1 }))],
+  ['settlePrefetched', sql.settlePrefetched(hundred({ id: lease.id, token: lease.token, wasDueAtMs: 1 }))],
   ['handOver', sql.handOver({ ...lease, kind: 'k', payload: '1', actor: 'a', reason: 'r', ifVersion: null })],
   [
     'release',
@@ -228,9 +228,9 @@ const CALLS: readonly (readonly [string, () => PgStatement])[] = [
     () => sql.claimDue({ ...claim, limitOf: [1], limited: ['k1'], everyMs: [0], concurrency: [3] }),
   ],
   ['claimDue in turns', () => sql.claimDue({ ...claim, limitOf: [1], limited: ['k1'], everyMs: [0], perScope: [3] })],
-  ['claimDue ahead', () => sql.claimDue({ ...claim, ahead: 20 })],
-  ['overdue', () => sql.overdue({ floorAtMs: null, kinds: [], versions: [] })],
-  ['claimAlong', () => sql.claimAlong({ ...insert, limit: 49, bytesMax: 100, floorAtMs: null })],
+  ['claimDue with prefetch', () => sql.claimDue({ ...claim, prefetch: 20 })],
+  ['overdue', () => sql.overdue({ lowWaterMarkMs: null, kinds: [], versions: [] })],
+  ['claimAlong', () => sql.claimAlong({ ...insert, limit: 49, bytesMax: 100, lowWaterMarkMs: null })],
   ['sealBatch', () => sql.sealBatch({ ...hundred(outcome), retentionMs: 1, transactionId: null })],
   ['discardPlans', () => sql.discardPlans()],
   ['gate', () => sql.gate({ ...step, timeoutMs: '1000', tag: 7, unlessPaused: null })],
@@ -346,7 +346,7 @@ test.each(['while it was empty', 'when it was full'])(
         [count, dueIn],
       )
     try {
-      const statement = sql.claimDue({ ...claim, ahead: 3 })
+      const statement = sql.claimDue({ ...claim, prefetch: 3 })
       await client.query('alter table effectively_once.operation set (autovacuum_enabled = false); analyze')
       for (let times = 0; times < 8; times++)
         await add(times < 7 ? 0 : 10, '-1 hour').then(() => client.query(statement))

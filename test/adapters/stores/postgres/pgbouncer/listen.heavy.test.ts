@@ -16,7 +16,7 @@ test.skipIf(!canStartPgBouncer)('behind PgBouncer in transaction mode no session
       .then(() => database.drop()),
   )
   const states: string[] = []
-  const listener = postgres(pool).outbox.bell.listen(
+  const listener = postgres(pool).outbox.notifier.listen(
     () => {},
     ({ kind }) => states.push(kind),
   )

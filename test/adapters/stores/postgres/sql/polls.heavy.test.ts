@@ -96,7 +96,7 @@ const STATISTICS: Readonly<Record<string, readonly [readonly string[], readonly 
   'are analysed': [[], [fill(ROWS), ANALYZE]],
 }
 
-const FULL = { floorAtMs: null, held: [OWNER] }
+const FULL = { lowWaterMarkMs: null, held: [OWNER] }
 const claim = { consumer: 'c', owner: OWNER, limit: 10, leaseMs: 1_000, headsOnly: true, except: [], ...FULL }
 const lacking = { ...claim, consumer: 'lacking', types: ['handled'] }
 const next = { among: 92, bytesMax: 1_000, perKey: 10, counted: 0, mayPass: true }
@@ -109,7 +109,11 @@ const POLLS: Readonly<Record<string, PgStatement>> = {
   'inbox.claimDue of a consumer that lacks a handler': waiting.claimDue({ ...lacking, headsOnly: false, sleepMax: 10 }),
   'inbox.claimNext of a listener that lacks a handler': nextSql.statements(SCHEMA).claimNext({ ...next, ...lacking }),
   'inbox.claimDue': waiting.claimDue({ ...claim, limit: 100, types: null, sleepMax: 10 }),
-  'inbox.dueConsumers': waiting.dueConsumers({ consumers: ['c', 'lacking'], floorsAtMs: [0, null], environment: null }),
+  'inbox.dueConsumers': waiting.dueConsumers({
+    consumers: ['c', 'lacking'],
+    lowWaterMarksMs: [0, null],
+    environment: null,
+  }),
   'inbox.claimSuspect': waiting.claimSuspect({ ...claim, types: null }),
   'inbox.claimNext': nextSql.statements(SCHEMA).claimNext({ ...claim, ...next, types: null, limit: 30 }),
   'the gates of messages': {
@@ -118,8 +122,8 @@ const POLLS: Readonly<Record<string, PgStatement>> = {
   },
   'inbox.listWaiting': waiting.listWaiting(claim),
   'inspection.backlogs': backlogsSql.statements(SCHEMA).backlogs({ countMax: 10 }),
-  'job.overdue': operator.overdue({ floorAtMs: null, kinds: [], versions: [] }),
-  'job.overdue with a floor': operator.overdue({ floorAtMs: 0, kinds: ['1', '2'], versions: [1, 1] }),
+  'job.overdue': operator.overdue({ lowWaterMarkMs: null, kinds: [], versions: [] }),
+  'job.overdue with a low-water mark': operator.overdue({ lowWaterMarkMs: 0, kinds: ['1', '2'], versions: [1, 1] }),
   'job.list of work for a person': operator.list({ states: ['unknown', 'parked'], limit: 10, after: null }),
   'job.list': operator.list({ states: ['processing'], limit: 10, after: null }),
   'job.unaccounted': operator.unaccounted({ limit: 10 }),
@@ -127,7 +131,7 @@ const POLLS: Readonly<Record<string, PgStatement>> = {
   'move.environment': moveSql.statements(SCHEMA).environment(),
   'outbox.lanes': lanesSql.statements(SCHEMA).lanes(),
   'outbox.pending': outboxSql.statements(SCHEMA).pending(),
-  'outbox.due': parking.due({ lane: 0, inFlight: '{}', limit: 10, bytesMax: 1_000, floorAtMs: null }),
+  'outbox.due': parking.due({ lane: 0, inFlight: '{}', limit: 10, bytesMax: 1_000, lowWaterMarkMs: null }),
   'outbox.stoppedKeys': parking.stoppedKeys({ lane: 0, owner: OWNER, fence: 0, server: null, leaseMs: 1_000 }),
   'retention.operations': retention.operations(batch),
   'retention.operationsOverdue': retention.operationsOverdue(batch),
@@ -186,14 +190,14 @@ test('a claim of jobs ends the plans that its session made for a nearly empty ta
     await database.drop()
   })
   await client.connect()
-  const kinds = { kind: ['none'], version: [1], leaseMs: [1_000], claimsMax: [3], mayAhead: [false] }
+  const kinds = { kind: ['none'], version: [1], leaseMs: [1_000], claimsMax: [3], mayPrefetch: [false] }
   const poll = claimsSql.statements(SCHEMA).claimDue({
     ...kinds,
     limit: 1,
-    ahead: 0,
-    aheadBytesMax: 0,
+    prefetch: 0,
+    prefetchBytesMax: 0,
     sparesLast: false,
-    floorAtMs: null,
+    lowWaterMarkMs: null,
     sightMs: null,
     ...limitValues([]),
   })
