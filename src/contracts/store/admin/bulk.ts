@@ -50,9 +50,9 @@ export interface BulkPage {
   readonly reason: string
   /** In the inbox, the store may leave out the rows of other consumers. */
   readonly consumer?: string | undefined
-  /** The store may leave out the jobs of other kinds. @internal */
+  /** The store may leave out the jobs of other kinds. */
   readonly kind?: string | undefined
-  /** The store may leave out the jobs that have not failed. @internal */
+  /** The store may leave out the jobs that have not failed. */
   readonly isFailed?: boolean | undefined
 }
 

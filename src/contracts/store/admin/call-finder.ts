@@ -22,7 +22,7 @@ export interface CallRow {
   readonly text: string
 }
 
-/** Each method throws SCHEMA_MISSING if the role may not read its columns. @internal */
+/** Each method throws SCHEMA_MISSING if the role may not read its columns. */
 export interface CallFinder extends Pick<Finder, 'operations'> {
   /** Of one hash, the newest first. */
   withHashes(part: HashedPart, hashes: readonly number[], limit: number): Promise<readonly CallRow[]>

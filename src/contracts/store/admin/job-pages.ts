@@ -34,7 +34,6 @@ export interface PagedJob extends Position, Pick<OperationRow, 'scope' | 'state'
 /** A payload may have megabytes. It begins with the key, which has 255 bytes at most before they are escaped. */
 export const PAYLOAD_START_CHARS = 1_600
 
-/** @internal */
 export interface JobPages {
   /** The queues that have a job, and the database's time. */
   queues(): Promise<{ readonly queues: readonly JobQueue[]; readonly nowMs: number }>

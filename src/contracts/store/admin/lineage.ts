@@ -15,7 +15,6 @@ export interface Lineage {
   readonly kind?: string | undefined
   /** As in `NewJob`. */
   readonly startedBy?: string | undefined
-  /** @internal */
   readonly family?: Family | undefined
   /** As in `NewRecord`. */
   readonly links?: string | undefined

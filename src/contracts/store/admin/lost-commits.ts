@@ -16,7 +16,7 @@ export interface Loss {
   readonly possible?: true
 }
 
-/** An optional part of a store. @internal */
+/** An optional part of a store. */
 export interface LostCommits {
   /** The losses that no person has accepted, oldest first. */
   open(): Promise<readonly (Loss & { readonly ageMs: number })[]>

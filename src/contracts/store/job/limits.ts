@@ -23,8 +23,6 @@ export interface ClaimLimit {
 /**
  * A store that has this keeps `limit` and `headStartMs` in `claimDue`, and leaves out a paused kind with its finishing jobs.
  * For a job of a paused kind, `claim` and `takeOver` answer `busy`.
- *
- * @internal
  */
 export interface KindControls {
   /** @param claimedMs - Monotonic instant of the job's claim. With it, the answer `false` may be a second old. */
@@ -49,7 +47,6 @@ export interface KindControls {
   ): Promise<readonly DueSample[]>
 }
 
-/** @internal */
 export interface DueSample {
   readonly scope: string
   readonly overdueMs: number

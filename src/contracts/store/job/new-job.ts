@@ -21,14 +21,14 @@ export interface NewJob extends OperationIdentity {
   readonly trace?: string | undefined
   /** Text that names the operation or message whose work starts it. */
   readonly startedBy?: string | undefined
-  /** @internal Set if work starts it. */
+  /** Set if work starts it. */
   readonly family?: Family | undefined
-  /** @internal Its starter has a lost window (./lost-window.ts). A store may look for that only if this is set, or in a transaction. */
+  /** Its starter has a lost window (./lost-window.ts). A store may look for that only if this is set, or in a transaction. */
   readonly mayBeInDoubt?: true | undefined
-  /** @internal For `EvidenceStore.runs`. */
+  /** For `EvidenceStore.runs`. */
   readonly retentionMs?: number | undefined
-  /** @internal Its kind has `limit.perScope`, so it stands in the line of its scope while it is due. */
+  /** Its kind has `limit.perScope`, so it stands in the line of its scope while it is due. */
   readonly hasLine?: true | undefined
-  /** @internal From `OperationStore.withSavepointToken`. */
+  /** From `OperationStore.withSavepointToken`. */
   readonly savepointToken?: unknown
 }
