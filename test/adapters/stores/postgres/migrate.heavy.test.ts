@@ -198,6 +198,16 @@ describe('migrate', () => {
     expect(rows).toEqual([{ other: null }])
   })
 
+  test('tables without their rows, as from a schema-only dump, are refused with a cure', async () => {
+    const pool = poolOf()
+    await migrate(pool)
+    await admin.query('delete from effectively_once.migration')
+    await expect(migrate(pool)).rejects.toMatchObject({
+      code: 'SCHEMA_MISSING',
+      message: expect.stringMatching(/"migration" already exists.*dump without rows/),
+    })
+  })
+
   test('B114: an older release keeps working with a newer compatible file and stops at a newer breaking one', async () => {
     const old = [await versionTable(), file('0001_first', 'create table :schema.first (id int);')]
     const compatible = file('0002_compatible', 'alter table :schema.first add column more int;')

@@ -24,7 +24,7 @@ import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifie
 import { booleanOption, integerOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
 import { classify, sqlState } from '../connection/classify.ts'
-import { type DatabaseAddress, serverAt } from '../connection/database-address.ts'
+import { serverAt } from '../connection/database-address.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'
 import { mayNotMigrate } from '../connection/errors.ts'
 import { owned } from '../connection/type-parsers.ts'
@@ -216,12 +216,21 @@ function newest(applied: readonly { readonly version: number }[]): number | null
 }
 
 /** Turns a passing error into a reason to try again, and rethrows any other. */
-function afterError(error: unknown, address: DatabaseAddress): MigrationTurnEnd {
+function afterError(error: unknown, address: SchemaAddress): MigrationTurnEnd {
   if (sqlState(error) === '55P03')
     return { kind: 'busy', why: 'other transactions held locks on the tables', cause: error }
   if (classify(error) === 'retry') return { kind: 'busy', why: 'other transactions were in the way', cause: error }
   // Whether the COMMIT of a lost connection arrived is read from the version table in the next turn.
   if (isOnceError(error, 'STORE_UNAVAILABLE')) return { kind: 'lost', why: 'the connection was lost', cause: error }
   if (isOnceError(error, 'SCHEMA_MISSING')) throw mayNotMigrate(error.cause, address)
+  if (sqlState(error) === '42P07') throw unrecorded(error as Error, address)
   throw error
+}
+
+/** A file would create a table or an index that exists. */
+function unrecorded(cause: Error, address: SchemaAddress): OnceError {
+  const message = `Schema ${address.schema} in ${serverAt(address)} has tables that no recorded migration has made: ${cause.message}`
+  const hint =
+    'If they come from a dump without rows, copy the rows too; or drop these empty tables with their schema, and migrate again. If the name is one of yours, give the package a schema of its own.'
+  return new OnceError('SCHEMA_MISSING', message, { cause, hint })
 }
