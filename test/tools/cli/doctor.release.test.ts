@@ -74,7 +74,7 @@ test('a healthy database passes, and the output names what was not checked', asy
   const { code, out } = await doctor(url)
   expect(out).toBe(
     [
-      'Passed: connection, primary, schema, indexes, environment, cluster, durability, report of lost commits, pooler, rights, transactions of other roles, transactions, purge, clocks.',
+      'Passed: connection, primary, schema, indexes, references, environment, cluster, durability, report of lost commits, pooler, rights, transactions of other roles, transactions, purge, clocks.',
       'Not checked: horizons. It needs a file for --config that imports your routes, consumers and jobs.',
       'Not checked: brokers and free disk space. doctor cannot see them.',
       '',
@@ -202,6 +202,14 @@ test('another environment fails, and doctor neither stores an environment nor li
   await storeOf({ environment: 'production' }).check()
   expect(await found(await configOf(staging))).toEqual(['error environment'])
   expect((await doctor(url)).out).toContain('Not checked: environment. The database belongs to production')
+})
+
+test('an emptied table of secrets fails, and its cure helps', async () => {
+  const { url, root } = await scene()
+  await root.query('delete from effectively_once.secret')
+  expect(await found(url)).toEqual(['error reference-secret'])
+  await root.query(/INSERT .*;/.exec((await doctor(url)).out)?.[0] ?? '')
+  expect(await found(url)).toEqual([])
 })
 
 test('a copy with unfinished work fails', async () => {

@@ -256,15 +256,15 @@ test('the read-only role feeds the same gauges as the application', async () => 
   expect(read.map(({ gauge }) => gauge)).toContain('schedule_late_seconds')
 })
 
-test('doctor makes the same checks for the read-only role, and finds only that it cannot write', async () => {
+test('doctor finds only that the read-only role cannot write, and leaves out only the check of the secret', async () => {
   const report = async (role: string, words: string) => JSON.parse((await printed(role, `doctor --json${words}`)).out)
   // The server of this test does not wait for the disk.
   const accept = ' --accept fsync full-page-writes synchronous-commit'
   const [app, read] = [await report('app', accept), await report('read', `${accept} rights`)]
   expect([app.ok, read.ok]).toEqual([true, true])
   expect(app.passed).toContain('rights')
-  expect(read.passed).toEqual(app.passed.filter((check: string) => check !== 'rights'))
-  expect(read.unchecked).toEqual(app.unchecked)
+  expect(read.passed).toEqual(app.passed.filter((check: string) => !['rights', 'references'].includes(check)))
+  expect(read.unchecked.slice(1)).toEqual(app.unchecked)
 })
 
 test('tables and columns of a later migration are open to the application, and closed to the read-only role', async () => {

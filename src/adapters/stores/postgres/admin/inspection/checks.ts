@@ -7,6 +7,7 @@
 import type { Check, Finding } from '../../../../../contracts/store/admin/doctor-checks.ts'
 import { findingOf, refusalOf } from '../../../../../contracts/store/rules/doctor-findings.ts'
 import { isOnceError } from '../../../../../shared/errors.ts'
+import { sqlState } from '../../connection/classify.ts'
 import { Connections } from '../../connection/connection-limiter.ts'
 import { isEmbedded } from '../../connection/database-address.ts'
 import type { PgClient, PgPool, PgStatement } from '../../connection/driver-types.ts'
@@ -14,6 +15,7 @@ import { otherEnvironment, readOnly } from '../../connection/errors.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'
 import type { PostgresSettings } from '../../connection/store-settings.ts'
 import { owned } from '../../connection/type-parsers.ts'
+import { PostgresReferences } from '../../operation/url-reference-secret.ts'
 import { lackingIndexes } from '../../schema/concurrent-indexes.ts'
 import { checkSchema, shippedFunctions, shippedMigrations, withClient } from '../../schema/schema.ts'
 import { statements as moveStatements } from '../move/move.sql.ts'
@@ -30,7 +32,8 @@ export function postgresChecks(
   settings: PostgresSettings,
   environment: string | undefined,
 ): readonly Check[] {
-  const runner = new StatementRunner(new Connections<PgClient>(pool, CONNECTIONS), settings)
+  const connections = new Connections<PgClient>(pool, CONNECTIONS)
+  const runner = new StatementRunner(connections, settings)
   const ask = async (statement: PgStatement) => (await runner.ask(statement, 'checking the database')).rows
   const [sql, moves] = [statements(settings.schema), moveStatements(settings.schema)]
   const schemaName = settings.schema.replaceAll('"', '')
@@ -47,6 +50,15 @@ export function postgresChecks(
     const [look] = await ask(moves.look({ tables: '%', renews: false }))
     return look?.['behind'] === true ? [FOUND.sequenceBehind] : []
   }
+  const references: Check['run'] = () =>
+    new PostgresReferences(connections, settings).secret().then(
+      () => [],
+      (error: unknown) => {
+        if (!isOnceError(error, 'SCHEMA_MISSING')) throw error
+        if (sqlState(error.cause) === '42501') return { unchecked: 'The role may not read their table.' }
+        return [findingOf('reference-secret', 'Guarded routes answer 500.', error)]
+      },
+    )
   const ownEnvironment: Check['run'] = async () => {
     const stored = (await ask(moves.environment()))[0]?.['environment']
     if (typeof stored !== 'string' || stored === environment) return []
@@ -85,6 +97,7 @@ export function postgresChecks(
       run: async () =>
         indexesOf(await lackingIndexes((statement) => runner.ask(statement, 'checking the database'), schemaName)),
     },
+    { name: 'references', needs: 'schema', run: references },
     { name: 'environment', needs: 'schema', run: ownEnvironment },
     {
       name: 'cluster',
