@@ -91,7 +91,7 @@ describe.each([
     const once = open()
     const broker = memoryBroker()
     broker.queue('payments', { topics: ['paid'] })
-    const mail = (once as LiveOnce<unknown>).define('mail', { key: (to: string) => to, handler: () => null })
+    const mail = once.define('mail', { key: (to: string) => to, handler: () => null })
     await once.transaction(named('k'), async ({ outbox }) => {
       for (const id of [42, 43])
         await outbox.add({

@@ -10,7 +10,6 @@ const handler = () => {}
 const refund = once.defineRefund('refund', { handler: (_op, { id }) => id.length })
 const ofTenants = once.defineRefund('refund', { perTenant: true, handler: (_op, { tenant }) => tenant.length })
 const partial = once.define('partial', { key: ({ id }: { id: string; cents: number }) => id, handler })
-const plain = once.define('plain', { handler })
 const keyed = { request: 1, delivery: 'keyed', undo: refund } as const
 
 export const undoDemandsAnId: unknown = [

@@ -45,7 +45,7 @@ async function oldConsumer(store: object, name: string, source: Source): Promise
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
   vi.stubEnv('NODE_ENV', 'development')
   try {
-    const once = old.createOnce({ store: store as never, quiet: true, purge: false }) as LiveOnce<unknown>
+    const once = old.createOnce({ store: store as never, quiet: true, purge: false })
     onTestFinished(() => once.close())
     await once.consumer({ name, source, handle() {} }).start()
     vi.advanceTimersByTime(ROW_MS)

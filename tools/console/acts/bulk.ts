@@ -93,7 +93,7 @@ async function accountForAll(
     return versions.has(entryVersionOf(entry))
   }
   const filter = effect === undefined ? { refused: kind, only } : { effect, only }
-  const report = await (admin as LiveAdmin).accountForAll(filter, options)
+  const report = await admin.accountForAll(filter, options)
   const sample = report.sample.map((call) => {
     const { providerKey: id, cause = 'extra', ageMs } = call
     return { id, name: orderText(call), cause, lastError: null, sinceMs: Date.now() - ageMs }

@@ -24,7 +24,7 @@ export function stateReads(): { readonly [One in Name]: Read<One> } {
     search: searchUnquoted,
     causes,
     items: (admin, { filter, after }) => admin.matching(filter, { after, limit: PAGE_ITEMS }),
-    jobs: (admin, filter) => (admin as LiveAdmin).jobs({ ...filter, limit: PAGE_ITEMS }),
+    jobs: (admin, filter) => admin.jobs({ ...filter, limit: PAGE_ITEMS }),
     system: systemRead(),
   }
 }
