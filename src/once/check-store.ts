@@ -14,14 +14,14 @@ export function checkStore<Tx>(store: PartialStore<Tx>): void {
   if (typeof store !== 'object' || store === null || !store.operations) {
     throw new TypeError('createOnce needs a store, for example postgres(pool)')
   }
-  const foreign = foreignParts(store as Given)
+  const foreign = foreignParts(store)
   if (foreign.length > 0) {
     throw new TypeError(
       `createOnce: the store "${store.name}" brings its own ${foreign.join(', ')}, which only the stores of this package can have. ` +
         'Remove that from your own store. To wrap a store of this package, spread it, and put a Proxy around the part that you change',
     )
   }
-  const missing = missingMembers(store as Given)
+  const missing = missingMembers(store)
   if (missing.length > 0) throw new TypeError(`createOnce: the store "${store.name}" lacks ${missing.join(', ')}`)
 }
 
