@@ -6,7 +6,7 @@ import { idempotency } from '../../src/adapters/frameworks/fetch/index.ts'
 import { guardedPool, postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { guardedSql, postgresJs } from '../../src/adapters/stores/postgres-js/index.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
-import { createOnce, type LiveOnce, type LiveWorkContext } from '../../src/index.ts'
+import { createOnce, type LiveWorkContext } from '../../src/index.ts'
 import { DRIVERS } from '../support/postgres-js.ts'
 import { insertOrder, openOrdersDatabase } from '../support/scenes/orders-database.ts'
 
@@ -19,7 +19,7 @@ const { drizzle } = await import(DRIZZLE)
 const db = await openOrdersDatabase()
 afterAll(() => db.close())
 const warned: string[] = []
-const once = db.once({}, {}, { onEvent: ({ code }) => warned.push(code) }) as LiveOnce<Tx>
+const once = db.once({}, {}, { onEvent: ({ code }) => warned.push(code) })
 const mail = once.define('mail', { handler: () => {} })
 
 const ofNext = (digest: string) => Object.assign(new Error(digest.split(';')[0]), { digest })

@@ -1,6 +1,5 @@
 /** A pause drops no tick, and the commands say how to run only the newest. */
 import { expect, test } from 'vitest'
-import type { LiveOnce } from '../../../src/index.ts'
 import { passTick } from '../../../tools/testing/pass-time.ts'
 import { onPostgres } from '../../support/scenes/list.ts'
 
@@ -8,7 +7,7 @@ const ACT = ['--actor', 'ann', '--reason', 'outage']
 
 test('pause, list and resume count the waiting jobs, and their command leaves the newest of each schedule', async (context) => {
   const { cli, pool, ...scene } = await onPostgres(context)
-  const once = scene.once as LiveOnce<unknown>
+  const once = scene.once
   const ran: string[] = []
   const kind = once.define('digest', { handler: (op) => void ran.push(`${op.scope[0]} ${op.key}`) })
   const schedules = ['a', 'b'].map((scope) => once.schedule('daily', { cron: '0 9 * * *', kind, payload: null, scope }))

@@ -1,7 +1,7 @@
 /** The next step that an error or `list` gives fits the mistake. */
 import { expect, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
-import { type LiveOnce, rejected } from '../../../src/index.ts'
+import { rejected } from '../../../src/index.ts'
 import { inMemory, onPostgres } from '../../support/scenes/list.ts'
 
 const ROUTE = { scope: () => 'shop', operation: 'POST /orders' }
@@ -39,7 +39,7 @@ test('list explains why a request stopped, and an act with another id says which
 
 test('list and show tell a person to cancel the second refund job of a payment, not to redrive it', async (context) => {
   const { cli, ...scene } = await onPostgres(context)
-  const once = scene.once as LiveOnce<unknown>
+  const once = scene.once
   const call = (direction: 'in' | 'refund') =>
     ({ request: null, delivery: 'keyed', facts: { direction }, call: () => ({ id: 'ch_1' }) }) as const
   const refundOf = (name: string) => once.defineRefund(name, { handler: (op) => op.effect('send', call('refund')) })

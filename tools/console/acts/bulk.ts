@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { LiveAdmin } from '../../../src/admin/admin-type.ts'
 import type { AccountOptions } from '../../../src/admin/bulk/account-for-all.ts'
 import type { BulkReport } from '../../../src/admin/bulk/bulk.ts'
 import { orderText } from '../../../src/admin/inspection/unaccounted-calls.ts'

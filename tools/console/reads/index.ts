@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { LiveAdmin } from '../../../src/admin/admin-type.ts'
 import { orderText } from '../../../src/admin/inspection/unaccounted-calls.ts'
 import type { Read } from '../handler-types.ts'
 import { attention } from './attention.ts'
