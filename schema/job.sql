@@ -14,9 +14,6 @@ create table :schema.job_event (
   constraint job_event_operation_id_fkey foreign key (operation_id) references :schema.operation(id) on delete cascade
 );
 
--- From 0016_undo.sql
-create trigger provisional_keep before insert on :schema.job_event for each row when (new.event = any (array['resolved'::text, 'redriven'::text])) execute function :schema.provisional_keep();
-
 -- From 0014_latest.sql
 -- The newest job of those that were started for one key with whenExists: latest. It goes with that job.
 create table :schema.job_latest (

@@ -25,10 +25,10 @@ export const cancelMutants: readonly Mutant[] = [
       'a parked job is refunded although its handler still throws',
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/job/queue.functions.sql', {
+  ...inFile('src/domain/act/cancel.ts', {
     'cancel-ends-job-with-steps': [
-      'and not exists (select from :schema.step where operation_id = p_id) then',
-      'then',
+      ' && !job.mayHaveSteps',
+      '',
       SUITE,
       'postgres, pipelined pool I5: a cancelled job with steps is claimed only under its negated version',
     ],

@@ -180,27 +180,31 @@ export const leasedMutants: readonly Mutant[] = [
       on('B27: an uncommitted job is not reported as existing, and exists exactly once after its commit'),
     ],
   }),
-  ...inFile('src/adapters/stores/postgres/job/resolution.sql', {
+  ...inFile('src/adapters/stores/postgres/job/operator.sql', {
     'former-keys-forgotten': [
       'where former_keys @> array[:providerKey::text]',
       'where former_keys @> array[:providerKey::text, null]',
       SUITE,
       on('B86, I11: a second charge with a former key is listed once, and each proof of it returns `unaccounted`'),
     ],
+  }),
+  ...inFile('src/adapters/stores/postgres/job/changes.functions.sql', {
     'proof-ignores-a-changed-effect': [
-      'and :seen::text = row(',
-      "and '' <> row(",
+      "->> 'seen' <> p_seen",
+      "->> 'seen' = ''",
       'test/adapters/stores/postgres/job/resolution.heavy.test.ts',
       'the effect gets its answer',
     ],
+  }),
+  ...inFile('src/adapters/stores/postgres/job/view.functions.sql', {
     'proof-ignores-a-new-owner': [
-      'where :operation::text = case',
-      "where '' <> case",
+      "when p_query ? 'ignoresOwner' then",
+      'when true then',
       'test/adapters/stores/postgres/job/resolution.heavy.test.ts',
       'the operation gets an owner',
     ],
   }),
-  ...inFile('src/contracts/store/rules/effect-resolution.ts', {
+  ...inFile('src/domain/act/proof-verdict.ts', {
     'not-applied-while-an-owner-calls': [
       "verdict: 'busy'",
       "verdict: 'store'",
@@ -363,7 +367,7 @@ export const leasedMutants: readonly Mutant[] = [
       'SC54: a job whose statement crashes the server is poison after 10 deliveries, and not before',
     ],
   }),
-  ...inFile('src/contracts/store/rules/effect-resolution.ts', {
+  ...inFile('src/domain/act/proof-verdict.ts', {
     'late-answer-beside-a-later-call': [
       'answeredAttempt !== attempt',
       'answeredAttempt === attempt',
@@ -376,17 +380,19 @@ export const leasedMutants: readonly Mutant[] = [
       'test/domain/effect/custom-key.test.ts',
       'only the webhook of the first charge lists a call',
     ],
-    'further-charge-after-account': [
-      ' || hasNewId',
-      '',
-      'test/domain/effect/provider-failures.test.ts',
-      'is listed again by a further charge',
-    ],
     'late-answer-in-a-new-life': [
       ' && isSameLife(facts, call)',
       '',
       SUITE,
       on('I11, SC20: the answer to a call says nothing about another request, nor about a later life of its key'),
+    ],
+  }),
+  ...inFile('src/domain/act/proof.ts', {
+    'further-charge-after-account': [
+      ' || hasNewId',
+      '',
+      'test/domain/effect/provider-failures.test.ts',
+      'is listed again by a further charge',
     ],
   }),
   ...inFile('src/domain/job/owner/claim-and-run.ts', {

@@ -16,7 +16,7 @@ export const providerMutants: readonly Mutant[] = [
       'reconcile finds',
     ],
   }),
-  ...inFile('src/contracts/store/rules/effect-resolution.ts', {
+  ...inFile('src/domain/act/proof-verdict.ts', {
     'late-answer-beside-a-proof': [' && facts.answeredAttempt !== null', '', FAILURES, 'count as one extra charge'],
   }),
 ]

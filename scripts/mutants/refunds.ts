@@ -36,8 +36,8 @@ export const refundMutants: readonly Mutant[] = [
   ...inFile('src/domain/job/wait/deliver.ts', {
     'second-payment-kept': [" && answer !== 'other'", '', TEST, 'work A B work B'],
   }),
-  ...inFile('src/contracts/store/rules/signal-answer.ts', {
-    'time-out-counts-as-unused': ["job.state === 'rejected' || isCancelled(job)", 'true', TEST, 'rejects later'],
+  ...inFile('src/domain/act/signal.ts', {
+    'time-out-counts-as-unused': ["job.state === 'rejected' || isRejecting(job)", 'true', TEST, 'rejects later'],
   }),
   ...inFile('src/domain/job/owner/uncompensated-steps.ts', {
     'refund-start-undoes-a-write': ['spare.delete(start)', 'void start', TEST, 'the start of a refund does not count'],

@@ -4,6 +4,22 @@
  */
 // biome-ignore format: one function to a line
 export const RETIRED: readonly string[] = [
+  'effect_account/3',
+  'effect_list/7',
+  'effect_withhold/6',
   'inbox_claim_due/8',
   'inbox_claim_next/11',
+  'job_cancel/11',
+  'job_end/7',
+  'job_listed_answer/3',
+  'job_outdate/8',
+  'job_payment_answer/4',
+  'job_redrive/3',
+  'job_rerun/6',
+  'job_resolve/11',
+  'job_signal/9',
+  'repair_redrive/3',
+  'repair_resolve/11',
+  'undo_act/5',
+  'undo_operation/2',
 ]

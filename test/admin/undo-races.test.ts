@@ -1,7 +1,10 @@
 /** Undo against every way in which a caller can get an outcome from PostgreSQL. */
+
 import pg from 'pg'
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
+import type { UndoableJobAct } from '../../src/contracts/store/job/job-view.ts'
+import { undoOnJob } from '../../src/domain/act/undo.ts'
 import { createOnce, found, type LiveOnce } from '../../src/index.ts'
 import { migratedDatabase } from '../support/database.ts'
 import { eventually } from '../support/eventually.ts'
@@ -34,6 +37,14 @@ async function begin(): Promise<pg.PoolClient> {
   return client
 }
 
+/** An undo that has written, and has not committed yet. */
+async function undoIn(tx: pg.PoolClient, act: UndoableJobAct, subject: string): Promise<void> {
+  const { jobs } = postgres(pool)
+  expect(await undoOnJob({ change: (query, decide) => jobs.change(query, decide, tx) }, act, subject, ANN)).toBe(
+    'undone',
+  )
+}
+
 const WAITERS = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
 
 /** Commits after `racer` has run into the transaction's lock, or has ended without it. */
@@ -50,7 +61,7 @@ async function commitAgainst<T>(client: pg.PoolClient, racer: Promise<T>): Promi
 test('I1: a caller that reads during an undo does not get the outcome', async () => {
   const { id } = await resolved('undo-first')
   const undo = await begin()
-  await undo.query(`select effectively_once.undo_act('operation.resolve', $1, 3600000, 'ann', 'wrong')`, [id])
+  await undoIn(undo, 'operation.resolve', id)
   expect(await commitAgainst(undo, postgres(pool).operations.lookup(id))).toMatchObject({ state: 'unknown' })
 })
 
@@ -90,24 +101,11 @@ test('I1: a transaction of the caller gets the outcome only after it is final, s
   expect(await once.admin.undo({ resolve: { id } }, ANN)).toBe('outcomeRead')
 })
 
-test('I1: an earlier release sees a provisional outcome as parked, and cannot make it run', async () => {
-  const { id } = await resolved('earlier')
-  const { rows } = await pool.query('select state from effectively_once.operation where id = $1', [id])
-  expect(rows).toEqual([{ state: 'parked' }])
-  for (const act of [
-    `job_resolve($1, $1, 'succeeded', null, 1, '2', 1000, null, null, 'a', 'r')`,
-    `job_redrive($1, 'a', 'r')`,
-  ]) {
-    await expect(pool.query(`select effectively_once.${act}`, [id])).rejects.toThrow('newer release')
-  }
-})
-
 test.each(['whole', 'call'] as const)('I11: a webhook that arrives during an undo is stored (%s)', async (part) => {
   const { id, providerKey, retry, ...order } = await unknownOrder(once, `webhook-${part}`)
   await once.admin.resolve(order[part], found('wrong'), ANN)
   const undo = await begin()
-  const act = part === 'whole' ? ['operation.resolve', id] : ['effect.resolve', `${id}/charge`]
-  await undo.query(`select effectively_once.undo_act($1, $2, 3600000, 'ann', 'wrong')`, act)
+  await (part === 'whole' ? undoIn(undo, 'operation.resolve', id) : undoIn(undo, 'effect.resolve', `${id}/charge`))
   const webhook = () => once.admin.resolve({ providerKey }, found('ch_1'), { actor: 'provider', reason: 'evt_1' })
   if ((await commitAgainst(undo, webhook())) === 'busy') await webhook()
   expect(await retry()).toMatchObject({ value: 'ch_1' })

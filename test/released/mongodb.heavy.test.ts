@@ -4,12 +4,14 @@
  * test/released/stored/mongodb-N.jsonl is never changed after its release. A new collection or format needs the next file, which
  * `STORED_FIXTURES=write npx vitest run --project heavy test/released/mongodb` makes after `NEWEST` is raised.
  */
+
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { BSON, type Db, type Document } from 'mongodb'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { PREFIX } from '../../src/adapters/stores/mongodb/schema/collection-declaration.ts'
 import { COLLECTIONS } from '../../src/adapters/stores/mongodb/store.ts'
-import type { UndoableAct } from '../../src/contracts/store/admin/repair.ts'
+import type { UndoableAct } from '../../src/admin/repair/undo-act.ts'
+import { undoAct } from '../../src/admin/repair/undo-act.ts'
 import { identify } from '../../src/domain/operation/identity.ts'
 import { deliveryOf, OPTIONS } from '../../tools/conformance/store/inbox-setup.ts'
 import { ANN } from '../admin/orders.ts'
@@ -116,7 +118,7 @@ const READERS: Readonly<Record<string, (app: App, samples: readonly Sample[]) =>
       name === 'undo' ? [[act as UndoableAct, String(subject)] as const] : [],
     )
     expect(new Set(acts.map(([act]) => act)).size).toBe(9)
-    for (const [act, subject] of acts) expect(await store.repairs?.undo(act, subject, ANN), act).toBe('undone')
+    for (const [act, subject] of acts) expect(await undoAct(store as never, act, subject, ANN), act).toBe('undone')
     const states = (await once.admin.unfinished()).map(({ key, state }) => `${key}: ${state}`)
     expect(states).toEqual([
       'in steps: processing',

@@ -7,8 +7,9 @@
  * @module
  */
 
-import type { ProofAct } from '../../contracts/store/admin-act.ts'
-import type { EffectProof, ResolveAnswer, StepRecord } from '../../contracts/store/job/job-store.ts'
+import type { StepRecord } from '../../contracts/store/job/job-store.ts'
+import type { EffectProof, ProofAct } from '../../domain/act/proof-verdict.ts'
+import type { ResolveAnswer } from '../../domain/act/resolve.ts'
 import { encodeEvidence, evidenceOf } from '../../domain/effect/repair-evidence.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { flagOf, type VersionedActOptions } from '../actor-and-reason.ts'

@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { JobEvent, JobRecord, JobSummary } from '../../contracts/store/job/job-store.ts'
+import type { JobEvent } from '../../contracts/store/job/job-event.ts'
+import type { JobRecord, JobSummary } from '../../contracts/store/job/job-store.ts'
 import { withCancelFlag } from '../../contracts/store/rules/cancel.ts'
 import { hadOtherId } from '../../domain/effect/restored.ts'
 import { compensatingReason, isCompensating } from '../../domain/job/step/rejection-row.ts'

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { CancelAnswer } from '../../contracts/store/job/cancel.ts'
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
+import type { CancelAnswer } from '../../domain/act/cancel.ts'
 import { cancelAlone } from '../../domain/job/cancel/cancel.ts'
 import { cancelledEnding, hasCaller } from '../../domain/job/cancel/outcome.ts'
 import { storedOutcome } from '../../domain/job/cancelled-outcome.ts'

@@ -4,20 +4,15 @@
  * @module
  */
 
-import {
-  type Box,
-  type Futility,
-  type RedriveAnswer,
-  UNDO_MS,
-  type UndoAnswer,
-  type UndoableAct,
-} from '../../contracts/store/admin/repair.ts'
-import type { CancelAnswer } from '../../contracts/store/job/cancel.ts'
+import { type Box, type Futility, UNDO_MS, type UndoAnswer } from '../../contracts/store/admin/repair.ts'
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
 import { isCancelled } from '../../contracts/store/rules/cancel.ts'
 import { controlName } from '../../contracts/store/rules/job-limits.ts'
+import type { CancelAnswer } from '../../domain/act/cancel.ts'
+import { type RedriveAnswer } from '../../domain/act/redrive.ts'
 import { ACT_FLAGS, CLI } from '../../shared/cli-command.ts'
 import { shellWord } from '../../shared/shell-word.ts'
+import { type UndoableAct } from './undo-act.ts'
 
 const HOURS = `${UNDO_MS / 3_600_000} hours`
 const BUSY = 'A process is working on it. Try again later.'

@@ -7,10 +7,13 @@
  * @module
  */
 
-import { type OperationResolving, UNDO_MS } from '../../contracts/store/admin/repair.ts'
-import type { EffectProof, ResolveAnswer } from '../../contracts/store/job/job-store.ts'
+import { UNDO_MS } from '../../contracts/store/admin/repair.ts'
 import type { NewRecord } from '../../contracts/store/operation/operation-store.ts'
 import { isCancelled } from '../../contracts/store/rules/cancel.ts'
+import { resolveEffect } from '../../domain/act/proof.ts'
+import type { EffectProof } from '../../domain/act/proof-verdict.ts'
+import type { ResolveAnswer } from '../../domain/act/resolve.ts'
+import { type OperationResolving, resolveJob } from '../../domain/act/resolve.ts'
 import type { Reconciled } from '../../domain/effect/options.ts'
 import { isCompensating } from '../../domain/job/step/rejection-row.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
@@ -43,27 +46,19 @@ export async function resolve<Tx>(
   if ('providerKey' in reference || reference.effect !== undefined) {
     if (despiteCalls || final)
       throw new TypeError('once.admin.resolve takes wholeOperation and final only without a call')
-    return await resolveEffect(engine, reference, proof, options)
+    return await resolveOneCall(engine, reference, proof, options)
   }
   const id = idOf(reference)
   const retention = await retentionOf(engine, id, await engine.store.jobs.find(id))
   // An undo needs the record.
   const retentionMs = Math.max(retention.retentionMs, final ? 0 : UNDO_MS)
-  // A store of a user may lack this check.
-  const isTooLate = async () => proof.state === 'done' && (await isBeingCompensated(engine, id))
-  const { answer, lines } = await sendChecked(
-    engine,
-    reference,
-    proof,
-    options,
-    async ({ actor, reason, ifVersion }) =>
-      (await isTooLate())
-        ? 'decided'
-        : await resolveOperation(engine, id, proof, { actor, reason, ifVersion, despiteCalls, final, retentionMs }),
+  const { answer, lines } = await sendChecked(engine, reference, proof, options, ({ actor, reason, ifVersion }) =>
+    resolveOperation(engine, id, proof, { actor, reason, ifVersion, despiteCalls, final, retentionMs }),
   )
   await explain(engine, options, { answer }, async () => {
     if (answer === 'againstEvidence') return lines
-    if (answer === 'decided' && (await isTooLate())) return [cannotSucceed(id)]
+    if (answer === 'decided' && proof.state === 'done' && (await isBeingCompensated(engine, id)))
+      return [cannotSucceed(id)]
     if (answer === 'openCall') return [openCalls(id, await openCallsOf(engine, id))]
     if (answer !== 'resolved') return [REFUSED[answer]]
     return [
@@ -81,7 +76,7 @@ async function isBeingCompensated<Tx>({ store: { jobs } }: Engine<Tx>, id: strin
   return job !== undefined && (isCancelled(job) || isCompensating(await jobs.steps(id)))
 }
 
-async function resolveEffect<Tx>(
+async function resolveOneCall<Tx>(
   engine: Engine<Tx>,
   reference: ResolveReference,
   proof: EffectProof,
@@ -92,7 +87,7 @@ async function resolveEffect<Tx>(
   const { answer, lines } = await sendChecked(engine, reference, proof, act, async (checked) =>
     effect === undefined
       ? 'notFound'
-      : await jobs.resolveEffect(effect, await proofFromOutside(engine, effect, proof), checked),
+      : await resolveEffect(jobs, effect, await proofFromOutside(engine, effect, proof), checked),
   )
   const isWebhook = effect !== undefined && 'providerKey' in effect && !act.checkEvidence && !act.againstEvidence
   if (isWebhook && answer === 'resolved' && proof.state === 'done') await unpark(engine, effect, act)
@@ -114,7 +109,7 @@ async function resolveOperation<Tx>(
   proof: EffectProof,
   { retentionMs, ...options }: OperationResolving & Pick<NewRecord, 'retentionMs'>,
 ): Promise<ResolveAnswer> {
-  const { jobs, repairs } = engine.store
+  const { jobs } = engine.store
   const job = await jobs.find(id)
   if (job === undefined) return (await peek(engine.store, id)) === undefined ? 'notFound' : 'decided'
   const { scope, fingerprint } = job
@@ -128,7 +123,5 @@ async function resolveOperation<Tx>(
           ...(await outcomeFromOutside(engine, job, { ...empty, outcome: proof.result })),
           state: 'succeeded',
         }
-  if (repairs !== undefined) return await repairs.resolveOperation(record, options)
-  const isOpen = !options.despiteCalls && job.leaseLeftMs === null && (await openCallsOf(engine, id)).length > 0
-  return isOpen ? 'openCall' : await jobs.resolveOperation(record, options)
+  return await resolveJob(jobs, record, options)
 }

@@ -5,7 +5,7 @@
  */
 
 import type { InboxPlace, OperationRow, OutboxPlace, Position } from '../../contracts/store/admin/finder.ts'
-import type { StepState } from '../../contracts/store/job/job-store.ts'
+import type { StepState } from '../../contracts/store/job/step-state.ts'
 import { identify, type ScopeInput, scopeParts } from '../../domain/operation/identity.ts'
 import { describe, integerOption, refuseUnknownOptions } from '../../shared/options.ts'
 import { type Period, periodOf } from '../period.ts'

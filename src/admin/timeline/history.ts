@@ -5,7 +5,7 @@
  */
 
 import type { AuditEntry } from '../../contracts/store/admin/inspector.ts'
-import type { JobEvent } from '../../contracts/store/job/job-store.ts'
+import type { JobEvent } from '../../contracts/store/job/job-event.ts'
 import { ATTEMPT_ENDS, placeIn, withPlace } from '../../contracts/store/rules/failure-text.ts'
 import { withWait } from '../../contracts/store/rules/wait-names.ts'
 import { wasGivenBack } from '../../domain/job/owner/detect-takeover.ts'

@@ -14,7 +14,7 @@ import {
 } from '../../contracts/store/job/job-store.ts'
 import { RESTORED_STEP } from '../../contracts/store/job/lost-window.ts'
 import { ROUND_VERSION } from '../../contracts/store/job/signal.ts'
-import { isRefusedResult } from '../../contracts/store/rules/effect-resolution.ts'
+import { isRefusedResult } from '../../contracts/store/rules/call-doubt.ts'
 import { isRunOf, mayBeLaterRun } from '../../contracts/store/rules/job-runs-per-key.ts'
 import { isEndOfWait, withWait } from '../../contracts/store/rules/wait-names.ts'
 import { isSignal } from '../../domain/job/step/signal-value-and-answers.ts'

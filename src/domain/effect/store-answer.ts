@@ -7,8 +7,8 @@
  * @module
  */
 
+import { isRefusedResult } from '../../contracts/store/rules/call-doubt.ts'
 import { providerIdIn } from '../../contracts/store/rules/call-hashes.ts'
-import { isRefusedResult } from '../../contracts/store/rules/effect-resolution.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { certainDeclineOf, type Refusing } from '../payment/declined-result.ts'
 import type { CallState } from './call-state.ts'

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Cancel } from '../../contracts/store/job/cancel.ts'
+import type { Outcome } from '../../contracts/store/job/job-changes.ts'
 import { randomUUID } from '../../shared/crypto.ts'
 import { encodeOutcome, OUTCOME_VERSION } from '../operation/outcome.ts'
 import { Ending } from '../operation/work-result.ts'
@@ -17,12 +17,12 @@ export interface Cancelled {
 export const CANCELLED: Cancelled = { code: 'CANCELLED' }
 
 /** It holds no data of users, so it is not encrypted. */
-export function storedOutcome({ value, response }: Ending, retentionMs: number): Cancel['outcome'] {
+export function storedOutcome({ value, response }: Ending, retentionMs: number): Outcome {
   const encoded = { outcome: encodeOutcome(value), outcomeVersion: OUTCOME_VERSION }
   const kept = { response: response?.bytes, responseRetentionMs: response?.retentionMs }
   return { token: randomUUID(), state: 'rejected', ...encoded, ...kept, retentionMs }
 }
 
-export function outcomeOfCancelledJob(retentionMs: number): Cancel['outcome'] {
+export function outcomeOfCancelledJob(retentionMs: number): Outcome {
   return storedOutcome(new Ending('rejected', CANCELLED), retentionMs)
 }

@@ -9,7 +9,6 @@
  */
 
 import {
-  type EffectCall,
   ENCRYPTED,
   type JobStore,
   type NewStep,
@@ -23,6 +22,9 @@ import type { Store } from '../../contracts/store/store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted, keyMissing } from '../../encryption/text.ts'
 import { OnceError } from '../../shared/errors.ts'
+import type { Proofs } from '../act/proof.ts'
+import { reportCall, resolveCall, resolveEffect } from '../act/proof.ts'
+import { type EffectCall } from '../act/proof-verdict.ts'
 import type { Engine } from '../operation/engine.ts'
 import { type Encryption, encryptedAnswer, encryptedOutcome, encryptedResult, stepPlace } from './encrypted.ts'
 
@@ -37,14 +39,13 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     | 'claim'
     | 'writeStep'
     | 'changeEffect'
-    | 'resolveEffect'
-    | 'resolveCall'
+    | 'effect'
+    | 'change'
     | 'complete'
     | 'release'
     // The published types lack these.
-    | Extract<keyof JobStore<Tx>, 'left' | 'refused' | 'reportCall' | 'endDoubt' | 'families'>
+    | Extract<keyof JobStore<Tx>, 'left' | 'refused' | 'endDoubt' | 'families'>
     | 'history'
-    | 'cancel'
   >
 }
 
@@ -53,6 +54,8 @@ export interface OwnerEngine<Tx> extends Omit<Engine<Tx>, 'store'> {
   readonly store: OwnerStore<Tx>
   /** For the record of a step's transaction. Absent without encryption. */
   readonly encryptStep?: (step: NewStep, id: string) => NewStep
+  /** Absent without encryption. */
+  readonly encryptedProofs?: Proofs
 }
 
 export function ownerEngine<Tx>(engine: Engine<Tx>, encryption: Encryption | undefined): OwnerEngine<Tx> {
@@ -60,23 +63,17 @@ export function ownerEngine<Tx>(engine: Engine<Tx>, encryption: Encryption | und
   const { operations, outbox, jobs } = engine.store
   const encryptStep = (step: NewStep, id: string) => encryptedStep(step, id, encryption.ring)
   const secrets = encryption.secrets ?? engine.secrets
-  return { ...engine, secrets, encryptStep, store: { operations, outbox, jobs: encryptedJobs(jobs, encryption) } }
+  const store = { operations, outbox, jobs: encryptedJobs(jobs, encryption) }
+  return { ...engine, secrets, encryptStep, encryptedProofs: encryptedProofs(jobs, encryption.ring), store }
 }
 
 function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): OwnerStore<Tx>['jobs'] {
-  /** The store compares the hash with the one that is there. */
-  async function asStored(call: EffectCall): Promise<EffectCall> {
-    const { id, name } = call
-    const hash = (await jobs.steps(id)).find((step) => step.name === name)?.effect?.requestHash
-    const isSame = isEncrypted(hash) && decryptText(hash, stepPlace('hash', id, name), ring) === call.requestHash
-    const requestHash = isSame ? hash : call.requestHash
-    return { ...call, requestHash }
-  }
   return {
     left: jobs.left,
     refused: jobs.refused,
     families: jobs.families,
-    cancel: (cancel) => jobs.cancel(cancel),
+    change: (query, decide, tx) => jobs.change(query, decide, tx),
+    effect: (reference) => jobs.effect(reference),
     endDoubt: async (lease, slept) => (await jobs.endDoubt?.(lease, slept)) ?? 'kept',
     history: (id) => jobs.history(id),
     find: (id) => jobs.find(id),
@@ -95,21 +92,34 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     },
     // The transaction is the store's own; its record is encrypted by `encryptStep`.
     openGuarded: (lease, options) => jobs.openGuarded(lease, options),
+    complete: (lease, record) =>
+      jobs.complete(lease, outcome ? { ...record, ...encryptedOutcome(record, record.id, ring) } : record),
+  }
+}
+
+function encryptedProofs<Tx>(jobs: JobStore<Tx>, ring: KeyRing): Proofs {
+  /** A proof is compared with the stored hash. */
+  async function asStored(call: EffectCall): Promise<EffectCall> {
+    const { id, name } = call
+    const hash = (await jobs.steps(id)).find((step) => step.name === name)?.effect?.requestHash
+    const isSame = isEncrypted(hash) && decryptText(hash, stepPlace('hash', id, name), ring) === call.requestHash
+    const requestHash = isSame ? hash : call.requestHash
+    return { ...call, requestHash }
+  }
+  return {
     async resolveEffect(reference, proof, act) {
-      if (proof.state === 'notApplied') return await jobs.resolveEffect(reference, proof, act)
+      if (proof.state === 'notApplied') return await resolveEffect(jobs, reference, proof, act)
       const stored = await jobs.effect(reference)
-      // If the effect does not exist, the store answers `notFound`.
+      // If the effect does not exist, the answer is `notFound`.
       const result =
         stored === undefined
           ? { result: null, resultVersion: NO_RESULT }
           : encryptedAnswer(proof, stored.id, stored.name, ring)
-      return await jobs.resolveEffect(reference, { ...proof, ...result }, act)
+      return await resolveEffect(jobs, reference, { ...proof, ...result }, act)
     },
     resolveCall: async (call, result, act) =>
-      await jobs.resolveCall(await asStored(call), encryptedAnswer(result, call.id, call.name, ring), act),
-    reportCall: async (call, finding, act) => await jobs.reportCall(await asStored(call), finding, act),
-    complete: (lease, record) =>
-      jobs.complete(lease, outcome ? { ...record, ...encryptedOutcome(record, record.id, ring) } : record),
+      await resolveCall(jobs, await asStored(call), encryptedAnswer(result, call.id, call.name, ring), act),
+    reportCall: async (call, finding, act) => await reportCall(jobs, await asStored(call), finding, act),
   }
 }
 

@@ -7,7 +7,7 @@
  */
 
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
-import type { EndAnswer } from '../../contracts/store/job/replace.ts'
+import type { EndAnswer } from '../act/end.ts'
 import { kinds } from '../job/kind.ts'
 import { endSuperseded, type Superseded } from '../job/superseded.ts'
 import type { Engine } from '../operation/engine.ts'

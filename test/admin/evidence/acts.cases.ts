@@ -1,6 +1,9 @@
 /** An act keeps what it finds: the retention, a colleague's newer act, and the calls that took effect. */
+
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
+import { accountForCall } from '../../../src/domain/act/account.ts'
+import { undoOnJob } from '../../../src/domain/act/undo.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { createOnce, found, notApplied } from '../../../src/index.ts'
 import { ACT, type Place, unknownOrder } from './evidence.cases.ts'
@@ -93,7 +96,7 @@ export function actCases(open: () => Place): void {
     const { id, version = '' } = await order.shown()
     expect([await undo(version), await order.resolve(found({ id: order.chargeId }))]).toEqual(['undone', 'resolved'])
     expect(await undo(version)).toBe('changed')
-    expect(await place.store.repairs?.undo('effect.resolve', `${id}/charge`, { ...ACT, seen: { id, version } })).toBe(
+    expect(await undoOnJob(place.store.jobs, 'effect.resolve', `${id}/charge`, { ...ACT, seen: { id, version } })).toBe(
       'busy',
     )
     expect(await order.pay()).toEqual({ id: order.chargeId })
@@ -107,7 +110,7 @@ export function actCases(open: () => Place): void {
     const providerKey = steps[0]?.providerKey ?? ''
     expect(await admin.resolve({ providerKey }, found(1), ACT)).toBe('unaccounted')
     expect(await admin.accountFor({ id }, { ...ACT, ifVersion: version })).toBe('changed')
-    expect(await place.store.jobs.accountFor(providerKey, { ...ACT, seen: { id, version } })).toBe('busy')
+    expect(await accountForCall(place.store.jobs, providerKey, { ...ACT, seen: { id, version } })).toBe('busy')
     const ifVersion = (await admin.show({ id }))?.version
     expect(await admin.accountFor({ providerKey }, { ...ACT, ifVersion })).toBe('accounted')
   })

@@ -1,7 +1,13 @@
 /** A person's proof meets the evidence, a worker and other acts. The cases hold on every store. */
+
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import type { Store } from '../../../src/contracts/store/store.ts'
+import { cancelJob } from '../../../src/domain/act/cancel.ts'
+import { handOverJob } from '../../../src/domain/act/hand-over.ts'
+import { resolveEffect } from '../../../src/domain/act/proof.ts'
+import { redriveJob } from '../../../src/domain/act/redrive.ts'
+import { resolveJob } from '../../../src/domain/act/resolve.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import {
   type CheckedResolveAnswer,
@@ -411,7 +417,7 @@ export function evidenceCases(open: () => Place): void {
     const place = open()
     const order = new Order(place)
     await order.asJob()
-    const [{ jobs, repairs }, { id }, { version }] = [place.store, order, await order.shown()]
+    const [{ jobs }, { id }, { version }] = [place.store, order, await order.shown()]
     const job = (await jobs.find(id)) ?? expect.unreachable()
     const act = { ...ACT, ifVersion: '0'.repeat(12) }
     const outcome = {
@@ -422,11 +428,11 @@ export function evidenceCases(open: () => Place): void {
       retentionMs: 1_000,
     } as const
     expect([
-      await jobs.resolveEffect({ id, name: 'charge' }, { state: 'notApplied' }, act),
-      await repairs?.resolveOperation({ ...job, ...outcome }, { ...act, despiteCalls: true, final: false }),
-      await repairs?.redrive(id, act),
-      await jobs.handOver({ id, token: job.token, kind: 'other', payload: '1' }, act),
-      await jobs.cancel({ id, withRuns: false, outcome, act }),
+      await resolveEffect(jobs, { id, name: 'charge' }, { state: 'notApplied' }, act),
+      await resolveJob(jobs, { ...job, ...outcome }, { ...act, despiteCalls: true, final: false }),
+      await redriveJob(jobs, id, act),
+      await handOverJob(jobs, { id, token: job.token, kind: 'other', payload: '1' }, act),
+      await cancelJob(jobs, { id, withRuns: false, outcome, act }),
     ]).toEqual(Array.from({ length: 5 }, () => 'busy'))
     expect(await order.once.admin.redrive({ id }, act)).toBe('changed')
     expect(await order.once.admin.redrive({ id }, { ...ACT, ifVersion: version })).toBe('redriven')

@@ -1,18 +1,14 @@
 /** Jobs that a route accepts: who reads their results, and the resource that records name. */
 import { randomBytes, randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
-import {
-  type EncryptionKeys,
-  idempotency,
-  operationStatus,
-  type RouteOptions,
-} from '../../../src/adapters/frameworks/fetch/index.ts'
+import { type EncryptionKeys, idempotency, operationStatus } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { EffectRefused } from '../../../src/domain/effect/refused-error.ts'
 import type { LiveOp } from '../../../src/domain/job/step/op.ts'
 import { engineOf } from '../../../src/domain/operation/engine.ts'
 import { identify } from '../../../src/domain/operation/identity.ts'
 import { referenceOfId } from '../../../src/domain/operation/opaque-url-reference.ts'
 import type { AcceptedJob } from '../../../src/http/exchange.ts'
+import { type RouteOptions } from '../../../src/http/options.ts'
 import { References } from '../../../src/http/routes/operation-url-references.ts'
 import { createOnce } from '../../../src/index.ts'
 import { operationText } from '../../../tools/cli/list/operation.ts'

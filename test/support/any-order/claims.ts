@@ -16,16 +16,19 @@ export function recordClaims(store: MemoryStore, history: History): void {
 function recordJobs(store: MemoryStore, history: History): void {
   const table = tableOf(store)
   const jobs = store.jobs as Jobs
-  const { claimDue, settlePrefetched, cancel, resolveCall } = jobs
+  const { claimDue, settlePrefetched, change } = jobs
   const unsettled = new Set<string>()
   const leasedNow = () => table.records.jobs().flatMap(({ id, leaseUntilMs }) => (leaseUntilMs === null ? [] : id))
   /** A late result of a call removes an ended lease, which its owner has not given back. */
   const cleared = new Set<string>()
   Object.assign(jobs, {
-    resolveCall(call, result, act) {
-      const wasLeased = leasedNow().includes(call.id)
-      const answer = resolveCall(call, result, act)
-      if (wasLeased && !leasedNow().includes(call.id)) cleared.add(call.id)
+    change(query, decide, tx) {
+      const { id = '', doing } = query
+      if (doing.startsWith('cancelling') && isPrefetched(table, id))
+        history.reach('a cancel meets a job that is prefetched')
+      const wasLeased = doing.endsWith('an effect') && leasedNow().includes(id)
+      const answer = change(query, decide, tx)
+      if (wasLeased && !leasedNow().includes(id)) cleared.add(id)
       return answer
     },
     async claimDue(kinds, limit, options) {
@@ -54,10 +57,6 @@ function recordJobs(store: MemoryStore, history: History): void {
         history.reach(hasBegun ? 'the claim of a begun job is counted' : 'a job is given back')
       }
       return settlePrefetched(settlements)
-    },
-    cancel(asked, tx) {
-      if (isPrefetched(table, asked.id)) history.reach('a cancel meets a job that is prefetched')
-      return cancel(asked, tx)
     },
   } satisfies Partial<Jobs>)
   const release = jobs.release.bind(jobs)

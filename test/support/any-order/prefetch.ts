@@ -15,8 +15,7 @@ import { recordOf } from '../../../tools/memory/store/records.ts'
 
 type Jobs = Required<JobStore<MemoryTx>>
 
-export const tableOf = (store: Store<MemoryTx>): JobTable =>
-  new JobTable(store.operations as MemoryOperations, () => {})
+export const tableOf = (store: Store<MemoryTx>): JobTable => new JobTable(store.operations as MemoryOperations)
 
 export function isPrefetched(table: JobTable, id: string): boolean {
   const job = table.records.unfinished(id)
@@ -26,7 +25,7 @@ export function isPrefetched(table: JobTable, id: string): boolean {
 export function prefetchJobs(store: Store<MemoryTx>): void {
   const table = tableOf(store)
   const jobs = store.jobs as Jobs
-  const { cancel, replace } = jobs
+  const { replace } = jobs
   const claimDue = jobs.claimDue.bind(jobs)
   const settled = <Answer>(id: string, act: () => Promise<Answer>) =>
     whenSettled<Answer>(async (waits) => (waits && isPrefetched(table, id) ? 'prefetched' : await act()))
@@ -45,7 +44,6 @@ export function prefetchJobs(store: Store<MemoryTx>): void {
       }
       return settlements.map(() => 'settled')
     },
-    cancel: (asked, tx) => settled(asked.id, () => cancel(asked, tx)),
     replace: (job, delayMs) => settled(job.id, () => replace(job, delayMs)),
   } satisfies Partial<Jobs>)
 }

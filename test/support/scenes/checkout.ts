@@ -1,6 +1,7 @@
 /** A route that charges and books, with the job that finishes it. Shared by tests and the process that they kill. */
 import type pg from 'pg'
-import { idempotency, type RouteOptions } from '../../../src/adapters/frameworks/fetch/index.ts'
+import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
+import { type RouteOptions } from '../../../src/http/options.ts'
 import type { LiveOnce, LiveOp } from '../../../src/index.ts'
 import type { Charge } from './charge.ts'
 

@@ -147,8 +147,7 @@ describe('SC60: the published suites find fault with a store', () => {
       }),
     ],
     ['that says a job is stored and forgets it', 'jobs', () => ({ enqueue: async () => 'stored' })],
-    ['that resolves a decided effect', 'jobs', () => ({ resolveEffect: async () => 'resolved' })],
-    ['that redrives without a trace', 'jobs', () => ({ redrive: async () => 'redriven' })],
+    ['that writes no act', 'jobs', () => ({ change: async () => 'busy' })],
     ['that lets progress go back', 'progress', () => ({ advanceIn: async () => 'advanced' })],
   ]
   // Each runs all suites.

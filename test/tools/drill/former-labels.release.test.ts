@@ -2,10 +2,10 @@
 import { expect, inject, test } from 'vitest'
 import * as marks from '../../../src/adapters/stores/postgres/inbox/marks.sql.ts'
 import * as waiting from '../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
+import * as changes from '../../../src/adapters/stores/postgres/job/changes.sql.ts'
 import * as claims from '../../../src/adapters/stores/postgres/job/claims.sql.ts'
 import * as leases from '../../../src/adapters/stores/postgres/job/leases.sql.ts'
 import * as queue from '../../../src/adapters/stores/postgres/job/queue.sql.ts'
-import * as resolution from '../../../src/adapters/stores/postgres/job/resolution.sql.ts'
 import * as steps from '../../../src/adapters/stores/postgres/job/steps.sql.ts'
 import * as progress from '../../../src/adapters/stores/postgres/job/stream-and-schedule-progress.sql.ts'
 import * as operation from '../../../src/adapters/stores/postgres/operation/operation.sql.ts'
@@ -38,14 +38,15 @@ test.each<[string, (values: never) => { readonly text: string }]>([
   ['select shop.step_seal', steps.statements(SCHEMA).sealStep],
   ['select r.standby, s.name, s.position,', steps.statements(SCHEMA).steps],
   ['select shop.enqueue', queue.statements(SCHEMA).enqueueIn],
-  ['select shop.effect_resolve', resolution.statements(SCHEMA).effectResolve],
+  ['select shop.effect_resolve', changes.statements(SCHEMA).change],
   ['select o.id, o.scope, o.state,', leases.statements(SCHEMA).find],
   ['select s.standby, s.now_ms, p.number::text', progress.statements(SCHEMA).progressRead],
   ['select case when pg_catalog.pg_current_xact_id_if_assigned()', transaction.statements(SCHEMA).seal],
   ['update shop.operation', claims.statements(SCHEMA).claimDue],
   ['select shop.job_keep_digests', queue.statements(SCHEMA).replace],
   ['select shop.job_keep_digests', queue.statements(SCHEMA).latest],
-  ['select shop.job_end', queue.statements(SCHEMA).end],
+  ['select shop.job_end', changes.statements(SCHEMA).change],
+  ['select job.signal', changes.statements(SCHEMA).change],
   ['update shop.inbox_waiting', waiting.statements(SCHEMA).claimDue],
   ['select from shop.inbox_waiting', marks.statements(SCHEMA).openUnmarked],
 ])('%j still names its statement', (label, make) => {

@@ -15,6 +15,7 @@ import {
 } from '../../../src/contracts/store/admin/eraser.ts'
 import type { Act } from '../../../src/contracts/store/admin-act.ts'
 import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
+import { resolveEffect } from '../../../src/domain/act/proof.ts'
 import { skip } from '../skip.ts'
 import type { StoreHarness } from './harness.ts'
 import { ACT, type JobBench, jobOf, messageOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
@@ -82,7 +83,7 @@ const cases: readonly StoreCase[] = [
         const kept = [step?.state, step?.result, step?.effect?.request, step?.effect?.requestHash]
         assert.deepEqual(kept, ['done', null, 'null', ''])
         assert.equal((await bench.jobs.claim(jobOf({ id, scope: ACME }), 1_000)).kind, 'exists')
-        assert.equal(await bench.jobs.resolveEffect({ providerKey }, PAID, ACT), 'decided')
+        assert.equal(await resolveEffect(bench.jobs, { providerKey }, PAID, ACT), 'decided')
         assert.deepEqual(await eraseAll(eraser, ACME, ACT), { erased: 0, left: [] })
         const audited = (await bench.opened.audited()).filter(({ act }) => act === 'operation.erase')
         assert.deepEqual(audited, [{ act: 'operation.erase', subject: ACME, ...ACT }])

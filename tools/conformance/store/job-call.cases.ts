@@ -5,12 +5,9 @@
  */
 
 import assert from 'node:assert/strict'
-import {
-  type EffectCall,
-  type EffectIntent,
-  type Lease,
-  LOOKS_PROVEN,
-} from '../../../src/contracts/store/job/job-store.ts'
+import { type EffectIntent, type Lease, LOOKS_PROVEN } from '../../../src/contracts/store/job/job-store.ts'
+import { resolveCall } from '../../../src/domain/act/proof.ts'
+import { type EffectCall } from '../../../src/domain/act/proof-verdict.ts'
 import { DAY_MS } from '../../../src/shared/time-units.ts'
 import { ACT, again, effectOf, type JobBench, jobOf, recordOf, releaseOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
@@ -48,11 +45,11 @@ export const jobCallCases: readonly StoreCase[] = [
         const next = await bench.successor(lease.id)
         assert.equal(await jobs.changeEffect(next, 'charge', { to: 'unknown' }), 'stored')
         assert.equal(await jobs.release(next, releaseOf({ state: 'unknown', dueInMs: null })), 'stored')
-        assert.equal(await jobs.resolveCall(call, PAID, ACT), 'resolved')
+        assert.equal(await resolveCall(jobs, call, PAID, ACT), 'resolved')
         const { state, result } = await step(lease.id, 'charge')
         assert.deepEqual([state, result], ['done', PAID.result])
         assert.equal((await find(lease.id)).state, 'processing')
-        assert.equal(await jobs.resolveCall(call, { ...PAID, result: '"again"' }, ACT), 'decided')
+        assert.equal(await resolveCall(jobs, call, { ...PAID, result: '"again"' }, ACT), 'decided')
         assert.equal((await step(lease.id, 'charge')).result, PAID.result)
         assert.deepEqual(
           (await opened.audited()).map(({ act }) => act),
@@ -68,7 +65,7 @@ export const jobCallCases: readonly StoreCase[] = [
         const { jobs } = bench
         const { lease, call } = await late(bench, { delivery: 'reconciled' })
         const next = await bench.successor(lease.id)
-        assert.equal(await jobs.resolveCall(call, PAID, ACT), 'resolved')
+        assert.equal(await resolveCall(jobs, call, PAID, ACT), 'resolved')
         assert.equal(await jobs.changeEffect(next, 'charge', ATTEMPT), 'decided')
         assert.deepEqual(await jobs.unaccounted(100), [])
       }),
@@ -82,7 +79,7 @@ export const jobCallCases: readonly StoreCase[] = [
         const { lease, call } = await late(bench, { delivery: 'keyed' })
         const next = await bench.successor(lease.id)
         assert.equal(await jobs.changeEffect(next, 'charge', ATTEMPT), 'stored')
-        assert.equal(await jobs.resolveCall(call, PAID, ACT), 'resolved')
+        assert.equal(await resolveCall(jobs, call, PAID, ACT), 'resolved')
         assert.equal(await jobs.changeEffect(next, 'charge', { to: 'done', ...PAID }), 'decided')
         assert.equal((await step(lease.id, 'charge')).result, PAID.result)
         assert.deepEqual(await jobs.unaccounted(100), [])
@@ -97,15 +94,15 @@ export const jobCallCases: readonly StoreCase[] = [
         const { lease, call } = await late(bench, { delivery: 'reconciled' })
         const next = await bench.successor(lease.id)
         assert.equal(await jobs.changeEffect(next, 'charge', ATTEMPT), 'stored')
-        assert.equal(await jobs.resolveCall(call, PAID, ACT), 'resolved')
-        assert.equal(await jobs.resolveCall(call, PAID, ACT), 'decided')
+        assert.equal(await resolveCall(jobs, call, PAID, ACT), 'resolved')
+        assert.equal(await resolveCall(jobs, call, PAID, ACT), 'decided')
         // The later one did nothing, and its owner was about to call once more.
         assert.equal(await jobs.changeEffect(next, 'charge', ATTEMPT), 'decided')
         assert.deepEqual(await waiting(bench), [[call.providerKey, false]])
         // It did something after all.
         const own = { result: '"paid twice"', resultVersion: 1 } as const
         assert.equal(await jobs.changeEffect(next, 'charge', { to: 'done', ...own, attempt: 2 }), 'decided')
-        assert.equal(await jobs.resolveCall({ ...call, attempt: 2 }, own, ACT), 'unaccounted')
+        assert.equal(await resolveCall(jobs, { ...call, attempt: 2 }, own, ACT), 'unaccounted')
         assert.deepEqual(await waiting(bench), [[call.providerKey, true]])
         assert.equal((await step(lease.id, 'charge')).result, PAID.result)
       }),
@@ -120,7 +117,7 @@ export const jobCallCases: readonly StoreCase[] = [
         const next = await bench.successor(lease.id)
         assert.equal(await jobs.changeEffect(next, 'charge', ATTEMPT), 'stored')
         assert.equal(await jobs.changeEffect(next, 'charge', { to: 'looked', looks: LOOKS_PROVEN }), 'stored')
-        assert.equal(await jobs.resolveCall(call, PAID, ACT), 'resolved')
+        assert.equal(await resolveCall(jobs, call, PAID, ACT), 'resolved')
         assert.deepEqual(await waiting(bench), [])
       }),
   },
@@ -135,10 +132,10 @@ export const jobCallCases: readonly StoreCase[] = [
         assert.equal(await jobs.changeEffect(next, 'charge', ATTEMPT), 'stored')
         const own = { to: 'done', result: '"paid twice"', resultVersion: 1, attempt: 2 } as const
         assert.equal(await jobs.changeEffect(next, 'charge', own), 'stored')
-        assert.equal(await jobs.resolveCall(call, PAID, ACT), 'unaccounted')
+        assert.equal(await resolveCall(jobs, call, PAID, ACT), 'unaccounted')
         assert.equal((await step(lease.id, 'charge')).result, own.result)
         assert.deepEqual(await waiting(bench), [[call.providerKey, true]])
-        assert.equal(await jobs.resolveCall({ ...call, attempt: 2 }, own, ACT), 'decided')
+        assert.equal(await resolveCall(jobs, { ...call, attempt: 2 }, own, ACT), 'decided')
       }),
   },
   {
@@ -151,7 +148,7 @@ export const jobCallCases: readonly StoreCase[] = [
         const next = await bench.successor(lease.id)
         assert.equal(await jobs.changeEffect(next, 'charge', ATTEMPT), 'stored')
         assert.equal(await jobs.changeEffect(next, 'charge', { to: 'done', ...PAID }), 'stored')
-        assert.equal(await jobs.resolveCall(call, PAID, ACT), 'unaccounted')
+        assert.equal(await resolveCall(jobs, call, PAID, ACT), 'unaccounted')
         assert.deepEqual(await waiting(bench), [[call.providerKey, false]])
       }),
   },
@@ -166,7 +163,7 @@ export const jobCallCases: readonly StoreCase[] = [
         assert.equal(await jobs.changeEffect(lease, 'charge', ATTEMPT), 'stored')
         assert.equal((await step(lease.id, 'charge')).effect?.attempts, 2)
         const call = { id: lease.id, name: 'charge', requestHash: REQUEST_HASH, providerKey, attempt: 2, ageMs: 0 }
-        assert.equal(await jobs.resolveCall(call, PAID, ACT), 'resolved')
+        assert.equal(await resolveCall(jobs, call, PAID, ACT), 'resolved')
         assert.deepEqual(await waiting(bench), [])
       }),
   },
@@ -180,7 +177,7 @@ export const jobCallCases: readonly StoreCase[] = [
           if (isTakenOver) await bench.successor(lease.id)
           // By the store's clock, the operation is younger than its call.
           const owner = { token: lease.token, fence: lease.fence, retentionMs: 2 * DAY_MS }
-          assert.equal(await bench.jobs.resolveCall({ ...call, ageMs: DAY_MS, owner }, PAID, ACT), 'resolved')
+          assert.equal(await resolveCall(bench.jobs, { ...call, ageMs: DAY_MS, owner }, PAID, ACT), 'resolved')
         }
       }),
   },
@@ -194,7 +191,7 @@ export const jobCallCases: readonly StoreCase[] = [
         const { lease, call } = await late(bench, { delivery: 'at-most-once' }, job)
         const next = await bench.successor(lease.id)
         const other = { ...call, requestHash: 'ef'.repeat(32) }
-        assert.equal(await jobs.resolveCall(other, PAID, ACT), 'notFound')
+        assert.equal(await resolveCall(jobs, other, PAID, ACT), 'notFound')
         assert.equal(await jobs.complete(next, recordOf(job, next.token)), 'stored')
         await opened.advance(DAY_MS + 1)
         const anew = again(job)
@@ -205,10 +202,10 @@ export const jobCallCases: readonly StoreCase[] = [
         const intent = effectOf('charge', { delivery: 'at-most-once', providerKey, requestHash })
         assert.equal(await jobs.writeStep({ id: job.id, token, fence }, intent), 'stored')
         const owner = { token: lease.token, fence: lease.fence, retentionMs: DAY_MS }
-        assert.equal(await jobs.resolveCall({ ...call, ageMs: DAY_MS }, PAID, ACT), 'notFound')
-        assert.equal(await jobs.resolveCall({ ...call, ageMs: DAY_MS, owner }, PAID, ACT), 'notFound')
+        assert.equal(await resolveCall(jobs, { ...call, ageMs: DAY_MS }, PAID, ACT), 'notFound')
+        assert.equal(await resolveCall(jobs, { ...call, ageMs: DAY_MS, owner }, PAID, ACT), 'notFound')
         assert.equal(
-          await jobs.resolveCall({ ...call, ageMs: DAY_MS, owner: { ...owner, fence: 0n } }, PAID, ACT),
+          await resolveCall(jobs, { ...call, ageMs: DAY_MS, owner: { ...owner, fence: 0n } }, PAID, ACT),
           'notFound',
         )
         assert.equal((await step(job.id, 'charge')).state, 'intended')

@@ -6,6 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
+import { resolveEffect } from '../../../src/domain/act/proof.ts'
 import { fingerprint } from '../../../src/fingerprint/fingerprint.ts'
 import { HOUR_MS } from '../../../src/shared/time-units.ts'
 import {
@@ -382,7 +383,7 @@ export const jobDueCases: readonly StoreCase[] = [
         const gaveUp = releaseOf({ state: 'unknown', dueInMs: null })
         const lease = await claimWithEffect()
         assert.equal(await jobs.changeEffect(lease, 'charge', { to: 'unknown' }), 'stored')
-        assert.equal(await jobs.resolveEffect({ id: lease.id, name: 'charge' }, paid, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { id: lease.id, name: 'charge' }, paid, ACT), 'resolved')
         assert.equal(await jobs.release(lease, gaveUp), 'stored')
         const { state, dueInMs, claims } = await find(lease.id)
         assert.deepEqual({ state, dueInMs, claims }, { state: 'processing', dueInMs: 0, claims: 0 })
@@ -391,7 +392,7 @@ export const jobDueCases: readonly StoreCase[] = [
         assert.equal(await jobs.release(present(next), gaveUp), 'stored')
         assert.deepEqual([(await find(lease.id)).state, await claimDue()], ['unknown', []])
         const closure = await claimWithEffect({}, jobOf({ kind: null, payload: null }))
-        assert.equal(await jobs.resolveEffect({ id: closure.id, name: 'charge' }, paid, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { id: closure.id, name: 'charge' }, paid, ACT), 'resolved')
         assert.equal(await jobs.release(closure, gaveUp), 'stored')
         assert.equal((await find(closure.id)).state, 'processing')
         assert.equal(typeof (await takeOver(closure.id)), 'object')

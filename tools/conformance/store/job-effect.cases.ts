@@ -6,6 +6,7 @@
 
 import assert from 'node:assert/strict'
 import { type EffectChange, LOOKS_REFUTED } from '../../../src/contracts/store/job/job-store.ts'
+import { resolveEffect } from '../../../src/domain/act/proof.ts'
 import { HOUR_MS } from '../../../src/shared/time-units.ts'
 import { ACT, effectOf, jobOf, present, recordOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
@@ -69,7 +70,7 @@ export const jobEffectCases: readonly StoreCase[] = [
         await jobs.writeStep(lease, { ...effectOf('at once'), state: 'done', ...answer })
         await jobs.changeEffect(lease, 'done', { to: 'done', ...answer })
         await jobs.changeEffect(lease, 'refused', { to: 'refused', ...answer })
-        await jobs.resolveEffect({ id: lease.id, name: 'resolved' }, { state: 'done', ...answer }, ACT)
+        await resolveEffect(jobs, { id: lease.id, name: 'resolved' }, { state: 'done', ...answer }, ACT)
         for (const name of ['done', 'refused', 'at once']) assert.equal(await requestOf(name), 'null', name)
         assert.notEqual(await requestOf('resolved'), 'null')
         const response = { response: Buffer.from('an answer'), responseRetentionMs: HOUR_MS }
@@ -154,7 +155,7 @@ export const jobEffectCases: readonly StoreCase[] = [
       withJobs(harness, async ({ jobs, claimWithEffect, step }) => {
         const lease = await claimWithEffect({ providerKey: 'key of the webhook' })
         const proof = { state: 'done', result: '"from the webhook"', resultVersion: 1 } as const
-        assert.equal(await jobs.resolveEffect({ providerKey: 'key of the webhook' }, proof, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { providerKey: 'key of the webhook' }, proof, ACT), 'resolved')
         const own: EffectChange = { to: 'done', result: '"from the call"', resultVersion: 1 }
         const changes: EffectChange[] = [
           own,

@@ -8,11 +8,15 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { type JobRecord, type Lease, LOOKS_PROVEN, NO_RESULT } from '../../../src/contracts/store/job/job-store.ts'
 import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
+import { resolveEffect } from '../../../src/domain/act/proof.ts'
+import { redriveJob } from '../../../src/domain/act/redrive.ts'
+import { resolveJob } from '../../../src/domain/act/resolve.ts'
 import { HOUR_MS } from '../../../src/shared/time-units.ts'
 import {
   ACT,
   CLAIMS_MAX,
   effectOf,
+  FINAL,
   type JobBench,
   jobOf,
   LEASE_MS,
@@ -62,9 +66,9 @@ export const jobOperatorCases: readonly StoreCase[] = [
       withJobs(harness, async (bench) => {
         const { jobs, step, find, claimDue } = bench
         const [named, keyed] = [await unknownJob(bench), await unknownJob(bench, 'key of the provider')]
-        assert.equal(await jobs.resolveEffect({ id: named.id, name: 'charge' }, PAID, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { id: named.id, name: 'charge' }, PAID, ACT), 'resolved')
         const refused = { state: 'refused', result: '{"code":"declined"}', resultVersion: 1 } as const
-        assert.equal(await jobs.resolveEffect({ providerKey: 'key of the provider' }, refused, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { providerKey: 'key of the provider' }, refused, ACT), 'resolved')
         const [one, other] = [await step(named.id, 'charge'), await step(keyed.id, 'charge')]
         assert.deepEqual([one.state, one.result, one.resultVersion], [PAID.state, PAID.result, PAID.resultVersion])
         assert.deepEqual([one.effect?.unknownAgeMs, one.effect?.attempts], [null, 1])
@@ -84,10 +88,10 @@ export const jobOperatorCases: readonly StoreCase[] = [
       withJobs(harness, async (bench) => {
         const { jobs, step } = bench
         const { id } = await unknownJob(bench, 'key of the provider')
-        assert.equal(await jobs.resolveEffect({ id, name: 'charge' }, PAID, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { id, name: 'charge' }, PAID, ACT), 'resolved')
         for (const proof of [{ ...PAID, result: '"other"' }, { ...PAID, state: 'refused' }, NOT_APPLIED] as const) {
-          assert.equal(await jobs.resolveEffect({ providerKey: 'key of the provider' }, proof, ACT), 'decided')
-          assert.equal(await jobs.resolveEffect({ id, name: 'charge' }, proof, ACT), 'decided')
+          assert.equal(await resolveEffect(jobs, { providerKey: 'key of the provider' }, proof, ACT), 'decided')
+          assert.equal(await resolveEffect(jobs, { id, name: 'charge' }, proof, ACT), 'decided')
         }
         const { state, result } = await step(id, 'charge')
         assert.deepEqual([state, result], [PAID.state, PAID.result])
@@ -106,11 +110,11 @@ export const jobOperatorCases: readonly StoreCase[] = [
         const charge = { id: lease.id, name: 'charge' }
         const refused = { state: 'refused', result: null, resultVersion: 1 } as const
         for (const proof of [NOT_APPLIED, refused]) {
-          assert.equal(await jobs.resolveEffect(charge, proof, ACT), 'decided')
+          assert.equal(await resolveEffect(jobs, charge, proof, ACT), 'decided')
         }
-        assert.equal(await jobs.resolveEffect(charge, PAID, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, charge, PAID, ACT), 'resolved')
         assert.equal((await find(lease.id)).dueInMs, 0)
-        assert.equal(await jobs.resolveEffect(charge, { ...PAID, result: '"other"' }, ACT), 'decided')
+        assert.equal(await resolveEffect(jobs, charge, { ...PAID, result: '"other"' }, ACT), 'decided')
         const { state, result } = await step(lease.id, 'charge')
         assert.deepEqual([state, result], [PAID.state, PAID.result])
       }),
@@ -122,7 +126,9 @@ export const jobOperatorCases: readonly StoreCase[] = [
         const { jobs, step } = bench
         const { id } = await unknownJob(bench)
         const proofs = Array.from({ length: 8 }, (_, index) => ({ ...PAID, result: `"${index}"` }))
-        const answers = await Promise.all(proofs.map((proof) => jobs.resolveEffect({ id, name: 'charge' }, proof, ACT)))
+        const answers = await Promise.all(
+          proofs.map((proof) => resolveEffect(jobs, { id, name: 'charge' }, proof, ACT)),
+        )
         assert.equal(answers.filter((answer) => answer === 'resolved').length, 1)
         assert.equal(answers.filter((answer) => answer === 'decided').length, 7)
         assert.equal((await step(id, 'charge')).result, `"${answers.indexOf('resolved')}"`)
@@ -136,7 +142,7 @@ export const jobOperatorCases: readonly StoreCase[] = [
       withJobs(harness, async (bench) => {
         const { jobs, step, claimDue } = bench
         const { id } = await unknownJob(bench, 'key of the provider')
-        assert.equal(await jobs.resolveEffect({ id, name: 'charge' }, NOT_APPLIED, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { id, name: 'charge' }, NOT_APPLIED, ACT), 'resolved')
         const resolved = await step(id, 'charge')
         assert.deepEqual([resolved.state, resolved.effect?.looks], ['intended', LOOKS_PROVEN])
         assert.deepEqual([resolved.effect?.unknownAgeMs, resolved.effect?.providerKey], [null, 'key of the provider'])
@@ -159,10 +165,10 @@ export const jobOperatorCases: readonly StoreCase[] = [
         const { jobs, step, expire, claimWithEffect } = bench
         const lease = await claimWithEffect()
         const charge = { id: lease.id, name: 'charge' }
-        assert.equal(await jobs.resolveEffect(charge, NOT_APPLIED, ACT), 'busy')
+        assert.equal(await resolveEffect(jobs, charge, NOT_APPLIED, ACT), 'busy')
         assert.deepEqual([(await step(lease.id, 'charge')).state, await bench.opened.audited()], ['intended', []])
         await expire()
-        assert.equal(await jobs.resolveEffect(charge, NOT_APPLIED, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, charge, NOT_APPLIED, ACT), 'resolved')
       }),
   },
   {
@@ -172,7 +178,7 @@ export const jobOperatorCases: readonly StoreCase[] = [
       withJobs(harness, async (bench) => {
         const { jobs, expire, claimDue, claimWithEffect, find } = bench
         const { id } = await claimWithEffect({ providerKey: 'key of the provider' })
-        assert.equal(await jobs.resolveEffect({ providerKey: 'key of the provider' }, PAID, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { providerKey: 'key of the provider' }, PAID, ACT), 'resolved')
         // The owner may well be alive: its lease is unchanged.
         assert.notEqual((await find(id)).leaseLeftMs, null)
         assert.deepEqual(await claimDue(), [])
@@ -188,7 +194,7 @@ export const jobOperatorCases: readonly StoreCase[] = [
         const { jobs, claimWithEffect } = bench
         const { id } = await claimWithEffect()
         const none = [{ id, name: 'refund' }, { id: randomUUID(), name: 'charge' }, { providerKey: 'none' }]
-        for (const effect of none) assert.equal(await jobs.resolveEffect(effect, PAID, ACT), 'notFound')
+        for (const effect of none) assert.equal(await resolveEffect(jobs, effect, PAID, ACT), 'notFound')
         await assertAudited(bench, [])
       }),
   },
@@ -202,15 +208,15 @@ export const jobOperatorCases: readonly StoreCase[] = [
         await bench.expire()
         const [unknown, parked] = [await unknownJob(bench), await parkedJob(bench)]
         const record = recordOf(jobOf({ id: unknown.id }), randomUUID(), { outcome: '"by hand"' })
-        assert.equal(await jobs.resolveOperation(record, ACT), 'resolved')
+        assert.equal(await resolveJob(jobs, record, FINAL), 'resolved')
         const other = recordOf(jobOf({ id: parked.id }), randomUUID(), { state: 'rejected', outcome: '"no"' })
-        assert.equal(await jobs.resolveOperation(other, ACT), 'resolved')
+        assert.equal(await resolveJob(jobs, other, FINAL), 'resolved')
         const found = await opened.store.operations.lookup(unknown.id)
         assert(found !== undefined && isFinished(found))
         assert.deepEqual([found.state, found.token, found.outcome], ['succeeded', record.token, '"by hand"'])
         assert.equal((await opened.store.operations.lookup(parked.id))?.state, 'rejected')
         const third = recordOf(jobOf({ id: silent.id }), randomUUID())
-        assert.equal(await jobs.resolveOperation(third, ACT), 'resolved')
+        assert.equal(await resolveJob(jobs, third, FINAL), 'resolved')
         assert.equal(await jobs.complete(silent, recordOf(jobOf({ id: silent.id }), silent.token)), 'fenced')
         assert.equal((await opened.store.operations.lookup(silent.id))?.token, third.token)
         assert.deepEqual([await jobs.find(unknown.id), await jobs.find(parked.id)], [undefined, undefined])
@@ -220,8 +226,8 @@ export const jobOperatorCases: readonly StoreCase[] = [
           ['operation.resolve', silent.id],
         ])
         assert.equal((await bench.happened(unknown.id)).at(-1), 'resolved')
-        assert.equal(await jobs.resolveOperation({ ...record, token: randomUUID() }, ACT), 'decided')
-        assert.equal(await jobs.redrive(unknown.id, ACT), 'notFound')
+        assert.equal(await resolveJob(jobs, { ...record, token: randomUUID() }, FINAL), 'decided')
+        assert.equal(await redriveJob(jobs, unknown.id, ACT), 'notFound')
       }),
   },
   {
@@ -231,7 +237,7 @@ export const jobOperatorCases: readonly StoreCase[] = [
         const { jobs, opened } = bench
         const { id } = await unknownJob(bench)
         const parts = { state: 'rejected', notApplied: true, outcome: null } as const
-        assert.equal(await jobs.resolveOperation(recordOf(jobOf({ id }), randomUUID(), parts), ACT), 'resolved')
+        assert.equal(await resolveJob(jobs, recordOf(jobOf({ id }), randomUUID(), parts), FINAL), 'resolved')
         const found = await opened.store.operations.lookup(id)
         assert(found !== undefined && isFinished(found))
         assert.deepEqual([found.state, found.notApplied, found.outcome], ['rejected', true, null])
@@ -245,13 +251,13 @@ export const jobOperatorCases: readonly StoreCase[] = [
         const { jobs, claim, find } = bench
         const lease = await claim()
         const record = recordOf(jobOf({ id: lease.id }), randomUUID())
-        assert.equal(await jobs.resolveOperation(record, ACT), 'busy')
-        assert.equal(await jobs.redrive(lease.id, ACT), 'busy')
+        assert.equal(await resolveJob(jobs, record, FINAL), 'busy')
+        assert.equal(await redriveJob(jobs, lease.id, ACT), 'busy')
         assert.equal((await find(lease.id)).state, 'processing')
         assert.deepEqual(await jobs.renew([{ lease, leaseMs: LEASE_MS }]), ['renewed'])
         const none = recordOf(jobOf(), randomUUID())
-        assert.equal(await jobs.resolveOperation(none, ACT), 'notFound')
-        assert.equal(await jobs.redrive(none.id, ACT), 'notFound')
+        assert.equal(await resolveJob(jobs, none, FINAL), 'notFound')
+        assert.equal(await redriveJob(jobs, none.id, ACT), 'notFound')
         await assertAudited(bench, [])
       }),
   },
@@ -273,7 +279,7 @@ export const jobOperatorCases: readonly StoreCase[] = [
             .parked.length,
           1,
         )
-        assert.equal(await jobs.redrive(first.id, ACT), 'redriven')
+        assert.equal(await redriveJob(jobs, first.id, ACT), 'redriven')
         const { state, claims, failures, dueInMs, leaseLeftMs } = await find(first.id)
         assert.deepEqual(
           { state, claims, failures, dueInMs, leaseLeftMs },
@@ -302,14 +308,14 @@ export const jobOperatorCases: readonly StoreCase[] = [
         const { jobs, claimDue, find, takeOver } = bench
         const [unknown, parked] = [await unknownJob(bench), await parkedJob(bench)]
         assert.equal((await find(parked.id)).failures, 1)
-        assert.equal(await jobs.redrive(unknown.id, ACT), 'redriven')
-        assert.equal(await jobs.redrive(parked.id, ACT), 'redriven')
+        assert.equal(await redriveJob(jobs, unknown.id, ACT), 'redriven')
+        assert.equal(await redriveJob(jobs, parked.id, ACT), 'redriven')
         assert.equal((await find(parked.id)).failures, 0)
         assert.equal((await jobs.steps(unknown.id))[0]?.state, 'unknown')
         assert.equal((await claimDue()).length, 2)
         const closure = await bench.claim(jobOf({ kind: null, payload: null }))
         assert.equal(await jobs.release(closure, releaseOf({ state: 'parked', dueInMs: null })), 'stored')
-        assert.equal(await jobs.redrive(closure.id, ACT), 'redriven')
+        assert.equal(await redriveJob(jobs, closure.id, ACT), 'redriven')
         assert.equal((await find(closure.id)).dueInMs, null)
         assert.equal(typeof (await takeOver(closure.id)), 'object')
       }),
@@ -325,7 +331,7 @@ export const jobOperatorCases: readonly StoreCase[] = [
         const silent = await bench.claim()
         await bench.expire()
         for (const id of [waiting.id, silent.id]) {
-          assert.equal(await jobs.redrive(id, ACT), 'redriven')
+          assert.equal(await redriveJob(jobs, id, ACT), 'redriven')
           const { dueInMs, claims } = await find(id)
           assert.deepEqual([dueInMs, claims], [0, 0])
         }
@@ -344,10 +350,10 @@ export const jobOperatorCases: readonly StoreCase[] = [
         const lease = await bench.claimWithEffect()
         assert.equal(await jobs.changeEffect(lease, 'charge', { to: 'unknown' }), 'stored')
         assert.equal(await jobs.release(lease, releaseOf({ state: 'parked', dueInMs: null })), 'stored')
-        assert.equal(await jobs.resolveEffect({ id: lease.id, name: 'charge' }, PAID, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { id: lease.id, name: 'charge' }, PAID, ACT), 'resolved')
         assert.deepEqual([(await find(lease.id)).state, (await step(lease.id, 'charge')).state], ['parked', 'done'])
         assert.deepEqual(await claimDue(), [])
-        assert.equal(await jobs.redrive(lease.id, ACT), 'redriven')
+        assert.equal(await redriveJob(jobs, lease.id, ACT), 'redriven')
         assert.equal((await claimDue()).length, 1)
       }),
   },
@@ -356,7 +362,7 @@ export const jobOperatorCases: readonly StoreCase[] = [
     run: (harness) =>
       withJobs(harness, async (bench) => {
         const { id } = await parkedJob(bench)
-        const answers = await Promise.all(Array.from({ length: 8 }, () => bench.jobs.redrive(id, ACT)))
+        const answers = await Promise.all(Array.from({ length: 8 }, () => redriveJob(bench.jobs, id, ACT)))
         const redriven = answers.filter((answer) => answer === 'redriven').length
         assert(redriven >= 1)
         assert.equal((await bench.opened.audited()).length, redriven)
@@ -455,7 +461,7 @@ export const jobOperatorCases: readonly StoreCase[] = [
         assert.deepEqual(await listed(['parked']), [])
         assert.equal((await listed(['processing', 'unknown'])).length, 4)
         const proof = { state: 'done', result: '1', resultVersion: 1 } as const
-        assert.equal(await jobs.resolveEffect({ id: lease.id, name: 'charge' }, proof, ACT), 'resolved')
+        assert.equal(await resolveEffect(jobs, { id: lease.id, name: 'charge' }, proof, ACT), 'resolved')
         // The steps after the charge remain, and no worker runs them.
         assert.deepEqual(await listed(), [[lease.id]])
       }),
@@ -504,7 +510,7 @@ export const jobOperatorCases: readonly StoreCase[] = [
           await jobs.release(third, releaseOf({ state: 'parked', dueInMs: null, reason: 'failures' })),
           'stored',
         )
-        assert.equal(await jobs.redrive(lease.id, ACT), 'redriven')
+        assert.equal(await redriveJob(jobs, lease.id, ACT), 'redriven')
         const events = await jobs.history(lease.id)
         assert.deepEqual(
           events.map(({ event, fence }) => ({ event, fence })),

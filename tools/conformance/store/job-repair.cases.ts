@@ -6,6 +6,9 @@
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
+import { resolveEffect } from '../../../src/domain/act/proof.ts'
+import { resolveJob } from '../../../src/domain/act/resolve.ts'
+import { undoOnJob } from '../../../src/domain/act/undo.ts'
 import { ACT, type JobBench, jobOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'
 import { requiring, type StoreCase } from './suite.ts'
 
@@ -27,17 +30,17 @@ const cases: readonly StoreCase[] = [
     name: 'I1: the outcome of an operator can be undone until a look-up returns it',
     run: (harness) =>
       withJobs(harness, async (bench) => {
-        const { repairs, operations } = bench.opened.store
+        const { jobs, repairs, operations } = bench.opened.store
         assert(repairs !== undefined)
         const { id, record } = await unknownJob(bench)
-        assert.equal(await repairs.resolveOperation(record, { ...WHOLE, despiteCalls: false }), 'openCall')
-        assert.equal(await repairs.resolveOperation(record, WHOLE), 'resolved')
+        assert.equal(await resolveJob(jobs, record, { ...WHOLE, despiteCalls: false }), 'openCall')
+        assert.equal(await resolveJob(jobs, record, WHOLE), 'resolved')
         assert.equal((await repairs.provisional(id))?.state, 'succeeded')
-        assert.equal(await repairs.undo('operation.resolve', id, ACT), 'undone')
+        assert.equal(await undoOnJob(jobs, 'operation.resolve', id, ACT), 'undone')
         assert.equal((await operations.lookup(id))?.state, 'unknown')
-        await repairs.resolveOperation(record, WHOLE)
+        await resolveJob(jobs, record, WHOLE)
         assert.equal((await operations.lookup(id))?.state, 'succeeded')
-        assert.equal(await repairs.undo('operation.resolve', id, ACT), 'outcomeRead')
+        assert.equal(await undoOnJob(jobs, 'operation.resolve', id, ACT), 'outcomeRead')
       }),
   },
   {
@@ -54,11 +57,11 @@ const cases: readonly StoreCase[] = [
         ] as const
         for (const [proof, isEnded] of acts) {
           const { id, call, record } = await unknownJob(bench)
-          if (proof !== undefined) await jobs.resolveEffect(call, proof, ACT)
-          if (isEnded) await repairs.resolveOperation(record, WHOLE)
-          assert.equal(await jobs.resolveEffect(call, PAID, WEBHOOK), 'decided')
-          if (isEnded) assert.equal(await repairs.undo('operation.resolve', id, ACT), 'undone')
-          if (proof !== undefined) assert.equal(await repairs.undo('effect.resolve', `${id}/charge`, ACT), 'undone')
+          if (proof !== undefined) await resolveEffect(jobs, call, proof, ACT)
+          if (isEnded) await resolveJob(jobs, record, WHOLE)
+          assert.equal(await resolveEffect(jobs, call, PAID, WEBHOOK), 'decided')
+          if (isEnded) assert.equal(await undoOnJob(jobs, 'operation.resolve', id, ACT), 'undone')
+          if (proof !== undefined) assert.equal(await undoOnJob(jobs, 'effect.resolve', `${id}/charge`, ACT), 'undone')
           const { state, result } = present((await jobs.steps(id))[0])
           assert.deepEqual([state, result], ['done', PAID.result])
           assert.equal((await bench.claimDue())[0]?.id, id)
@@ -72,12 +75,12 @@ const cases: readonly StoreCase[] = [
         const { repairs, jobs } = bench.opened.store
         assert(repairs !== undefined)
         const { id, call } = await unknownJob(bench)
-        await jobs.resolveEffect(call, WRONG, ACT)
-        await jobs.resolveEffect(call, WRONG, ACT)
-        assert.equal(await repairs.undo('effect.resolve', `${id}/charge`, ACT), 'undone')
-        assert.equal(await jobs.resolveEffect(call, PAID, ACT), 'resolved')
+        await resolveEffect(jobs, call, WRONG, ACT)
+        await resolveEffect(jobs, call, WRONG, ACT)
+        assert.equal(await undoOnJob(jobs, 'effect.resolve', `${id}/charge`, ACT), 'undone')
+        assert.equal(await resolveEffect(jobs, call, PAID, ACT), 'resolved')
         await bench.claimDue()
-        assert.equal(await repairs.undo('effect.resolve', `${id}/charge`, ACT), 'attempted')
+        assert.equal(await undoOnJob(jobs, 'effect.resolve', `${id}/charge`, ACT), 'attempted')
       }),
   },
 ]

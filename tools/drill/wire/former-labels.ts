@@ -11,6 +11,9 @@ import { LEASE_CHECK, labelOfParts, ownName, statementLabel } from './statement.
 
 const PREFIX = 'effectively-once:'
 
+/** Each act on a job had a statement of its own. */
+const ACTS = ['signal', 'end', 'outdate'].map((name) => `/* ${PREFIX}job.${name} */ select :schema.act()`)
+
 /** The words that gave each statement its earlier labels. */
 const FORMER_TEXTS: ReadonlyMap<string, readonly string[]> = new Map([
   ['operation.gate', ['select :schema.gate()']],
@@ -21,14 +24,13 @@ const FORMER_TEXTS: ReadonlyMap<string, readonly string[]> = new Map([
   ['job.enqueue_in', ['select :schema.enqueue()']],
   ['job.enqueue_new', ['select :schema.enqueue()', 'select nullif()']],
   ['job.enqueue_list', ['select :schema.enqueue()', 'select nullif()']],
-  ['job.effect_resolve', ['select :schema.effect_resolve()', 'select :schema.effect_answer()']],
+  ['job.change', ['effect_resolve', 'effect_answer', 'job_end'].map((name) => `select :schema.${name}()`).concat(ACTS)],
   ['job.find', ['select o.id, o.scope, o.state,']],
   ['job.steps', ['select r.standby, s.name, s.position,']],
   ['job.progress_read', ['select s.standby, s.now_ms, p.number::text']],
   ['job.claim_due', ['update :schema.operation', 'update of']],
   ['job.replace', ['select :schema.job_keep_digests()']],
   ['job.latest', ['select :schema.job_keep_digests()']],
-  ['job.end', ['select :schema.job_end()']],
   ['inbox.claim_due', ['update :schema.inbox_waiting', 'update of']],
   ['inbox.open_unmarked', ['select from :schema.inbox_waiting']],
 ])

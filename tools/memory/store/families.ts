@@ -12,14 +12,18 @@ import type {
   Relative,
   Relatives,
 } from '../../../src/contracts/store/job/family.ts'
+import type { RowWrite } from '../../../src/contracts/store/job/job-changes.ts'
 import { isCancelled } from '../../../src/contracts/store/rules/cancel.ts'
+import type { MemoryJobChanges } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import type { JobRow } from './records.ts'
 
 export class MemoryFamilies implements Families {
   readonly #table: JobTable
+  readonly #changes: MemoryJobChanges
 
-  constructor(table: JobTable) {
+  constructor(table: JobTable, changes: MemoryJobChanges) {
+    this.#changes = changes
     this.#table = table
   }
 
@@ -54,6 +58,14 @@ export class MemoryFamilies implements Families {
       .filter((job) => job.kind === kind && job.version === version && job.dueAtMs !== null)
       .reduce((first, job) => Math.min(first, Number(job.dueAtMs) - headStartMs - 1), parent.dueAtMs)
     this.#table.put({ ...parent, dueAtMs })
+  }
+
+  async changeUnstarted(parent: string, ids: readonly string[], writes: readonly RowWrite[]): Promise<void> {
+    const { records, locked } = this.#table
+    const isUnstarted = ({ family, fence, steps }: JobRow) =>
+      family?.parent === parent && family.parentStartMs !== undefined && fence === 0n && steps.size === 0
+    const children = ids.flatMap((id) => (locked.has(id) ? [] : (records.unfinished(id) ?? []))).filter(isUnstarted)
+    this.#changes.commit({ jobs: children.map(({ id }) => ({ id, writes })) })
   }
 
   async relatives(parent: string, limit: number): Promise<Relatives> {

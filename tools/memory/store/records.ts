@@ -6,7 +6,8 @@
 
 import { ERASED, type StoredOperation } from '../../../src/contracts/store/admin/eraser.ts'
 import type { RefusedRow } from '../../../src/contracts/store/effect/refused-work.ts'
-import type { JobEvent, JobRecord, NewJob } from '../../../src/contracts/store/job/job-store.ts'
+import type { JobEvent } from '../../../src/contracts/store/job/job-event.ts'
+import type { JobRecord, NewJob } from '../../../src/contracts/store/job/job-store.ts'
 import type { RunFacts } from '../../../src/contracts/store/job/runs-per-key.ts'
 import type {
   NewRecord,
@@ -38,6 +39,8 @@ export interface JobRow
   readonly excused?: number | undefined
   readonly waitingSinceMs?: number | null | undefined
   readonly waits?: { readonly end: string; readonly untilMs: number } | undefined
+  /** A proof or a signal has come while this fence was the newest. */
+  readonly alertedFence?: bigint | undefined
   readonly signals?: number | undefined
   readonly lateSignals?: readonly string[] | undefined
   readonly steps: ReadonlyMap<string, StepRow>
@@ -48,7 +51,7 @@ export interface JobRow
   readonly events: readonly JobEvent[]
 }
 
-interface Row {
+export interface Row {
   readonly finished?: Finished | undefined
   readonly job?: JobRow | undefined
 }
@@ -188,9 +191,7 @@ export class MemoryRecords {
   /** Stores an outcome. A leased operation has it in its own row. */
   keep(record: NewRecord): void {
     this.refused.delete(record.id)
-    const now = this.#database.now()
-    const responseExpiresAtMs = now + (record.responseRetentionMs ?? 0)
-    const finished = { ...record, expiresAtMs: now + record.retentionMs, responseExpiresAtMs }
+    const finished = finishedRow(record, this.#database.now())
     this.#rows.set(record.id, { job: this.unfinished(record.id), finished })
   }
 
@@ -289,6 +290,11 @@ export class MemoryRecords {
   }
 }
 
+export function finishedRow(record: NewRecord, nowMs: number): Finished {
+  const responseExpiresAtMs = nowMs + (record.responseRetentionMs ?? 0)
+  return { ...record, expiresAtMs: nowMs + record.retentionMs, responseExpiresAtMs }
+}
+
 /** When the record has to be looked at next. */
 function dueAtMs(record: Finished): number {
   return record.response === undefined ? record.expiresAtMs : Math.min(record.expiresAtMs, record.responseExpiresAtMs)
@@ -317,6 +323,7 @@ export function recordOf(job: JobRow, nowMs: number): JobRecord {
     retentionMs: _retentionMs,
     run: _run,
     waits: _waits,
+    alertedFence: _alertedFence,
     signals: _signals,
     lateSignals: _lateSignals,
     ...told

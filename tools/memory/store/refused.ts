@@ -4,34 +4,23 @@
  * @module
  */
 
-import type { Act, VersionedAct } from '../../../src/contracts/store/admin-act.ts'
-import type {
-  RefusedEntry,
-  RefusedListing,
-  RefusedWork,
-  RerunAnswer,
-} from '../../../src/contracts/store/effect/refused-work.ts'
+import type { RefusedEntry, RefusedListing, RefusedWork } from '../../../src/contracts/store/effect/refused-work.ts'
 import type { EffectIntent, FencedAnswer, Lease } from '../../../src/contracts/store/job/job-store.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
 import { isRunOf } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
 import { reopenedStepRow } from '../../../src/contracts/store/rules/step-row-transitions.ts'
-import { randomUUID } from '../../../src/shared/crypto.ts'
-import { hasChanged } from './evidence.ts'
 import type { MemoryJobReplacing } from './job-replace.ts'
 import { withStep } from './job-steps.ts'
 import type { JobTable } from './job-table.ts'
 import type { JobRow } from './records.ts'
-import type { Audit } from './unaccounted.ts'
 
 export class MemoryRefused implements RefusedWork<Lease, EffectIntent> {
   readonly #table: JobTable
-  readonly #audit: Audit
   readonly #runs: MemoryJobReplacing
   #count = 0
 
-  constructor(table: JobTable, audit: Audit, runs: MemoryJobReplacing) {
+  constructor(table: JobTable, runs: MemoryJobReplacing) {
     this.#table = table
-    this.#audit = audit
     this.#runs = runs
   }
 
@@ -59,26 +48,6 @@ export class MemoryRefused implements RefusedWork<Lease, EffectIntent> {
     const { refused } = this.#table.records
     const entry = refused.get(id)
     if (entry?.state === 'unread') refused.set(id, { ...entry, state: 'read' })
-  }
-
-  async rerun(id: string, runId: string, act: VersionedAct): Promise<RerunAnswer> {
-    const { records, now, locked } = this.#table
-    const [entry, job] = [records.refused.get(id), records.job(id)]
-    if (entry === undefined || entry.state === 'half-done' || !job?.payload) return 'notFound'
-    if (locked.has(id) || hasChanged(records, id, act)) return 'busy'
-    records.prolong(id, now - entry.sinceMs)
-    records.refused.delete(id)
-    records.put({ ...job, rerun: runId })
-    const run = this.#runs.addRun(this.#runs.seriesOf(id), { ...job, id: runId, token: randomUUID() })
-    this.#table.put(run, 'redriven', act.reason)
-    this.#audit('operation.rerun', id, act)
-    return 'redriven'
-  }
-
-  async close(id: string, act: Act): Promise<'accounted' | 'notFound'> {
-    if (!this.#table.records.refused.delete(id)) return 'notFound'
-    this.#audit('operation.close', id, act)
-    return 'accounted'
   }
 
   async reopen(lease: Lease, name: string, intent: EffectIntent): Promise<FencedAnswer> {

@@ -1,40 +1,15 @@
 /**
- * How each act is undone in memory, and which later events prevent that. Each function is called by its act.
+ * How each act on a message is undone in memory, and which later events prevent that. Each function is called by its act.
  *
  * @module
  */
 
-import type { UndoableAct } from '../../../src/contracts/store/admin/repair.ts'
 import type { NewQuarantine } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import type { PendingRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
 import { sameBytes } from '../../../src/shared/bytes-equal.ts'
-import type { JobTable } from './job-table.ts'
 import type { MemoryLanes } from './lanes.ts'
-import type { JobRow } from './records.ts'
 import { bySeq } from './rows.ts'
-import { type Undoing, undoLogOf } from './undo-log.ts'
-
-export function rememberJob(table: JobTable, act: UndoableAct, subject: string, former: JobRow, actor?: string): void {
-  const { records } = table
-  const wasHeld = table.isHeld(former)
-  const kept = { job: former, actor: wasHeld ? undefined : actor }
-  const undoing: Undoing = () => {
-    const job = records.job(former.id)
-    if (job?.fence !== former.fence || wasHeld) return 'attempted'
-    if (records.isFinal(job.id)) return 'outcomeRead'
-    const events = job.events.slice(former.events.length).map(({ event }) => event)
-    if (events.includes('unaccounted')) return 'callListed'
-    // The first entry is the act's own. Acts are undone newest first, so each `undone` cancels one later act.
-    const later = events.length - 1 - 2 * events.filter((event) => event === 'undone').length
-    if (later > 0 || job.token !== former.token) return 'changed'
-    if (table.locked.has(job.id)) return 'busy'
-    return () => {
-      table.unaccounted.unlistLeft(job)
-      records.reopen(table.put({ ...kept.job, events: job.events }, 'undone', act))
-    }
-  }
-  undoLogOf(table.operations.database).add(act, subject, undoing, kept)
-}
+import { type Undoing } from './undo-log.ts'
 
 type Stopping = PendingRow & { readonly stopsKey: boolean }
 

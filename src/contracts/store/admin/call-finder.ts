@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { StepState } from '../job/job-store.ts'
+import type { StepState } from '../job/step-state.ts'
 import type { Finder } from './finder.ts'
 
 /** `facts` are hashed by their reference, and a `result` by its id. */

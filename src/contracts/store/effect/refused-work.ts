@@ -1,12 +1,10 @@
 /**
  * Refused work: jobs that a provider's refusal has rejected while no caller waited, and refused calls that are sent again.
  *
- * A listed job keeps its payload, and a purge spares it. It leaves the list by a new run of its key, a cancel, or `close`.
+ * A listed job keeps its payload, and a purge spares it. It leaves the list by a new run of its key, a cancel, or a person's act.
  *
  * @module
  */
-
-import type { Act, VersionedAct } from '../admin-act.ts'
 
 /**
  * - `unread`: it can run again.
@@ -39,10 +37,6 @@ export interface RefusedEntry extends RefusedRow {
   readonly payload: string | null
 }
 
-/** `outdated`: its key has a newer run. */
-export type RerunAnswer = 'redriven' | 'outdated' | 'notFound' | 'busy'
-
-/** @internal */
 export interface RefusedWork<Lease, Intent> {
   /** Oldest first. */
   page(limit: number, after?: string): Promise<readonly RefusedRow[]>
@@ -50,13 +44,6 @@ export interface RefusedWork<Lease, Intent> {
   find(id: string, withRuns?: boolean): Promise<RefusedEntry | undefined>
   /** Changes `unread` to `read`. */
   markRead(id: string): Promise<void>
-  /**
-   * Takes the job off the list, and stores its payload as the newest run of its key. The outcome stays, and its retention
-   * begins again. A later cancel of the job reaches that run. Audited. `notFound` also if it is half done or erased.
-   */
-  rerun(id: string, runId: string, act: VersionedAct): Promise<RerunAnswer>
-  /** Audited. */
-  close(id: string, act: Act): Promise<'accounted' | 'notFound' | 'busy'>
   /** Gives a refused call this intent, as one that is proven not applied. A call in another state stays as it is. */
   reopen(lease: Lease, name: string, intent: Intent): Promise<'stored' | 'fenced' | 'unresolved'>
 }

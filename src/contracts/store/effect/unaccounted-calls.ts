@@ -10,8 +10,6 @@
  * @module
  */
 
-import type { PartAct } from '../admin-act.ts'
-
 /**
  * Why a step of a rejected operation waits for a person. Later releases may add causes.
  * - `cancelled`, `replaced`, `resolved`: the operation was ended from outside, and no work compensated the call.
@@ -57,6 +55,4 @@ export interface UnaccountedEffect {
 export interface Unaccounted {
   /** Oldest first, at most `limit`. */
   unaccounted(limit: number): Promise<readonly UnaccountedEffect[]>
-  /** A person has undone or accepted the call with this key. Audited. */
-  accountFor(providerKey: string, act: PartAct): Promise<'accounted' | 'notFound' | 'busy'>
 }

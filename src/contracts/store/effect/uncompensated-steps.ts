@@ -7,7 +7,6 @@
  * @module
  */
 
-import type { PartAct } from '../admin-act.ts'
 import type { LeftCause, UnaccountedEffect } from './unaccounted-calls.ts'
 
 /** `settled`: the step was compensated, or may stay. */
@@ -33,8 +32,6 @@ export type ListedReference = { readonly id: string } | { readonly providerKey: 
 /** @internal */
 export interface LeftSteps<Lease> {
   judge(lease: Lease, verdicts: CompensationVerdicts): Promise<'stored' | 'fenced' | 'unresolved'>
-  /** Sets `mayChange` of the calls that the operation has stored. Audited. */
-  acceptChanged(id: string, act: PartAct): Promise<'accepted' | 'busy'>
   /** As `unaccounted`, for one operation or key. */
   listed(reference: ListedReference): Promise<readonly UnaccountedEffect[]>
   /** Those of these operations that have a left step in the list, also after their retention. */

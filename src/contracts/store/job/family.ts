@@ -7,7 +7,7 @@
  */
 
 import type { OperationRecord } from '../operation/operation-store.ts'
-import type { Cancel } from './cancel.ts'
+import type { RowWrite } from './job-changes.ts'
 
 /** A redrive's run gets that of its job. A replacement changes only `causes`. */
 export interface Family {
@@ -73,7 +73,10 @@ export interface Families {
   members(ids: readonly string[]): Promise<readonly Member[]>
   /** If the parent is due and not locked, it becomes due just before the first job of this queue. */
   moveAhead(parent: string, queue: Queue): Promise<void>
-  /** Cancels those of `ids` that are children of `parent`, and were never claimed. It may leave any of them out. */
-  cancelWaiting?(parent: string, ids: readonly string[], outcome: Cancel['outcome']): Promise<void>
+  /**
+   * Carries out the writes on those of `ids` that are children of `parent`, were never claimed, and have no step. It may leave any of
+   * them out. This ends thousands of children in one statement.
+   */
+  changeUnstarted(parent: string, ids: readonly string[], writes: readonly RowWrite[]): Promise<void>
   relatives(parent: string, limit: number): Promise<Relatives>
 }

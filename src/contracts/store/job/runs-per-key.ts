@@ -4,27 +4,14 @@
  * @module
  */
 
-import type { NewRecord } from '../operation/operation-store.ts'
-import type { EndAnswer } from './replace.ts'
-
 /** Members of a job that only `find` and `claimDue` return. */
 export interface RunFacts {
   /** The job has the id of a key that was started with `latest`. */
   readonly hasRuns?: boolean | undefined
   /** A release has said that the handler has called `op.onRejected`. */
   readonly compensates?: boolean | undefined
-  /** `by` of the `outdate` that has cancelled it. */
+  /** The job whose start has cancelled it (src/domain/act/end.ts). */
   readonly replacedBy?: string | undefined
-}
-
-export interface Outdating {
-  readonly record: NewRecord
-  /** The name of its replacement. */
-  readonly by: string
-  /** A job with a step is cancelled instead, and gets `replacedBy`. A step that is committing counts as stored. */
-  readonly replays: boolean
-  /** If set, a job with another token is kept: it was claimed after it was read. */
-  readonly ifToken?: string | undefined
 }
 
 export interface RunWait {
@@ -35,14 +22,12 @@ export interface RunWait {
 }
 
 /** @internal */
-export interface JobRuns<Tx, Lease> {
+export interface JobRuns<Lease> {
   /**
    * The ids of the key's unfinished runs and of its newest run, oldest first. An outcome that can still be undone counts as
    * unfinished. The cost must not grow with the number of finished runs.
    */
   ofKey(keyId: string): Promise<readonly string[]>
-  /** As `end`, or as `endIn` with the caller's transaction, but a parked job is ended too. */
-  outdate(outdating: Outdating, tx?: Tx): Promise<EndAnswer>
   /**
    * Undoes a claim whose handler has not started: fence, counts and history become what they were. So `latest` can still give a
    * newer payload to a run that has only waited. Does nothing without the live lease.

@@ -7,8 +7,6 @@
  * @module
  */
 
-import type { VersionedAct } from '../admin-act.ts'
-
 /** `resultVersion` of a deadline and of a time-out. It exceeds ENCRYPTED on purpose: release 0.3.0 then gives the job back. */
 export const WAIT_VERSION = 2_003
 /** `resultVersion` of a signal, which still distinguishes it from a time-out after an erasure. */
@@ -36,33 +34,3 @@ export interface StoredEnd {
   readonly result: string | null
   readonly resultVersion: number
 }
-
-export interface Signal extends StoredEnd {
-  readonly id: string
-  readonly kind: string
-  readonly name: string
-  /** Only answers, and takes no lock. */
-  readonly dryRun?: boolean | undefined
-  /** After a time-out the answer is `ended` or `succeeded` as soon as the job's end is decided, and only before that the time-out. */
-  readonly isPayment?: boolean | undefined
-  /** Set if an operator sends it, which is audited. */
-  readonly act?: VersionedAct | undefined
-  /** As in `NewJob`. */
-  readonly savepointToken?: unknown
-}
-
-/**
- * Only `delivered` and `early` have stored the signal. `run`: send it to this newer run of the key. `listed` takes the place of
- * `ended` for a payment, if the job's end has listed one of its calls, whether or not a person has accounted for it since.
- */
-export type Signalled =
-  | 'delivered'
-  | 'early'
-  | 'ended'
-  | 'listed'
-  | 'succeeded'
-  | 'notFound'
-  | 'full'
-  | 'busy'
-  | StoredEnd
-  | { readonly run: string }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Cancel, CancelAnswer } from '../../../contracts/store/job/cancel.ts'
+import type { Cancel, CancelAnswer } from '../../act/cancel.ts'
 import type { Engine } from '../../operation/engine.ts'
 import { admitLateCall, joinedOf, workInTransaction } from '../../transaction/current-work.ts'
 import type { JobReference, Naming } from '../naming.ts'
@@ -13,7 +13,7 @@ import { cancelAlone, cancelCommitted, cancelJoined, cancelOfJob } from './cance
 /** A job always has a worker. */
 type JobAnswer = Exclude<CancelAnswer, 'needsRetry'>
 
-export function cancelJob<Tx>(
+export function cancelByKind<Tx>(
   engine: Engine<Tx>,
   workers: { notify(): void },
   kind: string,

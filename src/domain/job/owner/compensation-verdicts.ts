@@ -6,7 +6,7 @@
 
 import type { CompensationVerdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
 import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
-import { isInDoubt } from '../../../contracts/store/rules/effect-resolution.ts'
+import { isInDoubt } from '../../../contracts/store/rules/call-doubt.ts'
 import { mustNotStay } from '../../../contracts/store/rules/uncompensated-steps.ts'
 import { type EffectPort, writeVerdicts } from '../../effect/step-writes.ts'
 import { reportLeft } from '../../effect/warnings.ts'

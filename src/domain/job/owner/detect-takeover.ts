@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { JobEvent, JobRecord, JobStore, Lease } from '../../../contracts/store/job/job-store.ts'
+import type { JobEvent } from '../../../contracts/store/job/job-event.ts'
+import type { JobRecord, JobStore, Lease } from '../../../contracts/store/job/job-store.ts'
 
 const GIVEN_BACK: ReadonlySet<JobEvent['event']> = new Set(['released', 'failed', 'unknown', 'parked', 'cancelled'])
 

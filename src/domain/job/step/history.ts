@@ -10,7 +10,7 @@
 
 import type { StepRecord, StepType } from '../../../contracts/store/job/job-store.ts'
 import { WAIT_VERSION } from '../../../contracts/store/job/signal.ts'
-import { isInDoubt } from '../../../contracts/store/rules/effect-resolution.ts'
+import { isInDoubt } from '../../../contracts/store/rules/call-doubt.ts'
 import { isEndOfWait } from '../../../contracts/store/rules/wait-names.ts'
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { OnceError } from '../../../shared/errors.ts'

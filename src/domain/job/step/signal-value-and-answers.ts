@@ -5,8 +5,9 @@
  */
 
 import { ENCRYPTED } from '../../../contracts/store/job/job-store.ts'
-import { SIGNAL_VERSION, type Signal, type StoredEnd } from '../../../contracts/store/job/signal.ts'
+import { SIGNAL_VERSION, type StoredEnd } from '../../../contracts/store/job/signal.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
+import { type Signal } from '../../act/signal.ts'
 import { encodeOutcome } from '../../operation/outcome.ts'
 
 /**

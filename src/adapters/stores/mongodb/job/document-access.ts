@@ -61,9 +61,19 @@ export class JobRecords {
     return found === undefined || versionOf(found) !== seen.version
   }
 
-  /** Changes the document in a transaction, and throws the driver's errors. False if the filter does not match. */
-  async updateIn(session: MongoSession, id: string, fields: Document, filter: Document = {}): Promise<boolean> {
-    const update = [{ $set: { ...fields, 'job.revision': randomUUID() } }]
+  /**
+   * Changes the document in a transaction, and throws the driver's errors. False if the filter does not match.
+   *
+   * @param fields - Each of a list sees the ones before it.
+   */
+  async updateIn(
+    session: MongoSession,
+    id: string,
+    fields: Document | Document[],
+    filter: Document = {},
+  ): Promise<boolean> {
+    const revision = randomUUID()
+    const update = [fields].flat().map((stage: Document) => ({ $set: { ...stage, 'job.revision': revision } }))
     const updated = await this.database.collection(JOBS).updateOne({ _id: id, ...filter }, update, { session })
     return updated.matchedCount === 1
   }

@@ -8,7 +8,7 @@
 import type { RefusedState } from '../../../../contracts/store/effect/refused-work.ts'
 import type { UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
 import type { Family } from '../../../../contracts/store/job/family.ts'
-import type { JobEvent } from '../../../../contracts/store/job/job-store.ts'
+import type { JobEvent } from '../../../../contracts/store/job/job-event.ts'
 import type { EffectRow, StepRow } from '../../../../contracts/store/rules/step-row-transitions.ts'
 import { OPERATIONS, type OperationDocument, type UnfinishedDocument } from '../operation/documents.ts'
 import { type CollectionDeclaration, PREFIX, wherePresent } from '../schema/collection-declaration.ts'
@@ -215,9 +215,4 @@ export interface FormerJob extends Pick<JobDocument, 'token' | 'state'> {
   readonly wasHeld: boolean
   /** The actor that resolved the call; null if no later proof can take the place of this one. */
   readonly actor: string | null
-}
-
-/** `former` of `effect.account`: the ids of the calls that were taken off the list. */
-export interface FormerCalls {
-  readonly calls: readonly string[]
 }

@@ -14,7 +14,7 @@ import { literal, NOW } from '../connection/expressions.ts'
 import { type FinishedDocument, OPERATION_FORMAT } from '../operation/documents.ts'
 import type { JobRecords } from './document-access.ts'
 import { HAS_DUE_TIME, JOBS, type JobDocument, type JobFields } from './documents.ts'
-import { finishedWith, happened } from './update-expressions.ts'
+import { fieldsOf } from './update-expressions.ts'
 
 type Read = (JobDocument | FinishedDocument<JobFields>) & { readonly now: Date }
 
@@ -28,8 +28,6 @@ const READING = 'reading the family of a job'
 const IS_EXPIRED = { $lte: ['$expiresAt', NOW] }
 const IS_CANCELLED = { $and: [{ $eq: ['$state', 'rejected'] }, { $lt: ['$job.version', 0] }] }
 const STATE = { $cond: ['$job.refused', 'refused', { $cond: [IS_CANCELLED, 'cancelled', '$state'] }] }
-/** The fields that `finishedWith` leaves as they are. */
-const UNCHANGED = { id: '', scope: '', fingerprint: { value: new Uint8Array(), mode: 'raw', keyId: null } } as const
 
 export function families(records: JobRecords): Required<Families> {
   const { database } = records
@@ -45,12 +43,12 @@ export function families(records: JobRecords): Required<Families> {
       const isBehind = { 'job.dueAt': { $gt: at }, $expr: { $lte: ['$job.dueAt', NOW] } }
       await records.update(doing, id, isBehind, { 'job.dueAt': literal(at) })
     },
-    async cancelWaiting(parent, ids, outcome) {
+    async changeUnstarted(parent, ids, writes) {
       const isChild = { 'job.family.parent': parent, 'job.family.parentStartMs': { $exists: true } }
       const filter = { _id: { $in: ids }, ...isChild, state: 'processing', 'job.fence': 0, 'job.steppedAt': null }
-      const changed = { 'job.version': { $multiply: [{ $abs: '$job.version' }, -1] }, 'job.revision': randomUUID() }
-      const $set = { ...finishedWith({ ...outcome, ...UNCHANGED }), ...changed, ...happened('cancelled') }
-      await database.run('cancelling children', () => database.collection(JOBS).updateMany(filter, [{ $set }]))
+      const revision = randomUUID()
+      const stages = writes.map((write) => ({ $set: { ...fieldsOf(write), 'job.revision': revision } }))
+      await database.run('cancelling children', () => database.collection(JOBS).updateMany(filter, stages))
     },
     async relatives(parent, limit) {
       const [own] = await members(database, [parent])

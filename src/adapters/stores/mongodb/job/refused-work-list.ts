@@ -7,30 +7,23 @@
  * @module
  */
 
-import type { Act, VersionedAct } from '../../../../contracts/store/admin-act.ts'
-import type {
-  RefusedListing,
-  RefusedRow,
-  RefusedWork,
-  RerunAnswer,
-} from '../../../../contracts/store/effect/refused-work.ts'
+import type { RefusedListing, RefusedRow, RefusedWork } from '../../../../contracts/store/effect/refused-work.ts'
+import type { WriteOf } from '../../../../contracts/store/job/job-changes.ts'
 import { isRunOf, runIdsOf } from '../../../../contracts/store/rules/job-runs-per-key.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { fromNow, literal, NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver-types.ts'
 import { takeKey } from '../operation/take-key.ts'
-import { audit } from '../schema/audit-log-documents.ts'
 import type { JobRecords } from './document-access.ts'
 import { type JobFields, LATEST, LATEST_FORMAT, UNACCOUNTED } from './documents.ts'
-import { hasChanged, type ReadOperation } from './rows.ts'
-import { inAct } from './short-transactions.ts'
+import type { ReadLeased } from './rows.ts'
+import { type ReadOperation } from './rows.ts'
 import { happened, jobFields, newJobFields } from './update-expressions.ts'
 
 const SPARED_MS = 1_000 * 365 * 86_400_000
 const LISTING = 'listing refused jobs'
 
-type Leased = ReadOperation & { readonly job: JobFields }
-type Listed = Leased & { readonly job: { readonly refused: NonNullable<JobFields['refused']> } }
+type Listed = ReadLeased & { readonly job: { readonly refused: NonNullable<JobFields['refused']> } }
 
 export function refusedJobs(records: JobRecords): Omit<RefusedWork<never, never>, 'reopen'> {
   const { database } = records
@@ -53,12 +46,6 @@ export function refusedJobs(records: JobRecords): Omit<RefusedWork<never, never>
       const [unread, read] = [{ 'job.refused.state': 'unread' }, { 'job.refused.state': 'read' }]
       await database.transaction('marking a refused job', (session) => records.updateIn(session, id, read, unread))
     },
-    rerun: (id, runId, act) =>
-      inAct(database, 'redriving an operation', (session) => rerun(records, session, id, runId, act)),
-    close: (id, act) =>
-      inAct(database, 'closing a refused job', async (session) =>
-        (await unlistRefused(records, session, await records.read(id, session), act)) ? 'accounted' : 'notFound',
-      ),
   }
 }
 
@@ -66,7 +53,7 @@ export function refusedJobs(records: JobRecords): Omit<RefusedWork<never, never>
 export async function listRefused(
   records: JobRecords,
   session: MongoSession,
-  found: Leased,
+  found: ReadLeased,
   listing: RefusedListing | undefined,
 ): Promise<Document> {
   if (listing === undefined || (await hasNewerRun(records, session, found))) return {}
@@ -78,14 +65,13 @@ export async function listRefused(
   }
 }
 
-/** Returns whether the job was listed. Listed calls still need its payload. */
+/** Listed calls still need the job's payload. */
 export async function unlistRefused(
   records: JobRecords,
   session: MongoSession,
   found: ReadOperation | undefined,
-  act?: Act,
-): Promise<boolean> {
-  if (!isListed(found)) return false
+): Promise<void> {
+  if (!isListed(found)) return
   const { database } = records
   const call = await database.collection(UNACCOUNTED).findOne({ accountedAt: null, operation: found._id }, { session })
   await records.updateIn(session, found._id, {
@@ -93,41 +79,30 @@ export async function unlistRefused(
     'job.refused': '$$REMOVE',
     purgeAt: { $min: ['$expiresAt', '$responseExpiresAt'] },
   })
-  if (act === undefined) return true
-  const entry = { act: 'operation.close', subject: found._id, actor: act.actor, reason: act.reason, detail: '{}' }
-  await audit(database, session, [entry])
-  return true
 }
 
-async function rerun(
+export async function startRun(
   records: JobRecords,
   session: MongoSession,
-  id: string,
-  runId: string,
-  act: VersionedAct,
-): Promise<RerunAnswer> {
+  found: ReadLeased,
+  { runId, keyId, reason }: WriteOf<'startRun'>,
+): Promise<void> {
   const { database } = records
-  const found = await records.read(id, session)
-  if (!isListed(found) || found.job.refused.state === 'half-done' || found.job.payload === null) return 'notFound'
-  if (hasChanged(found, act)) return 'busy'
-  if (await hasNewerRun(records, session, found)) return 'outdated'
   const expiresAt = { $add: [NOW, { $subtract: ['$expiresAt', '$job.refused.at'] }] }
-  await records.updateIn(session, id, { expiresAt, ...jobFields({ rerun: runId }) })
+  await records.updateIn(session, found._id, { expiresAt, ...jobFields({ rerun: runId }) })
   await unlistRefused(records, session, found)
   const run = { ...found.job, id: runId, token: randomUUID(), scope: found.scope, fingerprint: found.fingerprint }
   await takeKey(database, undefined, session, runId, newJobFields(run, 0))
-  await records.updateIn(session, runId, happened('redriven', act.reason))
-  const latest = database.collection(LATEST)
-  const series = (await latest.findOne({ job: id }, { session }))?._id ?? id
-  await latest.updateOne({ _id: series }, { $set: { format: LATEST_FORMAT, job: runId } }, { session, upsert: true })
-  const detail = JSON.stringify({ run: runId })
-  await audit(database, session, [
-    { act: 'operation.rerun', subject: id, actor: act.actor, reason: act.reason, detail },
-  ])
-  return 'redriven'
+  await records.updateIn(session, runId, happened('redriven', reason))
+  const newest = { $set: { format: LATEST_FORMAT, job: runId } }
+  await database.collection(LATEST).updateOne({ _id: keyId }, newest, { session, upsert: true })
 }
 
-async function hasNewerRun(records: JobRecords, session: MongoSession, { _id, scope, job }: Leased): Promise<boolean> {
+export async function hasNewerRun(
+  records: JobRecords,
+  session: MongoSession,
+  { _id, scope, job }: ReadLeased,
+): Promise<boolean> {
   const [$gte, $lte] = runIdsOf(_id)
   const newer = { _id: { $gte, $lte }, scope, 'job.createdAt': { $gt: job.createdAt } }
   return (await records.readAll(newer, [{ $limit: 1 }], { session })).length > 0

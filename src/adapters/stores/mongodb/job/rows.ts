@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { VersionedAct } from '../../../../contracts/store/admin-act.ts'
 import type { JobRecord } from '../../../../contracts/store/job/job-store.ts'
 import type { StepRow } from '../../../../contracts/store/rules/step-row-transitions.ts'
 import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
@@ -20,6 +19,9 @@ export type ReadJob = Read<JobDocument>
 
 /** Any operation with a state, without its outcome. */
 export type ReadOperation = ReadJob | Read<Omit<FinishedDocument<JobFields>, 'outcome' | 'response'>>
+
+/** An operation that was leased, in any state. */
+export type ReadLeased = ReadOperation & { readonly job: JobFields }
 
 export function isUnfinished(found: ReadOperation | undefined): found is ReadJob {
   return UNFINISHED.some((state) => state === found?.state)
@@ -44,11 +46,6 @@ export function awaitedBy({
 
 export function versionOf({ token, state, job }: Pick<ReadOperation, 'token' | 'state' | 'job'>): string {
   return hash('sha256', `${token} ${state} ${job?.revision}`, 'hex').slice(0, 12)
-}
-
-/** Every act writes the operation's document, so a change after this read is a conflict of its transaction. */
-export function hasChanged(found: ReadOperation, act: VersionedAct | undefined): boolean {
-  return act?.ifVersion !== undefined && act.ifVersion !== versionOf(found)
 }
 
 export function jobRecordOf(found: ReadJob): JobRecord {

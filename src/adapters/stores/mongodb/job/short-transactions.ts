@@ -37,12 +37,21 @@ export async function unlessBusy<T>(
   }
 }
 
-/** The same for an operator or a webhook, which waits longer, and whose subject another process may just have stored. */
-export function inAct<T>(database: MongoDatabase, doing: string, work: Work<T>): Promise<T | 'busy'> {
+/**
+ * The same for an operator or a webhook, which waits longer, and whose subject another process may just have stored.
+ *
+ * @param isMissing - Whether the answer rests on a document that was not found.
+ */
+export function inAct<T>(
+  database: MongoDatabase,
+  doing: string,
+  work: Work<T>,
+  isMissing: (answer: T) => boolean = (answer) => answer === 'notFound',
+): Promise<T | 'busy'> {
   const caughtUp: Work<T> = async (session) => {
     const isCurrent = await database.clusterTime.catchUp(session)
     const answer = await work(session)
-    if (!isCurrent && answer === 'notFound') throw mayBeStale(database.db.databaseName)
+    if (!isCurrent && isMissing(answer)) throw mayBeStale(database.db.databaseName)
     return answer
   }
   return unlessBusy(database, doing, caughtUp, ACT_TRIES)

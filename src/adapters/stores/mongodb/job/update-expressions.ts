@@ -4,8 +4,9 @@
  * @module
  */
 
-import type { JobEvent, Lease, NewJob } from '../../../../contracts/store/job/job-store.ts'
-import type { NewRecord } from '../../../../contracts/store/operation/operation-store.ts'
+import type { Outcome, RowWrite } from '../../../../contracts/store/job/job-changes.ts'
+import type { JobEvent } from '../../../../contracts/store/job/job-event.ts'
+import type { Lease, NewJob } from '../../../../contracts/store/job/job-store.ts'
 import { ATTEMPT_ENDS, detailsIn, failureText, summaryIn } from '../../../../contracts/store/rules/failure-text.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
@@ -17,6 +18,8 @@ import { EVENTS_MAX, type JobDocument, type JobFields } from './documents.ts'
 /** Of a document's 16 MiB, this leaves room for a history that grows later. */
 export const JOB_BYTES_MAX: number = 15 * 1024 * 1024
 const DETAIL_CHARS_MAX = 500
+/** The fields that `finishedWith` leaves as they are. */
+const UNCHANGED = { id: '', scope: '', fingerprint: { value: new Uint8Array(), mode: 'raw', keyId: null } } as const
 
 /** A filter: the lease is live, by the database's clock. */
 export function ownedBy({ token, fence }: Lease): Document {
@@ -100,10 +103,34 @@ export function parked(reason: string): Document {
 }
 
 /** Scope and fingerprint stay those of the first claim. */
-export function finishedWith(record: NewRecord): Document {
+export function finishedWith(record: Outcome): Document {
   refuseTooLarge('The outcome', [record.outcome, record.response], JOB_BYTES_MAX)
-  const { scope: _scope, fingerprint: _fingerprint, ...outcome } = finishedFields(record)
+  const { scope: _scope, fingerprint: _fingerprint, ...outcome } = finishedFields({ ...record, ...UNCHANGED })
   return { ...outcome, ...jobFields({ payload: null, reason: null, leaseUntil: null, dueAt: null, committing: [] }) }
+}
+
+export function fieldsOf(write: RowWrite): Document {
+  switch (write.do) {
+    case 'set': {
+      const { token, ...fields } = write.fields
+      refuseTooLarge('The payload of the job', [fields.payload], JOB_BYTES_MAX)
+      return { ...jobFields(fields), ...(token !== undefined && { token: literal(token) }) }
+    }
+    case 'markCancelled':
+      return { 'job.version': { $multiply: ['$job.version', -1] } }
+    case 'makeDue':
+      return { ...dueNow(), ...dueIn(write.delayMs) }
+    case 'alertOwner':
+      return jobFields({ isResolved: true })
+    case 'finish':
+      return { ...finishedWith(write.outcome), ...(write.isProvisional === true && { provisional: true }) }
+    case 'makeFinal':
+      return { provisional: '$$REMOVE' }
+    case 'log':
+      return happened(write.event, write.detail)
+    case 'addLateSignal':
+      return { 'job.lateSignals': { $concatArrays: [{ $ifNull: ['$job.lateSignals', []] }, literal([write.name])] } }
+  }
 }
 
 /** Appends to the history. A pipeline's stage reads the old fence, so a takeover passes the new one. */

@@ -4,7 +4,8 @@
  * @module
  */
 
-import type { UndoableAct } from '../../../../contracts/store/admin/repair.ts'
+import type { UndoableMessageAct } from '../../../../contracts/store/admin/repair.ts'
+import type { UndoableJobAct } from '../../../../contracts/store/job/job-view.ts'
 import { type CollectionDeclaration, PREFIX } from './collection-declaration.ts'
 
 export const UNDO_FORMAT = 1
@@ -16,7 +17,7 @@ export const UNDO_FORMAT = 1
 export interface UndoDocument<Former = unknown> {
   readonly _id: string
   readonly format: number
-  readonly act: UndoableAct
+  readonly act: UndoableJobAct | UndoableMessageAct
   readonly subject: string
   /** The id of the operation, if the act changed one. Erasing the operation deletes the document. */
   readonly operation: string | null
@@ -38,7 +39,7 @@ export const UNDO: CollectionDeclaration<UndoDocument> = {
 }
 
 export function undoDocument<Former>(
-  act: UndoableAct,
+  act: UndoableJobAct | UndoableMessageAct,
   subject: string,
   former: Former,
   at: Date,

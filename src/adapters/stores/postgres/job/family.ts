@@ -7,6 +7,7 @@
 import type { ChildState, Ended, Families, Member } from '../../../../contracts/store/job/family.ts'
 import type { PgClient } from '../connection/driver-types.ts'
 import type { StatementRunner } from '../connection/statement-runner.ts'
+import { writesAsJson } from './changes.ts'
 import { statements } from './family.sql.ts'
 import { withFamily } from './rows.ts'
 
@@ -21,8 +22,8 @@ export function families<C extends PgClient>(runner: StatementRunner<C>, schema:
     async moveAhead(id, queue) {
       await runner.ask(sql.moveAhead({ id, ...queue }), 'moving a parent ahead of its children')
     },
-    async cancelWaiting(parent, ids, outcome) {
-      await runner.ask(sql.cancelWaiting({ ...outcome, parent, ids }), 'cancelling children')
+    async changeUnstarted(parent, ids, writes) {
+      await runner.ask(sql.changeUnstarted({ parent, ids, writes: writesAsJson(writes) }), 'cancelling children')
     },
     async relatives(parent, limit) {
       const { rows } = await runner.ask(sql.relatives({ parent, limit }), READING)

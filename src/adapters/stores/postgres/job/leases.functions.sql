@@ -72,8 +72,8 @@ begin
 end
 $function$;
 
--- Lists the steps that a rejection leaves, and keeps the payload that names their order. Not through effect_list, whose
--- event would forbid an undo. Other stores use src/contracts/store/rules/uncompensated-steps.ts.
+-- Lists the steps that a rejection leaves, and keeps the payload that names their order. It adds no event `unaccounted`, which
+-- would forbid an undo. Other stores use src/contracts/store/rules/uncompensated-steps.ts.
 create or replace function :schema.operation_ended()
   returns trigger
   language plpgsql

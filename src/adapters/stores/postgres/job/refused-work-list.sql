@@ -50,19 +50,6 @@ limit 1;
 -- prepared: no
 update :schema.operation set refused = 'read' where id = :id::uuid and refused = 'unread';
 
--- name: job.refused_series
--- prepared: no
-select coalesce((select series from :schema.job_latest where job = :id::uuid limit 1), :id::uuid) as series;
-
--- name: job.refused_rerun
--- prepared: no
-select :schema.job_rerun(:id::uuid, :runId::uuid, :series::uuid, :keyLock::bigint, :actor::text, :reason::text) as answer
-where (select :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text));
-
--- name: job.refused_close
--- prepared: no
-select case when :schema.job_unlist(:id::uuid, :actor::text, :reason::text) then 'accounted' else 'notFound' end as answer;
-
 -- name: job.refused_reopen
 -- prepared: no
 -- columns: answer

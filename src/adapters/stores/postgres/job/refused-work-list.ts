@@ -4,20 +4,17 @@
  * @module
  */
 
-import type { Act, VersionedAct } from '../../../../contracts/store/admin-act.ts'
 import type {
   RefusedEntry,
   RefusedListing,
   RefusedRow,
   RefusedState,
   RefusedWork,
-  RerunAnswer,
 } from '../../../../contracts/store/effect/refused-work.ts'
 import type { EffectIntent, FencedAnswer, Lease } from '../../../../contracts/store/job/job-store.ts'
 import type { NewRecord } from '../../../../contracts/store/operation/operation-store.ts'
 import { referenceHashOf } from '../../../../contracts/store/rules/call-hashes.ts'
 import { runIdsOf } from '../../../../contracts/store/rules/job-runs-per-key.ts'
-import { SchemaLocks } from '../connection/advisory-locks.ts'
 import type { PgClient, PgStatement } from '../connection/driver-types.ts'
 import { withDataIfAllowed } from '../connection/restricted-role.ts'
 import type { StatementRunner } from '../connection/statement-runner.ts'
@@ -29,12 +26,10 @@ const START = '0 00000000-0000-0000-0000-000000000000'
 export class PostgresRefused implements RefusedWork<Lease, EffectIntent> {
   readonly #runner: StatementRunner<PgClient>
   readonly #sql: Statements
-  readonly #locks: SchemaLocks
 
   constructor(runner: StatementRunner<PgClient>, schema: string) {
     this.#runner = runner
     this.#sql = statements(schema)
-    this.#locks = new SchemaLocks(schema)
   }
 
   complete(lease: Lease, record: NewRecord, { state: refused, reason }: RefusedListing): Promise<FencedAnswer> {
@@ -55,18 +50,6 @@ export class PostgresRefused implements RefusedWork<Lease, EffectIntent> {
 
   async markRead(id: string): Promise<void> {
     await this.#runner.change(this.#sql.refusedRead({ id }), 'marking a refused job')
-  }
-
-  async rerun(id: string, runId: string, { actor, reason, ifVersion }: VersionedAct): Promise<RerunAnswer> {
-    const series = String((await this.#read(this.#sql.refusedSeries({ id })))[0]?.['series'])
-    const values = { id, runId, series, keyLock: this.#locks.keyOf(series), actor, reason }
-    const statement = this.#sql.refusedRerun({ ...values, ifVersion: ifVersion ?? null })
-    return (await this.#runner.act(statement, 'redriving an operation')) as RerunAnswer
-  }
-
-  async close(id: string, { actor, reason }: Act): Promise<'accounted' | 'notFound' | 'busy'> {
-    const answer = await this.#runner.act(this.#sql.refusedClose({ id, actor, reason }), 'closing a refused job')
-    return answer as 'accounted' | 'notFound' | 'busy'
   }
 
   reopen(lease: Lease, name: string, intent: EffectIntent): Promise<FencedAnswer> {

@@ -6,15 +6,14 @@
 
 import type { LeftCause, UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
 import type { Family } from '../../../../contracts/store/job/family.ts'
+import type { JobEvent } from '../../../../contracts/store/job/job-event.ts'
 import type {
   DueJob,
   FoundEffect,
-  JobEvent,
   JobRecord,
   JobSummary,
   StepRecord,
 } from '../../../../contracts/store/job/job-store.ts'
-import type { EffectFacts } from '../../../../contracts/store/rules/effect-resolution.ts'
 import { keyInPayload } from '../../../../contracts/store/rules/job-key-in-payload.ts'
 import { withRunFacts } from '../../../../contracts/store/rules/job-runs-per-key.ts'
 import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
@@ -125,36 +124,13 @@ export function toStep(row: Row): StepRecord {
   }
 }
 
-export interface ReadEffect extends EffectFacts, FoundEffect {
-  /** The facts of the step as one text, which the write compares. */
-  readonly seen: string
-  /** The operation has an outcome that no undo can take back. */
-  readonly isFinal: boolean
-}
-
-export function toEffect(row: Row): ReadEffect {
+export function toEffect(row: Row): FoundEffect {
   return {
     id: String(row['id']),
     name: String(row['name']),
-    operation: row['operation'] as EffectFacts['operation'],
-    operationAgeMs: Number(row['age_ms']),
-    operationToken: String(row['token']),
-    operationFence: BigInt(textOrNull(row['fence']) ?? 0),
-    state: row['state'] as EffectFacts['state'],
-    resultVersion: Number(row['result_version']),
-    delivery: String(row['delivery']),
     requestHash: String(row['request_hash']),
-    providerKey: String(row['provider_key']),
-    formerKeys: (row['former_keys'] ?? []) as string[],
-    unused: row['unused'] === true,
-    looks: Number(row['looks']),
-    attempts: Number(row['attempts']),
-    answeredAttempt: numberOrNull(row['answered_attempt']),
-    idHash: numberOrNull(row['id_hash']),
-    evidence: textOrNull(row['evidence']) ?? undefined,
-    seen: String(row['seen']),
-    isFinal: row['is_final'] === true,
-    isShared: row['is_shared'] === true,
+    ...(row['is_shared'] === true && { isShared: true }),
+    ...(Number(row['attempts']) > 1 && { isRepeated: true }),
   }
 }
 

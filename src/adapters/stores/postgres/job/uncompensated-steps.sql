@@ -20,21 +20,6 @@ with owned as materialized (
 select 'stored' as answer
 from owned;
 
--- name: left.accept_changed
--- prepared: no
-with held as materialized (
-  select id from :schema.operation
-  where id = :id::uuid and (select pg_catalog.set_config('lock_timeout', '2s', true)) is not null
-    and (select :ifVersion::text is null or :schema.require_version(:id::uuid, :ifVersion::text))
-  for no key update
-), accepted as (
-  update :schema.step set may_change = true where operation_id = (select id from held) and delivery is not null
-), audited as (
-  insert into :schema.audit (actor, act, subject, reason)
-  select :actor::text, 'operation.acceptChanged', id::text, :reason::text from held
-)
-select 'accepted' as answer;
-
 -- name: left.listed
 -- prepared: no
 select operation_id, scope, name, provider_key, applied, /* data */ cause,

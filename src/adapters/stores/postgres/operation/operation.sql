@@ -104,7 +104,7 @@ where :schema.sees_operations();
 
 -- name: operation.finalize
 -- prepared: no
--- Makes an operator's provisional outcome final, before a caller gets it (../admin/repair/repair.functions.sql).
+-- Makes an operator's provisional outcome final, before a caller gets it (../job/changes.functions.sql).
 update :schema.operation
 set state = case when not_applied then 'rejected' else 'succeeded' end:: :schema.operation_state, payload = null
 where id = :id::uuid and state = 'parked' and not_applied is not null;

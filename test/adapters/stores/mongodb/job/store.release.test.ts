@@ -4,12 +4,18 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { mongodb } from '../../../../../src/adapters/stores/mongodb/index.ts'
 import { EVENTS_MAX, JOBS, LATEST, STEPS } from '../../../../../src/adapters/stores/mongodb/job/documents.ts'
 import { JOB_BYTES_MAX } from '../../../../../src/adapters/stores/mongodb/job/update-expressions.ts'
+import { endJob } from '../../../../../src/domain/act/end.ts'
+import { resolveEffect } from '../../../../../src/domain/act/proof.ts'
+import { redriveJob } from '../../../../../src/domain/act/redrive.ts'
+import { resolveJob } from '../../../../../src/domain/act/resolve.ts'
 import { DAY_MS } from '../../../../../src/shared/time-units.ts'
 import type { OpenStore } from '../../../../../tools/conformance/store/harness.ts'
 import {
   ACT,
   again,
   effectOf,
+  endOf,
+  FINAL,
   type JobBench,
   jobOf,
   KIND,
@@ -84,7 +90,7 @@ describe.skipIf(sharedMongo === undefined).each([
         await jobs.enqueue(other, 0)
         expect(await bench.takeOver(lease.id)).toBe('busy')
         expect((await bench.claimDue(1)).map(({ id }) => id)).toEqual([other.id])
-        expect(await jobs.resolveOperation(recordOf(jobOf({ id: lease.id }), randomUUID()), ACT)).toBe('busy')
+        expect(await resolveJob(jobs, recordOf(jobOf({ id: lease.id }), randomUUID()), FINAL)).toBe('busy')
         if (end === 'is rolled back') await session.abortTransaction()
         held.release()
         await committing
@@ -116,7 +122,7 @@ describe.skipIf(sharedMongo === undefined).each([
     await jobs.enqueue(free, 0)
     const abandoned = opened.transaction(async (tx) => {
       for (const job of waiting) await jobs.replaceIn(tx, again(job), null)
-      await jobs.endIn(tx, recordOf(jobOf({ id: ending.id }), randomUUID()), 'a newer job')
+      await endJob(jobs, endOf(recordOf(jobOf({ id: ending.id }), randomUUID()), 'a newer job'), tx)
       const renewals = [ending, ...running].map((lease) => ({ lease, leaseMs: DAY_MS }))
       expect(await jobs.renew(renewals)).toEqual(['locked', 'renewed', 'renewed'])
       const polls = [await bench.claimDue(1), await bench.claimDue(1), await bench.claimDue(1)]
@@ -140,8 +146,8 @@ describe.skipIf(sharedMongo === undefined).each([
     await jobs.writeStep(due.lease, effectOf('$set', { request: '$request', providerKey: '$key' }, 1))
     await jobs.release(due.lease, releaseOf({ reason: '$state' }))
     expect((await bench.find(job.id)).reason).toBe('$state')
-    await jobs.resolveEffect({ providerKey: '$key' }, { state: 'done', result: '$result', resultVersion: 1 }, ACT)
-    await jobs.redrive(job.id, { actor: '$actor', reason: '$$ROOT' })
+    await resolveEffect(jobs, { providerKey: '$key' }, { state: 'done', result: '$result', resultVersion: 1 }, ACT)
+    await redriveJob(jobs, job.id, { actor: '$actor', reason: '$$ROOT' })
     const steps = await jobs.steps(job.id)
     expect(steps).toMatchObject([
       { name: '$job.fence' },

@@ -153,7 +153,7 @@ test('the undo of a redrive wakes the row behind it', async () => {
   await key.store('b')
   await inbox.claimDue(key.look())
   expect(await key.asleep()).toBe('b')
-  await pool.query("select effectively_once.undo_act('inbox.redrive', $1, 600000, 'ann', 'wrong id')", [id])
+  await pool.query("select effectively_once.undo_message('inbox.redrive', $1, 600000, 'ann', 'wrong id')", [id])
   expect(await key.drain()).toBe('b')
 })
 

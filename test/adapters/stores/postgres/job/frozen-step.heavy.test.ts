@@ -1,7 +1,11 @@
 /** An owner that stops in the middle of sending its COMMIT, so that the server waits for the rest and keeps its locks. */
+
 import { randomUUID } from 'node:crypto'
 import { expect, test } from 'vitest'
 import type { Lease } from '../../../../../src/contracts/store/job/job-store.ts'
+import { redriveJob } from '../../../../../src/domain/act/redrive.ts'
+import { resolveJob } from '../../../../../src/domain/act/resolve.ts'
+import { FINAL } from '../../../../../tools/conformance/store/job-setup.ts'
 import { tcpProxy } from '../../../../../tools/services/tcp-proxy.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { newJob, newStep, openJobs, recordOf } from '../../../../support/scenes/postgres-jobs.ts'
@@ -36,8 +40,8 @@ test('SC7, SC47, I5, I12: an owner frozen half way through its COMMIT blocks no 
   expect(await others.writeStep(lease, newStep('b'))).toBe('fenced')
   // The same for an operator's act: if it is reported as not done, it does not happen once the lock is free.
   const act = { actor: 'test', reason: 'it hangs' }
-  expect(await others.redrive(job.id, act)).toBe('busy')
-  expect(await others.resolveOperation(recordOf(job), act)).toBe('busy')
+  expect(await redriveJob(others, job.id, act)).toBe('busy')
+  expect(await resolveJob(others, recordOf(job), FINAL)).toBe('busy')
 
   const { rows } = await database.admin.query("select current_setting('server_version_num')::int as version")
   // Before version 17 no limit of the server covers a message that is never finished: it ends with its connection.

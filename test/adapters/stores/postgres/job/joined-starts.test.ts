@@ -97,7 +97,11 @@ test('an add after one that found its job survives a role without rights', async
   expect(await count()).toBe(2)
 })
 
-test.for(['latest', 'signal', 'cancel'] as const)('%s takes one round trip after a statement on tx', async (name) => {
+test.for([
+  ['latest', 1],
+  ['signal', 2],
+  ['cancel', 2],
+] as const)('after a statement on tx, the round trips of %s are %i', async ([name, count]) => {
   const { mail, inWork, trips } = await open()
   const calls = {
     latest: (one: Order) => mail.add(one, { ...LATER, whenExists: 'latest' }),
@@ -111,7 +115,7 @@ test.for(['latest', 'signal', 'cancel'] as const)('%s takes one round trip after
       await tx.query('select 1')
       return await trips(() => calls[name](one))
     }
-    expect(await least(measure)).toBe(1)
+    expect(await least(measure)).toBe(count)
   })
 })
 

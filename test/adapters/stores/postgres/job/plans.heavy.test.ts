@@ -9,11 +9,11 @@ import * as controls from '../../../../../src/adapters/stores/postgres/job/contr
 import { limitValues } from '../../../../../src/adapters/stores/postgres/job/controls.ts'
 import * as effects from '../../../../../src/adapters/stores/postgres/job/effects.sql.ts'
 import * as family from '../../../../../src/adapters/stores/postgres/job/family.sql.ts'
+import * as inTransaction from '../../../../../src/adapters/stores/postgres/job/in-transaction.sql.ts'
 import * as inserts from '../../../../../src/adapters/stores/postgres/job/inserts.sql.ts'
 import * as leases from '../../../../../src/adapters/stores/postgres/job/leases.sql.ts'
 import * as operator from '../../../../../src/adapters/stores/postgres/job/operator.sql.ts'
 import {
-  cancelValues,
   columnsOf,
   familyValues,
   jobValues,
@@ -21,8 +21,15 @@ import {
   stepValues,
 } from '../../../../../src/adapters/stores/postgres/job/parameters.ts'
 import * as queue from '../../../../../src/adapters/stores/postgres/job/queue.sql.ts'
-import * as resolution from '../../../../../src/adapters/stores/postgres/job/resolution.sql.ts'
 import * as steps from '../../../../../src/adapters/stores/postgres/job/steps.sql.ts'
+import type { Changing } from '../../../../../src/contracts/store/job/job-changes.ts'
+import { accountForCall } from '../../../../../src/domain/act/account.ts'
+import { cancelJob } from '../../../../../src/domain/act/cancel.ts'
+import { reportCall } from '../../../../../src/domain/act/proof.ts'
+import { resolveJob } from '../../../../../src/domain/act/resolve.ts'
+import { signalJob } from '../../../../../src/domain/act/signal.ts'
+import { undoOnJob } from '../../../../../src/domain/act/undo.ts'
+import { ACT, FINAL } from '../../../../../tools/conformance/store/job-setup.ts'
 import {
   EFFECT,
   type JobsDatabase,
@@ -45,7 +52,7 @@ const sql = {
   ...leases.statements(schema),
   ...operator.statements(schema),
   ...queue.statements(schema),
-  ...resolution.statements(schema),
+  ...inTransaction.statements(schema),
   ...steps.statements(schema),
 }
 
@@ -85,8 +92,6 @@ const insert = { ...familyValues(job), ...jobValues(job, '1', 1_000, 0), transac
 const outcome = outcomeValues(lease, recordOf(job))
 const step = stepValues(lease, newStep('s', { type: 'effect', effect: EFFECT }))
 const queueOfK1 = { kind: 'k1', version: 1, limit: 1_000 }
-const act = { actor: 'a', reason: 'r' }
-const verdict = { verdict: 'store', proof: 'done', operation: 'free', seen: '', listedKey: 'k', listedApplied: false }
 const kinds = columnsOf([1, 2, 3].map((n) => ({ version: 1, leaseMs: 1_000, claimsMax: n + 2, mayPrefetch: true })))
 const claim = {
   ...kinds,
@@ -121,7 +126,6 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
     }),
   ],
   ['settlePrefetched', sql.settlePrefetched(hundred({ id: lease.id, token: lease.token, wasDueAtMs: 1 }))],
-  ['handOver', sql.handOver({ ...lease, kind: 'k', payload: '1', actor: 'a', reason: 'r', ifVersion: null })],
   [
     'release',
     sql.release({
@@ -153,48 +157,11 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['list', sql.list({ states: ['processing', 'unknown', 'parked'], limit: 50, after: null })],
   ['list after', sql.list({ states: ['parked'], limit: 50, after: lease.id })],
   ['lastEnds', sql.lastEnds({ ids: [lease.id], events: ['failed'] })],
-  [
-    'signal',
-    sql.signal({
-      ...step,
-      ...act,
-      kind: 'k',
-      signalsMax: 1,
-      isPayment: true,
-      dryRun: false,
-      ifVersion: null,
-      transactionId: null,
-      mark: null,
-    }),
-  ],
   ['history', sql.history(lease)],
   ['unaccounted', sql.unaccounted({ limit: 50 })],
   ['effect', sql.effect(step)],
   ['effect by its key', sql.effect({ id: null, name: null, providerKey: 'k' })],
-  [
-    'effectResolve',
-    sql.effectResolve({
-      ...step,
-      ...act,
-      ...verdict,
-      extraHash: 1,
-      looks: 0,
-      answeredAttempt: 1,
-      ifVersion: null,
-      delayMs: 0,
-      isUndoable: true,
-    }),
-  ],
-  ['effectKeepProof', sql.effectKeepProof({ ...step, ...act })],
   ['park', sql.park({ id: lease.id, reason: 'expired', transactionId: null })],
-  [
-    'cancel',
-    sql.cancel({
-      ...cancelValues({ ...lease, withRuns: true, outcome: recordOf(job) }),
-      transactionId: null,
-      waits: true,
-    }),
-  ],
   ['isPaused', sql.isPaused({ name: 'k1' })],
   ['holdBack', sql.holdBack({ name: 'k1', forMs: 1, id: lease.id, call: 'c', scope: '[]' })],
   ['heldBack', sql.heldBack({ limit: 20 })],
@@ -206,7 +173,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['dueOfScopes', sql.dueOfScopes({ ...queueOfK1, beside: [] })],
   ['members', sql.members({ ids: [lease.id] })],
   ['moveAhead', sql.moveAhead({ id: lease.id, kind: 'k1', version: 1, headStartMs: 0 })],
-  ['cancelWaiting', sql.cancelWaiting({ ...outcome, parent: lease.id, ids: [lease.id] })],
+  ['changeUnstarted', sql.changeUnstarted({ writes: '[]', parent: lease.id, ids: [lease.id] })],
   ['relatives', sql.relatives({ parent: lease.id, limit: 10 })],
   ['linkBatch', sql.linkBatch({ id: [lease.id], links: ['[]'] })],
 ]
@@ -242,13 +209,9 @@ const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['insertCaused', () => sql.insertCaused(columnsOf([{ ...insert, causes: 'o1', parent: lease.id }]))],
   ['replace', () => sql.replace(insert)],
   ['latest', () => sql.latest({ ...insert, spareId: randomUUID() })],
-  ['end', () => sql.end({ ...outcome, by: 'b', transactionId: null, waits: true })],
   ['complete of 100', () => sql.complete(hundred(outcome))],
   ['writeSteps of 100', () => sql.writeSteps(hundred(step))],
   ['renew of 100', () => sql.renew(hundred({ ...step, leaseMs: 1_000 }))],
-  ['resolve', () => sql.resolve({ ...outcome, ...act, notApplied: null })],
-  ['redrive', () => sql.redrive({ ...lease, ...act })],
-  ['effectAccount', () => sql.effectAccount({ ...step, ...act, ifVersion: null })],
 ]
 
 test.each(CALLS)('%s reads no table of ours from end to end inside its function', async (name, make) => {
@@ -261,6 +224,43 @@ test.each(CALLS)('%s reads no table of ours from end to end inside its function'
     expect(await scans(client)).toBe(before)
   } finally {
     client.release(true)
+  }
+})
+
+test('the view and the writes of acts read no table of ours from end to end', async () => {
+  const tx = await database.admin.connect()
+  try {
+    const jobs = database.jobs()
+    const inTx: Changing = { change: (query, decide) => jobs.change(query, decide, tx) }
+    const parked = "select id from effectively_once.operation where state = 'parked' limit 1"
+    const [{ id }] = (await tx.query(parked)).rows
+    const ended = { ...recordOf(job), id, state: 'rejected', notApplied: true } as const
+    const before = await scans(tx)
+    await tx.query('begin')
+    const answers = [
+      await signalJob(inTx, {
+        id,
+        kind: (await jobs.find(id))?.kind ?? '',
+        name: 'paid',
+        result: '1',
+        resultVersion: 1,
+      }),
+      await resolveJob(inTx, ended, { ...FINAL, final: false }),
+      await undoOnJob(inTx, 'operation.resolve', id, ACT),
+      await reportCall(
+        inTx,
+        { id, name: 'charge', requestHash: 'h', providerKey: id, attempt: 1, ageMs: 0 },
+        'doubted',
+        ACT,
+      ),
+      await accountForCall(inTx, id, ACT),
+      await cancelJob(inTx, { id, withRuns: true, withholds: true, outcome: ended }),
+    ]
+    await tx.query('rollback')
+    expect(answers).toEqual(['early', 'resolved', 'undone', 'unaccounted', 'accounted', 'cancelling'])
+    expect(await scans(tx)).toBe(before)
+  } finally {
+    tx.release(true)
   }
 })
 

@@ -1,7 +1,9 @@
 /** The table that judges proofs: it agrees with earlier releases and with the guide, and a stale verdict is never written. */
+
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { RESOLUTION_RULES } from '../../../../../src/contracts/store/rules/effect-resolution.ts'
+import { resolveCall, resolveEffect } from '../../../../../src/domain/act/proof.ts'
+import { RESOLUTION_RULES } from '../../../../../src/domain/act/proof-verdict.ts'
 import { eventually } from '../../../../support/eventually.ts'
 import { EFFECT, type JobsDatabase, newJob, newStep, openJobs } from '../../../../support/scenes/postgres-jobs.ts'
 
@@ -35,7 +37,7 @@ test.each([
   const other = await database.admin.connect()
   await other.query('begin')
   await other.query(`update effectively_once.${change}`, [job.id])
-  const resolving = jobs.resolveEffect({ id: job.id, name: 'charge' }, { state: 'notApplied' }, ACT)
+  const resolving = resolveEffect(jobs, { id: job.id, name: 'charge' }, { state: 'notApplied' }, ACT)
   await eventually('the write waits for the row', async () => {
     const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`
     return (await database.admin.query(waiting)).rowCount === 1
@@ -95,7 +97,7 @@ const WRITTEN = `
   ), job.id::text, '') as written
   from situation join effectively_once.operation job using (id) join effectively_once.step on operation_id = id
   left join (
-    select subject, array_agg(row(act, actor, reason, detail) order by act) as entries from effectively_once.audit group by subject
+    select subject, array_agg(row(act, actor, reason, detail::jsonb) order by act) as entries from effectively_once.audit group by subject
   ) audits on subject = id || '/charge'
   where earlier = $1 order by 1`
 
@@ -116,8 +118,8 @@ test('I11: in 480 situations the store answers and writes the same as earlier re
     const call = { id, name: 'charge', requestHash: 'h', providerKey, attempt, ageMs: 0 }
     const answer =
       attempt === null
-        ? jobs.resolveEffect({ providerKey }, { state: proof, ...result }, ACT)
-        : jobs.resolveCall(call, result, ACT)
+        ? resolveEffect(jobs, { providerKey }, { state: proof, ...result }, ACT)
+        : resolveCall(jobs, call, result, ACT)
     answers.set(name, await answer)
   }
   const ours = (await admin.query(WRITTEN, [false])).rows.map((row) => ({ ...row, answer: answers.get(row.name) }))

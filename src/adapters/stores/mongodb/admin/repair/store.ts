@@ -9,9 +9,9 @@ import {
   type RepairStore,
   UNDO_MS,
   type UndoAnswer,
-  type UndoableAct,
+  type UndoableMessageAct,
 } from '../../../../../contracts/store/admin/repair.ts'
-import type { Act, PartAct } from '../../../../../contracts/store/admin-act.ts'
+import type { Act } from '../../../../../contracts/store/admin-act.ts'
 import type { PurgeBatch, Purged } from '../../../../../contracts/store/purge.ts'
 import type { Holding } from '../../../documents/waiting-and-quarantine.ts'
 import type { MongoDatabase } from '../../connection/call-runner.ts'
@@ -19,17 +19,15 @@ import { refuseNewerFormat } from '../../connection/errors.ts'
 import { NOW } from '../../connection/expressions.ts'
 import type { Document, MongoSession } from '../../driver-types.ts'
 import type { FormerEntry } from '../../inbox/documents.ts'
-import { JobRecords } from '../../job/document-access.ts'
 import { inAct } from '../../job/short-transactions.ts'
-import { jobRepairs } from '../../job/store.ts'
 import { type FinishedDocument, OPERATION_FORMAT, OPERATIONS } from '../../operation/documents.ts'
 import { audit } from '../../schema/audit-log-documents.ts'
 import { UNDO, UNDO_FORMAT, type UndoDocument } from '../../schema/undo-documents.ts'
 import type { TransactionHost } from '../../transaction/transaction.ts'
 import { inBatches } from '../batches.ts'
 import { removeOrphanedPieces } from '../orphaned-pieces.ts'
+import { settleOperations } from './settle-operations.ts'
 import type { Obstacle, UndoDecision, Undoing } from './undo-checks.ts'
-import { settleOperations, undoAccount, undoOnOperation } from './undo-job-repairs.ts'
 import { futileEntries, futileEvents, undoOnDelivery, undoOnEvent } from './undo-message-repairs.ts'
 
 type Undo = readonly [
@@ -37,12 +35,7 @@ type Undo = readonly [
   afterErasure: Obstacle,
 ]
 
-const UNDOS: Readonly<Record<UndoableAct, Undo>> = {
-  'operation.resolve': [undoOnOperation, 'attempted'],
-  'operation.redrive': [undoOnOperation, 'attempted'],
-  'operation.finish': [undoOnOperation, 'attempted'],
-  'effect.resolve': [undoOnOperation, 'attempted'],
-  'effect.account': [undoAccount, 'notFound'],
+const UNDOS: Readonly<Record<UndoableMessageAct, Undo>> = {
   'outbox.redrive': [undoOnEvent, 'relayed'],
   'outbox.discard': [undoOnEvent, 'notFound'],
   'inbox.redrive': [undoOnDelivery, 'consumed'],
@@ -52,7 +45,6 @@ const UNDOS: Readonly<Record<UndoableAct, Undo>> = {
 export function mongoRepairs(host: TransactionHost, holding: Pick<Holding, 'removeHeld'>): RepairStore {
   const { database } = host
   return {
-    ...jobRepairs(host),
     futile: (box, ids) => (box === 'outbox' ? futileEvents : futileEntries)(database, ids),
     async undo(act, subject, by) {
       const undone = await inAct(database, 'undoing an act', (session) => undo({ database, session }, act, subject, by))
@@ -86,12 +78,11 @@ export function mongoRepairs(host: TransactionHost, holding: Pick<Holding, 'remo
 /** Returns the act if it has taken it back. */
 async function undo(
   undoing: Undoing,
-  act: UndoableAct,
+  act: UndoableMessageAct,
   subject: string,
-  by: PartAct | undefined,
+  by: Act | undefined,
 ): Promise<UndoDocument | UndoAnswer> {
   const { database, session } = undoing
-  if (await new JobRecords(database).isStale(session, by?.seen)) return 'busy'
   const acts = database.collection(UNDO)
   const recent = { subject, act, $expr: { $gt: ['$at', { $subtract: [NOW, UNDO_MS] }] } }
   const kept = await acts.findOne(recent, { session, sort: { at: -1 } })

@@ -81,7 +81,7 @@ export function finder<C extends PgClient>(
 
 function toOperation(row: Row): OperationRow {
   const { not_applied: notApplied, state } = row
-  // An operator's provisional outcome is stored in a parked row (../repair/repair.functions.sql).
+  // An operator's provisional outcome is stored in a parked row (../../job/changes.functions.sql).
   const isProvisional = state === 'parked' && typeof notApplied === 'boolean'
   return {
     id: String(row['id']),

@@ -1,28 +1,74 @@
 /**
- * Resolution: how a store treats a proof about an effect. The proof comes from a webhook, an operator or a late answer.
+ * Proof verdict: what a proof about an effect leads to. The proof comes from a webhook, an operator or a late answer.
  *
  * No proof replaces an effect's answer. A call that was applied but cannot become that answer is listed as unaccounted,
- * because it may have moved money (I11). Both stores decide by this table; docs/reference/effects.md shows it.
+ * because it may have moved money (I11). docs/reference/effects.md shows the table.
  *
  * @module
  */
 
-import type { ProofAct } from '../admin-act.ts'
-import {
-  type CallFinding,
-  type EffectCall,
-  type EffectProof,
-  ENCRYPTED,
-  LOOKS_PROVEN,
-  LOOKS_REFUTED,
-  NO_RESULT,
-  type StepState,
-} from '../job/job-store.ts'
-import { areOfOtherTexts, idHashOf, NO_TEXT } from './call-hashes.ts'
-import { isEncryptedResult } from './is-result-encrypted.ts'
+import type { VersionedAct } from '../../contracts/store/admin-act.ts'
+import type { CallChanges } from '../../contracts/store/job/job-changes.ts'
+import { ENCRYPTED, type Lease, LOOKS_PROVEN, LOOKS_REFUTED, NO_RESULT } from '../../contracts/store/job/job-store.ts'
+import type { CallView } from '../../contracts/store/job/job-view.ts'
+import { type StepState } from '../../contracts/store/job/step-state.ts'
+import { isInDoubt, isRefusedResult } from '../../contracts/store/rules/call-doubt.ts'
+import { areOfOtherTexts, idHashOf, NO_TEXT } from '../../contracts/store/rules/call-hashes.ts'
+import { isEncryptedResult } from '../../contracts/store/rules/is-result-encrypted.ts'
+
+/** One call of an effect, as described by the owner that made it. */
+export interface EffectCall {
+  readonly id: string
+  readonly name: string
+  readonly requestHash: string
+  readonly providerKey: string
+  /** Which attempt of the effect it was; the first is 1. */
+  readonly attempt: number
+  /** Milliseconds since its start, rounded down. */
+  readonly ageMs: number
+  /** The lease under which it was made, and how long the operation's outcome is kept. */
+  readonly owner?: (Pick<Lease, 'token' | 'fence'> & { readonly retentionMs: number }) | undefined
+}
+
+/**
+ * An owner's knowledge of a call without a result.
+ * - `turnedAway`: neither this attempt nor an earlier one did anything, as after a 429.
+ * - `refused`: the provider has refused the effect, which contradicts a proof of success.
+ * - `doubted`: it may have taken effect otherwise than the stored step says.
+ */
+export type CallFinding = 'turnedAway' | 'refused' | 'doubted'
+
+export type EffectProof =
+  | {
+      readonly state: 'done' | 'refused'
+      readonly result: string | null
+      readonly resultVersion: number
+      /** Comes with the encrypted result of a call (call-hashes.ts). */
+      readonly idHash?: number | null | undefined
+      /** What the sender found when it compared this result's id with the stored one. */
+      readonly storedId?: 'other' | 'unreadable'
+    }
+  /**
+   * Proven that nothing happened: the effect may be attempted again, with the same key. It becomes `intended`, with
+   * `looks` = LOOKS_PROVEN.
+   */
+  | { readonly state: 'notApplied' }
+
+/** The act that brings a proof about an effect. */
+export interface ProofAct extends VersionedAct {
+  /** Set if a person acts: milliseconds until the job is due. */
+  readonly delayMs?: number | undefined
+  /**
+   * If set, the proof still has to be checked. The verdict `store` then writes this text and the proof's result, and leaves the
+   * effect in doubt, so that no release builds on it unchecked.
+   */
+  readonly evidence?: string | undefined
+  /** The evidence that the verdict `store` writes for a proof that counts at once. */
+  readonly note?: string | undefined
+}
 
 /** A stored effect and its operation, read at one moment. */
-export interface EffectFacts {
+export interface EffectFacts extends CallView {
   /** An unfinished operation is `held` while it has a live lease, and `free` otherwise. */
   readonly operation: 'held' | 'free' | 'succeeded' | 'rejected'
   readonly operationAgeMs: number
@@ -30,25 +76,15 @@ export interface EffectFacts {
   readonly operationFence: bigint
   readonly state: StepState
   readonly resultVersion: number
-  readonly delivery: string
-  readonly requestHash: string
-  readonly providerKey: string
-  readonly formerKeys: readonly string[]
-  /** No call was made with the present key yet. */
-  readonly unused: boolean
-  readonly looks: number
-  readonly attempts: number
-  /** The attempt whose call returned the stored result; null if the result came another way. */
-  readonly answeredAttempt: number | null
-  readonly idHash?: number | null | undefined
-  readonly evidence?: string | undefined
 }
 
 /** The call that a proof is about. Only the process that made the call knows its `attempt`. */
 export interface ProvenCall {
   readonly providerKey: string
   readonly attempt?: number | undefined
-  /** @internal Decides instead of the table. */
+  /** The provider has sent the proof, and will not send it again. */
+  readonly isFromProvider?: boolean | undefined
+  /** Decides instead of the table. */
   readonly finding?: CallFinding | undefined
 }
 
@@ -121,20 +157,6 @@ function ignoresIds({ delivery, attempts }: EffectFacts): boolean {
   return delivery === 'at-least-once' || attempts < 2
 }
 
-/**
- * The entry that a proof puts on the list; undefined if the proof says nothing new. A closed entry begins anew, because the person has
- * dealt with what it said. PostgreSQL has the same rule in effect_list.
- */
-export function entryAfter<At>(
-  known: { readonly applied: boolean; readonly foundAt: At; readonly isOpen: boolean } | undefined,
-  { applied, hasNewId }: { readonly applied: boolean; readonly hasNewId: boolean },
-  now: At,
-): { readonly applied: boolean; readonly foundAt: At } | undefined {
-  const isNews = known === undefined || hasNewId || (applied && !known.applied)
-  if (!isNews) return undefined
-  return known?.isOpen ? { applied: applied || known.applied, foundAt: known.foundAt } : { applied, foundAt: now }
-}
-
 function resolutionOfFinding(facts: EffectFacts, { finding, providerKey, attempt }: ProvenCall): Resolution {
   const isProven = facts.state === 'done' && facts.answeredAttempt === null && !isRefusedResult(facts)
   // The owner replaces that proof with its own answer, so the proof's charge becomes an extra one.
@@ -158,10 +180,7 @@ export function withProof(
   proof: EffectProof,
   { providerKey, attempt }: ProvenCall,
   act: ProofAct,
-): Pick<EffectFacts, 'state' | 'resultVersion' | 'looks' | 'providerKey' | 'answeredAttempt' | 'evidence'> & {
-  readonly result: string | null
-  readonly idHash: number | null
-} {
+): CallChanges {
   const { evidence, note } = act
   const idHash = proof.state === 'notApplied' ? null : idHashOf(proof)
   const call = { providerKey, idHash, answeredAttempt: attempt ?? facts.answeredAttempt }
@@ -200,18 +219,6 @@ function isSameLife(facts: EffectFacts, { ageMs, owner }: EffectCall): boolean {
   return facts.operationToken === owner.token || (facts.operationFence > owner.fence && ageMs < owner.retentionMs)
 }
 
-/** Whether the last call of an effect may have been applied although no answer is stored. */
-export function isInDoubt(state: StepState, looks = 0): boolean {
-  return state === 'unknown' || (state === 'intended' && looks < LOOKS_PROVEN)
-}
-
-/** The evidence with which release 0.6.0 stored a returned refusal as the result of a step that is `done`. */
-const REFUSED_RESULT = '{"isRefused":true}'
-
-export function isRefusedResult(effect: Pick<EffectFacts, 'evidence'> | undefined): boolean {
-  return effect?.evidence === REFUSED_RESULT
-}
-
 function verdictOf({ proof, key, effect, operation }: Conditions): ProofVerdict {
   const allows = (values: readonly string[] | undefined, value: string) => values?.includes(value) ?? true
   const matches = (rule: Rule) =>
@@ -228,7 +235,7 @@ function verdictOf({ proof, key, effect, operation }: Conditions): ProofVerdict 
  * possible. If the stored id is erased or cannot be decrypted, a person has to look.
  */
 function conditionByIds(facts: EffectFacts, proof: EffectProof, call: ProvenCall): Conditions['effect'] | undefined {
-  const { state, requestHash, idHash = null } = facts
+  const { state, requestHash, idHash } = facts
   if (state !== 'done' || proof.state !== 'done' || ignoresIds(facts) || isRefusedResult(facts)) return undefined
   if (proof.storedId === 'other' || areOfOtherTexts(idHash, idHashOf(proof))) return 'doneByOtherCall'
   const isUnreadable =

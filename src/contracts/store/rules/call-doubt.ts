@@ -1,0 +1,20 @@
+/**
+ * Call doubt: what the stored step of a call says about its effect.
+ *
+ * @module
+ */
+
+import { LOOKS_PROVEN } from '../job/job-store.ts'
+import { type StepState } from '../job/step-state.ts'
+
+/** Whether the last call of an effect may have been applied although no answer is stored. */
+export function isInDoubt(state: StepState, looks = 0): boolean {
+  return state === 'unknown' || (state === 'intended' && looks < LOOKS_PROVEN)
+}
+
+/** The evidence with which release 0.6.0 stored a returned refusal as the result of a step that is `done`. */
+const REFUSED_RESULT = '{"isRefused":true}'
+
+export function isRefusedResult(effect: { readonly evidence?: string | null | undefined } | undefined): boolean {
+  return effect?.evidence === REFUSED_RESULT
+}

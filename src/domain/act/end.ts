@@ -1,0 +1,55 @@
+/**
+ * End: a job gets an outcome because a newer one takes its place, even if it has an owner. Its committed steps stay. (SC52)
+ *
+ * @module
+ */
+
+import type { Decision, Outcome, Write } from '../../contracts/store/job/job-changes.ts'
+import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
+import type { JobView } from '../../contracts/store/job/job-view.ts'
+import { isInDoubt } from '../../contracts/store/rules/call-doubt.ts'
+import { compensateFirst } from './cancel.ts'
+import { hasOutcome, isRejecting, liveJob } from './job-facts.ts'
+import { performSettled } from './perform.ts'
+
+export interface End {
+  readonly id: string
+  readonly outcome: Outcome
+  /** The name of its replacement, for the history. */
+  readonly by: string
+  /** A job with a step is cancelled instead, and gets `replacedBy`. */
+  readonly replays?: boolean | undefined
+  /** If set, a job with another token is kept: it was claimed after it was read. */
+  readonly ifToken?: string | undefined
+  /** A parked job is kept. */
+  readonly keepsParked?: boolean | undefined
+}
+
+/**
+ * - `ended`: it has this outcome now, or is cancelled. Its owner, if it had one, is fenced.
+ * - `kept`: one of its effects may have happened, or it is cancelled, compensating or locked: it goes on, or waits for a person (I11).
+ * - `decided`: it had its outcome already.
+ * - `missing`: there is no such operation.
+ */
+export type EndAnswer = 'ended' | 'kept' | 'decided' | 'missing'
+
+export async function endJob<Tx>(jobs: Changing<Tx>, end: End, tx?: Tx): Promise<EndAnswer> {
+  const query = { doing: 'ending a job', id: end.id, steps: [REJECTION_STEP], withCalls: true }
+  const answer = await performSettled(jobs, query, (view) => decideEnd(liveJob(view), end), { tx })
+  return answer === 'busy' ? 'kept' : answer
+}
+
+function decideEnd(job: JobView | undefined, end: End): Decision<EndAnswer> {
+  const { id, outcome, by, ifToken = job?.owner.token } = end
+  if (job === undefined) return { answer: 'missing' }
+  if (hasOutcome(job)) return { answer: 'decided' }
+  const hasDoubt = job.steps.some(({ state, effect }) => isInDoubt(state, effect?.looks))
+  const staysParked = job.state === 'parked' && end.keepsParked === true
+  if (isRejecting(job) || hasDoubt || staysParked || ifToken !== job.owner.token) return { answer: 'kept' }
+  const writes: Write[] =
+    end.replays === true && job.mayHaveSteps
+      ? [...compensateFirst(outcome), { do: 'set', fields: { replacedBy: by } }]
+      : [{ do: 'finish', outcome, unjudged: 'replaced' }]
+  return { answer: 'ended', jobs: [{ id, writes: [...writes, { do: 'log', event: 'replaced', detail: by }] }] }
+}

@@ -1,0 +1,32 @@
+/**
+ * Job facts: the questions that several acts ask of a view.
+ *
+ * @module
+ */
+
+import type { Write } from '../../contracts/store/job/job-changes.ts'
+import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
+import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
+import { isCancelled } from '../../contracts/store/rules/cancel.ts'
+
+export const DUE_NOW: Write = { do: 'makeDue', delayMs: 0 }
+export const FRESH_BUDGET = { claims: 0, failures: 0 } as const
+
+/** The job of the query, unless it has expired. */
+export function liveJob({ jobs: [job] }: View): JobView | undefined {
+  return job?.isExpired === false ? job : undefined
+}
+
+/** Also with an outcome that can still be undone. */
+export function hasOutcome({ state }: JobView): boolean {
+  return state === 'succeeded' || state === 'rejected'
+}
+
+export function stepOf(job: JobView | undefined, name: string): StepView | undefined {
+  return job?.steps.find((step) => step.name === name)
+}
+
+/** It is to be compensated, so it can neither succeed nor be replaced. The query must name `REJECTION_STEP`. */
+export function isRejecting(job: JobView): boolean {
+  return isCancelled(job) || stepOf(job, REJECTION_STEP) !== undefined
+}

@@ -1,0 +1,92 @@
+/**
+ * Job view in memory. It always has all steps of a job.
+ *
+ * @module
+ */
+
+import type { FormerView, JobQuery, JobView, View } from '../../../src/contracts/store/job/job-view.ts'
+import { isRunOf } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
+import { stepViewOf } from '../../../src/contracts/store/rules/step-row-transitions.ts'
+import { versionOf } from './evidence.ts'
+import type { MemoryJobReplacing } from './job-replace.ts'
+import type { JobTable } from './job-table.ts'
+import type { JobRow, Row } from './records.ts'
+import { type FormerJob, undoLogOf } from './undo-log.ts'
+
+/** What a caller's transaction sees in place of the committed state. */
+export interface Uncommitted {
+  readonly rowOf: (id: string) => Row | undefined
+  /** The run that it has started for this key. */
+  readonly runOf: (keyId: string) => string | undefined
+}
+
+const NO_JOB = { kind: null, version: 0, claims: 0, failures: 0, fence: 0n, createdAtMs: 0, dueAtMs: null } as const
+
+export function readView(table: JobTable, runs: MemoryJobReplacing, query: JobQuery, own?: Uncommitted): View {
+  const { records, unaccounted, now } = table
+  const { id = '', providerKey, steps = [] } = query
+  const newestRun = own?.runOf(id) ?? runs.newest(id)
+  const unfinished = () => records.jobs().flatMap((job) => (isRunOf(job.id, id) ? job.id : []))
+  const ids = query.withRuns === true ? [...new Set([newestRun, ...unfinished()])].sort() : [id]
+  const job = records.row(id)?.job
+  const ofJob = query.withListed === true && job !== undefined ? unaccounted.entriesOf(job) : []
+  const subjects = query.withActs === true ? [id, ...steps.map((name) => `${id}/${name}`)] : []
+  return {
+    jobs: ids.flatMap((one) => jobViewOf(table, runs, one, own?.rowOf(one) ?? records.row(one)) ?? []),
+    newestRun,
+    listed: providerKey === undefined ? ofJob : unaccounted.entriesWith(providerKey),
+    acts: undoLogOf(table.operations.database)
+      .jobActs(subjects)
+      .map(({ ref, act, atMs, former }) => ({ ref, act, atMs, former: formerViewOf(former, job) })),
+    // Last, because it removes an expired record.
+    version: query.withVersion === true ? (versionOf(records, id) ?? null) : null,
+    nowMs: now,
+  }
+}
+
+function jobViewOf(table: JobTable, runs: MemoryJobReplacing, id: string, row: Row | undefined): JobView | undefined {
+  const { records, now } = table
+  const { job, finished } = row ?? {}
+  const { state, token } = finished ?? job ?? {}
+  if (state === undefined || token === undefined) return undefined
+  const { kind, version, claims, failures, fence, createdAtMs, dueAtMs } = job ?? NO_JOB
+  const isHeld = finished === undefined && table.isHeld(job)
+  const isDue = finished === undefined && dueAtMs !== null && dueAtMs <= now
+  const listing = records.refused.get(id)
+  const keyId = listing === undefined ? id : runs.seriesOf(id)
+  return {
+    id,
+    kind,
+    version,
+    state,
+    isProvisional: finished !== undefined && records.provisional.has(id),
+    isExpired: finished !== undefined && finished.expiresAtMs <= now,
+    isPrefetched: isHeld && claims === 0,
+    startedAtMs: createdAtMs,
+    owner: { token, fence: Number(fence), claims, failures, isHeld, isDue },
+    mayHaveSteps: (job?.steps.size ?? 0) > 0,
+    steps: Array.from(job?.steps.values() ?? [], stepViewOf),
+    refused:
+      listing === undefined
+        ? null
+        : { state: listing.state, hasPayload: job?.payload !== null, hasNewerRun: runs.newest(keyId) !== id, keyId },
+    rerun: job?.rerun ?? null,
+    signals: { count: job?.signals ?? 0, late: job?.lateSignals ?? [] },
+  }
+}
+
+function formerViewOf(former: FormerJob | undefined, job: JobRow | undefined): FormerView | null {
+  if (former === undefined || job === undefined) return null
+  // The first is the act's own entry.
+  const events = job.events.slice(former.job.events.length).map(({ event }) => event)
+  return {
+    fence: Number(former.job.fence),
+    token: former.token,
+    wasHeld: former.wasHeld,
+    wasParked: former.job.state === 'parked',
+    actor: former.actor,
+    laterEvents: events.length - 1,
+    laterUndos: events.filter((event) => event === 'undone').length,
+    hasListed: events.includes('unaccounted'),
+  }
+}
