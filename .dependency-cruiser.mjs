@@ -103,20 +103,13 @@ export default {
       to: { path: '^src/contracts/(store|broker)/', pathNot: '^src/contracts/$1/' },
     },
     {
-      name: 'store-interfaces-import-no-rules',
-      severity: 'error',
-      comment: 'the author of a store reads the interfaces without the rules that our stores share',
-      from: { path: '^src/contracts/store/', pathNot: '^src/contracts/store/rules/' },
-      to: { path: '^src/contracts/store/rules/' },
-    },
-    {
       name: 'store-parts-import-no-admin',
       severity: 'error',
       comment:
         "transactions, jobs and messages are read without the operators' code; only a store's top files join the two",
       from: {
         path: '^src/(contracts/store|adapters/stores/postgres)/[^/]+/',
-        pathNot: '/(admin|rules)/',
+        pathNot: '/admin/',
       },
       to: { path: '^src/$1/admin/' },
     },

@@ -47,7 +47,7 @@ create table :schema.step (
   verdict text,
   -- true: an operator has allowed its operation to continue although the code has another request for this call.
   may_change boolean,
-  -- Of `facts.reference` (src/contracts/store/rules/call-hashes.ts). 0: there is none. Null with facts: an earlier release stored them.
+  -- Of `facts.reference` (src/domain/stored/call-hashes.ts). 0: there is none. Null with facts: an earlier release stored them.
   reference_hash bigint,
   -- The same for the provider's id in the result of a call.
   id_hash bigint,

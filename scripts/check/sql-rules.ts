@@ -10,7 +10,7 @@
  * In sql/, every file has its header, every object it makes is in `:schema`, and no new file defines a function.
  */
 import ts from 'typescript'
-import { parseMigration } from '../../src/contracts/store/rules/migration-plan.ts'
+import { parseMigration } from '../../src/adapters/stores/kit/migration-plan.ts'
 
 const SQL = new RegExp(
   [

@@ -4,7 +4,7 @@ import { inFile, type Mutant } from './mutant.ts'
 const WAIT = 'test/domain/job/wait/wait.test.ts'
 
 export const waitMutants: readonly Mutant[] = [
-  ...inFile('src/contracts/store/rules/step-row-transitions.ts', {
+  ...inFile('src/domain/stored/step-rows.ts', {
     'unread-signal-forgotten': ["verdict: 'signal'", "verdict: 'settled'", WAIT, 'lists an early signal'],
   }),
   ...inFile('src/domain/act/signal.ts', {

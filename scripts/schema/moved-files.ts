@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 
 const STORE = 'src/contracts/store'
 const MOVED: Readonly<Record<string, string>> = {
-  [`${STORE}/call-hashes.ts`]: `${STORE}/rules/call-hashes.ts`,
+  [`${STORE}/call-hashes.ts`]: 'src/domain/stored/call-hashes.ts',
   [`${STORE}/left-steps.ts`]: `${STORE}/effect/uncompensated-steps.ts`,
   [`${STORE}/refused.ts`]: `${STORE}/effect/refused-work.ts`,
   [`${STORE}/signal.ts`]: `${STORE}/job/signal.ts`,

@@ -8,8 +8,8 @@
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
-import { hashOf } from '../../src/contracts/store/rules/call-hashes.ts'
 import type { Store } from '../../src/contracts/store/store.ts'
+import { hashOf } from '../../src/domain/stored/call-hashes.ts'
 import { type EraseReference, found, isOnceError, type NotErased, notApplied } from '../../src/index.ts'
 import { memory } from '../../tools/memory/store/index.ts'
 import { type Cell, cellsWith, memoryCellsWith, mongoCellsWith } from '../support/dump.ts'

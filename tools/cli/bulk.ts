@@ -7,7 +7,7 @@
 import type { Command } from 'commander'
 import type { BulkItem, BulkOptions } from '../../src/admin/bulk/bulk.ts'
 import type { BulkAct, BulkFilter } from '../../src/admin/bulk/filter.ts'
-import { withPlace } from '../../src/contracts/store/rules/failure-text.ts'
+import { withPlace } from '../../src/domain/stored/failure-text.ts'
 import type { ActFlags } from './act.ts'
 import { type CliIo, ToldError, UsageError } from './io.ts'
 import { withOnce } from './load-once.ts'

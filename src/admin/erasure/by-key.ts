@@ -9,10 +9,10 @@
  */
 
 import type { EraseSearch, StoredOperation } from '../../contracts/store/admin/eraser.ts'
-import { isRunOf, runIdsOf } from '../../contracts/store/rules/job-runs-per-key.ts'
 import { isAcceptedJob, readRequestId } from '../../domain/job/accepted-by-route.ts'
 import { permitIdOf } from '../../domain/operation/expired/permit.ts'
 import { identify } from '../../domain/operation/identity.ts'
+import { isRunOf, runIdsOf } from '../../domain/stored/runs-per-key.ts'
 import type { EraseBatches } from './batches.ts'
 import { leftOperation } from './not-erased.ts'
 

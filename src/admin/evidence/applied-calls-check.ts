@@ -6,9 +6,9 @@
  */
 
 import type { JobRecord, StepRecord } from '../../contracts/store/job/job-store.ts'
-import { isCancelled } from '../../contracts/store/rules/cancel.ts'
-import { mustNotStay } from '../../contracts/store/rules/uncompensated-steps.ts'
+import { mustNotStay } from '../../domain/job/left-steps.ts'
 import { isCompensating } from '../../domain/job/step/rejection-row.ts'
+import { isCancelled } from '../../domain/stored/cancel-flag.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 import type { Objection } from './call-evidence.ts'
 

@@ -6,10 +6,10 @@
 
 import type { JobEvent } from '../../contracts/store/job/job-event.ts'
 import type { JobRecord, JobSummary } from '../../contracts/store/job/job-store.ts'
-import { withCancelFlag } from '../../contracts/store/rules/cancel.ts'
 import { hadOtherId } from '../../domain/effect/restored.ts'
 import { compensatingReason, isCompensating } from '../../domain/job/step/rejection-row.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { withCancelFlag } from '../../domain/stored/cancel-flag.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { loggable } from '../../shared/loggable.ts'
 import { integerOption, refuseUnknownOptions } from '../../shared/options.ts'

@@ -5,8 +5,8 @@
  */
 
 import type { PagedJob } from '../../contracts/store/admin/job-pages.ts'
-import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import { controlName } from '../../domain/claim/limits.ts'
 import { identify } from '../../domain/operation/identity.ts'
 import { storedSchedules } from '../../domain/schedule/lateness.ts'
 import { positionOf } from '../../domain/schedule/position.ts'

@@ -6,10 +6,10 @@
 
 import { type Box, type Futility, UNDO_MS, type UndoAnswer } from '../../contracts/store/admin/repair.ts'
 import type { JobRecord } from '../../contracts/store/job/job-store.ts'
-import { isCancelled } from '../../contracts/store/rules/cancel.ts'
-import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import type { CancelAnswer } from '../../domain/act/cancel.ts'
 import { type RedriveAnswer } from '../../domain/act/redrive.ts'
+import { controlName } from '../../domain/claim/limits.ts'
+import { isCancelled } from '../../domain/stored/cancel-flag.ts'
 import { ACT_FLAGS, CLI } from '../../shared/cli-command.ts'
 import { shellWord } from '../../shared/shell-word.ts'
 import { type UndoableAct } from './undo-act.ts'

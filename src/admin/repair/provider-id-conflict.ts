@@ -8,9 +8,9 @@
  */
 
 import type { FoundEffect, JobStore } from '../../contracts/store/job/job-store.ts'
-import { providerIdIn } from '../../contracts/store/rules/call-hashes.ts'
-import { isEncryptedResult } from '../../contracts/store/rules/is-result-encrypted.ts'
 import { stepPlace } from '../../domain/job/encrypted.ts'
+import { providerIdIn } from '../../domain/stored/call-hashes.ts'
+import { isEncryptedResult } from '../../domain/stored/encrypted-result.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, opens } from '../../encryption/text.ts'
 

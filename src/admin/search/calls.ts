@@ -6,16 +6,10 @@
  */
 
 import type { CallFinder, CallRow, HashedPart } from '../../contracts/store/admin/call-finder.ts'
-import {
-  firstHashOf,
-  HASHES_OF_KEY,
-  hashOf,
-  providerIdIn,
-  referenceIn,
-} from '../../contracts/store/rules/call-hashes.ts'
 import { stepPlace } from '../../domain/job/encrypted.ts'
 import { knownKeyRings } from '../../domain/job/known-key-rings.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { firstHashOf, HASHES_OF_KEY, hashOf, providerIdIn, referenceIn } from '../../domain/stored/call-hashes.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, isEncrypted } from '../../encryption/text.ts'
 import { isOnceError } from '../../shared/errors.ts'

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { marksOf, operationMark } from '../../contracts/store/rules/causes.ts'
-import { isRunOf, runIdsOf } from '../../contracts/store/rules/job-runs-per-key.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
 import { identify } from '../../domain/operation/identity.ts'
 import { SHARED_ID_CHARS } from '../../domain/outbox/message.ts'
+import { marksOf, operationMark } from '../../domain/stored/causes.ts'
+import { isRunOf, runIdsOf } from '../../domain/stored/runs-per-key.ts'
 import { needsPerson } from '../inspection/children.ts'
 import { UUID } from '../reference.ts'
 import type { Entries } from './entry.ts'

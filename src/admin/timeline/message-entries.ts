@@ -4,8 +4,8 @@
  * @module
  */
 
-import { placeIn } from '../../contracts/store/rules/failure-text.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { placeIn } from '../../domain/stored/failure-text.ts'
 import { actSentence } from '../audit/sentence.ts'
 import { act } from '../operation-advice.ts'
 import { messageHits, type PlacedRow, type Whereabouts, whereabouts } from '../search/messages.ts'

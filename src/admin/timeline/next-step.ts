@@ -5,9 +5,9 @@
  */
 
 import { type JobRecord, LOOKS_PROVEN } from '../../contracts/store/job/job-store.ts'
-import { isCancelled } from '../../contracts/store/rules/cancel.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import { type Obstacles, obstaclesIn, type WhyWaiting, whyWaiting } from '../../domain/standstill/why-waiting.ts'
+import { isCancelled } from '../../domain/stored/cancel-flag.ts'
 import { age } from '../age-text.ts'
 import { awaitsCheck } from '../evidence/call-evidence.ts'
 import { listedText } from '../inspection/unaccounted-calls.ts'

@@ -1,5 +1,5 @@
 /**
- * Store contract, migrations. A store reads its files and its version table, and ./rules/migration-plan.ts decides.
+ * Store contract, migrations. A store reads its files and its version table, and ../../adapters/stores/kit/migration-plan.ts decides.
  *
  * A file is never edited after a release: its checksum is stored when it is applied and compared ever after.
  * A file that the previous release cannot work with says `compatible: no`; only such a file makes an older

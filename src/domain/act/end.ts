@@ -8,7 +8,7 @@ import type { Decision, Outcome, Write } from '../../contracts/store/job/job-cha
 import { type Changing } from '../../contracts/store/job/job-changes.ts'
 import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
-import { isInDoubt } from '../../contracts/store/rules/call-doubt.ts'
+import { isInDoubt } from '../stored/call-doubt.ts'
 import { compensateFirst } from './cancel.ts'
 import { hasOutcome, isRejecting, liveJob } from './job-facts.ts'
 import { performSettled } from './perform.ts'

@@ -7,7 +7,7 @@
 import type { Write } from '../../contracts/store/job/job-changes.ts'
 import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
-import { isCancelled } from '../../contracts/store/rules/cancel.ts'
+import { isCancelled } from '../stored/cancel-flag.ts'
 
 export const DUE_NOW: Write = { do: 'makeDue', delayMs: 0 }
 export const FRESH_BUDGET = { claims: 0, failures: 0 } as const

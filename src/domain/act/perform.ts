@@ -7,7 +7,7 @@
 import type { Act, VersionedAct } from '../../contracts/store/admin-act.ts'
 import type { AuditEntry, Changing, Decision } from '../../contracts/store/job/job-changes.ts'
 import type { JobQuery, View } from '../../contracts/store/job/job-view.ts'
-import { whenSettled } from '../../contracts/store/rules/job-prefetch.ts'
+import { whenSettled } from '../claim/prefetch.ts'
 
 export interface Performing<Tx> extends Pick<VersionedAct, 'ifVersion'> {
   /** Only answers. */

@@ -12,9 +12,9 @@ import type { CallChanges } from '../../contracts/store/job/job-changes.ts'
 import { ENCRYPTED, type Lease, LOOKS_PROVEN, LOOKS_REFUTED, NO_RESULT } from '../../contracts/store/job/job-store.ts'
 import type { CallView } from '../../contracts/store/job/job-view.ts'
 import { type StepState } from '../../contracts/store/job/step-state.ts'
-import { isInDoubt, isRefusedResult } from '../../contracts/store/rules/call-doubt.ts'
-import { areOfOtherTexts, idHashOf, NO_TEXT } from '../../contracts/store/rules/call-hashes.ts'
-import { isEncryptedResult } from '../../contracts/store/rules/is-result-encrypted.ts'
+import { isInDoubt, isRefusedResult } from '../stored/call-doubt.ts'
+import { areOfOtherTexts, idHashOf, NO_TEXT } from '../stored/call-hashes.ts'
+import { isEncryptedResult } from '../stored/encrypted-result.ts'
 
 /** One call of an effect, as described by the owner that made it. */
 export interface EffectCall {

@@ -13,7 +13,7 @@ import { type Changing } from '../../contracts/store/job/job-changes.ts'
 import { type EffectReference, type JobStore, NO_RESULT } from '../../contracts/store/job/job-store.ts'
 import type { JobView, ListedCall, View } from '../../contracts/store/job/job-view.ts'
 import type { StoredEnd } from '../../contracts/store/job/signal.ts'
-import { idHashOf } from '../../contracts/store/rules/call-hashes.ts'
+import { idHashOf } from '../stored/call-hashes.ts'
 import { hasOutcome, stepOf } from './job-facts.ts'
 import { audited, perform } from './perform.ts'
 import {

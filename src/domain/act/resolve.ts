@@ -9,7 +9,7 @@ import type { Decision, Outcome, Write } from '../../contracts/store/job/job-cha
 import { type Changing } from '../../contracts/store/job/job-changes.ts'
 import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
-import { isOpenCall } from '../../contracts/store/rules/repair.ts'
+import { isOpenCall } from '../stored/call-doubt.ts'
 import { hasOutcome, isRejecting, liveJob } from './job-facts.ts'
 import { audited, perform } from './perform.ts'
 

@@ -7,7 +7,7 @@
  */
 
 import type { StepRecord, StoredEffect } from '../../contracts/store/job/job-store.ts'
-import { isInDoubt } from '../../contracts/store/rules/call-doubt.ts'
+import { isInDoubt } from '../stored/call-doubt.ts'
 import type { Reconciliation } from './call-with-timeout.ts'
 
 interface Findings {

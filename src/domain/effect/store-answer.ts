@@ -7,10 +7,10 @@
  * @module
  */
 
-import { isRefusedResult } from '../../contracts/store/rules/call-doubt.ts'
-import { providerIdIn } from '../../contracts/store/rules/call-hashes.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { certainDeclineOf, type Refusing } from '../payment/declined-result.ts'
+import { isRefusedResult } from '../stored/call-doubt.ts'
+import { providerIdIn } from '../stored/call-hashes.ts'
 import type { CallState } from './call-state.ts'
 import { EffectRefused, RefusedResult } from './refused-error.ts'
 import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'

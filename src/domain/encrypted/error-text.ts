@@ -7,13 +7,13 @@
  * @module
  */
 
-import { detailsIn, failureText, summaryIn } from '../../contracts/store/rules/failure-text.ts'
 import { DETAILS_PLACE, encryptedDetails } from '../../encryption/error-details.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, hasKeyOf, isEncrypted, keyNameOf, opens } from '../../encryption/text.ts'
 import { ERRORS } from '../../shared/errors.ts'
 import { isFinalFailureReason } from '../../shared/final-failure-reason.ts'
 import { bareRefusal } from '../../shared/refused-reason.ts'
+import { detailsIn, failureText, summaryIn } from '../stored/failure-text.ts'
 
 const PLACE = 'error'
 /** The store keeps 500 characters of a job's reason. Encrypted, this many bytes fit. */

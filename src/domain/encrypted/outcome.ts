@@ -15,10 +15,10 @@ import type {
   StatementResult,
   UserStatement,
 } from '../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'
 import { decryptedRecord, encryptedOutcome } from '../job/encrypted.ts'
+import { isFinished } from '../operation/is-finished.ts'
 import { PROGRESS_SCOPE } from '../progress/stream-identity.ts'
 
 /** An outcome that a kind has encrypted with its own keys stays as it is. */

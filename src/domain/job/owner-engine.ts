@@ -16,8 +16,6 @@ import {
   type StepRecord,
 } from '../../contracts/store/job/job-store.ts'
 import { RESTORED_STEP } from '../../contracts/store/job/lost-window.ts'
-import { referenceHashOf } from '../../contracts/store/rules/call-hashes.ts'
-import { isEncryptedResult } from '../../contracts/store/rules/is-result-encrypted.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted, keyMissing } from '../../encryption/text.ts'
@@ -26,6 +24,8 @@ import type { Proofs } from '../act/proof.ts'
 import { reportCall, resolveCall, resolveEffect } from '../act/proof.ts'
 import { type EffectCall } from '../act/proof-verdict.ts'
 import type { Engine } from '../operation/engine.ts'
+import { referenceHashOf } from '../stored/call-hashes.ts'
+import { isEncryptedResult } from '../stored/encrypted-result.ts'
 import { type Encryption, encryptedAnswer, encryptedOutcome, encryptedResult, stepPlace } from './encrypted.ts'
 
 /** The part of the store that an owner uses. */

@@ -5,11 +5,11 @@
  */
 
 import type { ClaimableKind, Release } from '../../contracts/store/job/job-store.ts'
-import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import { commandOf, LIST } from '../../shared/cli-command.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isFinalFailureReason } from '../../shared/final-failure-reason.ts'
 import type { Reporter } from '../../shared/reporter.ts'
+import { controlName } from '../claim/limits.ts'
 import { EffectRefused, type RefusedEffect } from '../effect/refused-error.ts'
 import { Suspended } from '../effect/suspended.ts'
 import { isGivenBack } from '../lease/release-without-failure.ts'

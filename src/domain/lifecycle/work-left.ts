@@ -4,7 +4,7 @@
  * @module
  */
 
-import { controlName } from '../../contracts/store/rules/job-limits.ts'
+import { controlName } from '../claim/limits.ts'
 import { nextJobs } from '../job/worker/stranded-jobs.ts'
 import { consumerOf } from '../listener/subscriptions.ts'
 import type { Engine } from '../operation/engine.ts'

@@ -12,7 +12,6 @@ import type {
   OperationRecord,
   UnfinishedRecord,
 } from '../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import { type Difference, NO_SECRETS } from '../../fingerprint/difference.ts'
 import { type Fingerprint, fingerprint } from '../../fingerprint/fingerprint.ts'
 import {
@@ -26,6 +25,7 @@ import { OnceError } from '../../shared/errors.ts'
 import { refuseUnknownOptions } from '../../shared/options.ts'
 import { likelyKeyTimeMs } from '../retention/key-age.ts'
 import { identify, type ScopeInput } from './identity.ts'
+import { isFinished } from './is-finished.ts'
 import { decodeOutcome, type EncodedOutcome, encodeOutcome, erased, OUTCOME_VERSION } from './outcome.ts'
 import type { Rejected } from './rejected.ts'
 import type { KeptResponse } from './work-result.ts'

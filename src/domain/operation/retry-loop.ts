@@ -7,7 +7,6 @@
  */
 
 import type { Attempt, OperationRecord } from '../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import type { OperationVerdict } from '../../contracts/store/transaction/guarded-transaction.ts'
 import { notKnown } from '../../fingerprint/difference.ts'
 import { sameBytes } from '../../shared/bytes-equal.ts'
@@ -26,6 +25,7 @@ import { type Call, EVENT_NAME, fromWork } from './call-event.ts'
 import type { Engine } from './engine.ts'
 import { unlessExpired } from './expired/detect-expiry.ts'
 import { firstAttempt } from './identify-and-fingerprint.ts'
+import { isFinished } from './is-finished.ts'
 import { type Operation, type Outcome, refuseOther, reused, unfinished } from './operation.ts'
 import { TRANSACTION_OPTIONS, type TransactionOptions } from './options.ts'
 import { type Found, outcomeOfCall, reportingWork } from './outcome-of-call.ts'

@@ -6,9 +6,9 @@
  */
 
 import { FINISHING } from '../../contracts/store/job/limits.ts'
-import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { encryptText } from '../../encryption/text.ts'
+import { controlName } from '../claim/limits.ts'
 
 /** The options of a route that a worker needs to store a response. The worker's process may not have the route. */
 export interface ResponseRules {

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import type { WarningFacts } from '../../shared/logger.ts'
+import { controlName } from '../claim/limits.ts'
 
 /** A job, or an operation of a caller, which has no kind. */
 export interface Subject {

@@ -7,10 +7,10 @@
  * @module
  */
 
-import { providerIdOf } from '../../contracts/store/rules/call-hashes.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { readBody, valuesAt } from '../provider/body-error-codes.ts'
 import type { Classified, ProviderProfile } from '../provider/index.ts'
+import { providerIdOf } from '../stored/call-hashes.ts'
 import { DECLINED, PAYMENT_REQUIRED } from './decline.ts'
 import type { Movement } from './direction.ts'
 

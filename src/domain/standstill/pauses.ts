@@ -5,8 +5,8 @@
  */
 
 import type { ControlTarget } from '../../contracts/store/pauses-and-limits.ts'
-import { controlName } from '../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../contracts/store/store.ts'
+import { controlName } from '../claim/limits.ts'
 
 /** A pause that has not ended. */
 export interface Pause {

@@ -6,9 +6,9 @@
  */
 
 import type { Standstill, StandstillState } from '../../contracts/store/admin/inspector.ts'
-import { controlName, withoutScope } from '../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { ProgressRecord } from '../../contracts/store/stream-and-schedule-progress.ts'
+import { controlName, withoutScope } from '../claim/limits.ts'
 
 export interface TimedKind {
   readonly name: string

@@ -5,12 +5,12 @@
  */
 
 import type { WorkFailure } from '../../contracts/store/operation/operation-store.ts'
-import { endByVerdict } from '../../contracts/store/rules/transaction-early-end.ts'
 import type { AnyVerdict, GuardedTransaction } from '../../contracts/store/transaction/guarded-transaction.ts'
 import { withReason } from '../../shared/error-subtype.ts'
 import { wordsOf } from '../../shared/error-text.ts'
 import { OnceError } from '../../shared/errors.ts'
 import { conflictFactsOf, withConflictFacts } from './contention.ts'
+import { endByVerdict } from './early-end.ts'
 
 // ./README.md has the table of ends, with each kind's reaction.
 /** How a transaction ended. */

@@ -8,9 +8,9 @@
  */
 
 import type { Attempt, FoundRecord } from '../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../contracts/store/rules/is-record-finished.ts'
 import { ownCodeOf } from '../../domain/operation/call-event.ts'
 import type { Engine } from '../../domain/operation/engine.ts'
+import { isFinished } from '../../domain/operation/is-finished.ts'
 import { settle, type TransactionSettings } from '../../domain/operation/retry-loop.ts'
 import type { LiveWorkContext } from '../../domain/transaction/context.ts'
 import { isOnceError, OnceError } from '../../shared/errors.ts'

@@ -2,8 +2,8 @@
 
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { mongodb } from '../../../src/adapters/stores/mongodb/index.ts'
-import { hashOf } from '../../../src/contracts/store/rules/call-hashes.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
+import { hashOf } from '../../../src/domain/stored/call-hashes.ts'
 import { createOnce, type EncryptionKeys, found } from '../../../src/index.ts'
 import type { StoreHarness } from '../../../tools/conformance/store/harness.ts'
 import { memoryHarness } from '../../support/harnesses/memory.ts'

@@ -1,6 +1,6 @@
 /** The texts that find an order, and what the command and the console show of it. */
 import { expect, test } from 'vitest'
-import { hashOf } from '../../../src/contracts/store/rules/call-hashes.ts'
+import { hashOf } from '../../../src/domain/stored/call-hashes.ts'
 import { createOnce, type LiveOnce } from '../../../src/index.ts'
 import { hitsText } from '../../../tools/cli/list/search-results.ts'
 import { memory } from '../../../tools/memory/store/index.ts'

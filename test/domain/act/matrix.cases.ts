@@ -4,7 +4,6 @@ import type { VersionedAct } from '../../../src/contracts/store/admin-act.ts'
 import type { Lease, NewJob, Release } from '../../../src/contracts/store/job/job-store.ts'
 import type { UndoableJobAct } from '../../../src/contracts/store/job/job-view.ts'
 import type { NewRecord } from '../../../src/contracts/store/operation/operation-store.ts'
-import { newRunId } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { accountForCall, undoAccount } from '../../../src/domain/act/account.ts'
 import { type Cancel, cancelJob } from '../../../src/domain/act/cancel.ts'
@@ -17,6 +16,7 @@ import { closeRefusedJob, rerunJob } from '../../../src/domain/act/refused-job.t
 import { type OperationResolving, resolveJob } from '../../../src/domain/act/resolve.ts'
 import { type Signal, signalJob } from '../../../src/domain/act/signal.ts'
 import { undoOnJob } from '../../../src/domain/act/undo.ts'
+import { newRunId } from '../../../src/domain/stored/runs-per-key.ts'
 import { ACT, effectOf, KIND, recordOf, releaseOf, stepOf } from '../../../tools/conformance/store/job-setup.ts'
 
 export interface Scene {

@@ -4,9 +4,9 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { ClaimableKind, JobStore, PrefetchedJob } from '../../../src/contracts/store/job/job-store.ts'
-import { controlName } from '../../../src/contracts/store/rules/job-limits.ts'
-import { PREFETCH_BYTES_MAX, whenSettled } from '../../../src/contracts/store/rules/job-prefetch.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
+import { controlName } from '../../../src/domain/claim/limits.ts'
+import { PREFETCH_BYTES_MAX, whenSettled } from '../../../src/domain/claim/prefetch.ts'
 import { pauseOf } from '../../../tools/memory/store/controls.ts'
 import type { MemoryTx } from '../../../tools/memory/store/index.ts'
 import { JobTable } from '../../../tools/memory/store/job-table.ts'

@@ -1,7 +1,7 @@
 /** Migrates MIGRATION_FILES (JSON: [name, text] pairs) and FUNCTIONS (JSON) into DATABASE_URL, in a process that can be killed. */
 import pg from 'pg'
+import { parseMigration } from '../../../src/adapters/stores/kit/migration-plan.ts'
 import { runMigrations } from '../../../src/adapters/stores/postgres/schema/migrate.ts'
-import { parseMigration } from '../../../src/contracts/store/rules/migration-plan.ts'
 
 const pairs = JSON.parse(process.env['MIGRATION_FILES'] ?? '[]') as [string, string][]
 const functions = process.env['FUNCTIONS']

@@ -27,7 +27,7 @@ import {
 import { heldSteps, isHeldEvent } from '../../../src/admin/parked-webhook-advice.ts'
 import type { Quarantined } from '../../../src/admin/repair/quarantine.ts'
 import type { JobSummary } from '../../../src/contracts/store/job/job-store.ts'
-import { withPlace } from '../../../src/contracts/store/rules/failure-text.ts'
+import { withPlace } from '../../../src/domain/stored/failure-text.ts'
 import { age, type NextStep, type Table } from '../table.ts'
 import { NO_KIND, withCancelNote } from './groups.ts'
 

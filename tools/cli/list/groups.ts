@@ -6,8 +6,8 @@
 
 import { adviceFor, GROUP_STEPS } from '../../../src/admin/inspection/advice.ts'
 import type { Standstill, StandstillPlace, StandstillState } from '../../../src/contracts/store/admin/inspector.ts'
-import { withPlace } from '../../../src/contracts/store/rules/failure-text.ts'
 import type { StateAdvice } from '../../../src/domain/standstill/standstills.ts'
+import { withPlace } from '../../../src/domain/stored/failure-text.ts'
 import { age, command, type NextStep, type Table } from '../table.ts'
 import { stepsForGroups } from './bulk-commands.ts'
 

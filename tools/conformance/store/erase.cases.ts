@@ -14,8 +14,8 @@ import {
   type StoredMessage,
 } from '../../../src/contracts/store/admin/eraser.ts'
 import type { Act } from '../../../src/contracts/store/admin-act.ts'
-import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
 import { resolveEffect } from '../../../src/domain/act/proof.ts'
+import { isFinished } from '../../../src/domain/operation/is-finished.ts'
 import { skip } from '../skip.ts'
 import type { StoreHarness } from './harness.ts'
 import { ACT, type JobBench, jobOf, messageOf, present, recordOf, releaseOf, withJobs } from './job-setup.ts'

@@ -7,10 +7,10 @@
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { type JobRecord, type Lease, LOOKS_PROVEN, NO_RESULT } from '../../../src/contracts/store/job/job-store.ts'
-import { isFinished } from '../../../src/contracts/store/rules/is-record-finished.ts'
 import { resolveEffect } from '../../../src/domain/act/proof.ts'
 import { redriveJob } from '../../../src/domain/act/redrive.ts'
 import { resolveJob } from '../../../src/domain/act/resolve.ts'
+import { isFinished } from '../../../src/domain/operation/is-finished.ts'
 import { HOUR_MS } from '../../../src/shared/time-units.ts'
 import {
   ACT,

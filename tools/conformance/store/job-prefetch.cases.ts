@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import type { NewJob, PrefetchedJob } from '../../../src/contracts/store/job/job-store.ts'
-import { PREFETCH_BYTES_MAX } from '../../../src/contracts/store/rules/job-prefetch.ts'
+import { PREFETCH_BYTES_MAX } from '../../../src/domain/claim/prefetch.ts'
 import { skip } from '../skip.ts'
 import {
   again,

@@ -6,7 +6,7 @@
 
 import assert from 'node:assert/strict'
 import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
-import { endByVerdict } from '../../../src/contracts/store/rules/transaction-early-end.ts'
+import { endByVerdict } from '../../../src/domain/transaction/early-end.ts'
 import { pause } from '../../../src/shared/waiting.ts'
 import type { OpenStore } from './harness.ts'
 import { LEASE_MS } from './job-setup.ts'

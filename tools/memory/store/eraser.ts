@@ -14,7 +14,7 @@ import type {
   StoredMessage,
   StoredOperation,
 } from '../../../src/contracts/store/admin/eraser.ts'
-import { matcherOf } from '../../../src/contracts/store/rules/causes.ts'
+import { matcherOf } from '../../../src/domain/stored/causes.ts'
 import type { MemoryInbox } from './inbox.ts'
 import type { MemoryJobOperator } from './job-operator.ts'
 import type { MemoryOutbox } from './outbox.ts'

@@ -13,7 +13,7 @@ import type {
   Relatives,
 } from '../../../src/contracts/store/job/family.ts'
 import type { RowWrite } from '../../../src/contracts/store/job/job-changes.ts'
-import { isCancelled } from '../../../src/contracts/store/rules/cancel.ts'
+import { isCancelled } from '../../../src/domain/stored/cancel-flag.ts'
 import type { MemoryJobChanges } from './job-changes.ts'
 import type { JobTable } from './job-table.ts'
 import type { JobRow } from './records.ts'

@@ -12,8 +12,8 @@ import {
   type StandstillState,
 } from '../../../src/contracts/store/admin/inspector.ts'
 import { type JobSummary, LOOKS_PROVEN } from '../../../src/contracts/store/job/job-store.ts'
-import { controlName } from '../../../src/contracts/store/rules/job-limits.ts'
-import type { EffectRow } from '../../../src/contracts/store/rules/step-row-transitions.ts'
+import { controlName } from '../../../src/domain/claim/limits.ts'
+import type { EffectRow } from '../../../src/domain/stored/step-rows.ts'
 import type { MemoryInbox } from './inbox.ts'
 import type { MemoryJobs } from './jobs.ts'
 import type { MemoryOutbox } from './outbox.ts'

@@ -11,8 +11,8 @@ import {
   type KindControls,
   TURN_TAKEN_MS,
 } from '../../../src/contracts/store/job/limits.ts'
-import { type Allowance, allowance, controlName, nextTurnInMs } from '../../../src/contracts/store/rules/job-limits.ts'
-import { countByScope, inTurns } from '../../../src/contracts/store/rules/job-turns.ts'
+import { type Allowance, allowance, controlName, nextTurnInMs } from '../../../src/domain/claim/limits.ts'
+import { countByScope, inTurns } from '../../../src/domain/claim/turns.ts'
 import { type ControlRow, controlRow, controlTable, pauseOf } from './controls.ts'
 import type { JobTable } from './job-table.ts'
 import type { JobRow } from './records.ts'

@@ -5,8 +5,8 @@
  */
 
 import type { FormerView, JobQuery, JobView, View } from '../../../src/contracts/store/job/job-view.ts'
-import { isRunOf } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
-import { stepViewOf } from '../../../src/contracts/store/rules/step-row-transitions.ts'
+import { isRunOf } from '../../../src/domain/stored/runs-per-key.ts'
+import { stepViewOf } from '../../../src/domain/stored/step-rows.ts'
 import { versionOf } from './evidence.ts'
 import type { MemoryJobReplacing } from './job-replace.ts'
 import type { JobTable } from './job-table.ts'

@@ -15,10 +15,10 @@ import type {
   PurgedOperations,
 } from '../../../src/contracts/store/operation/operation-store.ts'
 import type { PurgeBatch } from '../../../src/contracts/store/purge.ts'
-import { isLivingParent } from '../../../src/contracts/store/rules/causes.ts'
-import { runIdsOf } from '../../../src/contracts/store/rules/job-runs-per-key.ts'
-import type { StepRow } from '../../../src/contracts/store/rules/step-row-transitions.ts'
-import { withWait } from '../../../src/contracts/store/rules/wait-names.ts'
+import { isLivingParent } from '../../../src/domain/stored/causes.ts'
+import { runIdsOf } from '../../../src/domain/stored/runs-per-key.ts'
+import type { StepRow } from '../../../src/domain/stored/step-rows.ts'
+import { withWait } from '../../../src/domain/stored/wait-names.ts'
 import type { MemoryDatabase } from './database.ts'
 import { batchOf, overdueMs } from './retention.ts'
 

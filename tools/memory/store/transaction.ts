@@ -5,13 +5,13 @@
  */
 
 import type { OutboxRow } from '../../../src/contracts/store/outbox/outbox-store.ts'
-import { endByVerdict } from '../../../src/contracts/store/rules/transaction-early-end.ts'
 import type {
   AnyVerdict,
   CommitEnd,
   GuardedTransaction,
 } from '../../../src/contracts/store/transaction/guarded-transaction.ts'
 import { lateUse } from '../../../src/domain/transaction/current-work.ts'
+import { endByVerdict } from '../../../src/domain/transaction/early-end.ts'
 import { usedLate } from '../../../src/shared/used-after-end.ts'
 import { type MemoryDatabase, MemoryTransaction, type MemoryTx } from './database.ts'
 

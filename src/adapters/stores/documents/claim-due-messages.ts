@@ -8,7 +8,7 @@
  */
 
 import type { ClaimDueOptions, ClaimedDue, ClaimedWaiting } from '../../../contracts/store/inbox/inbox-store.ts'
-import { storedAttempts } from '../../../contracts/store/rules/inbox-claimed-attempts.ts'
+import { storedAttempts } from '../kit/claimed-attempts.ts'
 import { fewAtATime, REQUESTS_MAX } from './bounded-concurrency.ts'
 import type { HeldMessages } from './chunked-message-storage.ts'
 import type { HoldingDocuments } from './compare-and-set-interface.ts'

@@ -12,7 +12,7 @@ import type {
   NewQuarantine,
   WaitingEntry,
 } from '../../../contracts/store/inbox/inbox-store.ts'
-import { summaryIn } from '../../../contracts/store/rules/failure-text.ts'
+import { summaryIn } from '../../../domain/stored/failure-text.ts'
 import {
   type Content,
   type HeldMessage,

@@ -28,8 +28,8 @@ import type {
   WaitingClaim,
   WaitingEntry,
 } from '../../../contracts/store/inbox/inbox-store.ts'
-import { summaryIn } from '../../../contracts/store/rules/failure-text.ts'
-import { isRedriveFor } from '../../../contracts/store/rules/repair.ts'
+import { isRedriveFor } from '../../../domain/inbox/fallback/redrive-reason.ts'
+import { summaryIn } from '../../../domain/stored/failure-text.ts'
 import { fewAtATime } from './bounded-concurrency.ts'
 import { contended, HeldMessages, TURNS_MAX } from './chunked-message-storage.ts'
 import { DueClaims } from './claim-due-messages.ts'

@@ -9,8 +9,8 @@
  */
 
 import type { InboxQuarantineReason, WaitingClaim } from '../../../contracts/store/inbox/inbox-store.ts'
-import { summaryIn } from '../../../contracts/store/rules/failure-text.ts'
-import { storedAttempts } from '../../../contracts/store/rules/inbox-claimed-attempts.ts'
+import { summaryIn } from '../../../domain/stored/failure-text.ts'
+import { storedAttempts } from '../kit/claimed-attempts.ts'
 import { contended, type HeldMessages, TURNS_MAX } from './chunked-message-storage.ts'
 import type { HoldingDocuments, Read } from './compare-and-set-interface.ts'
 import type { Content, WaitingDocument } from './documents.ts'

@@ -1,5 +1,5 @@
 /**
- * Call finder: calls by the hashes of ../rules/call-hashes.ts. No method returns a call whose data any release has erased.
+ * Call finder: calls by the hashes of ../../../domain/stored/call-hashes.ts. No method returns a call whose data any release has erased.
  *
  * @module
  */

@@ -29,7 +29,6 @@ export interface LeftOperation {
 
 export type ListedReference = { readonly id: string } | { readonly providerKey: string }
 
-/** @internal */
 export interface LeftSteps<Lease> {
   judge(lease: Lease, verdicts: CompensationVerdicts): Promise<'stored' | 'fenced' | 'unresolved'>
   /** As `unaccounted`, for one operation or key. */

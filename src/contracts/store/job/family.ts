@@ -11,7 +11,7 @@ import type { RowWrite } from './job-changes.ts'
 
 /** A redrive's run gets that of its job. A replacement changes only `causes`. */
 export interface Family {
-  /** Marks of the work that has led to the job, separated by spaces (../rules/causes.ts). */
+  /** Marks of the work that has led to the job, separated by spaces (../../../domain/stored/causes.ts). */
   readonly causes: string
   /**
    * The parent of a child, the payer of a refund, or the job whose step has started it outside a transaction. If it is not the
@@ -67,7 +67,7 @@ export interface Queue {
   readonly headStartMs: number
 }
 
-/** The store keeps `family`, and its purge spares the children of an unfinished parent. @internal */
+/** The store keeps `family`, and its purge spares the children of an unfinished parent. */
 export interface Families {
   /** Leaves out the ids that have no row. */
   members(ids: readonly string[]): Promise<readonly Member[]>

@@ -14,7 +14,7 @@ export interface ClaimLimit {
   /** The time between two claims; 0 without a rate. */
   readonly everyMs: number
   readonly concurrency: number | undefined
-  /** With it, scopes take turns (../rules/job-turns.ts). */
+  /** With it, scopes take turns (../../../domain/claim/turns.ts). */
   readonly perScope?: number | undefined
   /** The versions that the worker knows. Only their backlog is explained by the limit. */
   readonly versions: readonly number[]

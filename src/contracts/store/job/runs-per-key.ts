@@ -21,7 +21,6 @@ export interface RunWait {
   readonly reason: string
 }
 
-/** @internal */
 export interface JobRuns<Lease> {
   /**
    * The ids of the key's unfinished runs and of its newest run, oldest first. An outcome that can still be undone counts as

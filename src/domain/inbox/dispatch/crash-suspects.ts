@@ -4,10 +4,10 @@
  * @module
  */
 
-import { isPartitionThrottled } from '../../../contracts/store/rules/partition-throttled-error.ts'
 import { type Disposition, DUPLICATE } from '../fallback/disposition.ts'
 import type { Fallback } from '../fallback/fallback.ts'
 import type { Envelope } from '../message/envelope.ts'
+import { isPartitionThrottled } from '../partition-throttled-error.ts'
 import type { LocalQueue } from './local-queue.ts'
 
 /** Redelivered messages in one look-up. */

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { messageMark, nameMark } from '../../../contracts/store/rules/causes.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
+import { messageMark, nameMark } from '../../stored/causes.ts'
 import type { Envelope } from './envelope.ts'
 import { digestsOfName, hasFields, type Name, namesOf } from './erasure-digests.ts'
 

@@ -9,7 +9,7 @@
  */
 
 import type { Families, Family, Member, Queue } from '../../../contracts/store/job/family.ts'
-import { isLivingParent } from '../../../contracts/store/rules/causes.ts'
+import { isLivingParent } from '../../stored/causes.ts'
 import type { LeaseSettings } from '../options.ts'
 
 interface Look {

@@ -7,7 +7,7 @@
 import type { Family } from '../../../contracts/store/job/family.ts'
 import type { NewJob } from '../../../contracts/store/job/new-job.ts'
 import type { OperationIdentity } from '../../../contracts/store/operation/operation-store.ts'
-import { causesAfter } from '../../../contracts/store/rules/causes.ts'
+import { causesAfter } from '../../stored/causes.ts'
 import type { Cause } from '../../transaction/links.ts'
 
 /** The job to which the package itself ties a new one, as a child or as a refund. */

@@ -5,11 +5,11 @@
  */
 
 import type { JobRecord, StepRecord } from '../../../contracts/store/job/job-store.ts'
-import { isEncryptedResult } from '../../../contracts/store/rules/is-result-encrypted.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { decryptText, isEncrypted } from '../../../encryption/text.ts'
 import { OnceError } from '../../../shared/errors.ts'
 import { type CallerData, callerPlace, type StoredCaller } from '../../operation/unfinished-request-data.ts'
+import { isEncryptedResult } from '../../stored/encrypted-result.ts'
 import { stepPlace } from '../encrypted.ts'
 
 /** Empty if an earlier release stored the operation. @throws {OnceError} RESULT_UNAVAILABLE. */

@@ -5,7 +5,6 @@
  */
 
 import type { Release } from '../../../contracts/store/job/job-store.ts'
-import { failureText, withPlace } from '../../../contracts/store/rules/failure-text.ts'
 import { encryptedDetails } from '../../../encryption/error-details.ts'
 import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { detailsOf } from '../../../shared/error-details.ts'
@@ -15,6 +14,7 @@ import { EffectRefused } from '../../effect/refused-error.ts'
 import { Suspended } from '../../effect/suspended.ts'
 import { isGivenBack } from '../../lease/release-without-failure.ts'
 import { LeftToCaller } from '../../operation/unfinished-request-data.ts'
+import { failureText, withPlace } from '../../stored/failure-text.ts'
 
 /** Leaves room for the place in an encrypted summary. */
 const REASON_CHARS_MAX = 150

@@ -6,12 +6,12 @@
 
 import type { RefusedListing } from '../../../contracts/store/effect/refused-work.ts'
 import type { JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
-import { isCancelled } from '../../../contracts/store/rules/cancel.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { refusedReason } from '../../../shared/refused-reason.ts'
 import { EffectRefused, storedNameOf } from '../../effect/refused-error.ts'
 import { isDecline } from '../../payment/decline.ts'
 import { statusAndCodes } from '../../provider/failure-text.ts'
+import { isCancelled } from '../../stored/cancel-flag.ts'
 import { isAcceptedJob } from '../accepted-by-route.ts'
 import type { LeaseSettings } from '../options.ts'
 import type { OpRun } from '../step/op-run.ts'

@@ -10,11 +10,11 @@
 
 import type { Lease } from '../../../contracts/store/job/job-store.ts'
 import type { NewRecord, OperationRecord } from '../../../contracts/store/operation/operation-store.ts'
-import { isFinished } from '../../../contracts/store/rules/is-record-finished.ts'
 import { randomUUID } from '../../../shared/crypto.ts'
 import type { Reporter } from '../../../shared/reporter.ts'
 import { backoffMs, pause } from '../../../shared/waiting.ts'
 import { reportNotStored } from '../../lease/warnings.ts'
+import { isFinished } from '../../operation/is-finished.ts'
 import { type OwnerStore } from '../owner-engine.ts'
 import { reportOutcomeLost } from '../warnings.ts'
 

@@ -5,10 +5,10 @@
  */
 
 import { SIGNAL_VERSION } from '../../../contracts/store/job/signal.ts'
-import { signalName } from '../../../contracts/store/rules/wait-names.ts'
 import { type EffectPort, readAgain, writeStep, writeVerdicts } from '../../effect/step-writes.ts'
 import type { Paid } from '../../payment/refund-signals.ts'
 import { settledBy } from '../../payment/settlement.ts'
+import { signalName } from '../../stored/wait-names.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { decodeSignal, encodeSignal } from '../step/signal-value-and-answers.ts'
 import { timeOutRow } from '../step/waits.ts'

@@ -6,9 +6,9 @@
  */
 
 import type { CompensationVerdict, CompensationVerdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
-import { signalName } from '../../../contracts/store/rules/wait-names.ts'
 import { readAgain, writeStep } from '../../effect/step-writes.ts'
 import { paymentIdIn } from '../../payment/refund-signals.ts'
+import { signalName } from '../../stored/wait-names.ts'
 import { payerOf } from '../refund-job.ts'
 import type { OpRun } from '../step/op-run.ts'
 import { decodeSignal, isSignal } from '../step/signal-value-and-answers.ts'

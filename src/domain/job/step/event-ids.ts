@@ -8,11 +8,11 @@
  */
 
 import type { JobRecord, Lease } from '../../../contracts/store/job/job-store.ts'
-import { marksOf, RUN_MARK, scopeMark } from '../../../contracts/store/rules/causes.ts'
 import { type FingerprintSecrets, ringOf } from '../../../fingerprint/stored.ts'
 import { createHmac, hash } from '../../../shared/crypto.ts'
 import { type EventIds, SHARED_ID_CHARS } from '../../outbox/message.ts'
 import { PROGRESS_SCOPE } from '../../progress/stream-identity.ts'
+import { marksOf, RUN_MARK, scopeMark } from '../../stored/causes.ts'
 import { isTickKey } from '../tick-key.ts'
 import { inOrder } from './child-keys.ts'
 

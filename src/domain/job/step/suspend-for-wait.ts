@@ -6,8 +6,8 @@
 
 import type { Release } from '../../../contracts/store/job/job-store.ts'
 import type { Wait } from '../../../contracts/store/job/signal.ts'
-import { storedWait } from '../../../contracts/store/rules/wait-names.ts'
 import type { EventFacts } from '../../../shared/events/event.ts'
+import { storedWait } from '../../stored/wait-names.ts'
 
 /** Otherwise one failure before the wait would list the job as failing for days. */
 const FRESH = { failures: 0, excused: { attempts: 0, waitedMs: null } }

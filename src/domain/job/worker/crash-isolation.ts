@@ -1,5 +1,5 @@
 /**
- * Crash isolation: a suspect (../../../contracts/store/rules/job-suspects.ts) runs alone. A crash ends every job of the process,
+ * Crash isolation: a suspect (../../claim/suspects.ts) runs alone. A crash ends every job of the process,
  * and their leases run out together, so they would otherwise meet the same crash until all are parked. (I15)
  *
  * The workers of one `once` pause their claims, wait for their running jobs, and then one of them claims the suspect. Each wait is
@@ -9,7 +9,7 @@
  * @module
  */
 
-import { SUSPECT_CRASHES } from '../../../contracts/store/rules/job-suspects.ts'
+import { SUSPECT_CRASHES } from '../../claim/suspects.ts'
 
 /** Longest pause of ordinary claims before a suspect starts, and again after its start, milliseconds. */
 const PAUSE_MS = 10_000

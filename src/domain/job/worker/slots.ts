@@ -5,7 +5,7 @@
  */
 
 import type { ClaimableKind } from '../../../contracts/store/job/job-store.ts'
-import { controlName } from '../../../contracts/store/rules/job-limits.ts'
+import { controlName } from '../../claim/limits.ts'
 import { finishingKind } from '../../operation/unfinished-request-data.ts'
 import type { DefinedKind } from '../kind.ts'
 import { claimLimit } from '../limit.ts'

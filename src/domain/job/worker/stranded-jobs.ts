@@ -10,8 +10,8 @@
 import type { JobPages, JobQueue, PagedJob } from '../../../contracts/store/admin/job-pages.ts'
 import { FIRST_ID } from '../../../contracts/store/admin/job-pages.ts'
 import type { ProcessRow } from '../../../contracts/store/process-rows.ts'
-import { controlName, withoutScope } from '../../../contracts/store/rules/job-limits.ts'
 import type { Store } from '../../../contracts/store/store.ts'
+import { controlName, withoutScope } from '../../claim/limits.ts'
 import type { Finding } from '../../standstill/finding.ts'
 import { hasKind, timedWorkersIn } from '../../standstill/timed-workers.ts'
 

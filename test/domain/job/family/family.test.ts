@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { causesAfter, marksOf, operationMark, scopeMark } from '../../../../src/contracts/store/rules/causes.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
+import { causesAfter, marksOf, operationMark, scopeMark } from '../../../../src/domain/stored/causes.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { Shop } from '../cancel/cancel.cases.ts'
 import { familyCases } from './family.cases.ts'

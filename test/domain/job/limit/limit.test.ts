@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { allowance, nextTurnInMs } from '../../../../src/contracts/store/rules/job-limits.ts'
+import { allowance, nextTurnInMs } from '../../../../src/domain/claim/limits.ts'
 import { claimLimit } from '../../../../src/domain/job/limit.ts'
 import { createOnce } from '../../../../src/index.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'

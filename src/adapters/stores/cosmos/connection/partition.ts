@@ -5,7 +5,7 @@
  * @module
  */
 
-import { ofThrottledPartition } from '../../../../contracts/store/rules/partition-throttled-error.ts'
+import { ofThrottledPartition } from '../../../../domain/inbox/partition-throttled-error.ts'
 import { type Backoff, backoffMs, pause } from '../../../../shared/waiting.ts'
 import { ID_PREFIX } from '../documents.ts'
 import type { CosmosContainer, CosmosQuery } from '../driver-types.ts'

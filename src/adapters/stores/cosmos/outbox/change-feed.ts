@@ -9,7 +9,7 @@
  */
 
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import { isPartitionThrottled } from '../../../../contracts/store/rules/partition-throttled-error.ts'
+import { isPartitionThrottled } from '../../../../domain/inbox/partition-throttled-error.ts'
 import { fewAtATime } from '../../documents/bounded-concurrency.ts'
 import type { Account } from '../connection/call-runner.ts'
 import { errorOf } from '../connection/classify.ts'

@@ -10,13 +10,13 @@
 
 import type { Isolation } from '../../../../contracts/store/operation/operation-store.ts'
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import { endByVerdict } from '../../../../contracts/store/rules/transaction-early-end.ts'
 import type {
   AnyVerdict,
   CommitEnd,
   GuardedTransaction,
 } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { lateUse } from '../../../../domain/transaction/current-work.ts'
+import { endByVerdict } from '../../../../domain/transaction/early-end.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { inOwnWords } from '../../../../shared/error-name.ts'
 import { OnceError } from '../../../../shared/errors.ts'

@@ -5,8 +5,8 @@
  */
 
 import type { Check, Finding } from '../../../../contracts/store/admin/doctor-checks.ts'
-import { refusalOf } from '../../../../contracts/store/rules/doctor-findings.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
+import { refusalOf } from '../../kit/doctor-findings.ts'
 import { adminCommand } from '../connection/admin-command.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { describeSilent, readSilent, SILENCE_MS_MAX } from '../connection/heartbeat/documents.ts'

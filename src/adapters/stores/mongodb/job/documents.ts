@@ -9,7 +9,7 @@ import type { RefusedState } from '../../../../contracts/store/effect/refused-wo
 import type { UnaccountedEffect } from '../../../../contracts/store/effect/unaccounted-calls.ts'
 import type { Family } from '../../../../contracts/store/job/family.ts'
 import type { JobEvent } from '../../../../contracts/store/job/job-event.ts'
-import type { EffectRow, StepRow } from '../../../../contracts/store/rules/step-row-transitions.ts'
+import type { EffectRow, StepRow } from '../../../../domain/stored/step-rows.ts'
 import { OPERATIONS, type OperationDocument, type UnfinishedDocument } from '../operation/documents.ts'
 import { type CollectionDeclaration, PREFIX, wherePresent } from '../schema/collection-declaration.ts'
 

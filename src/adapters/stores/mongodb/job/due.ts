@@ -12,8 +12,8 @@ import type {
   JobRecord,
 } from '../../../../contracts/store/job/job-store.ts'
 import type { OverdueKind } from '../../../../contracts/store/job/overdue.ts'
-import { controlName, nextLook, PLACE_MS, TURN_MIN_MS } from '../../../../contracts/store/rules/job-limits.ts'
-import { isSuspect } from '../../../../contracts/store/rules/job-suspects.ts'
+import { controlName, nextLook, PLACE_MS, TURN_MIN_MS } from '../../../../domain/claim/limits.ts'
+import { isSuspect } from '../../../../domain/claim/suspects.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { msUntil } from '../connection/expressions.ts'
 import type { Document } from '../driver-types.ts'

@@ -5,8 +5,8 @@
  */
 
 import type { ChildState, Families, Family, Member, Relative } from '../../../../contracts/store/job/family.ts'
-import { isCancelled } from '../../../../contracts/store/rules/cancel.ts'
-import { isLivingParent } from '../../../../contracts/store/rules/causes.ts'
+import { isCancelled } from '../../../../domain/stored/cancel-flag.ts'
+import { isLivingParent } from '../../../../domain/stored/causes.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { HeldJobs, HoldCause } from '../../../../contracts/store/job/limits.ts'
-import { countByScope } from '../../../../contracts/store/rules/job-turns.ts'
+import { countByScope } from '../../../../domain/claim/turns.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { fromNow, literals, msUntil, NOW } from '../connection/expressions.ts'

@@ -18,7 +18,7 @@ import {
   controlName,
   nextTurnInMs,
   TURN_MIN_MS,
-} from '../../../../contracts/store/rules/job-limits.ts'
+} from '../../../../domain/claim/limits.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { fromNow, literals, NOW } from '../connection/expressions.ts'

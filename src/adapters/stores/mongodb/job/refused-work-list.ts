@@ -9,7 +9,7 @@
 
 import type { RefusedListing, RefusedRow, RefusedWork } from '../../../../contracts/store/effect/refused-work.ts'
 import type { WriteOf } from '../../../../contracts/store/job/job-changes.ts'
-import { isRunOf, runIdsOf } from '../../../../contracts/store/rules/job-runs-per-key.ts'
+import { isRunOf, runIdsOf } from '../../../../domain/stored/runs-per-key.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { fromNow, literal, NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver-types.ts'

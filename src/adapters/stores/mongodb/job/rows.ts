@@ -5,8 +5,8 @@
  */
 
 import type { JobRecord } from '../../../../contracts/store/job/job-store.ts'
-import type { StepRow } from '../../../../contracts/store/rules/step-row-transitions.ts'
-import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
+import type { StepRow } from '../../../../domain/stored/step-rows.ts'
+import { withWait } from '../../../../domain/stored/wait-names.ts'
 import { hash } from '../../../../shared/crypto.ts'
 import { refuseNewerFormat, refuseTooLarge } from '../connection/errors.ts'
 import type { FinishedDocument } from '../operation/documents.ts'

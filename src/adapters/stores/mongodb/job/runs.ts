@@ -6,7 +6,7 @@
 
 import type { JobRecord, Lease } from '../../../../contracts/store/job/job-store.ts'
 import type { RunWait } from '../../../../contracts/store/job/runs-per-key.ts'
-import { isRunOf, runIdsOf, withRunFacts } from '../../../../contracts/store/rules/job-runs-per-key.ts'
+import { isRunOf, runIdsOf, withRunFacts } from '../../../../domain/stored/runs-per-key.ts'
 import type { Document, MongoSession } from '../driver-types.ts'
 import type { JobRecords } from './document-access.ts'
 import { LATEST, UNFINISHED } from './documents.ts'

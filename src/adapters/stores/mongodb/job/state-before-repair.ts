@@ -6,7 +6,7 @@
 
 import type { WriteOf } from '../../../../contracts/store/job/job-changes.ts'
 import type { UndoableJobAct } from '../../../../contracts/store/job/job-view.ts'
-import { changedCallRow } from '../../../../contracts/store/rules/step-row-transitions.ts'
+import { changedCallRow } from '../../../../domain/stored/step-rows.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { literals } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver-types.ts'

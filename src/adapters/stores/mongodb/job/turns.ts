@@ -1,5 +1,5 @@
 /**
- * Turns: the next jobs of a kind with `limit.perScope` (../../../../contracts/store/rules/job-turns.ts). They come from the index `line`.
+ * Turns: the next jobs of a kind with `limit.perScope` (../../../../domain/claim/turns.ts). They come from the index `line`.
  *
  * A claim takes its job out of line, and a later claim puts it back when it is due again. Release 0.4.0 leaves it in line, where
  * its due time hides it.
@@ -8,7 +8,7 @@
  */
 
 import type { ClaimableKind } from '../../../../contracts/store/job/job-store.ts'
-import { countByScope, inTurns } from '../../../../contracts/store/rules/job-turns.ts'
+import { countByScope, inTurns } from '../../../../domain/claim/turns.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import type { Document } from '../driver-types.ts'
 import { unlessExpired } from './document-access.ts'

@@ -7,7 +7,7 @@
 import type { Outcome, RowWrite } from '../../../../contracts/store/job/job-changes.ts'
 import type { JobEvent } from '../../../../contracts/store/job/job-event.ts'
 import type { Lease, NewJob } from '../../../../contracts/store/job/job-store.ts'
-import { ATTEMPT_ENDS, detailsIn, failureText, summaryIn } from '../../../../contracts/store/rules/failure-text.ts'
+import { ATTEMPT_ENDS, detailsIn, failureText, summaryIn } from '../../../../domain/stored/failure-text.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'

@@ -17,8 +17,8 @@ import type {
   UndoableJobAct,
   View,
 } from '../../../../contracts/store/job/job-view.ts'
-import { isRunOf, runIdsOf } from '../../../../contracts/store/rules/job-runs-per-key.ts'
-import { stepViewOf } from '../../../../contracts/store/rules/step-row-transitions.ts'
+import { isRunOf, runIdsOf } from '../../../../domain/stored/runs-per-key.ts'
+import { stepViewOf } from '../../../../domain/stored/step-rows.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import type { MongoSession } from '../driver-types.ts'
 import { UNDO, UNDO_FORMAT, type UndoDocument } from '../schema/undo-documents.ts'

@@ -7,9 +7,9 @@
  */
 
 import type { MigrateOptions, MigrationReport } from '../../../../contracts/store/migration.ts'
-import { askedIndexes } from '../../../../contracts/store/rules/migration-plan.ts'
 import { booleanOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
+import { askedIndexes } from '../../kit/migration-plan.ts'
 import { adminCommand } from '../connection/admin-command.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { codeOf } from '../connection/classify.ts'

@@ -8,13 +8,13 @@
  */
 
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import { endByVerdict } from '../../../../contracts/store/rules/transaction-early-end.ts'
 import type {
   AnyVerdict,
   CommitEnd,
   GuardedTransaction,
 } from '../../../../contracts/store/transaction/guarded-transaction.ts'
 import { withConflictFacts } from '../../../../domain/transaction/contention.ts'
+import { endByVerdict } from '../../../../domain/transaction/early-end.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { usedLate } from '../../../../shared/used-after-end.ts'
 import { bounded } from '../../../../shared/waiting.ts'

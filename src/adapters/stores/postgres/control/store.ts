@@ -5,7 +5,7 @@
  */
 
 import type { ControlPart, ControlStore } from '../../../../contracts/store/pauses-and-limits.ts'
-import { PREFETCH_MS } from '../../../../contracts/store/rules/job-prefetch.ts'
+import { PREFETCH_MS } from '../../../../domain/claim/prefetch.ts'
 import { pause } from '../../../../shared/waiting.ts'
 import { Connections } from '../connection/connection-limiter.ts'
 import type { PgClient, PgPool, PgStatement } from '../connection/driver-types.ts'

@@ -12,8 +12,8 @@ import type {
   InboxRun,
   InboxVerdict,
 } from '../../../../contracts/store/inbox/inbox-store.ts'
-import { storedAttempts } from '../../../../contracts/store/rules/inbox-claimed-attempts.ts'
 import type { InboxTransaction } from '../../../../contracts/store/transaction/guarded-transaction.ts'
+import { storedAttempts } from '../../kit/claimed-attempts.ts'
 import { SchemaLocks } from '../connection/advisory-locks.ts'
 import { sqlState } from '../connection/classify.ts'
 import type { Connections } from '../connection/connection-limiter.ts'

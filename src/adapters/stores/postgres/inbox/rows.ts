@@ -14,7 +14,7 @@ import type {
   WaitingClaim,
   WaitingEntry,
 } from '../../../../contracts/store/inbox/inbox-store.ts'
-import { storedAttempts } from '../../../../contracts/store/rules/inbox-claimed-attempts.ts'
+import { storedAttempts } from '../../kit/claimed-attempts.ts'
 import { binaryArray, PgArray } from '../connection/wire/array.ts'
 import type { Statements } from './waiting.sql.ts'
 

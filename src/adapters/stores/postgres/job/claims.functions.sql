@@ -1,7 +1,7 @@
 -- A worker's claim of due jobs.
 
 -- Claims p_limit due jobs, oldest first or in the turns of their scopes, and then up to p_ahead of the following ones without
--- counting the claim (src/contracts/store/rules/job-prefetch.ts). Looks for the lease of an earlier run only if the job has one.
+-- counting the claim (src/domain/claim/prefetch.ts). Looks for the lease of an earlier run only if the job has one.
 -- Returns a row for each claimed or parked job, and a last row without a job.
 -- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the searches for the next one have read.
 -- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
@@ -136,7 +136,7 @@ begin
       and job.due_at <= v_now and (job.lease_until is null or job.lease_until <= v_now)
     ) is true
     for no key update of job skip locked;
-    -- The rule of src/contracts/store/rules/job-suspects.ts.
+    -- The rule of src/domain/claim/suspects.ts.
     if p_spares_last and v_claims > 0 and v_claims < p_claims_max[v_candidate.place]
       and (v_claims = p_claims_max[v_candidate.place] - 1 or (v_has_crashed and v_claims >= 2)) then
       r_has_spared := true;

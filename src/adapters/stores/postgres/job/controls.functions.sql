@@ -11,7 +11,7 @@ begin
 end
 $function$;
 
--- `allowance` of src/contracts/store/rules/job-limits.ts, with its constants. If there is room, the control is locked.
+-- `allowance` of src/domain/claim/limits.ts, with its constants. If there is room, the control is locked.
 -- r_opens_at is null while long jobs take all places. r_running has the jobs that take a place, and r_lines their lines.
 create or replace function :schema.job_allowance(p_name text, p_every_ms double precision,
     p_concurrency integer, p_now timestamptz, out r_room integer, out r_opens_at timestamptz, out r_running uuid[],

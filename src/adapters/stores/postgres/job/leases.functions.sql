@@ -73,7 +73,7 @@ end
 $function$;
 
 -- Lists the steps that a rejection leaves, and keeps the payload that names their order. It adds no event `unaccounted`, which
--- would forbid an undo. Other stores use src/contracts/store/rules/uncompensated-steps.ts.
+-- would forbid an undo. Other stores use src/domain/job/left-steps.ts.
 create or replace function :schema.operation_ended()
   returns trigger
   language plpgsql

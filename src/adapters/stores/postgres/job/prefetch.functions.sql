@@ -1,6 +1,6 @@
 -- Jobs that are claimed together with others.
 
--- Claims up to p_ahead of the oldest jobs without counting the claim (src/contracts/store/rules/job-prefetch.ts).
+-- Claims up to p_ahead of the oldest jobs without counting the claim (src/domain/claim/prefetch.ts).
 -- p_kind has null in the place of a kind that may not be claimed now.
 create or replace function :schema.job_claim_ahead(p_kind text[], p_version integer[],
     p_lease_ms bigint[], p_may_ahead boolean[], p_head_start_ms bigint[], p_ahead integer, p_bytes_max integer,

@@ -14,9 +14,9 @@ import type {
   JobSummary,
   StepRecord,
 } from '../../../../contracts/store/job/job-store.ts'
-import { keyInPayload } from '../../../../contracts/store/rules/job-key-in-payload.ts'
-import { withRunFacts } from '../../../../contracts/store/rules/job-runs-per-key.ts'
-import { withWait } from '../../../../contracts/store/rules/wait-names.ts'
+import { keyInPayload } from '../../../../domain/job/key-in-payload.ts'
+import { withRunFacts } from '../../../../domain/stored/runs-per-key.ts'
+import { withWait } from '../../../../domain/stored/wait-names.ts'
 import type { DatabaseAddress } from '../connection/database-address.ts'
 import type { PgResult } from '../connection/driver-types.ts'
 import { readOnly } from '../connection/errors.ts'

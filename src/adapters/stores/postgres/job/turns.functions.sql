@@ -1,6 +1,6 @@
 -- The turns that the scopes of a kind take.
 
--- `inTurns` of src/contracts/store/rules/job-turns.ts: the next p_limit jobs of the kinds and versions at p_places. The caller has
+-- `inTurns` of src/domain/claim/turns.ts: the next p_limit jobs of the kinds and versions at p_places. The caller has
 -- locked the control, and p_taken has the line of each running job. r_since is the oldest due time among the jobs, and r_has_more
 -- is that of job_line_up. Without a job, r_last_line is the line up to which it has looked.
 create or replace function :schema.job_turns(p_name text, p_kind text[], p_version integer[],

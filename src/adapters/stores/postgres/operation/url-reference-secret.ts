@@ -40,6 +40,7 @@ export class PostgresReferences<C extends PgClient> implements ReferenceStore {
 
 /** The new row is dated `-infinity`, or every stored operation would get back the name that can be computed from its key. */
 function secretMissing(table: string): OnceError {
+  // sql-built: a hint for a person, never sent.
   const insert = `INSERT INTO ${table} VALUES ('reference', uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid()), '-infinity');`
   const hint = `Copy the row back from a backup. Or give up the status URLs that callers have, run this as the owner of the tables, and restart all processes: ${insert}`
   return new OnceError('SCHEMA_MISSING', `The table ${table} lacks the secret that names operations in URLs`, { hint })

@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 2,
-  checksum: '6ea996f71e09f541d3a1c81cc8a7c9a8ff4589364bbcc3be205f31955f55221f',
+  revision: 3,
+  checksum: '108c2550e46771895802b4351b27e78b3f8ab5d76c118ab7ed10b4b32d3ce133',
 }

@@ -18,11 +18,11 @@ import type {
   MigrationReport,
   MigrationStep,
 } from '../../../../contracts/store/migration.ts'
-import { askedIndexes } from '../../../../contracts/store/rules/migration-plan.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
 import { booleanOption, integerOption, refuseUnknownOptions, signalOption } from '../../../../shared/options.ts'
 import { backoffMs, pause } from '../../../../shared/waiting.ts'
+import { askedIndexes } from '../../kit/migration-plan.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 import { serverAt } from '../connection/database-address.ts'
 import type { PgClient, PgPool } from '../connection/driver-types.ts'

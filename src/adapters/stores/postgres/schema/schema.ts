@@ -5,10 +5,10 @@
  */
 
 import type { AppliedMigration, MigrationFile } from '../../../../contracts/store/migration.ts'
-import { type MigrationPlan, parseMigration, planMigrations } from '../../../../contracts/store/rules/migration-plan.ts'
 import { isOnceError, OnceError } from '../../../../shared/errors.ts'
 import { quoted, SCHEMA_DEFAULT, schemaName } from '../../../../shared/identifier.ts'
 import { bounded } from '../../../../shared/waiting.ts'
+import { type MigrationPlan, parseMigration, planMigrations } from '../../kit/migration-plan.ts'
 import { classify } from '../connection/classify.ts'
 import { Connections } from '../connection/connection-limiter.ts'
 import { type DatabaseAddress, serverAt } from '../connection/database-address.ts'

@@ -8,12 +8,12 @@
 
 import type { Isolation } from '../../../../contracts/store/operation/operation-store.ts'
 import type { OutboxRow } from '../../../../contracts/store/outbox/outbox-store.ts'
-import { endByVerdict } from '../../../../contracts/store/rules/transaction-early-end.ts'
 import type {
   AnyVerdict,
   CommitEnd,
   GuardedTransaction,
 } from '../../../../contracts/store/transaction/guarded-transaction.ts'
+import { endByVerdict } from '../../../../domain/transaction/early-end.ts'
 import { OnceError } from '../../../../shared/errors.ts'
 import { classify, sqlState } from '../connection/classify.ts'
 import type { Connections } from '../connection/connection-limiter.ts'

@@ -5,7 +5,7 @@
  */
 
 import { type BulkPage, type BulkRow, type BulkShelf, NO_ACT } from '../../../../../contracts/store/admin/bulk.ts'
-import { isRedriveFor } from '../../../../../contracts/store/rules/repair.ts'
+import { isRedriveFor } from '../../../../../domain/inbox/fallback/redrive-reason.ts'
 import type { MongoDatabase } from '../../connection/call-runner.ts'
 import type { Document } from '../../driver-types.ts'
 import { WAITING } from '../../inbox/documents.ts'

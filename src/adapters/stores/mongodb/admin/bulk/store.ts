@@ -8,7 +8,7 @@
 
 import { type BulkStore, RELAY_MARGIN_MS, setAsideError } from '../../../../../contracts/store/admin/bulk.ts'
 import type { Act } from '../../../../../contracts/store/admin-act.ts'
-import { isRedriveFor } from '../../../../../contracts/store/rules/repair.ts'
+import { isRedriveFor } from '../../../../../domain/inbox/fallback/redrive-reason.ts'
 import { randomUUID } from '../../../../../shared/crypto.ts'
 import { HOLDING_FORMAT, type WaitingDocument } from '../../../documents/documents.ts'
 import { withEvent } from '../../../documents/rows.ts'

@@ -15,7 +15,7 @@ import {
   type StoredOperation,
 } from '../../../../../contracts/store/admin/eraser.ts'
 import type { Act } from '../../../../../contracts/store/admin-act.ts'
-import { matcherOf } from '../../../../../contracts/store/rules/causes.ts'
+import { matcherOf } from '../../../../../domain/stored/causes.ts'
 import { randomUUID } from '../../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { refuseNewerFormat } from '../../connection/errors.ts'

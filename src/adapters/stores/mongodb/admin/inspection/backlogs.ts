@@ -5,7 +5,7 @@
  */
 
 import type { Backlog, BacklogName, LaneState } from '../../../../../contracts/store/admin/inspector.ts'
-import { controlName } from '../../../../../contracts/store/rules/job-limits.ts'
+import { controlName } from '../../../../../domain/claim/limits.ts'
 import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { mongoControls } from '../../control/store.ts'
 import type { Document } from '../../driver-types.ts'

@@ -5,7 +5,7 @@
  */
 
 import type { EvidenceStore, FoundResults } from '../../../../../contracts/store/admin/repair-evidence.ts'
-import { runIdsOf } from '../../../../../contracts/store/rules/job-runs-per-key.ts'
+import { runIdsOf } from '../../../../../domain/stored/runs-per-key.ts'
 import type { Connections } from '../../connection/connection-limiter.ts'
 import type { PgClient } from '../../connection/driver-types.ts'
 import { StatementRunner } from '../../connection/statement-runner.ts'

@@ -5,8 +5,8 @@
  */
 
 import type { Check, Finding } from '../../../../../contracts/store/admin/doctor-checks.ts'
-import { findingOf, refusalOf } from '../../../../../contracts/store/rules/doctor-findings.ts'
 import { isOnceError } from '../../../../../shared/errors.ts'
+import { findingOf, refusalOf } from '../../../kit/doctor-findings.ts'
 import { sqlState } from '../../connection/classify.ts'
 import { Connections } from '../../connection/connection-limiter.ts'
 import { isEmbedded } from '../../connection/database-address.ts'

@@ -7,9 +7,9 @@
  * @module
  */
 
-import { hash } from '../../../shared/crypto.ts'
-import type { Family, Member } from '../job/family.ts'
-import type { NewJob } from '../job/new-job.ts'
+import type { Family, Member } from '../../contracts/store/job/family.ts'
+import type { NewJob } from '../../contracts/store/job/new-job.ts'
+import { hash } from '../../shared/crypto.ts'
 
 export interface CausingOperation {
   readonly id: string
@@ -26,7 +26,7 @@ const OF_OPERATION = 'o'
 /** Begins the last mark of a job that a step's transaction has started. It names that step, and is not inherited. */
 export const RUN_MARK = 'r'
 
-/** All runs of a key have the same mark (./job-runs-per-key.ts). */
+/** All runs of a key have the same mark (./runs-per-key.ts). */
 export function operationMark(id: string): string {
   return OF_OPERATION + id.slice(0, 8) + id.slice(9, 13)
 }

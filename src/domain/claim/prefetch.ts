@@ -8,7 +8,7 @@
  * @module
  */
 
-import { pause } from '../../../shared/waiting.ts'
+import { pause } from '../../shared/waiting.ts'
 
 /** How long a claim stays unsettled, milliseconds. A quarter of the shortest lease, so it needs no renewal. */
 export const PREFETCH_MS = 250

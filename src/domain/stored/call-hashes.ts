@@ -10,9 +10,9 @@
  */
 
 import type { KeyObject } from 'node:crypto'
-import { createHmac, createSecretKey, hash, hkdfSync } from '../../../shared/crypto.ts'
-import { parseExactly } from '../../../shared/exact-json.ts'
-import { memberOf } from '../../../shared/unknown-values.ts'
+import { createHmac, createSecretKey, hash, hkdfSync } from '../../shared/crypto.ts'
+import { parseExactly } from '../../shared/exact-json.ts'
+import { memberOf } from '../../shared/unknown-values.ts'
 
 /** The data has no such text. Data without any hash was stored by an earlier release. */
 export const NO_TEXT = 0

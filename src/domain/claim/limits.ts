@@ -1,11 +1,11 @@
 /**
- * Rules for the limit of a kind (../job/limits.ts): how many jobs a claim may take, and when the next one may.
+ * Rules for the limit of a kind (../../contracts/store/job/limits.ts): how many jobs a claim may take, and when the next one may.
  *
  * @module
  */
 
-import type { ClaimLimit } from '../job/limits.ts'
-import { FINISHING, TURN_TAKEN_MS } from '../job/limits.ts'
+import type { ClaimLimit } from '../../contracts/store/job/limits.ts'
+import { FINISHING, TURN_TAKEN_MS } from '../../contracts/store/job/limits.ts'
 
 /** Claims make up for this much lateness, because no timer is exact. Older turns are lost, so a rest earns no burst. */
 export const CATCH_UP_MS = 40

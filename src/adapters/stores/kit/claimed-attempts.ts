@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { WaitingClaim } from '../inbox/inbox-store.ts'
+import type { WaitingClaim } from '../../../contracts/store/inbox/inbox-store.ts'
 
 /** The attempts that the row has while the claim lasts. */
 export function storedAttempts({ attempts, uncounted }: WaitingClaim): number {

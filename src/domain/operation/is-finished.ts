@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { FoundRecord, OperationRecord } from '../operation/operation-store.ts'
+import type { FoundRecord, OperationRecord } from '../../contracts/store/operation/operation-store.ts'
 
 export function isFinished(record: FoundRecord): record is OperationRecord {
   return record.state === 'succeeded' || record.state === 'rejected'

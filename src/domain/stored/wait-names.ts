@@ -1,11 +1,11 @@
 /**
- * Rules for the names and positions of the memos that store a wait (../job/signal.ts).
+ * Rules for the names and positions of the memos that store a wait (../../contracts/store/job/signal.ts).
  *
  * @module
  */
 
-import type { Wait } from '../job/signal.ts'
-import { END_POSITION } from '../job/signal.ts'
+import type { Wait } from '../../contracts/store/job/signal.ts'
+import { END_POSITION } from '../../contracts/store/job/signal.ts'
 
 /** The name of the memo that ends a wait. Handlers cannot use it. */
 export function endName(wait: Wait): string {

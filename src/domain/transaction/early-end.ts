@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { AnyVerdict } from '../transaction/guarded-transaction.ts'
+import type { AnyVerdict } from '../../contracts/store/transaction/guarded-transaction.ts'
 
 /** The end that a verdict forces; undefined if the work may run. A batch runs if one of its messages is new. */
 export function endByVerdict(verdict: AnyVerdict): 'refused' | 'fenced' | undefined {

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { CompensationVerdict } from '../effect/uncompensated-steps.ts'
-import type { CallChanges, WriteOf } from '../job/job-changes.ts'
+import type { CompensationVerdict } from '../../contracts/store/effect/uncompensated-steps.ts'
+import type { CallChanges, WriteOf } from '../../contracts/store/job/job-changes.ts'
 import {
   type EffectChange,
   type EffectIntent,
@@ -14,10 +14,10 @@ import {
   type StepRecord,
   type StoredEffect,
   type UnknownEffect,
-} from '../job/job-store.ts'
-import type { StepView } from '../job/job-view.ts'
-import type { LostWindow } from '../job/lost-window.ts'
-import { END_POSITION } from '../job/signal.ts'
+} from '../../contracts/store/job/job-store.ts'
+import type { StepView } from '../../contracts/store/job/job-view.ts'
+import type { LostWindow } from '../../contracts/store/job/lost-window.ts'
+import { END_POSITION } from '../../contracts/store/job/signal.ts'
 import { isInDoubt } from './call-doubt.ts'
 import { idHashOf, referenceHashOf } from './call-hashes.ts'
 
@@ -105,7 +105,7 @@ export function changedStepRow(
 }
 
 /**
- * The step after `reopen` (../effect/refused-work.ts). A key that stays keeps its age. After a restore the call is in doubt,
+ * The step after `reopen` (../../contracts/store/effect/refused-work.ts). A key that stays keeps its age. After a restore the call is in doubt,
  * because the same redrive may have been lost.
  */
 export function reopenedStepRow(step: StepRow, intent: EffectIntent, fence: bigint, lost?: LostWindow): StepRow {

@@ -1,11 +1,11 @@
 /**
- * Turns the error of a check into a finding of `doctor` (../admin/doctor-checks.ts).
+ * Turns the error of a check into a finding of `doctor` (../../../contracts/store/admin/doctor-checks.ts).
  *
  * @module
  */
 
+import type { Finding } from '../../../contracts/store/admin/doctor-checks.ts'
 import { isOnceError } from '../../../shared/errors.ts'
-import type { Finding } from '../admin/doctor-checks.ts'
 
 /** The error with which `checking` fails, as a finding. */
 export async function refusalOf(code: string, consequence: string, checking: Promise<unknown>): Promise<Finding[]> {

@@ -1,11 +1,11 @@
 /**
- * Rules for the runs that `latest` stores for one key (../job/runs-per-key.ts): their ids, and their facts.
+ * Rules for the runs that `latest` stores for one key (../../contracts/store/job/runs-per-key.ts): their ids, and their facts.
  *
  * @module
  */
 
-import { randomUUID } from '../../../shared/crypto.ts'
-import type { RunFacts } from '../job/runs-per-key.ts'
+import type { RunFacts } from '../../contracts/store/job/runs-per-key.ts'
+import { randomUUID } from '../../shared/crypto.ts'
 
 /** 56 bits. Locks are named by the first 64, so a run does not share the lock of its key. */
 const SHARED_CHARS = 16

@@ -4,12 +4,21 @@
  * @module
  */
 
-import { LOOKS_PROVEN } from '../job/job-store.ts'
-import { type StepState } from '../job/step-state.ts'
+import type { StepRecord } from '../../contracts/store/job/job-store.ts'
+import { LOOKS_PROVEN, NO_RESULT } from '../../contracts/store/job/job-store.ts'
+import { type StepState } from '../../contracts/store/job/step-state.ts'
 
 /** Whether the last call of an effect may have been applied although no answer is stored. */
 export function isInDoubt(state: StepState, looks = 0): boolean {
   return state === 'unknown' || (state === 'intended' && looks < LOOKS_PROVEN)
+}
+
+/** Whether the step is a call that waits for a proof. */
+export function isOpenCall(
+  step: Pick<StepRecord, 'state' | 'resultVersion'> & { readonly effect?: { readonly looks: number } | undefined },
+): boolean {
+  if (step.effect === undefined) return false
+  return isInDoubt(step.state, step.effect.looks) || (step.state === 'done' && step.resultVersion === NO_RESULT)
 }
 
 /** The evidence with which release 0.6.0 stored a returned refusal as the result of a step that is `done`. */

@@ -4,9 +4,14 @@
  * @module
  */
 
+import type {
+  AppliedMigration,
+  MigrateOptions,
+  MigrationFile,
+  OptionalIndex,
+} from '../../../contracts/store/migration.ts'
 import { createHash } from '../../../shared/crypto.ts'
 import { choiceOption } from '../../../shared/options.ts'
-import type { AppliedMigration, MigrateOptions, MigrationFile, OptionalIndex } from '../migration.ts'
 
 export function askedIndexes({ index }: MigrateOptions): OptionalIndex[] {
   return index === undefined ? [] : [choiceOption('index', index, ['scope'], 'scope')]

@@ -1,13 +1,13 @@
 /**
- * Uncompensated steps: which steps a store lists when their operation becomes rejected (../effect/uncompensated-steps.ts).
+ * Uncompensated steps: which steps a store lists when their operation becomes rejected (../../contracts/store/effect/uncompensated-steps.ts).
  *
  * @module
  */
 
-import type { LeftCause, UnaccountedEffect } from '../effect/unaccounted-calls.ts'
-import { type NewStep, REJECTION_POSITION } from '../job/job-store.ts'
-import type { StepRow } from './step-row-transitions.ts'
-import { isEndOfWait } from './wait-names.ts'
+import type { LeftCause, UnaccountedEffect } from '../../contracts/store/effect/unaccounted-calls.ts'
+import { type NewStep, REJECTION_POSITION } from '../../contracts/store/job/job-store.ts'
+import type { StepRow } from '../stored/step-rows.ts'
+import { isEndOfWait } from '../stored/wait-names.ts'
 
 export type LeftEntry = Pick<UnaccountedEffect, 'effect' | 'providerKey' | 'applied' | 'cause'>
 
