@@ -1,6 +1,6 @@
 -- 0061_unused_functions.sql (postgres)
--- why:        only releases before 0.6.0 call these functions.
--- lock:       none on tables.
+-- why:        only releases before 0.6.0 need these functions.
+-- lock:       ACCESS EXCLUSIVE on job_event, catalog only.
 -- compatible: yes, the previous release calls none of them.
 
 drop function :schema.enqueue;
@@ -24,3 +24,7 @@ drop function :schema.job_write_steps(uuid[], uuid[], bigint[], text[], integer[
   smallint[], text[], text[], text[], text[], text[], text[], text[]);
 drop function :schema.job_write_steps(uuid[], uuid[], bigint[], text[], integer[], :schema.step_type[], :schema.step_state[],
   smallint[], text[], text[], text[], text[], text[], text[], text[], text[]);
+
+-- It kept release 0.1.0 from acting on an operator's outcome that can still be undone.
+drop trigger provisional_keep on :schema.job_event;
+drop function :schema.provisional_keep;

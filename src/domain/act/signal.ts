@@ -49,7 +49,7 @@ export function signalJob<Tx>(jobs: Changing<Tx>, signal: Signal, tx?: Tx): Prom
   const { id, name, act, dryRun, isPayment, savepointToken } = signal
   const steps = [name, signalName(name), REJECTION_STEP]
   const asked = { steps, withNewestRun: true, withListed: isPayment, ignoresOwner: true }
-  const query = { doing: 'sending a signal', id, ...asked, addsSignal: dryRun !== true, savepointToken }
+  const query = { doing: 'sending a signal', id, ...asked, signalsMax: SIGNALS_MAX, savepointToken }
   return perform(jobs, query, (view) => decideSignal(view, signal), { ifVersion: act?.ifVersion, dryRun, tx })
 }
 

@@ -31,8 +31,8 @@ export interface JobQuery {
   readonly withVersion?: boolean | undefined
   /** The decision holds whatever `owner` is, so a busy job cannot make the act start again and again. */
   readonly ignoresOwner?: boolean | undefined
-  /** The act may add a signal. */
-  readonly addsSignal?: boolean | undefined
+  /** Set if the act may add a signal, unless the job has so many. */
+  readonly signalsMax?: number | undefined
   /** Nothing will be written, so a read-only connection may answer. */
   readonly dryRun?: boolean | undefined
   /** As in `NewJob`. */
@@ -87,7 +87,7 @@ export interface OwnerView {
   readonly isDue: boolean
 }
 
-/** Both only grow, and a store does not compare them: otherwise most of many senders to one job would never win. */
+/** Both only grow. A store compares only whether `count` has reached `signalsMax`, or most of many senders to one job would never win. */
 export interface SignalsView {
   readonly count: number
   /** The names of the signals that were answered with `ended` while the job was unfinished. */

@@ -20,13 +20,13 @@ export function jobChanges<C extends PgClient>(runner: StatementRunner<C>, setti
   const sql = statements(settings.schema)
   const locks = new SchemaLocks(settings.schema)
   const transactions = new CallersTransactions(settings)
-  return async ({ doing, savepointToken, addsSignal = false, ...asked }, decide, tx) => {
+  return async ({ doing, savepointToken, ...asked }, decide, tx) => {
     const caller = tx && (await transactions.enter(tx, doing, savepointToken))
     const read = async (statement: PgStatement) => String((await runner.ask(statement, doing)).rows[0]?.['answer'])
     const write = (statement: PgStatement) => runner.act(statement, doing)
     const given = { query: JSON.stringify(asked, withoutFalse), ...(caller?.point ?? OUTSIDE) }
     for (let reads = 0; reads < READS_MAX; reads++) {
-      const text = await (caller?.ask ?? read)(sql.view({ ...given, addsSignal }))
+      const text = await (caller?.ask ?? read)(sql.view({ ...given, addsSignal: asked.signalsMax !== undefined }))
       const view = JSON.parse(text) as View & { readonly seen: string }
       const { answer, ...changes } = decide(view)
       if (Object.values(changes).every((list) => !list?.length)) return answer

@@ -43,7 +43,8 @@ begin
   for v_job in select * from :schema.operation where id = any(v_ids) order by id loop
     v_one := :schema.job_view_of(v_job, v_now, v_named, p_query ? 'withCalls');
     v_jobs := v_jobs || v_one;
-    v_compared := v_compared || (v_one - 'signals' - case when p_query ? 'ignoresOwner' then 'owner' else '' end);
+    v_compared := v_compared || (v_one - 'signals' - case when p_query ? 'ignoresOwner' then 'owner' else '' end)
+      || pg_catalog.to_jsonb((v_job.signals >= (p_query ->> 'signalsMax')::integer) is true);
   end loop;
   if p_query ? 'withVersion' then
     v_view := v_view || pg_catalog.jsonb_build_object('version', :schema.operation_version(v_id));
