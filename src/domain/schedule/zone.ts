@@ -10,7 +10,7 @@ import { DAY_MS, HOUR_MS, MINUTE_MS } from '../../shared/time-units.ts'
 export interface Zone {
   readonly name: string
   /** Local time minus UTC at an instant, milliseconds. */
-  offsetAt(at: number): number
+  readonly offsetAt: (at: number) => number
 }
 
 /** Schedules share a zone, because `Intl` is slow and large, and they all ask for the same full hours. */

@@ -10,8 +10,6 @@
 
 import { isObject } from '../../shared/unknown-values.ts'
 
-type Members = Record<string | symbol, unknown>
-
 /** @param request - The framework's request, or the context of Koa or Hono. */
 export function leaveSessionUnsaved(request: unknown): void {
   if (!isObject(request)) return

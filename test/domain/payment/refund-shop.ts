@@ -21,7 +21,7 @@ export function refundOf(shop: Shop, more: MoreOfRefund = {}, name = 'refund'): 
 /** Its one job is `shop.job`. */
 export function orderOf(shop: Shop, handler: (op: LiveOp<unknown>) => unknown, more: MoreOfOrder = {}): Order {
   const naming = { key: () => shop.name.key, exactScope: shop.name.scope }
-  return shop.define(handler, { ...naming, ...more } as never)
+  return shop.define(handler, { ...naming, ...more })
 }
 
 export async function workAll({ once }: Shop): Promise<void> {
