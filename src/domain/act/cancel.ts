@@ -94,7 +94,7 @@ function decideCancel(job: JobView, { outcome, act, withholds, dryRun }: Cancel)
   return { answer, jobs: [{ id, writes: [...compensateFirst(outcome), ...writes] }], audit: [...cancelEntry, ...audit] }
 }
 
-/** The cancel of a job without steps. */
+/** The cancel of a job without steps. A cancelled parent applies it to its waiting children at once, without `decideCancel`. */
 export function endAtOnce(outcome: Outcome): RowWrite[] {
   return [{ do: 'markCancelled' }, { do: 'finish', outcome, unjudged: 'cancelled' }, LOG]
 }

@@ -10,7 +10,7 @@ import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
 import { isInDoubt } from '../stored/call-doubt.ts'
 import { compensateFirst } from './cancel.ts'
-import { hasOutcome, isRejecting, liveJob } from './job-facts.ts'
+import { asDetail, hasOutcome, isRejecting, liveJob } from './job-facts.ts'
 import { performSettled } from './perform.ts'
 
 export interface End {
@@ -51,5 +51,8 @@ function decideEnd(job: JobView | undefined, end: End): Decision<EndAnswer> {
     end.replays === true && job.mayHaveSteps
       ? [...compensateFirst(outcome), { do: 'set', fields: { replacedBy: by } }]
       : [{ do: 'finish', outcome, unjudged: 'replaced' }]
-  return { answer: 'ended', jobs: [{ id, writes: [...writes, { do: 'log', event: 'replaced', detail: by }] }] }
+  return {
+    answer: 'ended',
+    jobs: [{ id, writes: [...writes, { do: 'log', event: 'replaced', detail: asDetail(by) }] }],
+  }
 }

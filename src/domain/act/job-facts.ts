@@ -8,9 +8,15 @@ import type { Write } from '../../contracts/store/job/job-changes.ts'
 import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
+import { DETAIL_CHARS_MAX } from '../stored/failure-text.ts'
 
 export const DUE_NOW: Write = { do: 'makeDue', delayMs: 0 }
 export const FRESH_BUDGET = { claims: 0, failures: 0 } as const
+
+/** The history keeps only the start of a free text, such as a person's reason. */
+export function asDetail(text: string): string {
+  return text.slice(0, DETAIL_CHARS_MAX)
+}
 
 /** The job of the query, unless it has expired. */
 export function liveJob({ jobs: [job] }: View): JobView | undefined {

@@ -8,7 +8,7 @@ import type { PartAct, VersionedAct } from '../../contracts/store/admin-act.ts'
 import type { Decision, Write } from '../../contracts/store/job/job-changes.ts'
 import { type Changing } from '../../contracts/store/job/job-changes.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
-import { DUE_NOW, FRESH_BUDGET, hasOutcome, liveJob } from './job-facts.ts'
+import { asDetail, DUE_NOW, FRESH_BUDGET, hasOutcome, liveJob } from './job-facts.ts'
 import { audited, perform } from './perform.ts'
 
 /**
@@ -35,7 +35,7 @@ function decideRedrive(job: JobView | undefined, act: VersionedAct): Decision<Re
   const writes: Write[] = [
     { do: 'set', fields: FRESH_BUDGET },
     DUE_NOW,
-    { do: 'log', event: 'redriven', detail: act.reason },
+    { do: 'log', event: 'redriven', detail: asDetail(act.reason) },
     { do: 'remember', act: 'operation.redrive' },
   ]
   const audit = audited(act, 'operation.redrive', id, { operation: state, claims, failures })

@@ -7,6 +7,9 @@
  * @module
  */
 
+/** Of a reason or a summary in a job's history. */
+export const DETAIL_CHARS_MAX = 500
+
 /** `chr(30)` in statements. */
 export const DETAILS_SEPARATOR = '\x1e'
 const PLACE = / at ((?:(?! at ).)+?:\d+:\d+)(?=$|: )/

@@ -187,6 +187,7 @@ export const ACTS: Readonly<Record<string, Move>> = {
   'signal, payment': signal({ isPayment: true }),
   'signal, stale version': stale(signal()),
   redrive,
+  'redrive, long reason': (scene) => redrive(scene, { ...ACT, reason: 'why '.repeat(200) }),
   'redrive, fresh version': fresh(redrive),
   'redrive, stale version': stale(redrive),
   'redrive and undo': inOrder(redrive, undo('operation.redrive')),

@@ -1,11 +1,12 @@
 /**
- * Job view in memory. It always has all steps of a job.
+ * Job view in memory. It has only what the query asks for, so that an act which forgets to ask fails here too.
  *
  * @module
  */
 
 import type { FormerView, JobQuery, JobView, View } from '../../../src/contracts/store/job/job-view.ts'
 import { isRunOf } from '../../../src/domain/stored/runs-per-key.ts'
+import type { StepRow } from '../../../src/domain/stored/step-rows.ts'
 import { stepViewOf } from '../../../src/domain/stored/step-rows.ts'
 import { versionOf } from './evidence.ts'
 import type { MemoryJobReplacing } from './job-replace.ts'
@@ -32,8 +33,8 @@ export function readView(table: JobTable, runs: MemoryJobReplacing, query: JobQu
   const ofJob = query.withListed === true && job !== undefined ? unaccounted.entriesOf(job) : []
   const subjects = query.withActs === true ? [id, ...steps.map((name) => `${id}/${name}`)] : []
   return {
-    jobs: ids.flatMap((one) => jobViewOf(table, runs, one, own?.rowOf(one) ?? records.row(one)) ?? []),
-    newestRun,
+    jobs: ids.flatMap((one) => jobViewOf(table, runs, query, one, own?.rowOf(one) ?? records.row(one)) ?? []),
+    newestRun: query.withRuns === true || query.withNewestRun === true ? newestRun : null,
     listed: providerKey === undefined ? ofJob : unaccounted.entriesWith(providerKey),
     acts: undoLogOf(table.operations.database)
       .jobActs(subjects)
@@ -44,7 +45,13 @@ export function readView(table: JobTable, runs: MemoryJobReplacing, query: JobQu
   }
 }
 
-function jobViewOf(table: JobTable, runs: MemoryJobReplacing, id: string, row: Row | undefined): JobView | undefined {
+function jobViewOf(
+  table: JobTable,
+  runs: MemoryJobReplacing,
+  query: JobQuery,
+  id: string,
+  row: Row | undefined,
+): JobView | undefined {
   const { records, now } = table
   const { job, finished } = row ?? {}
   const { state, token } = finished ?? job ?? {}
@@ -52,6 +59,8 @@ function jobViewOf(table: JobTable, runs: MemoryJobReplacing, id: string, row: R
   const { kind, version, claims, failures, fence, createdAtMs, dueAtMs } = job ?? NO_JOB
   const isHeld = finished === undefined && table.isHeld(job)
   const isDue = finished === undefined && dueAtMs !== null && dueAtMs <= now
+  const isAsked = ({ name, effect }: StepRow) =>
+    query.steps?.includes(name) === true || (query.withCalls === true && effect !== undefined)
   const listing = records.refused.get(id)
   const keyId = listing === undefined ? id : runs.seriesOf(id)
   return {
@@ -65,7 +74,7 @@ function jobViewOf(table: JobTable, runs: MemoryJobReplacing, id: string, row: R
     startedAtMs: createdAtMs,
     owner: { token, fence: Number(fence), claims, failures, isHeld, isDue },
     mayHaveSteps: (job?.steps.size ?? 0) > 0,
-    steps: Array.from(job?.steps.values() ?? [], stepViewOf),
+    steps: [...(job?.steps.values() ?? [])].filter(isAsked).map(stepViewOf),
     refused:
       listing === undefined
         ? null

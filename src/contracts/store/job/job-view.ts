@@ -42,7 +42,7 @@ export interface JobQuery {
 export interface View {
   /** In the order of their ids. Includes records that have expired. */
   readonly jobs: readonly JobView[]
-  /** Of the key with the query's id; that id if the key has no runs. */
+  /** Of the key with the query's id; that id if the key has no runs. Null if the query has not asked for it. */
   readonly newestRun: string | null
   /** As `EvidenceStore.version`, of the query's id. */
   readonly version: string | null

@@ -7,7 +7,13 @@
 import type { Outcome, RowWrite } from '../../../../contracts/store/job/job-changes.ts'
 import type { JobEvent } from '../../../../contracts/store/job/job-event.ts'
 import type { Lease, NewJob } from '../../../../contracts/store/job/job-store.ts'
-import { ATTEMPT_ENDS, detailsIn, failureText, summaryIn } from '../../../../domain/stored/failure-text.ts'
+import {
+  ATTEMPT_ENDS,
+  DETAIL_CHARS_MAX,
+  detailsIn,
+  failureText,
+  summaryIn,
+} from '../../../../domain/stored/failure-text.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { refuseTooLarge } from '../connection/errors.ts'
 import { fromNow, literal, literals, NOW } from '../connection/expressions.ts'
@@ -17,7 +23,6 @@ import { EVENTS_MAX, type JobDocument, type JobFields } from './documents.ts'
 
 /** Of a document's 16 MiB, this leaves room for a history that grows later. */
 export const JOB_BYTES_MAX: number = 15 * 1024 * 1024
-const DETAIL_CHARS_MAX = 500
 /** The fields that `finishedWith` leaves as they are. */
 const UNCHANGED = { id: '', scope: '', fingerprint: { value: new Uint8Array(), mode: 'raw', keyId: null } } as const
 

@@ -118,7 +118,7 @@ begin
         where id = p_id;
     when 'log' then
       insert into :schema.job_event (operation_id, fence, event, detail)
-        values (p_id, v_job.fence, v_write ->> 'event', pg_catalog.left(v_write ->> 'detail', 500)) returning seq into v_event;
+        values (p_id, v_job.fence, v_write ->> 'event', v_write ->> 'detail') returning seq into v_event;
     when 'addSignal' then
       -- Above READ COMMITTED the snapshot may lack a time-out. The last clause makes that a conflict, which is retried.
       insert into :schema.step (operation_id, fence, name, position, type, state, result_version, result, verdict)
@@ -130,7 +130,8 @@ begin
             then least(due_at, pg_catalog.clock_timestamp()) else due_at end
         where id = p_id;
     when 'addLateSignal' then
-      update :schema.operation set late_signals = late_signals || (v_write ->> 'name') where id = p_id;
+      update :schema.operation set late_signals = late_signals || (v_write ->> 'name')
+        where id = p_id and pg_catalog.array_position(late_signals, v_write ->> 'name') is null;
     when 'setCall' then
       -- The trigger step_keep_key keeps the former key.
       update :schema.step

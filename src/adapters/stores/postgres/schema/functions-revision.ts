@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 4,
-  checksum: 'cf91a61074f1f8a08a34e22b787f37c9813292d28243dd9906fe6825425c6bf5',
+  revision: 5,
+  checksum: 'e70e488ce3f1ff61471f4be320319cd7b8d1b915c74f9f48a0b0549fac85d24c',
 }
