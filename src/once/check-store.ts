@@ -18,7 +18,7 @@ export function checkStore<Tx>(store: PartialStore<Tx>): void {
   if (foreign.length > 0) {
     throw new TypeError(
       `createOnce: the store "${store.name}" brings its own ${foreign.join(', ')}, which only the stores of this package can have. ` +
-        'Remove that from your own store. To wrap a store of this package, spread it, and put a Proxy around the part that you change',
+        'Remove that from your own store. To wrap a store of this package, spread it, and put a Proxy around the part that you change, which calls its methods on the original',
     )
   }
   const missing = missingMembers(store)

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { MongoClient } from 'mongodb'
 import pg from 'pg'
 import { describe, expect, test } from 'vitest'
+import { logged } from '../../examples/own-store/wrap.ts'
 import { mongodb } from '../../src/adapters/stores/mongodb/index.ts'
 import { postgres } from '../../src/adapters/stores/postgres/index.ts'
 import { createOnce } from '../../src/index.ts'
@@ -43,7 +44,7 @@ describe('a store of this package', () => {
   ])('%s may be spread and wrapped, but not be given other jobs', (_, open) => {
     const store = open()
     expect(start({ ...store })).not.toThrow()
-    expect(start({ ...store, jobs: new Proxy(store.jobs, {}) })).not.toThrow()
+    expect(start({ ...store, jobs: logged(store.jobs, () => {}) })).not.toThrow()
     expect(start({ ...store, jobs: { claim() {} } })).toThrow(refusal('brings its own jobs,'))
   })
 
@@ -58,15 +59,10 @@ describe('a store of this package', () => {
     ['with encryption', { encryption: { current: 'k1', keys: { k1: randomBytes(32) } } }],
   ])('runs its jobs through a wrapper, %s', async (_, options) => {
     const store = memory()
-    const claimed: string[] = []
-    const jobs = withOverrides(store.jobs, {
-      claim(job, leaseMs) {
-        claimed.push(job.scope)
-        return store.jobs.claim(job, leaseMs)
-      },
-    })
+    const called: string[] = []
+    const jobs = logged(store.jobs, (method) => called.push(method))
     const once = createOnce({ store: { ...store, jobs }, ...options })
     const outcome = await once.run({ scope: 'shop', key: 'order-8812', payload: null }, () => 'done')
-    expect([outcome, claimed]).toMatchObject([{ value: 'done' }, ['["shop"]']])
+    expect([outcome, called]).toMatchObject([{ value: 'done' }, expect.arrayContaining(['claim', 'complete'])])
   })
 })

@@ -14,7 +14,7 @@ export const OWN_KEY_STAYS = 'A provider key that your code chose stays, so the 
 export const SKIPPED =
   'Of these, it skips jobs that are half done or erased, and those whose rejection a caller could read.'
 export const LEFT_OUT = "Operations whose call a provider has refused need --refused (`cause: 'refused'`) and a kind."
-export const CLOSED = 'The refused job leaves the list, and cannot run again afterwards.'
+export const CLOSED = 'The refused job leaves the list, and cannot run again afterwards. This cannot be undone.'
 
 /** By the answers that a bulk act counts. */
 export const NOT_RERUN = {

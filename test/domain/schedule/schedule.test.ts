@@ -400,7 +400,7 @@ test.each([
 })
 
 test.each([
-  ['*/90 * * * *', /"\*\/90 \* \* \* \*": minute: .*steps cannot be greater .*60/],
+  ['*/90 * * * *', /"\*\/90 \* \* \* \*": minute: .*steps cannot be greater .*60.* use everyMs/],
   ['0 */36 * * *', /hour: .*steps cannot be greater .*24/],
   ['0 0 * * 0-SUN', /0-sun is ambiguous/],
 ])('the refusal of %j says what is wrong', (expression, message) => {
