@@ -127,7 +127,13 @@ const undo =
   ({ store, job: { id } }) =>
     undoOnJob(store.jobs, act, act === 'effect.resolve' ? `${id}/charge` : id, ACT)
 const redrive: Move = ({ store, job }, act = ACT) => redriveJob(store.jobs, job.id, act)
-const rerun: Move = ({ store, job }, act = ACT) => rerunJob(store.jobs, job.id, newRunId(job.id), act)
+/** Answers name the new run, so every store must get the same id for it. */
+const runIds = new WeakMap<NewJob, string>()
+const rerun: Move = ({ store, job }, act = ACT) => {
+  const runId = runIds.get(job) ?? newRunId(job.id)
+  runIds.set(job, runId)
+  return rerunJob(store.jobs, job.id, runId, act)
+}
 const account: Move = (scene) => accountForCall(scene.store.jobs, keyOf(scene), ACT)
 const handOver: Move = ({ store, job: { id, token } }, act = ACT) =>
   handOverJob(store.jobs, { id, token, kind: 'finish:x', payload: '{}' }, act)
