@@ -69,7 +69,7 @@ export const webhookMutants: readonly Mutant[] = [
       "losesDigits(text) ? text.replace('key', 'exactKey') : text",
       'text',
       'test/domain/user-text.test.ts',
-      'only a job with a long integer lacks the member',
+      'only a job with a long integer is stored with',
     ],
   }),
 ]
