@@ -20,13 +20,11 @@ const ANSWER_MS_MAX = 120_000
  * Starts a file of this folder.
  *
  * @param env - Added to the environment of the suite.
- * @param execPath - The Node.js that runs it.
  */
 export async function startProgram(
   file: string,
   args: readonly string[],
   env: Readonly<Record<string, string>> = {},
-  execPath: string = process.execPath,
 ): Promise<ChildProcess> {
   const compiled = await compile(fileURLToPath(new URL(file, import.meta.url)))
   const program = join(FOLDER, `${parse(file).name}.mjs`)
@@ -34,7 +32,6 @@ export async function startProgram(
   await copyFile(fileURLToPath(compiled.url), program)
   await compiled.remove()
   return fork(program, args, {
-    execPath,
     execArgv: [],
     env: { ...process.env, ...env },
     stdio: ['ignore', 'inherit', 'inherit', 'ipc'],

@@ -5,8 +5,9 @@
  */
 
 import * as api from '@opentelemetry/api'
+import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
-import { BatchSpanProcessor, NodeTracerProvider, type SpanExporter } from '@opentelemetry/sdk-trace-node'
+import { BatchSpanProcessor, type SpanExporter, TracerProvider } from '@opentelemetry/sdk-trace'
 import { Registry } from 'prom-client'
 import { startDatabase } from './database.ts'
 import { aboutDatabase, guardedInsert } from './guard.ts'
@@ -49,7 +50,7 @@ export async function telemetrySuite({ say, pairs = 135, only }: SuiteOptions): 
       prom.prometheus(once, new Registry())
       return unheard
     })
-    // Last, because the SDK's AsyncLocalStorage slows down every promise of the process.
+    // Last, because the SDK registers itself for the whole process.
     const stopSdk = startSdk()
     await measure('telemetry-otel', GOAL, (once) => {
       otel.openTelemetry(once, api)
@@ -70,9 +71,10 @@ class UnreadMetrics extends MetricReader {
 /** Every span is recorded and batched, and then dropped. */
 function startSdk(): () => Promise<unknown> {
   const dropping: SpanExporter = { export: (_spans, done) => done({ code: 0 }), shutdown: async () => {} }
-  const traces = new NodeTracerProvider({ spanProcessors: [new BatchSpanProcessor(dropping)] })
+  const traces = new TracerProvider({ spanProcessors: [new BatchSpanProcessor({ exporter: dropping })] })
   const metrics = new MeterProvider({ readers: [new UnreadMetrics()] })
-  traces.register()
+  api.context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
+  api.trace.setGlobalTracerProvider(traces)
   api.metrics.setGlobalMeterProvider(metrics)
   return () => Promise.all([traces.shutdown(), metrics.shutdown()])
 }

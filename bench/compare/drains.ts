@@ -36,7 +36,7 @@ export const AT_LEAST_ONCE: readonly Comparison[] = [
   { ours: 'batches', peer: 'pg-boss-bulk' },
 ]
 
-/** The newest peers. They commit each insert once, as this package does, except for `graphile-batching`. */
+/** These peers commit each insert once, as this package does, except for `graphile-batching`. */
 export const SAME_PROMISE: readonly Comparison[] = [
   { ours: 'jobs', peer: 'pg-boss-transactional' },
   { ours: 'jobs', peer: 'pg-boss-transactional-50' },
@@ -84,15 +84,15 @@ export async function compareQueues(
 async function measure(
   database: BenchDatabase,
   chosen: readonly Comparison[],
-  { pairs, items, newest }: CompareOptions,
+  { pairs, items }: CompareOptions,
 ): Promise<Map<QueueName, Drained[]>> {
-  const env = { DATABASE_URL: database.url, PEERS_FOLDER: newest?.folder ?? '' }
+  const env = { DATABASE_URL: database.url }
   const admin = database.pool({ max: 1 })
   const children: ChildProcess[] = []
   try {
     const hosts = new Map<QueueName, ChildProcess>()
     for (const side of ['ours', 'peer'] as const) {
-      const child = await startProgram('compare/queue-child.ts', [], env, newest?.node)
+      const child = await startProgram('compare/queue-child.ts', [], env)
       children.push(child)
       await answerOf(child)
       for (const comparison of chosen) hosts.set(comparison[side], child)

@@ -12,6 +12,4 @@ export interface CompareOptions {
   /** Items in a queue, and requests that warm a route up. */
   readonly items: number
   readonly wanted: (name: string) => boolean
-  /** Replaces the project's peers by those in `folder`, and this Node.js by the program `node` on both sides. */
-  readonly newest?: { readonly node: string; readonly folder: string }
 }

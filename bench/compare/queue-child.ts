@@ -1,6 +1,6 @@
 /**
  * A process that fills and drains queues on command, and answers with the milliseconds that this took. Started with
- * DATABASE_URL and PEERS_FOLDER. An error ends it, and the suite bounds its time.
+ * DATABASE_URL. An error ends it, and the suite bounds its time.
  *
  * @module
  */

@@ -8,12 +8,9 @@
  */
 
 import { randomUUID } from 'node:crypto'
-import { createRequire } from 'node:module'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
-import type * as Graphile from 'graphile-worker'
+import { Logger, run, runMigrations, type Task } from 'graphile-worker'
 import type pg from 'pg'
-import PgBoss from 'pg-boss'
+import { type Db, type Job, PgBoss } from 'pg-boss'
 import { core, stores } from '../subject.ts'
 
 type Item = { readonly customer: string }
@@ -52,7 +49,7 @@ const EVENTS_PER_TRANSACTION = 500
 /** The settings of the figures in https://worker.graphile.org/docs/performance. */
 const GRAPHILE_BATCHING = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }
 /** By default a worker of pg-boss takes one job every two seconds. 6,000 jobs are three such batches for each worker. */
-const BOSS_WORK = { batchSize: 200, pollingIntervalSeconds: 0.5, priority: false }
+const BOSS_WORK = { batchSize: 200, pollingIntervalSeconds: 0.5, burstWhenBatchFull: true }
 
 export const QUEUES: Readonly<Record<QueueName, (pool: pg.Pool, write: Write) => Queue | Promise<Queue>>> = {
   jobs: (pool, write) => jobs(pool, write),
@@ -134,12 +131,12 @@ function listeners(pool: pg.Pool, write: Write, inserts: Inserts): Queue {
   }
 }
 
-function plainTask(pool: pg.Pool, write: Write): Graphile.Task {
+function plainTask(pool: pg.Pool, write: Write): Task {
   return (payload) => write(pool, [(payload as Item).customer])
 }
 
 /** Commits the job's id with its insert, so that a second run writes nothing. The index serves a purge of old keys. */
-async function keyedTask(pool: pg.Pool, write: Write): Promise<Graphile.Task> {
+async function keyedTask(pool: pg.Pool, write: Write): Promise<Task> {
   await pool.query('create table job_keys (id bigint primary key, created_at timestamptz not null default now())')
   await pool.query('create index on job_keys (created_at)')
   const text = 'insert into job_keys (id) values ($1) on conflict do nothing'
@@ -152,12 +149,7 @@ async function keyedTask(pool: pg.Pool, write: Write): Promise<Graphile.Task> {
     })
 }
 
-async function graphile(
-  pool: pg.Pool,
-  order: Graphile.Task,
-  worker: Partial<typeof GRAPHILE_BATCHING>,
-): Promise<Queue> {
-  const { Logger, run, runMigrations } = (await loadPeer('graphile-worker')) as typeof Graphile
+async function graphile(pool: pg.Pool, order: Task, worker: Partial<typeof GRAPHILE_BATCHING>): Promise<Queue> {
   const shared = { pgPool: pool, logger: new Logger(() => () => {}) }
   await runMigrations(shared)
   return {
@@ -177,51 +169,12 @@ async function graphile(
 }
 
 async function boss(pool: pg.Pool, write: Write, inserts: Inserts): Promise<Queue> {
-  const db = { executeSql: (text: string, values: unknown[]) => pool.query(text, values) }
+  const db: Db = { executeSql: (text, values) => pool.query(text, values) }
   const queue = new PgBoss({ db, schedule: false, supervise: false })
   const name = `order-${inserts}`
-  await queue.start()
-  await queue.createQueue(name)
-  const startWorker = async () => {
-    const id: string = await queue.work<Item>(name, BOSS_WORK, async (batch) => {
-      await writeAll(
-        pool,
-        write,
-        batch.map(({ data }) => data),
-        inserts,
-      )
-      // Skips the rest of the polling interval, as `burstWhenBatchFull` does in release 12.
-      queue.notifyWorker(id)
-    })
-  }
-  return {
-    unfinished: `select from pgboss.job where name = '${name}' and state <> 'completed'`,
-    fill: (items) => queue.insert(items.map((data) => ({ name, data }))),
-    async start() {
-      await Promise.all(Array.from({ length: CONCURRENCY }, startWorker))
-      return async () => {
-        await queue.offWork(name)
-        // `offWork` does not wait for a fetch that is on its way, which could take jobs of the next round.
-        while (pool.waitingCount > 0 || pool.idleCount < pool.totalCount) await sleep(1)
-      }
-    },
-  }
-}
-
-/** The used part of pg-boss 12. The project has the types of release 10. */
-interface Boss12 extends Pick<PgBoss, 'start' | 'createQueue' | 'notifyWorker'> {
-  insert(name: string, jobs: readonly { readonly data: Item }[]): Promise<unknown>
-  work(
-    name: string,
-    options: object,
-    handler: (batch: PgBoss.Job<Item>[], tx: BossTransaction) => Promise<void>,
-  ): Promise<string>
-  offWork(name: string, options: { readonly wait: boolean }): Promise<void>
-}
-
-interface BossTransaction {
-  /** Passes its argument on to `pg`, so the insert is prepared as for the other queues. */
-  executeSql(statement: pg.QueryConfig): Promise<unknown>
+  return await bossQueue(queue, name, () =>
+    queue.work<Item>(name, BOSS_WORK, (batch) => writeAll(pool, write, itemsOf(batch), inserts)),
+  )
 }
 
 /** The inserts of a batch commit with the completion of its jobs, on a pool of pg-boss that is as large as ours. */
@@ -231,25 +184,25 @@ async function transactionalBoss(
   batchSize: number,
   inserts: Inserts = 'each',
 ): Promise<Queue> {
-  const peer = (await loadPeer('pg-boss')) as { readonly PgBoss: new (options: object) => Boss12 }
-  const { connectionString, max, idleTimeoutMillis } = pool.options
-  const queue = new peer.PgBoss({ connectionString, max, idleTimeoutMillis, schedule: false, supervise: false })
+  const { connectionString = '', max, idleTimeoutMillis } = pool.options
+  const poolOptions = { connectionString, max, idleTimeoutMillis }
+  const queue = new PgBoss({ ...poolOptions, schedule: false, supervise: false })
   const name = `order-${batchSize}-${inserts}`
-  await queue.start()
-  await queue.createQueue(name)
-  const options = { transactional: true, batchSize, pollingIntervalSeconds: 0.5 }
-  const startWorker = async () => {
-    const id: string = await queue.work(name, options, async (batch, tx) => {
-      await writeAll(
-        { query: (statement) => tx.executeSql(statement) },
-        write,
-        batch.map(({ data }) => data),
-        inserts,
-      )
+  const options = { transactional: true, batchSize, pollingIntervalSeconds: 0.5 } as const
+  return await bossQueue(queue, name, async () => {
+    const id: string = await queue.work(name, options, async (batch: Job<Item>[], tx: Db) => {
+      // `executeSql` passes its argument on to `pg`, so the insert is prepared as for the other queues.
+      const query = (statement: pg.QueryConfig) => tx.executeSql(statement as unknown as string)
+      await writeAll({ query }, write, itemsOf(batch), inserts)
       // Skips the rest of the polling interval. `burstWhenBatchFull` ignores batches of one.
       queue.notifyWorker(id)
     })
-  }
+  })
+}
+
+async function bossQueue(queue: PgBoss, name: string, startWorker: () => Promise<unknown>): Promise<Queue> {
+  await queue.start()
+  await queue.createQueue(name)
   return {
     unfinished: `select from pgboss.job where name = '${name}' and state <> 'completed'`,
     fill: (items) =>
@@ -264,8 +217,6 @@ async function transactionalBoss(
   }
 }
 
-/** The release in PEERS_FOLDER, or else the project's. */
-function loadPeer(name: string): Promise<unknown> {
-  const folder = process.env['PEERS_FOLDER']
-  return import(pathToFileURL(createRequire(folder ? `${folder}/` : import.meta.url).resolve(name)).href)
+function itemsOf(batch: readonly Job<Item>[]): readonly Item[] {
+  return batch.map(({ data }) => data)
 }

@@ -27,7 +27,9 @@ const READY_MS = 60_000
 
 /** @param database - Without orders and jobs. */
 export async function compareReadme(database: BenchDatabase, options: CompareOptions): Promise<Result[]> {
-  const admin = database.pool({ max: 2 }).on('connect', (client) => client.on('error', () => {}))
+  const admin = database.pool({ max: 2 })
+  // Graphile Worker warns about a pool without these listeners.
+  admin.on('error', () => {}).on('connect', (client) => client.on('error', () => {}))
   await admin.query(KEYS_TABLE)
   await runMigrations({ pgPool: admin, logger: new Logger(() => () => {}) })
   const agent = new http.Agent({ keepAlive: true, maxSockets: CALLERS })

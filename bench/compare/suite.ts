@@ -1,16 +1,11 @@
 /**
  * Compare: this package against the tools that a user would pick instead, by turns and on the same work.
  *
- * The peers run in another process than this package. On Node.js 20 its AsyncLocalStorage slows every promise of a
- * process, and the peers must not pay for that.
+ * The peers run in another process than this package. So they pay nothing for its AsyncLocalStorage or its garbage.
  *
  * @module
  */
 
-import { join } from 'node:path'
-import { fromNpm } from '../../scripts/versions/install.ts'
-import { NEEDS } from '../../scripts/versions/needs.ts'
-import { NEWEST } from '../../scripts/versions/packages.ts'
 import { type BenchDatabase, startDatabase } from '../database.ts'
 import { aboutDatabase } from '../guard.ts'
 import { installPeers } from '../peers.ts'
@@ -33,7 +28,10 @@ export async function compareSuite({ say, only, pairs = 7, messages = 6_000 }: S
     wanted: (name: string) => (only ?? name) === name || name.startsWith(`${only}-`),
   }
   await installPeers()
-  const newest = await compareNewest(options)
+  // A database of its own, so that these rounds leave no records in the tables of the next comparisons.
+  const samePromise = SAME_PROMISE.map(nameOf).some(options.wanted)
+    ? (await onNewDatabase((database) => compareQueues(database, SAME_PROMISE, options))).results
+    : []
   const { durable, versions, results } = await onNewDatabase(async (database) => [
     ...(await compareQueues(database, AT_LEAST_ONCE, options)),
     ...(await compareRoutes(database, options)),
@@ -46,23 +44,9 @@ export async function compareSuite({ say, only, pairs = 7, messages = 6_000 }: S
   }
   return {
     durable,
-    versions: { ...versions, ...peers, ...newest.versions },
-    results: [...newest.results, ...results, ...readme],
+    versions: { ...versions, ...peers },
+    results: [...samePromise, ...results, ...readme],
   }
-}
-
-/** The newest peers need a newer Node.js than the project, and a database without the schemas of their older releases. */
-async function compareNewest(options: CompareOptions): Promise<Omit<SuiteResult, 'durable'>> {
-  if (!SAME_PROMISE.map(nameOf).some(options.wanted)) return { versions: {}, results: [] }
-  const node = await NEEDS.node24()
-  const peers = await fromNpm({
-    ...Object.fromEntries(Object.entries(NEWEST).filter(([name]) => QUEUES.includes(name))),
-    // pg-boss imports this peer dependency, and `fromNpm` installs none by itself.
-    '@opentelemetry/api': versionOf('@opentelemetry/api'),
-  })
-  const newest = { node: join(node.path ?? '', 'node'), folder: peers.folder }
-  const { results } = await onNewDatabase((database) => compareQueues(database, SAME_PROMISE, { ...options, newest }))
-  return { versions: { 'same-promise': `${node.versions}, ${peers.versions}` }, results }
 }
 
 async function onNewDatabase(measure: (database: BenchDatabase) => Promise<Result[]>): Promise<SuiteResult> {
