@@ -80,7 +80,7 @@ function releaseTests({ areas, isAll, releaseTests: files }: Selection): Step {
 
 function versions({ areas, isAll }: Selection): readonly Step[] {
   return Object.entries(PARTS)
-    .filter(([, { runs }]) => isAll || runs === 'quick')
+    .filter(([, { isUsual }]) => isAll || isUsual === true)
     .filter(([name]) => areas.includes('versions') || (areas.includes('mongodb') && name.endsWith('mongodb')))
     .map(([name, part]) => ({
       name: `versions ${name}`,

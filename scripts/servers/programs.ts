@@ -5,7 +5,7 @@ import { CACHE, fromConda, fromMaven, type Installed } from '../versions/install
 import { installConfluent } from './confluent.ts'
 
 export const KAFKA = '4.4.0'
-const LOG4J = ['log4j-slf4j-impl', 'log4j-core'].map((name) => `org.apache.logging.log4j:${name}:2.25.4`)
+const LOG4J = ['log4j-slf4j-impl', 'log4j-core'].map((name) => `org.apache.logging.log4j:${name}:2.26.1`)
 const ofKafka = (...names: readonly string[]) => names.map((name) => `org.apache.kafka:${name}:${KAFKA}`)
 
 interface Program {
@@ -20,7 +20,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
 
   /** Only the plug-in: Kafka Connect is among the jars of `kafka`. */
   debezium: {
-    install: () => fromMaven('debezium', ['io.debezium:debezium-connector-postgres:3.7.1.Final']),
+    install: () => fromMaven('debezium', ['io.debezium:debezium-connector-postgres:3.8.0.Final']),
     isForRelease: true,
   },
 

@@ -11,7 +11,7 @@ import { promisify } from 'node:util'
 /** The accounts that run the servers must be able to read it. */
 export const CACHE: string = resolve(process.env['EO_VERSIONS_CACHE'] ?? '.tmp/versions')
 const COMMAND_MS = 600_000
-const COPY_PLUGIN = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1'
+const COPY_PLUGIN = 'org.apache.maven.plugins:maven-dependency-plugin:3.11.0'
 
 export interface Installed {
   readonly folder: string
@@ -19,7 +19,7 @@ export interface Installed {
   readonly versions: string
 }
 
-/** @param spec - For example `nodejs=24`. @param more - Further packages that it needs. */
+/** @param spec - For example `postgresql=18.6`. @param more - Further packages that it needs. */
 export function fromConda(spec: string, ...more: readonly string[]): Promise<Installed> {
   const [name = ''] = spec.split('=')
   return cached(name, [spec, ...more].join(), async (folder) => {
@@ -42,9 +42,8 @@ export function fromNpm(dependencies: Readonly<Record<string, string>>): Promise
       join(folder, 'package.json'),
       JSON.stringify({ private: true, dependencies, overrides, allowScripts }),
     )
-    // Some packages will run on a newer Node.js than this one, and their optional peers, which no test uses, conflict.
-    const lenient = ['--engine-strict=false', '--legacy-peer-deps']
-    await run('npm', ['install', '--prefix', folder, '--no-audit', '--no-fund', ...lenient], folder)
+    // The optional peers of some packages conflict, and no test uses them.
+    await run('npm', ['install', '--prefix', folder, '--no-audit', '--no-fund', '--legacy-peer-deps'], folder)
     return versions.join(', ')
   })
 }

@@ -1,6 +1,6 @@
 /**
- * `npm run test:versions -- [PART...] [--only TEXT]...`: runs tests again on the oldest and the newest versions of Node.js,
- * the servers and the libraries. `--only` takes the files whose path contains the text, instead of the part's own.
+ * `npm run test:versions -- [PART...] [--only TEXT]...`: runs tests again on other versions of the servers
+ * and the libraries. `--only` takes the files whose path contains the text, instead of the part's own.
  * `--reporter NAME` is passed on to Vitest.
  */
 import { spawn } from 'node:child_process'
@@ -57,7 +57,7 @@ async function runProject(project: Project, files: readonly string[], all: reado
   const path = [...all.flatMap((one) => one.path ?? []), dirname(process.execPath), process.env['PATH']]
   const args = [resolve('node_modules/vitest/vitest.mjs'), 'run', '--project', project]
   const reporters = values.reporter.map((reporter) => `--reporter=${reporter}`)
-  const vitest = spawn('node', [...args, ...reporters, ...files], {
+  const vitest = spawn(process.execPath, [...args, ...reporters, ...files], {
     cwd: all.find(({ cwd }) => cwd !== undefined)?.cwd,
     // AMQP_URL would name a broker of an unknown version. A copy of the project has no installed servers of its own.
     env: Object.assign(

@@ -20,31 +20,24 @@ export const OLDEST: Packages = {
   typeorm: '0.3.20',
 }
 
-/** A library is listed even if package.json has the same release, so that it loads the driver of this list. */
-export const NEWEST: Packages = {
-  '@electric-sql/pglite': '0.6.4',
-  '@hono/node-server': '2.1.13',
-  '@mikro-orm/core': '7.2.16',
-  '@mikro-orm/postgresql': '7.2.16',
-  '@prisma/adapter-pg': '7.10.1',
-  '@prisma/client': '7.10.1',
-  amqplib: '2.4.4',
-  bullmq: '6.9.0',
-  'drizzle-orm': '0.45.4',
-  'graphile-worker': '0.18.0',
-  hono: '5.0.3',
-  knex: '3.3.0',
-  kysely: '0.29.10',
-  pg: '8.23.1',
-  'pg-boss': '12.40.0',
-  'pg-cursor': '2.22.1',
-  postgres: '4.4.0',
-  postgres3: 'npm:postgres@3.4.12',
-  sequelize: '6.37.8',
-  typeorm: '1.1.4',
-}
-
 export const OLDEST_MONGODB: Packages = { mongodb: '5.9.0', mongoose: '7.6.0' }
 
-/** No Mongoose takes the driver 8 yet, so it installs a driver 7 for itself. */
-export const NEWEST_MONGODB: Packages = { mongodb: '8.0.0', mongoose: '9.13.7' }
+/** The frameworks and job runners before their latest breaking release. */
+export const PREVIOUS: Packages = {
+  '@hono/node-server': '2.1.9',
+  '@nestjs/common': '11.2.10',
+  '@nestjs/core': '11.2.10',
+  '@nestjs/microservices': '11.2.12',
+  '@nestjs/platform-express': '11.2.10',
+  '@nestjs/platform-fastify': '11.2.8',
+  '@nestjs/swagger': '11.4.8',
+  '@nestjs/testing': '11.2.10',
+  'graphile-worker': '0.17.3',
+  hono: '4.13.19',
+  'pg-boss': '10.4.2',
+  // The peers of NestJS, which does not find the project's copies from the cache.
+  amqplib: '2.4.6',
+  kafkajs: '2.2.4',
+  'reflect-metadata': '0.2.2',
+  rxjs: '7.8.2',
+}

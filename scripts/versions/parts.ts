@@ -14,6 +14,8 @@ export interface Part {
   readonly except?: readonly string[]
   /** Whether a file that has two sizes runs at the larger one. */
   readonly isLarge?: true
+  /** Whether the release check runs it without `--all`. */
+  readonly isUsual?: true
 }
 
 const below = (folder: string, ...names: readonly string[]) => names.map((name) => `${folder}/${name}`)
@@ -32,11 +34,19 @@ const ABOVE_STORES = [
   'shared/',
 ]
 
+/** These files use RabbitMQ or PgBouncer. */
 const OF_SERVERS = [
-  ...below('adapters', 'frameworks/plugins/', 'runners/', 'stores/postgres/pgbouncer/'),
-  ...below('adapters/brokers', 'kafka/kafkajs.', 'kit/', 'rabbitmq/', 'service-bus/shop.', 'sqs/shop.'),
-  ...below('domain', 'inbox/rabbitmq-garbage.', 'relay/relay-rabbitmq.', 'standstill/events-rabbitmq.'),
+  ...below('adapters/stores', 'postgres/pgbouncer/', 'postgres/libraries/libraries.', 'postgres-js/poolers.'),
+  'adapters/brokers/rabbitmq/',
+  ...below('domain', 'inbox/rabbitmq-garbage.', 'relay/relay-rabbitmq.', 'standstill/events'),
   'tools/conformance/rabbitmq.',
+]
+
+/** These files use Hono, NestJS, pg-boss or Graphile Worker. */
+const OF_HOSTS = [
+  ...below('adapters/frameworks', 'hono.', 'nestjs', 'plugins/'),
+  ...below('adapters/runners', 'graphile-worker.', 'pg-boss'),
+  ...below('http', 'fetch/hono-node-response.', 'routes/', 'webhook/advice.', 'webhook/frameworks.'),
 ]
 
 /** These files start processes: the command, crashes, a standby. They need no other server than PostgreSQL. */
@@ -78,7 +88,6 @@ const SLOW = [
 const CONFORMANCE = below('tools/conformance', 'inbox.', 'job.', 'operation.')
 
 export const PARTS: Readonly<Record<string, Part>> = {
-  // The oldest parts use the Node.js of this process, which should be 20.
   oldest: {
     needs: ['postgres14', 'oldestPackages'],
     runs: 'quick',
@@ -89,6 +98,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
       // It needs the option `pipeline`, which pg 8.11 ignores.
       'adapters/stores/postgres/connection/client-checkout.',
     ],
+    isUsual: true,
   },
   // Also the other kinds of pools, and the time limits that the server has only since PostgreSQL 17.
   'oldest-heavy': {
@@ -106,30 +116,14 @@ export const PARTS: Readonly<Record<string, Part>> = {
     isLarge: true,
   },
   'oldest-mongodb': { needs: ['oldestMongoPackages'], runs: OF_MONGODB },
-  newest: {
-    needs: ['node24', 'newestPackages'],
-    runs: 'quick',
-    except: [...OF_REPOSITORY, ...OF_LIBRARIES, ...OF_SERVERS],
-  },
-  'newest-heavy': {
-    needs: ['node24', 'newestPackages', 'erlang', 'rabbitmq', 'pgbouncer'],
-    runs: [
-      ...OF_LIBRARIES,
-      ...OF_PROCESSES,
-      ...SLOW,
-      ...OF_SERVERS,
-      ...below('http', 'fuzz.', 'processes.', 'reports/warnings.', 'webhook/keyed-route.'),
-      // It needs `explain (generic_plan)`, which PostgreSQL 14 lacks.
-      'adapters/stores/postgres/sql/plans.',
-      'adapters/brokers/service-bus/service-bus.',
-      'client/restart.',
-      'tools/cli/demo-memory.',
-    ],
+  previous: { needs: ['previousPackages'], runs: OF_HOSTS, isUsual: true },
+  servers: {
+    needs: ['erlang', 'rabbitmq', 'pgbouncer'],
+    runs: OF_SERVERS,
     except: ['adapters/brokers/rabbitmq/cluster.'],
   },
-  'newest-mongodb': { needs: ['node24', 'newestMongoPackages'], runs: OF_MONGODB },
   stores: {
-    needs: ['node26', 'postgres18'],
+    needs: ['postgres18'],
     runs: [
       ...CONFORMANCE,
       ...below('tools/conformance', 'erase.', 'outbox.', 'own-store.', 'postgres-js.', 'progress.', 'retention.'),

@@ -1,7 +1,7 @@
 /** Lists of test files name them by path, so a file that is moved could leave its list unnoticed. */
 import { existsSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
-import { NEWEST, NEWEST_MONGODB, OLDEST, OLDEST_MONGODB, type Packages } from '../../../scripts/versions/packages.ts'
+import { OLDEST, OLDEST_MONGODB, type Packages, PREVIOUS } from '../../../scripts/versions/packages.ts'
 import { filesOf, PARTS, projectOf } from '../../../scripts/versions/parts.ts'
 import { FURTHER_STORES, SIZED, THREE_SIZES } from '../../support/sized-files.ts'
 
@@ -9,9 +9,8 @@ test.for([
   ['oldest', 'stores/postgres/connection/batch.', 'client/send.'],
   ['oldest-heavy', 'postgres/libraries/libraries.', 'conformance/outbox.'],
   ['oldest-mongodb', 'mongodb/mongoose.', 'conformance/mongodb-shards.'],
-  ['newest', 'client/send.', 'package/docs.'],
-  ['newest-heavy', 'runners/bullmq.', 'client/send.'],
-  ['newest-mongodb', 'mongodb/transaction.', 'conformance/job.'],
+  ['previous', 'frameworks/nestjs-module.', 'runners/bullmq.'],
+  ['servers', 'conformance/rabbitmq.', 'rabbitmq/cluster.'],
   ['stores', 'conformance/job.', 'conformance/pglite.'],
 ] as const)('the part %s runs %s, and not %s', ([name, taken, left]) => {
   const part = PARTS[name] ?? expect.unreachable()
@@ -44,9 +43,13 @@ test.for([
   ['TypeORM', 'typeorm'],
   ["MongoDB's driver", 'mongodb'],
   ['Mongoose', 'mongoose'],
+  ['Hono', 'hono'],
+  ['NestJS', '@nestjs/core'],
+  ['pg-boss', 'pg-boss'],
+  ['Graphile Worker', 'graphile-worker'],
 ])('the manual names the versions of %s that the runs install', ([title, ...names]) => {
   const { devDependencies } = JSON.parse(readFileSync('package.json', 'utf8')) as { devDependencies: Packages }
-  const runs = [devDependencies, { ...OLDEST, ...OLDEST_MONGODB }, { ...NEWEST, ...NEWEST_MONGODB }]
+  const runs = [devDependencies, { ...OLDEST, ...OLDEST_MONGODB, ...PREVIOUS }]
   const cells = runs.map((run) => names.map((name) => /\d+\.\d+/.exec(run[name] ?? '')?.[0]).join(' and '))
   expect(readFileSync('docs/reference/versions.md', 'utf8')).toContain(`| ${title} | ${cells.join(' | ')} |`)
 })
