@@ -22,8 +22,8 @@ jobs:
     # .ci/run ends its steps after 80 minutes.
     timeout-minutes: 90
     container:
-      # Debian 12 with Node.js 20, as root.
-      image: node:20-bookworm
+      # Debian 12 with Node.js 26 and npm 11, as root.
+      image: node:26-bookworm
       # Tests kill processes, and an init must reap the orphans. PostgreSQL needs more shared memory than Docker's 64 MB.
       options: --init --shm-size 2g
     steps:
@@ -34,8 +34,7 @@ jobs:
           persist-credentials: false
       - name: Let root use the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - name: Install npm 11, which wrote the lock file
-        run: npm install --global npm@11
+      # .ci/run needs it for Java, Maven and the servers that Debian lacks.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

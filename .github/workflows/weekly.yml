@@ -17,9 +17,9 @@ jobs:
         part: [--no-mutants, mutants]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
-    # ci.yml has the reasons for the container and the first four steps.
+    # ci.yml has the reasons for the container and the first three steps.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --init --shm-size 2g
     steps:
       - uses: actions/checkout@v5
@@ -27,7 +27,6 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: npm install --global npm@11
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
