@@ -144,7 +144,7 @@ async function memory(agent: http.Agent, server: Server, say: (line: string) => 
     )
   }, 50)
   const caller = async () => {
-    for (; left > 0; ) {
+    for (; left > 0;) {
       left -= 1
       await post(agent, server.hono, '/large', randomUUID())
     }

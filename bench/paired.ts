@@ -105,7 +105,7 @@ export async function paired(options: PairedOptions): Promise<Paired> {
 /** Alternates as the slices do, so that both sides are equally warm; a slow machine is not waited for. */
 async function warmUp(options: PairedOptions): Promise<void> {
   const endsAt = performance.now() + WARM_UP_MS_MAX
-  for (let done = 0; done < options.warmUp && performance.now() < endsAt; ) {
+  for (let done = 0; done < options.warmUp && performance.now() < endsAt;) {
     const { operations } = await slice(options.candidate, options, WARM_UP_SLICE_MS)
     await slice(options.baseline, options, WARM_UP_SLICE_MS)
     done += operations
@@ -121,7 +121,7 @@ async function slice(run: Run, options: PairedOptions, ms: number): Promise<Slic
   const startedAt = performance.now()
   const endsAt = startedAt + ms
   const loop = async () => {
-    for (let now = performance.now(); now < endsAt; ) {
+    for (let now = performance.now(); now < endsAt;) {
       await run()
       const done = performance.now()
       latencies.push(done - now)

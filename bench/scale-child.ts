@@ -10,8 +10,7 @@ import type { Broker, Delivery, Source } from '../src/contracts/broker/contract.
 import { core, stores } from './subject.ts'
 
 export type Order =
-  | { readonly kind: 'transact' | 'fill' | 'consume'; readonly count: number }
-  | { readonly kind: 'publish' }
+  { readonly kind: 'transact' | 'fill' | 'consume'; readonly count: number } | { readonly kind: 'publish' }
 
 const [, , connectionString, size, index] = process.argv
 /** As in ./database.ts, whose import would load the code that starts servers. */

@@ -34,7 +34,7 @@ jobs:
           persist-credentials: false
       - name: Let root use the checkout, which belongs to the runner's user
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      # .ci/run needs it for Java, Maven and the servers that Debian lacks.
+      # .ci/run needs it for the servers that Debian lacks.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

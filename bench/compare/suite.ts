@@ -13,7 +13,6 @@ import type { Result } from '../report.ts'
 import { core, stores, versionOf } from '../subject.ts'
 import type { SuiteOptions, SuiteResult } from '../suite.ts'
 import { AT_LEAST_ONCE, compareQueues, nameOf, SAME_PROMISE } from './drains.ts'
-import type { CompareOptions } from './options.ts'
 import { compareReadme, README_RESULTS } from './readme.ts'
 import { compareRoutes } from './routes.ts'
 

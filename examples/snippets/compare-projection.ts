@@ -13,7 +13,7 @@ type Entry = { id: number; values: string[] }
 
 /** Both lists need the same order. For ids of text, sort with `collate "C"`. */
 async function* entries(pool: typeof source, table: string): AsyncGenerator<Entry, undefined> {
-  for (let after: number | undefined = 0; after !== undefined; ) {
+  for (let after: number | undefined = 0; after !== undefined;) {
     const { rows }: { rows: Entry[] } = await pool.query<Entry>(
       `select id, array_agg(state) as values from ${table}
        where id > $1 group by id order by id limit 1000`,

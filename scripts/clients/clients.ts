@@ -65,9 +65,7 @@ const SLACK_ERRORS = { refusal: 'channel_not_found', 401: 'invalid_auth', 429: '
 const SLACK_KINDS: Record<string, 'refused' | 'transient'> = { channel_not_found: 'refused', invalid_auth: 'transient' }
 
 function supabaseAt(url: URL) {
-  // Node.js 20 has no WebSocket, and no test opens one.
-  const realtime = { transport: class {} as never }
-  return createClient(url.origin, SECRET, { auth: { persistSession: false, autoRefreshToken: false }, realtime })
+  return createClient(url.origin, SECRET, { auth: { persistSession: false, autoRefreshToken: false } })
 }
 
 export const CLIENTS: Readonly<Record<string, Client>> = {

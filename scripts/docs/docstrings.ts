@@ -152,7 +152,7 @@ import { type AtomicHandler, task, type TaskJob } from 'effectively-once/graphil
 declare const createInvoice: AtomicHandler<pg.PoolClient, TaskJob<{ orderId: string }>, void>
 declare function report(job: unknown, poison: unknown): void`,
   'src/adapters/runners/pg-boss/index.ts': `${APPLICATION}
-import PgBoss, { type Job } from 'pg-boss'
+import { type Job, PgBoss } from 'pg-boss'
 import { workHandler } from 'effectively-once/pg-boss'
 const boss = new PgBoss(connectionString)`,
   'src/adapters/stores/postgres/operation/dedupe-by-unique-constraint.ts': `

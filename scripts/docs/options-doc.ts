@@ -249,7 +249,7 @@ const files = [...new Set(SECTIONS.flatMap(({ options, events }) => [options?.[0
   (file) => file !== undefined,
 )
 const program = ts.createProgram(files, {
-  target: ts.ScriptTarget.ES2023,
+  target: ts.ScriptTarget.ESNext,
   module: ts.ModuleKind.NodeNext,
   allowImportingTsExtensions: true,
   noEmit: true,

@@ -11,8 +11,8 @@ interface Module {
 
 const PROJECT = '.tmp/examples.tsconfig.json'
 const STRICT = {
-  target: 'es2023',
-  lib: ['es2023'],
+  target: 'es2025',
+  lib: ['esnext'],
   types: ['node'],
   strict: true,
   noUncheckedIndexedAccess: true,

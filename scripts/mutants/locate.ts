@@ -35,7 +35,7 @@ export function brokenFile(
   sources: Sources,
 ): BrokenFile {
   const searches: readonly (readonly [RegExp, (path: string) => boolean])[] = [
-    [new RegExp(escaped(find), 'g'), (path) => path === file],
+    [new RegExp(RegExp.escape(find), 'g'), (path) => path === file],
     [inAnyLayout(find), (path) => path === file],
     [inAnyLayout(find), (path) => !path.startsWith('sql') && !file.startsWith('sql')],
   ]
@@ -66,9 +66,9 @@ function inAnyLayout(find: string): RegExp {
   const tokens = find.replaceAll(/,(?=\s*[)\]}])/g, '').match(/\w+|\S/g) ?? []
   const pattern = tokens.map((token, index) => {
     const previous = tokens[index - 1]
-    if (previous === undefined) return escaped(token)
-    if (')]}'.includes(token)) return `\\s*(?:,\\s*)?${escaped(token)}`
-    return (WORD.test(previous) && WORD.test(token) ? '\\s+' : '\\s*') + escaped(token)
+    if (previous === undefined) return RegExp.escape(token)
+    if (')]}'.includes(token)) return `\\s*(?:,\\s*)?${RegExp.escape(token)}`
+    return (WORD.test(previous) && WORD.test(token) ? '\\s+' : '\\s*') + RegExp.escape(token)
   })
   // White space at the ends stays outside the match, so that no line is joined to a comment before it.
   const edge = (token = ''): string => (WORD.test(token) ? '\\b' : '')
@@ -76,5 +76,3 @@ function inAnyLayout(find: string): RegExp {
 }
 
 const WORD = /\w/
-
-const escaped = (text: string): string => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&')

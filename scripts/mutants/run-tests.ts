@@ -32,7 +32,7 @@ export async function runTests(
       '--config=scripts/mutants/vitest.config.ts',
       '--root=.',
       '--testNamePattern',
-      [...new Set(names)].map(escaped).join('|'),
+      [...new Set(names)].map((name) => RegExp.escape(name)).join('|'),
       ...(bail ? ['--bail', '1'] : []),
     ],
     // A process group of its own, so that the time limit also ends its children.
@@ -57,10 +57,6 @@ function readReport(path: string): TestRun {
   } catch {
     return { passed: [], failed: [], timedOut: [], error: 'the tests could not be started' }
   }
-}
-
-function escaped(name: string): string {
-  return name.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')
 }
 
 function endGroup(pid: number | undefined): void {

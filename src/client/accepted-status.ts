@@ -63,9 +63,7 @@ function storedAnswer(result: unknown): Pick<Answer, 'status' | 'headers' | 'bod
   const bytes =
     typeof base64 === 'string' ? fromBase64(base64) : body === undefined ? new Uint8Array(0) : jsonBytes(body)
   try {
-    return bytes === undefined
-      ? undefined
-      : { status, headers: new Headers(headers as Record<string, string>), body: bytes }
+    return bytes === undefined ? undefined : { status, headers: new Headers(headers), body: bytes }
   } catch {
     return undefined
   }

@@ -12,9 +12,7 @@ export type HeaderPairs = readonly (readonly [name: string, value: string])[]
 
 /** Headers as `fetch` takes them. */
 export type GivenHeaders =
-  | Readonly<Record<string, string>>
-  | readonly (readonly [name: string, value: string])[]
-  | Headers
+  Readonly<Record<string, string>> | readonly (readonly [name: string, value: string])[] | Headers
 
 /** Refused where they would be stored: credentials. */
 const SECRET = new Set(['authorization', 'proxy-authorization', 'cookie', 'dpop'])

@@ -17,19 +17,11 @@ import { canonicalNumber } from './decimal.ts'
 
 /** Why a text has no lossless canonical form. */
 export type LossReason =
-  | 'invalid-utf8'
-  | 'bom'
-  | 'syntax'
-  | 'depth'
-  | 'duplicate-key'
-  | 'lone-surrogate'
-  | 'number-range'
-  | 'number-precision'
+  'invalid-utf8' | 'bom' | 'syntax' | 'depth' | 'duplicate-key' | 'lone-surrogate' | 'number-range' | 'number-precision'
 
 /** `json` is well-formed text; its UTF-8 bytes are the canonical bytes. */
 export type CanonicalText =
-  | { readonly lossless: true; readonly json: string }
-  | { readonly lossless: false; readonly reason: LossReason }
+  { readonly lossless: true; readonly json: string } | { readonly lossless: false; readonly reason: LossReason }
 
 /**
  * Canonicalises JSON text, or returns why that would lose something: invalid UTF-8, a byte order mark, a repeated member, a

@@ -21,8 +21,7 @@ import { type MultipartPart, multipartParts } from './multipart.ts'
 
 /** Headers as `req.headers` of Node.js, or as name and value pairs such as the `Headers` of fetch. */
 export type RequestHeaders =
-  | Readonly<Record<string, string | readonly string[] | undefined>>
-  | Iterable<readonly [name: string, value: string]>
+  Readonly<Record<string, string | readonly string[] | undefined>> | Iterable<readonly [name: string, value: string]>
 
 /** The request to take a fingerprint of. Give at most one of `body`, `bodySha256`, `parsed` and `fields`. */
 export interface FingerprintRequest {

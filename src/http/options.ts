@@ -59,8 +59,7 @@ export interface RouteRefusal extends Error {
 
 /** The place of the key, for callers that cannot send `Idempotency-Key`. */
 export type KeyFrom =
-  | { readonly header: string; readonly field?: undefined }
-  | { readonly field: string; readonly header?: undefined }
+  { readonly header: string; readonly field?: undefined } | { readonly field: string; readonly header?: undefined }
 
 /** Why the guard refuses a form. */
 export interface FormRefusal {

@@ -58,7 +58,7 @@ function weightOfJson(body: Uint8Array): number {
       weight += COST.string
       isIndex = isDigit(body[at + 1] ?? 0) || body[at + 1] === 0x5c
       name = shape
-      for (let isEscaped = false; ++at < body.length && (isEscaped || body[at] !== 0x22); ) {
+      for (let isEscaped = false; ++at < body.length && (isEscaped || body[at] !== 0x22);) {
         isEscaped = !isEscaped && body[at] === 0x5c
         name = Math.imul(name ^ (name >>> 15) ^ (body[at] as number), factor)
       }

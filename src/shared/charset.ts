@@ -40,8 +40,7 @@ export function inUtf8(bytes: Uint8Array, charset: string | undefined): Uint8Arr
   // HTTP libraries call any text ISO-8859-1, and real text in that charset is hardly ever valid UTF-8.
   if (isValid && decoder.encoding === 'windows-1252') return bytes
   try {
-    // Without `stream`, Node.js 20 reads Windows-1252 as Latin-1, and loses the euro sign.
-    return Buffer.from(decoder.decode(bytes, { stream: true }) + decoder.decode())
+    return Buffer.from(decoder.decode(bytes))
   } catch {
     return undefined
   }

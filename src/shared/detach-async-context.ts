@@ -42,6 +42,6 @@ export function keptContext(): <T>(call: () => T) => T {
 }
 
 function within<T>(scope: Scope, call: () => T): T {
-  // A new resource for each call, because Node.js 20 writes the store of `run` and `enterWith` into the current one.
+  // A new resource for each call, because with `--no-async-context-frame`, `run` and `enterWith` write their store into the current one.
   return scope.runInAsyncScope(() => new Scope()).runInAsyncScope(call)
 }

@@ -1,5 +1,5 @@
 /**
- * `node:util` without an `import`, which reads every getter of the module. On Node.js 24 those load its lazy parts, for about 4 ms.
+ * `node:util` without an `import`, which reads every getter of the module. Those load its lazy parts, for about 4 ms.
  *
  * @module
  */

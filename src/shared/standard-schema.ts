@@ -16,8 +16,7 @@ export interface StandardSchema<Input = unknown, Output = Input> {
 }
 
 export type Validated =
-  | { readonly value: unknown; readonly issues?: undefined }
-  | { readonly issues: readonly SchemaIssue[] }
+  { readonly value: unknown; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] }
 
 export interface SchemaIssue {
   readonly message: string

@@ -231,7 +231,7 @@ async function checkAll(open: (drawn: Case) => Promise<Place>, numRuns: number):
   // A few features, such as an expired key, keep nothing.
   let seen = 0
   const one = async (drawn: Case) => check(drawn, await open(drawn), () => (seen += 1))
-  await fc.assert(fc.asyncProperty(cases, one), { numRuns })
+  await fc.assert(fc.property(cases, one), { numRuns })
   expect(seen / numRuns, 'the search sees the marker').toBeGreaterThan(0.8)
 }
 

@@ -52,7 +52,7 @@ test('a process that is frozen after its answer holds nothing, and works on afte
   const isFrozen = () =>
     execFileSync('ps', ['-o', 'stat=', '-p', String(started.pid)], { encoding: 'utf8' }).includes('T')
   for (const cutsAfter of [false, true, false]) {
-    expect(JSON.parse((await lines.next()).value)).toEqual(CLEAN)
+    expect(JSON.parse(String((await lines.next()).value))).toEqual(CLEAN)
     await eventually('it is frozen', isFrozen)
     expect((await pool.query(`select distinct state ${SESSIONS}`)).rows).toEqual([{ state: 'idle' }])
     if (cutsAfter) await pool.query(`select pg_terminate_backend(pid) ${SESSIONS}`).then(sessionsEnd)

@@ -173,8 +173,8 @@ describe('numbers: a double must keep every digit', () => {
 })
 
 describe('properties', () => {
-  test('SC11 B10: another order of members, other blanks, escapes and number forms give the same canonical text', () => {
-    fc.assert(
+  test('SC11 B10: another order of members, other blanks, escapes and number forms give the same canonical text', async () => {
+    await fc.assert(
       fc.property(json, choose, (value, pick) => {
         expect(canonical(respelled(value, pick))).toEqual({ lossless: true, json: canonicalJson(value) })
       }),
@@ -182,8 +182,8 @@ describe('properties', () => {
     )
   })
 
-  test('SC11: another value gives another canonical text', () => {
-    fc.assert(
+  test('SC11: another value gives another canonical text', async () => {
+    await fc.assert(
       fc.property(json, choose, (value, pick) => {
         const other = changed(value, pick)
         expect(canonical(respelled(other, pick))).not.toEqual(canonical(respelled(value, pick)))
@@ -192,8 +192,8 @@ describe('properties', () => {
     )
   })
 
-  test('canonical text is its own canonical form', () => {
-    fc.assert(
+  test('canonical text is its own canonical form', async () => {
+    await fc.assert(
       fc.property(json, (value) => {
         const text = canonicalJson(value)
         expect(canonical(text)).toEqual({ lossless: true, json: text })
@@ -201,7 +201,7 @@ describe('properties', () => {
     )
   })
 
-  test('broken text never throws, and is canonical only if JSON.parse agrees on its value', () => {
+  test('broken text never throws, and is canonical only if JSON.parse agrees on its value', async () => {
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 40 }),
       fc
@@ -213,7 +213,7 @@ describe('properties', () => {
         return text
       }),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(bytes, (input) => {
         const result = canonicalText(input)
         if (!result.lossless) return

@@ -65,8 +65,8 @@ describe('values that JSON leaves out or converts', () => {
     expect(canonicalJson(foreign)).toBe('{"a":{},"b":[1,{"a":"1970-01-01T00:00:00.000Z"}]}')
   })
 
-  test('an accepted value has the same text after a round trip through JSON', () => {
-    fc.assert(
+  test('an accepted value has the same text after a round trip through JSON', async () => {
+    await fc.assert(
       fc.property(fc.anything({ withDate: true, withNullPrototype: true, stringUnit: 'binary' }), (value) => {
         let text: string
         try {
@@ -82,8 +82,8 @@ describe('values that JSON leaves out or converts', () => {
     )
   })
 
-  test('long strings are escaped as short ones are', () => {
-    fc.assert(
+  test('long strings are escaped as short ones are', async () => {
+    await fc.assert(
       fc.property(fc.string({ unit: 'binary' }), fc.nat({ max: 60 }), (text, padding) => {
         const long = `${'x'.repeat(padding)}${text}`
         expect(canonicalJson(long)).toBe(JSON.stringify(long))
@@ -92,8 +92,8 @@ describe('values that JSON leaves out or converts', () => {
     )
   })
 
-  test('many members are sorted as few are: by UTF-16 code units', () => {
-    fc.assert(
+  test('many members are sorted as few are: by UTF-16 code units', async () => {
+    await fc.assert(
       fc.property(fc.uniqueArray(fc.string({ unit: 'binary' }), { maxLength: 40 }), (names) => {
         const object = Object.fromEntries(names.map((name) => [name, 0]))
         const order = [...names].sort((a, b) => Buffer.compare(utf16(a), utf16(b)))
@@ -207,8 +207,8 @@ describe('T10: prototype pollution', () => {
 })
 
 describe('values that a parser made', () => {
-  test('have the text of the same value in the process', () => {
-    fc.assert(
+  test('have the text of the same value in the process', async () => {
+    await fc.assert(
       fc.property(json, (value) => {
         let text: string
         try {

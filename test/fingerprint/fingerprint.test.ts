@@ -38,8 +38,8 @@ describe('fingerprint of a value', () => {
     )
   })
 
-  test('R04 SC11 B10: order of members, blanks, escapes and number forms make no difference', () => {
-    fc.assert(
+  test('R04 SC11 B10: order of members, blanks, escapes and number forms make no difference', async () => {
+    await fc.assert(
       fc.property(json, choose, (value, pick) => {
         const print = fingerprint(value)
         expect(hex(fingerprint(JSON.parse(respelled(value, pick))))).toBe(hex(print))
@@ -48,8 +48,8 @@ describe('fingerprint of a value', () => {
     )
   })
 
-  test('R03 SC11 B10: any changed value is another payload', () => {
-    fc.assert(
+  test('R03 SC11 B10: any changed value is another payload', async () => {
+    await fc.assert(
       fc.property(json, choose, (value, pick) => {
         const other = changed(value, pick)
         expect(hex(fingerprint(other))).not.toBe(hex(fingerprint(value)))
@@ -113,8 +113,8 @@ describe('fingerprint of a body', () => {
     }
   })
 
-  test('for lossless JSON a parsed body equals the raw one, and has the mode parsed', () => {
-    fc.assert(
+  test('for lossless JSON a parsed body equals the raw one, and has the mode parsed', async () => {
+    await fc.assert(
       fc.property(json, choose, (value, pick) => {
         const text = respelled(value, pick)
         let print: Fingerprint
@@ -156,8 +156,8 @@ describe('fingerprint of a body', () => {
     expect(() => fingerprintBytes(body(100), { canonicalBytesMax: -1 })).toThrow('canonicalBytesMax must be')
   })
 
-  test('no bytes make it throw', () => {
-    fc.assert(
+  test('no bytes make it throw', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         expect(fingerprintBytes(bytes).value).toHaveLength(32)
       }),

@@ -61,7 +61,7 @@ test('T6: a huge payload gets one digest, and a long list of differences is cut'
   expect(many?.text).toMatch(/ and more$/)
 })
 
-test('I4: two payloads have no differences only if they are equal, and ignoring all differences makes them a repeat', () => {
+test('I4: two payloads have no differences only if they are equal, and ignoring all differences makes them a repeat', async () => {
   const name = fc.constantFrom('a', 'b', '*', '$', 'a.b', 'x y', '', '12345')
   const { json } = fc.letrec((tie) => ({
     json: fc.oneof(
@@ -71,7 +71,7 @@ test('I4: two payloads have no differences only if they are equal, and ignoring 
       fc.dictionary(name, tie('json'), { maxKeys: 3 }),
     ),
   }))
-  fc.assert(
+  await fc.assert(
     fc.property(json, json, (first, second) => {
       const paths = differences(first, second) ?? []
       expect(paths.length === 0).toBe(canonicalJson(first) === canonicalJson(second))

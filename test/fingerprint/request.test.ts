@@ -97,10 +97,10 @@ describe('path and query', () => {
     expect(hexOf(post({ target: a }))).toBe(hexOf(post({ target: b })))
   })
 
-  test('SC12: pairs put in other places are never the same query', () => {
+  test('SC12: pairs put in other places are never the same query', async () => {
     const pair = fc.tuple(fc.string({ unit: 'binary', maxLength: 3 }), fc.string({ unit: 'binary', maxLength: 3 }))
     const pairs = fc.array(pair, { maxLength: 3 })
-    fc.assert(
+    await fc.assert(
       fc.property(pairs, pairs, (a, b) => {
         const same = meaning(a) === meaning(b)
         expect(
@@ -242,8 +242,8 @@ describe('JSON bodies', () => {
     expect(requestFingerprint(post(), { canonicalBytesMax: 6 }).mode).toBe('raw')
   })
 
-  test('a parsed body equals the bytes it came from, and has the mode parsed', () => {
-    fc.assert(
+  test('a parsed body equals the bytes it came from, and has the mode parsed', async () => {
+    await fc.assert(
       fc.property(json, (value) => {
         const text = JSON.stringify(value)
         let parsed: ReturnType<typeof requestFingerprint>

@@ -24,8 +24,8 @@ const plainly = ({ status, headers, body }: WholeResponse) => ({
 test.each([
   ['plain', undefined],
   ['encrypted', ring],
-])('I3: any answer comes back as it was, %s', (_, keys) => {
-  fc.assert(
+])('I3: any answer comes back as it was, %s', async (_, keys) => {
+  await fc.assert(
     fc.property(responses, fc.uuid(), (response, id) => {
       const decoded = decodeResponse(encodeResponse(response, id, keys), id, keys)
       expect(decoded && plainly(decoded)).toEqual(plainly(response))

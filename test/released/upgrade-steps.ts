@@ -12,6 +12,13 @@ const ROUTE_CONTEXTS = 'AtomicHandlerContext HandlerContext RunHandlerContext'
 
 export const UPGRADE_STEPS: readonly UpgradeStep[] = [
   {
+    step: 'Update Node.js to 26. Its types have no `JsonWebKey` in `node:crypto`.',
+    edits: [
+      ['run/inbox-pubsub.ts', 'type JsonWebKey, ', ''],
+      ['run/inbox-pubsub.ts', '[] as JsonWebKey[]', '[] as { kid: string }[]'],
+    ],
+  },
+  {
     step: '`facts.amount` without `direction` does not compile. Add `direction`.',
     edits: [['run/payouts.ts', "= CallFacts['direction']", "= NonNullable<CallFacts['direction']>"]],
   },

@@ -22,7 +22,7 @@ test.each([undefined, ['at']])(
   'an ObjectId is the same scope and payload as its digits, with ignoreMembers %j',
   async (ignoreMembers) => {
     const once = open()
-    const call = (user: ObjectId | string, order: unknown) =>
+    const call = (user: ObjectId | mongoose.Types.ObjectId | string, order: unknown) =>
       once.transaction({ scope: [user, 'pay'], key, payload: { order }, ignoreMembers }, () => 1)
     await call(HEX, HEX)
     expect((await call(ID, ID)).replayed).toBe(true)

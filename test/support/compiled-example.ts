@@ -26,7 +26,7 @@ export async function withCompiled<T>(file: string, use: (program: string) => Pr
       keepNames: true,
       platform: 'node',
       format: 'esm',
-      target: 'node20',
+      target: 'node26',
       logLevel: 'silent',
     })
     return await use(outfile)

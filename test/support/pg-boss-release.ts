@@ -1,4 +1,4 @@
-/** The class of pg-boss, with the types of release 10. Since release 12 it is a named export. */
+/** The class of pg-boss. Before release 12 it was the default export, and the release check also runs release 10. */
 import * as pgBoss from 'pg-boss'
 
-export const AnyPgBoss: typeof pgBoss.default = Reflect.get(pgBoss, 'PgBoss') ?? Reflect.get(pgBoss, 'default')
+export const AnyPgBoss: typeof pgBoss.PgBoss = pgBoss.PgBoss ?? Reflect.get(pgBoss, 'default')

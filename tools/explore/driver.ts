@@ -69,7 +69,7 @@ export class Driver {
     void Promise.allSettled([withTimers(what !== 'worker', async () => await work())]).then(
       ([result]) => (ended = result),
     )
-    for (let silentMs = 0; process.isAlive; ) {
+    for (let silentMs = 0; process.isAlive;) {
       this.current = process
       await this.#settle()
       const held = process.held.find(({ isTransaction }) => !isTransaction || !database.isTaken)

@@ -137,7 +137,7 @@ export class Run {
       this.#endAtMs = this.#world.clock.nowMs + (this.#settings.forMs ?? Number.POSITIVE_INFINITY)
       this.#main = await this.#boot()
       if (this.#settings.next !== undefined) await this.#apply(this.#choose(['deploy']))
-      for (let goesOn = true; goesOn && this.#jumps < JUMPS_MAX; ) goesOn = await this.#round()
+      for (let goesOn = true; goesOn && this.#jumps < JUMPS_MAX;) goesOn = await this.#round()
       this.choices.end()
       await this.#judge()
     })

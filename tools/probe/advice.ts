@@ -11,16 +11,7 @@ import type { Attempt } from './send.ts'
 
 /** Upper case is a failure. */
 export type ProbeVerdict =
-  | 'ok'
-  | 'note'
-  | 'undecided'
-  | 'down'
-  | 'not run'
-  | 'DUPLICATE'
-  | 'LOST'
-  | 'STUCK'
-  | 'ACCEPTED'
-  | 'DIFFERENT'
+  'ok' | 'note' | 'undecided' | 'down' | 'not run' | 'DUPLICATE' | 'LOST' | 'STUCK' | 'ACCEPTED' | 'DIFFERENT'
 
 export interface Advice {
   readonly verdict: ProbeVerdict

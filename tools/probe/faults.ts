@@ -195,7 +195,7 @@ async function cut(
 /** Some drivers, such as Go's, repeat the statement on a new connection, and the handler would never see the fault. */
 async function cutRepeats(trial: Trial, locks: TableLocks): Promise<void> {
   let cutAtMs = performance.now()
-  for (let cuts = 1; cuts < CUTS_MAX && performance.now() - cutAtMs < RECONNECT_MS; ) {
+  for (let cuts = 1; cuts < CUTS_MAX && performance.now() - cutAtMs < RECONNECT_MS;) {
     await pause(trial.scene, POLL_MS)
     // A worker has few attempts, and each cut would use one.
     if (trial.attempts.length > 0) return

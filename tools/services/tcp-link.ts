@@ -102,7 +102,7 @@ export function tcpLink(client: Socket, server: Socket, onPacket: (link: TcpLink
   return link
 }
 
-/** Node.js 20 never closes a socket that is reset while it sends its FIN, and then spins instead of exiting. */
+/** Node.js may never close a socket that is reset while it sends its FIN, and then spins instead of exiting. */
 function reset(socket: Socket): void {
   if (socket.connecting || (socket.writableEnded && !socket.writableFinished)) socket.destroy()
   else socket.resetAndDestroy()

@@ -98,10 +98,7 @@ export async function tcpProxy(options: TcpProxyOptions): Promise<TcpProxy> {
   const arm = (bytes: ClientBytes, act: (link: TcpLink, packet: Buffer, met: () => void) => void): ArmedFault => {
     const matches = matcher(bytes)
     let count = 0
-    let resolve: () => void = () => {}
-    const met = new Promise<void>((done) => {
-      resolve = done
-    })
+    const { promise: met, resolve } = Promise.withResolvers<void>()
     const onMet = (): void => {
       count += 1
       resolve()

@@ -22,7 +22,6 @@ export function decoderFor(sample: Buffer): Decode {
   const decoder = new TextDecoder(unicode?.name ?? 'windows-1252', { fatal: true })
   return (bytes) => {
     try {
-      // Without `stream`, Node.js 20 reads Windows-1252 as Latin-1, and loses the euro sign.
       const text = decoder.decode(bytes, { stream: bytes !== undefined })
       if (!text.includes('\0') && (unicode !== undefined || bytes === undefined || !hasUtf8Line(bytes))) return text
     } catch {

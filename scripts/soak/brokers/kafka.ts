@@ -35,7 +35,7 @@ export async function startServer(): Promise<BrokerServer> {
       },
     })
     // Records that are not read by then show as missing messages.
-    for (const untilAt = performance.now() + READ_MS; read.size < count && performance.now() < untilAt; )
+    for (const untilAt = performance.now() + READ_MS; read.size < count && performance.now() < untilAt;)
       await pause(100)
     await reader.disconnect()
     return [...read.values()]

@@ -87,7 +87,7 @@ export async function runInBatches<Item>(limits: BatchLimits, work: BulkWork<Ite
   const size = Math.min(BATCH_MAX, Math.ceil(perSecond / BATCHES_PER_SECOND))
   let nextAt = 0
   for await (const page of work.pages()) {
-    for (let at = 0; at < page.length; ) {
+    for (let at = 0; at < page.length;) {
       if (nextAt > performance.now()) await pause(nextAt - performance.now(), signal)
       if (isStopped()) return end(true)
       const batch = page.slice(at, at + Math.min(size, limit - progress.done))

@@ -91,7 +91,7 @@ export async function bulk<Tx>(
   async function* pages(): AsyncIterable<readonly Row[]> {
     passes += 1
     for (const shelf of shelves) {
-      for (let after: string | undefined, isFull = true; isFull; ) {
+      for (let after: string | undefined, isFull = true; isFull;) {
         const page = { after, limit: PAGE_ROWS, reason: options.reason }
         const rows = await readRows(engine, part ?? parkedPages(engine), filter, shelf, page)
         after = rows.at(-1)?.position

@@ -93,7 +93,7 @@ export async function resolveAll<Tx>(
 }
 
 async function* inDoubt<Tx>({ store }: Engine<Tx>, { kind, effect }: CallsOfKind) {
-  for (let after: string | undefined, isFull = true; isFull; ) {
+  for (let after: string | undefined, isFull = true; isFull;) {
     const jobs = await store.jobs.list({ states: ['unknown', 'parked'], limit: PAGE_JOBS, after })
     for (const job of jobs.filter((one) => one.kind === kind))
       for (const { name } of job.unknownEffects) if (withoutNumber(name) === effect) yield { ...job, effect: name }

@@ -77,7 +77,7 @@ export async function* pagesOf(
   question: Question,
   ring: KeyRing | undefined,
 ): AsyncGenerator<readonly Judged[]> {
-  for (let after: HistoryRow | undefined; ; ) {
+  for (let after: HistoryRow | undefined; ;) {
     const rows = await history.page({ ...question, after, limit: PAGE_MAX })
     yield await judged(history, rows, ring)
     if (rows.length < PAGE_MAX) return

@@ -47,7 +47,7 @@ export class LinkedRecords {
       path.unshift((first = starter))
     }
     for (const one of path) {
-      for (let level = await this.#add([one]); level.length > 0; ) level = await this.#add(this.#withinLimits(level))
+      for (let level = await this.#add([one]); level.length > 0;) level = await this.#add(this.#withinLimits(level))
     }
     const own = 'id' in named ? this.operations.get(named.id) : undefined
     if (own !== undefined) await this.#add(followedOf(own))

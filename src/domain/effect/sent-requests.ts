@@ -97,7 +97,7 @@ export class SentRequests {
       byRequest.set(request, sent)
       request.once?.('finish', () => (sent.hasLeft = true))
     }
-    // Only these channels run in the caller's async context. Node.js 20 lacks `created`.
+    // Only these channels run in the caller's async context.
     for (const channel of ['undici:request:create', 'http.client.request.created', 'http.client.request.start'])
       subscribe(channel, begin)
     on('undici:client:sendHeaders', () => ({ hasLeft: true }))

@@ -127,7 +127,7 @@ class RunningListeners<Tx> implements Listeners {
     const cancel = after(timeoutMs, expire)
     const signal = AbortSignal.any([late.signal, this.#stopping.signal, given.signal ?? late.signal])
     try {
-      for (let before = -1; before !== this.#worked; ) {
+      for (let before = -1; before !== this.#worked;) {
         before = this.#worked
         await this.relay.drain(signal)
         for (const { consumer, worker } of this.#listeners) {

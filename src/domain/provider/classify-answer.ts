@@ -15,8 +15,7 @@ import type { AnswerKind, AnswerRule, ProviderProfile } from './profile.ts'
 
 /** Headers as `fetch` returns them, or as an object. */
 export type AnswerHeaders =
-  | { get(name: string): string | null }
-  | Readonly<Record<string, string | readonly string[] | number | undefined>>
+  { get(name: string): string | null } | Readonly<Record<string, string | readonly string[] | number | undefined>>
 
 /** A provider's response. */
 export interface ProviderAnswer {

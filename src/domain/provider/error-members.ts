@@ -33,7 +33,7 @@ export function isError(value: unknown): value is Error {
 /** The error and those that it wraps, from the outside. Each client has its own name for the wrapped one. */
 export function chainOf(thrown: unknown): readonly object[] {
   const chain: object[] = []
-  for (let error = thrown; typeof error === 'object' && error !== null && chain.length < CAUSES_MAX; ) {
+  for (let error = thrown; typeof error === 'object' && error !== null && chain.length < CAUSES_MAX;) {
     chain.push(error)
     error = objectAt(error, 'cause') ?? objectAt(error, 'detail') ?? Object.values(error).find(isError)
   }

@@ -4,8 +4,8 @@
  * Operations, routes without a key, messages and job steps all run through this file. Each brings a `TransactionHooks`, and decides
  * from the `End` whether to try again. The flow itself tries once.
  *
- * The five numbered steps call each other instead of awaiting each other, because on Node.js 20 AsyncLocalStorage runs a
- * hook for every promise. The rare paths (./ends.ts) are ordinary async functions.
+ * The five numbered steps call each other instead of awaiting each other, because every operation takes this path, and each
+ * promise costs it time. The rare paths (./ends.ts) are ordinary async functions.
  *
  * @module
  */

@@ -1,5 +1,5 @@
 /**
- * `node:http` without an `import`, which reads every getter of the module. On Node.js 24 some of those load undici, and that doubles
+ * `node:http` without an `import`, which reads every getter of the module. Some of those load undici, and that doubles
  * the time to import a route.
  *
  * @module

@@ -1,7 +1,7 @@
 /**
  * Internals: every private member and undocumented layout of Node.js that guarded routes depend on.
  *
- * Tested on Node.js 20.20 and 24.16. For another version, run test/http/node/node-internals.test.ts first: it has a test for
+ * Tested on Node.js 26.15. For another version, run test/http/node/node-internals.test.ts first: it has a test for
  * each function here.
  *
  * Public members are replaced too, always on one object and never on a prototype: those of the response in ./response-overlay.ts, of
@@ -37,7 +37,7 @@ export function setSocket(response: { socket: Socket | null }, socket: Socket | 
 }
 
 /**
- * In HTTP/1 `socket` is an own member, except that Node.js 24 makes it an accessor of `ServerResponse`. In HTTP/2 it is a
+ * In HTTP/1 `socket` is an own member, except that it is an accessor of `ServerResponse`. In HTTP/2 it is a
  * getter of other classes, for a connection that all streams share.
  */
 export function ownsSocket(message: IncomingMessage | ServerResponse): boolean {

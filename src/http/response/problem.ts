@@ -25,13 +25,7 @@ export const PROBLEM_TYPE_BASE = 'urn:effectively-once:problem:'
 
 /** `operation_state` of a problem. `not-started`: nothing ran; `unknown`: the server cannot know. */
 export type OperationState =
-  | 'not-started'
-  | 'in-progress'
-  | 'completed'
-  | 'not-applied'
-  | 'parked'
-  | 'unknown'
-  | 'not-found'
+  'not-started' | 'in-progress' | 'completed' | 'not-applied' | 'parked' | 'unknown' | 'not-found'
 
 interface ProblemText {
   /** Last part of `type`. */

@@ -83,7 +83,7 @@ async function start(
   setUp?: (app: INestApplication) => void,
 ) {
   const compiled = await Test.createTestingModule(metadata).compile()
-  const app = compiled.createNestApplication(platform as never, { logger: false })
+  const app = compiled.createNestApplication<INestApplication>(platform as never, { logger: false })
   setUp?.(app)
   await app.listen(0, '127.0.0.1')
   onTestFinished(() => app.close())

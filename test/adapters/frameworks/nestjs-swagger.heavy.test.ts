@@ -94,7 +94,8 @@ test.for([ExpressAdapter, FastifyAdapter])('only guarded handlers are described,
   expect(plain()).toEqual(before)
 
   await app.listen(0, '127.0.0.1')
-  const post = () => send(app.getHttpServer().address().port, { path: '/api/orders', key, body: '{}' })
+  const { port } = app.getHttpServer().address() as { readonly port: number }
+  const post = () => send(port, { path: '/api/orders', key, body: '{}' })
   const key = randomUUID()
   expect((await post()).text).toBe((await post()).text)
   expect(described()).toEqual(document)

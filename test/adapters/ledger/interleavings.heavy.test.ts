@@ -45,7 +45,7 @@ let runs = 0
 
 test('R21: any interleaving of posts, reversals and rollbacks keeps every sum zero and every balance right', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.array(batch, { maxLength: 5 }), { minLength: 2, maxLength: 6 }), async (workers) => {
+    fc.property(fc.array(fc.array(batch, { maxLength: 5 }), { minLength: 2, maxLength: 6 }), async (workers) => {
       runs += 1
       const run = `run-${runs}`
       const account = (index: number) => `${run}/account-${index}`

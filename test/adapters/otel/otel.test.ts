@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import * as api from '@opentelemetry/api'
-import { SimpleSpanProcessor, type SpanProcessor } from '@opentelemetry/sdk-trace-node'
+import { SimpleSpanProcessor, type SpanProcessor } from '@opentelemetry/sdk-trace'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { idempotency } from '../../../src/adapters/frameworks/fetch/index.ts'
 import { openTelemetry } from '../../../src/adapters/otel/index.ts'
@@ -182,7 +182,9 @@ describe('the headers of a message', () => {
     const once = tracedOnce(memory(), options)
     const broker = memoryBroker()
     broker.queue('all', { topics: ['t'] })
-    const traceState = ['c', 'b', 'a'].reduce((state, name) => state.set(name, 'x'.repeat(250)), api.createTraceState())
+    // Before release 1.10 of the API, a trace state could be of any length.
+    const serialize = () => ['a', 'b', 'c'].map((name) => `${name}=${'x'.repeat(250)}`).join()
+    const traceState = Object.assign(api.createTraceState(), { serialize })
     const remote = { traceId: TRACE, spanId: '00f067aa0ba902b7', traceFlags: 0, traceState }
     const baggage = api.propagation.createBaggage({ user: { value: 'ada' } })
     const context = api.propagation.setBaggage(api.trace.setSpanContext(api.ROOT_CONTEXT, remote), baggage)
@@ -303,7 +305,12 @@ describe('a broken SDK stops no work', () => {
     ['at its end', { ...idle, onEnd: broken }, api, ['telemetry-failed']],
     ['in its context manager', idle, failing, ['telemetry-failed']],
     ['in its meters', idle, { ...api, metrics: { getMeterProvider: broken } }, ['telemetry-failed']],
-    ['with an exporter that hangs', new SimpleSpanProcessor({ export() {}, async shutdown() {} }), api, []],
+    [
+      'with an exporter that hangs',
+      new SimpleSpanProcessor({ exporter: { export() {}, async shutdown() {} } }),
+      api,
+      [],
+    ],
   ])('%s', async ([, processor, given, codes]) => {
     startSdk(processor)
     const warnings: Warning[] = []

@@ -3,15 +3,16 @@ import * as api from '@opentelemetry/api'
 import { MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
 import {
   InMemorySpanExporter,
-  NodeTracerProvider,
   type ReadableSpan,
   SimpleSpanProcessor,
   type SpanProcessor,
-} from '@opentelemetry/sdk-trace-node'
+  type TracerProvider,
+} from '@opentelemetry/sdk-trace'
 import { onTestFinished } from 'vitest'
 import { openTelemetry } from '../../../src/adapters/otel/index.ts'
 import type { Store } from '../../../src/contracts/store/store.ts'
 import { createOnce, type LiveOnce, type OnceOptions } from '../../../src/index.ts'
+import { registerTracing } from '../../support/tracer-provider.ts'
 
 class Reader extends MetricReader {
   protected async onForceFlush(): Promise<void> {}
@@ -25,7 +26,7 @@ interface Point {
 }
 
 export interface Sdk {
-  readonly tracers: NodeTracerProvider
+  readonly tracers: TracerProvider
   spans(): ReadableSpan[]
   named(name: string): ReadableSpan[]
   points(metric: string): Promise<Point[]>
@@ -34,8 +35,7 @@ export interface Sdk {
 export function startSdk(...processors: readonly SpanProcessor[]): Sdk {
   const exporter = new InMemorySpanExporter()
   const reader = new Reader()
-  const tracers = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter), ...processors] })
-  tracers.register()
+  const tracers = registerTracing([new SimpleSpanProcessor({ exporter }), ...processors])
   api.metrics.setGlobalMeterProvider(new MeterProvider({ readers: [reader] }))
   onTestFinished(() => {
     for (const part of [api.trace, api.context, api.propagation, api.metrics]) part.disable()

@@ -1,14 +1,14 @@
 /** pg-boss on a database of its own, with a queue for each test, so that the tests of a file can run at once. */
-import type PgBoss from 'pg-boss'
+import type { Job, PgBoss, SendOptions, WorkOptions } from 'pg-boss'
 import { eventually } from '../../support/eventually.ts'
 import { AnyPgBoss } from '../../support/pg-boss-release.ts'
 import { type Data, openScene, type Scene } from './scene.ts'
 
-export type Handle = (jobs: PgBoss.Job<Data>[]) => Promise<unknown>
+export type Handle = (jobs: Job<Data>[]) => Promise<unknown>
 
 interface Charging {
   readonly scope: readonly string[]
-  key(job: PgBoss.Job<Data>): string
+  key(job: Job<Data>): string
 }
 
 export const charging: Charging = { scope: ['acme', 'charge'], key: (job) => job.data.order }
@@ -18,7 +18,7 @@ export interface Queue {
   /** Starts its workers. */
   readonly start: () => Promise<void>
   /** Returns the job's id. */
-  readonly send: (data: Data, options?: PgBoss.SendOptions) => Promise<string>
+  readonly send: (data: Data, options?: SendOptions) => Promise<string>
   /** Waits for the end of a job. */
   readonly ended: (id: string) => Promise<Ended>
 }
@@ -32,7 +32,7 @@ interface Ended {
 export interface Boss {
   readonly scene: Scene
   readonly boss: PgBoss
-  readonly open: (handle: Handle, work?: PgBoss.WorkOptions, workers?: number) => Queue
+  readonly open: (handle: Handle, work?: WorkOptions, workers?: number) => Queue
   readonly close: () => Promise<void>
 }
 
@@ -71,7 +71,7 @@ export async function startBoss(queues: number): Promise<Boss> {
       }
     },
     async close() {
-      await boss.stop({ graceful: false, close: true, wait: true })
+      await boss.stop({ graceful: false, close: true })
       await scene.close()
     },
   }

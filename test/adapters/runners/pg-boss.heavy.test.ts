@@ -1,4 +1,4 @@
-import type PgBoss from 'pg-boss'
+import type { Job } from 'pg-boss'
 import { afterAll, expect, test, vi } from 'vitest'
 import { workHandler } from '../../../src/adapters/runners/pg-boss/index.ts'
 import { rejected } from '../../../src/index.ts'
@@ -100,7 +100,7 @@ test.concurrent('the schema of pg-boss is a name', () => {
 
 test.concurrent('B28, R44: a poison job is reported and cancelled, with its retries unused', async () => {
   const told: string[] = []
-  const onPoison = (_job: PgBoss.Job<Data>, error: { readonly code: string }) => void told.push(error.code)
+  const onPoison = (_job: Job<Data>, error: { readonly code: string }) => void told.push(error.code)
   const q = open(workHandler(scene.once, boss, { ...charging, onPoison }, () => null))
   await q.start()
   await q.ended(await q.send({ order: 'c', amount: 1 }))

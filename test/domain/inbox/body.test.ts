@@ -43,8 +43,8 @@ describe('JSON bodies', () => {
     expect(readJson(bytes(JSON.stringify(harmless)))).toEqual(harmless)
   })
 
-  test('R34: every JSON value comes back', () => {
-    fc.assert(
+  test('R34: every JSON value comes back', async () => {
+    await fc.assert(
       fc.property(fc.jsonValue(), (value) => {
         const text = JSON.stringify(value)
         if (text.includes('__proto__')) return

@@ -170,8 +170,8 @@ describe('R33: a repeat has the same mark and fingerprint', () => {
   })
 })
 
-test('a member is cut out of any object as it was written', () => {
-  fc.assert(
+test('a member is cut out of any object as it was written', async () => {
+  await fc.assert(
     fc.property(fc.jsonValue(), fc.jsonValue(), fc.nat(2), (other, data, indent) => {
       const member = memberBytes(json({ before: { data: other }, name: 'data', data, after: other }, indent), 'data')
       expect(JSON.parse(String(member))).toEqual(JSON.parse(JSON.stringify(data)))

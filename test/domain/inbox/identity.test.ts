@@ -184,8 +184,8 @@ describe('which ids are the same', () => {
     expect(one).not.toBe(two)
   })
 
-  test('R38: normalising twice is the same as once', () => {
-    fc.assert(
+  test('R38: normalising twice is the same as once', async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.string({ unit: 'binary' }),

@@ -59,8 +59,8 @@ const act = fc.oneof(
   fc.record({ kind: fc.constant('putBack' as const), pick: fc.nat() }),
 )
 
-test('I8: two takers never hold one key, and each key comes out in the order of arrival', () => {
-  fc.assert(
+test('I8: two takers never hold one key, and each key comes out in the order of arrival', async () => {
+  await fc.assert(
     fc.property(fc.array(act, { maxLength: 80 }), (acts) => {
       const queue = new LocalQueue()
       const held: (readonly Envelope[])[] = []

@@ -107,7 +107,7 @@ test.skipIf(amqpUrl === null).each([
       await consumer.start()
       const channel = await connection.createChannel()
       let sent = 0
-      for (const { body: content, options } of fc.sample(message, { numRuns: 400, seed: 7 })) {
+      for (const { body: content, options } of await fc.sample(message, { numRuns: 400, seed: 7 })) {
         try {
           channel.sendToQueue(queue, content, options)
           sent += 1

@@ -145,7 +145,7 @@ test.each([
     const harness = STORES[store]
     if (harness === undefined) throw new Error(`no store ${store}`)
     await fc.assert(
-      fc.asyncProperty(plan, async (made) => {
+      fc.property(plan, async (made) => {
         const scene = await openScene(harness)
         try {
           await carryOut(scene, made)

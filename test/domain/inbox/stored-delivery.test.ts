@@ -23,8 +23,8 @@ const headerValue = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 })).value
 
-test('R34: headers of every kind come back from the database as they were', () => {
-  fc.assert(
+test('R34: headers of every kind come back from the database as they were', async () => {
+  await fc.assert(
     fc.property(fc.dictionary(fc.string(), headerValue, { noNullPrototype: true }), (headers) => {
       const kept = toStored(delivered({ headers }), about)
       expect(kept.transport).not.toContain('\0')

@@ -1,6 +1,5 @@
 /** The provider answers an owner whose lease is over: the owner gets LEASE_LOST, and the answer is not thrown away. */
 import { randomUUID } from 'node:crypto'
-import { expect } from 'vitest'
 import { type Delivery, notApplied } from '../../../src/index.ts'
 import { tcpProxy } from '../../../tools/services/tcp-proxy.ts'
 import { eventually } from '../../support/eventually.ts'
@@ -42,6 +41,7 @@ function charging(setup: JobSetup, delivery: Delivery, call: (nth: number) => Pr
 }
 
 test.concurrent('I5, I11: an answer that comes after its owner was replaced settles the unknown effect; the owner gets LEASE_LOST', async ({
+  expect,
   setup,
 }) => {
   const [called, answer] = [latch(), latch()]
@@ -69,6 +69,7 @@ test.concurrent('I5, I11: an answer that comes after its owner was replaced sett
 })
 
 test.concurrent('I5, I11: an owner that finds itself replaced when it stores its answer has the answer stored as proof, even if the clock went back', async ({
+  expect,
   setup,
 }) => {
   const { calls, run } = charging(setup, 'at-most-once', async () => {
@@ -86,6 +87,7 @@ test.concurrent('I5, I11: an owner that finds itself replaced when it stores its
 })
 
 test.concurrent('I11, SC18: an answer that the database could not take before the lease was over is stored when it is back', async ({
+  expect,
   setup,
 }) => {
   const proxy = await tcpProxy({ target: { port: Number(new URL(setup.url).port) } })
@@ -109,6 +111,7 @@ test.concurrent('I11, SC18: an answer that the database could not take before th
 })
 
 test.concurrent('I11: if the successor called again after a wrong "not applied", the late answer waits for a person', async ({
+  expect,
   setup,
 }) => {
   const [called, answer] = [latch(), latch()]
@@ -134,6 +137,7 @@ test.concurrent('I11: if the successor called again after a wrong "not applied",
 })
 
 test.concurrent('I11: the late answer ends the attempts of a successor whose own call did nothing; there is no second charge', async ({
+  expect,
   setup,
 }) => {
   const [called, answer] = [latch(), latch()]
@@ -163,6 +167,7 @@ test.concurrent('I11: the late answer ends the attempts of a successor whose own
 })
 
 test.concurrent('I10, I11: keyed: the answer to the former call is that of the call which its successor is making', async ({
+  expect,
   setup,
 }) => {
   const [called, answer] = [latch(), latch()]

@@ -46,7 +46,7 @@ test('a run that is claiming when the process stops gives its lease back: its ha
   expect(await setup.once().run(wanted, () => 'elsewhere')).toMatchObject({ value: 'elsewhere', replayed: false })
 })
 
-test.concurrent('a call that never ends keeps stop no longer than its bound', async () => {
+test.concurrent('a call that never ends keeps stop no longer than its bound', async ({ expect }) => {
   const once = setup.once()
   const { called, handler } = deafCharge(() => new Promise(() => {}))
   const told = expect(once.run(operation(), handler)).rejects.toMatchObject(LOST)
@@ -55,7 +55,9 @@ test.concurrent('a call that never ends keeps stop no longer than its bound', as
   await told
 })
 
-test.concurrent('a claim without an answer keeps stop no longer than its bound, and no handler starts when the answer comes', async () => {
+test.concurrent('a claim without an answer keeps stop no longer than its bound, and no handler starts when the answer comes', async ({
+  expect,
+}) => {
   const once = through()
   const claim = proxy.hold('effectively-once:job.insert')
   let started = 0

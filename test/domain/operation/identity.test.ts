@@ -115,14 +115,14 @@ describe('scopes', () => {
     void (() => once.statement({ key: 'k', payload: null }, { text: 'select 1' }))
   })
 
-  test('SC12: no choice of delimiters makes two operations one', () => {
+  test('SC12: no choice of delimiters makes two operations one', async () => {
     const part = fc.string({
       minLength: 1,
       maxLength: 4,
       unit: fc.constantFrom('a', 'b', ':', '1', '2', ',', '"', '['),
     })
     const operation = fc.tuple(fc.array(part, { minLength: 1, maxLength: 4 }), part)
-    fc.assert(
+    await fc.assert(
       fc.property(operation, operation, ([scopeA, keyA], [scopeB, keyB]) => {
         const same = JSON.stringify([scopeA, keyA]) === JSON.stringify([scopeB, keyB])
         expect(identify(scopeA, keyA).id === identify(scopeB, keyB).id).toBe(same)
@@ -230,12 +230,12 @@ afterAll(() => clearInterval(timer))
 describe('options', () => {
   const scope = ['acme', 'options']
 
-  test('T9: a schema name that is not a plain identifier is refused before anything is sent', () => {
+  test('T9: a schema name that is not a plain identifier is refused before anything is sent', async () => {
     const hostile = fc.oneof(
       fc.string(),
       fc.constantFrom('a"; drop schema public; --', 'A', 'ä', '1a', 'a b', 'a.b', '', 'a'.repeat(64), `a'`, 'a\u0000'),
     )
-    fc.assert(
+    await fc.assert(
       fc.property(hostile, (schema) => {
         const plain = /^[a-z_][a-z0-9_]{0,62}$/.test(schema)
         const make = () => postgres(db.admin, { schema })

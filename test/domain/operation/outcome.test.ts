@@ -63,9 +63,9 @@ const REFUSED: readonly (readonly [string, unknown])[] = [
 ]
 
 describe('encodeOutcome', () => {
-  test('I3, B19: every JSON value comes back as it was', () => {
-    fc.assert(
-      fc.property(fc.jsonValue({ noUnicodeString: false, stringUnit: 'binary', maxDepth: 6 }), (value) => {
+  test('I3, B19: every JSON value comes back as it was', async () => {
+    await fc.assert(
+      fc.property(fc.jsonValue({ stringUnit: 'binary', maxDepth: 6 }), (value) => {
         // JSON has one zero.
         const expected: unknown = JSON.parse(JSON.stringify(value))
         expect(roundTrip(value)).toEqual(expected)
@@ -75,8 +75,8 @@ describe('encodeOutcome', () => {
     )
   })
 
-  test('B19: any value at all is either kept or refused with a code', () => {
-    fc.assert(
+  test('B19: any value at all is either kept or refused with a code', async () => {
+    await fc.assert(
       fc.property(
         fc.anything({
           withBigInt: true,

@@ -128,6 +128,7 @@ describe.each(POOLS)('%s pool', (pool, config) => {
       for (const statement of before) await tx.query(statement)
       await placeOrder(tx)
     })
-    await expect(failed).rejects.toMatchObject({ code: '42P01', stack: expect.stringContaining('at placeOrder') })
+    await expect(failed).rejects.toMatchObject({ code: '42P01' })
+    await expect(failed).rejects.toHaveProperty('stack', expect.stringMatching(/at (async )?placeOrder/))
   })
 })

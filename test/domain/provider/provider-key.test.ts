@@ -75,8 +75,8 @@ test.each([
   },
 )
 
-test('R16: a key that fits is passed on unchanged, any other keeps every limit', () => {
-  fc.assert(
+test('R16: a key that fits is passed on unchanged, any other keeps every limit', async () => {
+  await fc.assert(
     fc.property(anyKey, anyLimits, (key, [lengthMax, charset]) => {
       const mapped = providerKey(key, limits(lengthMax, charset))
       expect(mapped.length).toBeLessThanOrEqual(lengthMax)
@@ -89,8 +89,8 @@ test('R16: a key that fits is passed on unchanged, any other keeps every limit',
   )
 })
 
-test('R16: distinct keys stay distinct, also when one looks like the hash of another', () => {
-  fc.assert(
+test('R16: distinct keys stay distinct, also when one looks like the hash of another', async () => {
+  await fc.assert(
     fc.property(fc.array(anyKey, { minLength: 2, maxLength: 20 }), anyLimits, (keys, [lengthMax, charset]) => {
       const profile = limits(lengthMax, charset)
       // The worst case is a key that equals the mapped form of another one.

@@ -255,8 +255,8 @@ describe('each tick once', () => {
     fc.integer({ min: Date.parse('2005-01-01'), max: Date.parse('2040-01-01') }),
   )
 
-  test('SC57: a scheduler that stops and starts again anywhere sees the same ticks, none twice and none left out', () => {
-    fc.assert(
+  test('SC57: a scheduler that stops and starts again anywhere sees the same ticks, none twice and none left out', async () => {
+    await fc.assert(
       fc.property(
         crons,
         zones,
@@ -287,8 +287,8 @@ describe('each tick once', () => {
   const leftOut = (timeZone: string, day: number) =>
     timeZone === 'Pacific/Apia' && new Date(day).toISOString().startsWith('2011-12-30')
 
-  test('each named time of each day is due exactly once, and a day that a zone left out is not due', () => {
-    fc.assert(
+  test('each named time of each day is due exactly once, and a day that a zone left out is not due', async () => {
+    await fc.assert(
       fc.property(
         zones,
         starts,
@@ -314,8 +314,8 @@ describe('each tick once', () => {
     )
   })
 
-  test('every hour: as many ticks as hours have passed, also when clocks change', () => {
-    fc.assert(
+  test('every hour: as many ticks as hours have passed, also when clocks change', async () => {
+    await fc.assert(
       fc.property(
         fc.constantFrom('UTC', 'Europe/Berlin', 'America/New_York', 'Asia/Beirut', 'Pacific/Apia', 'Africa/Casablanca'),
         starts,

@@ -46,7 +46,7 @@ export function registerTable(table: ScenarioTable, part: Part, nth = 1): void {
             (one, at) => isQuick(one, adapter) === (part === 'quick') && (at + first) % nth === 0,
           )
           if (cases.length === 0) continue
-          describe.sequential(gate === undefined ? adapter.name : `${adapter.name}, gate: ${gate}`, () => {
+          describe(gate === undefined ? adapter.name : `${adapter.name}, gate: ${gate}`, { concurrent: false }, () => {
             for (const one of cases)
               register<World<unknown>>(one, adapter, () => (gate === undefined ? world : { ...world, gate }))
           })

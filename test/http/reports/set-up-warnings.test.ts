@@ -28,7 +28,9 @@ beforeEach(() => {
 async function sendTwo(listener: http.RequestListener, method = 'POST') {
   const served = await listen(http.createServer(listener))
   onTestFinished(() => served.close())
-  for (const key of ['k-1', 'k-2']) await send(served.port, { method, path: '/orders', key, body: '{"item":1}' })
+  // Node.js gives the body of a DELETE no length by itself.
+  const sent = { method, path: '/orders', body: '{"item":1}', headers: { 'content-length': '10' } }
+  for (const key of ['k-1', 'k-2']) await send(served.port, { ...sent, key })
 }
 
 function expectLine(text: string): void {

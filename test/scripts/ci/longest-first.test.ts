@@ -8,7 +8,6 @@ async function orderOf(project: string): Promise<readonly string[]> {
   const vitest = await createVitest('test', { project: [project], watch: false, cache: false })
   onTestFinished(() => vitest.close())
   const files = await vitest.globTestSpecifications()
-  await vitest.cache.stats.populateStats(vitest.config.root, files)
   const sorted = await new vitest.config.sequence.sequencer(vitest).sort(files)
   expect(sorted).toHaveLength(files.length)
   return sorted.map(({ moduleId }) => relative('.', moduleId))

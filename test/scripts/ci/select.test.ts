@@ -10,8 +10,8 @@ const steps = (selection: Partial<Selection>) =>
   stepsOf({ areas: AREAS, isAll: false, releaseTests: [LONGEST], mutants: [MUTANT], ...selection })
 const names = (selection: Partial<Selection>) => steps(selection).map(({ name }) => name)
 
-test('other versions get only their quick parts, and with --all every part', () => {
-  expect(names({ areas: ['versions'] })).toEqual(['versions oldest', 'versions newest'])
+test('other versions get only their usual parts, and with --all every part', () => {
+  expect(names({ areas: ['versions'] })).toEqual(['versions oldest', 'versions previous'])
   expect(names({ areas: ['versions'], isAll: true })).toHaveLength(Object.keys(PARTS).length)
 })
 

@@ -12,7 +12,7 @@ export async function shrink(failing: Case, first: Played): Promise<{ shortest: 
   const given: Case = { ...failing, spared: undefined, faults: first.faults }
   let best = { shortest: given, played: first }
   let plays = 0
-  for (let hasShrunk = true; hasShrunk; ) {
+  for (let hasShrunk = true; hasShrunk;) {
     hasShrunk = false
     for (let index = 0; plays < PLAYS_MAX; plays += 1) {
       const candidate = smaller(best.shortest)[index] as Case | undefined

@@ -54,7 +54,7 @@ async function build(name: string, release: Commit | 'today', program: string): 
     bundle: true,
     platform: 'node',
     format: 'esm',
-    target: 'node20',
+    target: 'node26',
     // Graphile Worker would load TypeScript only for a configuration file.
     external: ['pg-native', 'typescript'],
     plugins: [ownAddresses, release === 'today' ? ownErrors : importsFrom(await projectWith(release))],

@@ -5,7 +5,7 @@
 import { type Job, Worker } from 'bullmq'
 import { run } from 'graphile-worker'
 import pg from 'pg'
-import type PgBoss from 'pg-boss'
+import type { Job as BossJob } from 'pg-boss'
 import { processor } from '../../../src/adapters/runners/bullmq/index.ts'
 import { task } from '../../../src/adapters/runners/graphile-worker/index.ts'
 import { workHandler } from '../../../src/adapters/runners/pg-boss/index.ts'
@@ -34,7 +34,7 @@ if (RUNNER === 'bullmq') {
 } else if (RUNNER === 'pg-boss') {
   const boss = new AnyPgBoss({ connectionString, supervise: false, schedule: false })
   await boss.start()
-  const guarded = workHandler(once, boss, { ...keyed, key: (job: PgBoss.Job<Data>) => job.data.order }, charge)
+  const guarded = workHandler(once, boss, { ...keyed, key: (job: BossJob<Data>) => job.data.order }, charge)
   await boss.work<Data>(queue, { pollingIntervalSeconds: 0.5 }, guarded)
 } else {
   const guarded = task(

@@ -152,7 +152,7 @@ test('a few uploads run at a time, and one that is cut off frees its place', asy
     const body = new ReadableStream({ start: (stream) => stream.enqueue(Buffer.from(line)) })
     await fetch(`${url}?ask=columns`, {
       method: 'POST',
-      headers: FROM_PAGE as never,
+      headers: FROM_PAGE,
       body,
       duplex: 'half',
       signal: left.signal,

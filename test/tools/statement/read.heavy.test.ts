@@ -204,7 +204,7 @@ test('amounts and times that Intl writes in any usual language are read exactly,
   })
   const language = fc.constantFrom('en-US', 'en-GB', 'en-IN', 'de', 'de-CH', 'fr', 'nl', 'sv', 'pt-BR', 'it', 'pl')
   const currency = fc.constantFrom(['EUR', 2] as const, ['JPY', 0] as const, ['KWD', 3] as const)
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(payment, { minLength: 1, maxLength: 4 }),
     language,
     currency,
@@ -251,7 +251,7 @@ test('damaged files give well-formed rows or a StatementError, however their byt
       ({ rows }) => rows,
       (error: unknown) => (error instanceof StatementError ? undefined : Promise.reject(error as Error)),
     )
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.constantFrom(...samples),
     fc.array(edit, { maxLength: 4 }),
     fc.integer({ min: 1, max: 20 }),

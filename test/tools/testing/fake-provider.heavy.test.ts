@@ -281,7 +281,7 @@ describe('look-ups', () => {
       await attempt(listed, { reference: `order-${index}`, key: `key-${index}` })
     expect((await lookUp(listed, '?reference=order-1')).status).toBe(400)
     const ids: string[] = []
-    for (let more = true; more; ) {
+    for (let more = true; more;) {
       const response = await lookUp(listed, `?limit=2&starting_after=${ids.at(-1) ?? 'fx_0'}`)
       const page = (await response.json()) as { data: { id: string }[]; has_more: boolean }
       ids.push(...page.data.map(({ id }) => id))

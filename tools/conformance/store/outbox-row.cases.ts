@@ -11,10 +11,7 @@ import type { StoreCase } from './suite.ts'
 
 /** Holds a transaction open until it is let go. */
 function latch(): { readonly opened: Promise<void>; open(): void } {
-  let open: () => void = () => {}
-  const opened = new Promise<void>((resolve) => {
-    open = resolve
-  })
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>()
   return { opened, open }
 }
 

@@ -75,7 +75,7 @@ async function bundled(path: string, esbuild: Esbuild): Promise<Compiled> {
       bundle: true,
       platform: 'node',
       format: 'esm',
-      target: 'node20',
+      target: 'node26',
       // Node's own conditions; esbuild would add one for bundlers.
       conditions: [],
       sourcemap: 'inline',

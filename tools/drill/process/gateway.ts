@@ -92,10 +92,7 @@ export async function openGateway(): Promise<Gateway> {
   const targets = new Map<number, (target: Target) => void>()
   const known = new Map<number, Target>()
   let route: Route | undefined
-  let onRoute: (route: Route) => void = () => {}
-  const routed = new Promise<Route>((resolve) => {
-    onRoute = resolve
-  })
+  const { promise: routed, resolve: onRoute } = Promise.withResolvers<Route>()
   /** Connections that have no link yet. */
   const opening = new Set<Socket>()
   let unread = 0

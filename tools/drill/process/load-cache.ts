@@ -1,6 +1,6 @@
 /**
- * Load cache: later processes of a drill reuse the package paths that the first one resolved, and its compiled code if
- * Node.js can cache that. Loading packages is most of the CPU time of a run.
+ * Load cache: later processes of a drill reuse the package paths that the first one resolved, and its compiled code.
+ * Loading packages is most of the CPU time of a run.
  *
  * The same modules are loaded with and without it.
  *
@@ -11,12 +11,10 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import module from 'node:module'
 import { join } from 'node:path'
 
-/** Members of `node:module` that only newer versions have, or that are not in its types. */
+/** A member of `node:module` that is not in its types. */
 interface Loader {
   /** The paths that `require` has resolved. It looks here first. */
   readonly _pathCache?: Record<string, string> | undefined
-  readonly enableCompileCache?: ((folder: string) => unknown) | undefined
-  readonly flushCompileCache?: (() => void) | undefined
 }
 
 /**
@@ -28,16 +26,14 @@ interface Loader {
 export function useLoadCache(folder: string): () => void {
   const loader = module as unknown as Loader
   const places = join(folder, 'places.json')
-  loader.enableCompileCache?.(join(folder, 'code'))
+  module.enableCompileCache(join(folder, 'code'))
   const known = readPaths(places)
   if (known !== undefined) Object.assign(loader._pathCache ?? {}, known)
-  const forget = answerForCloudflare()
   return () => {
-    forget()
     if (known !== undefined) return
     try {
       // The process may be killed at any time, so it writes now and not at exit, and renames to avoid a partial file.
-      loader.flushCompileCache?.()
+      module.flushCompileCache()
       const own = `${places}.${process.pid}`
       writeFileSync(own, JSON.stringify(loader._pathCache ?? {}))
       renameSync(own, places)
@@ -54,17 +50,4 @@ function readPaths(path: string): Record<string, string> | undefined {
     // This process is among the first.
     return undefined
   }
-}
-
-/**
- * To detect Cloudflare, pg creates a `Response` if `navigator` is missing, and Node.js 20 loads all of fetch for that:
- * a tenth of a handler's start-up. This defines a `navigator` that only pg sees.
- */
-function answerForCloudflare(): () => void {
-  if ('navigator' in globalThis) return () => {}
-  Object.defineProperty(globalThis, 'navigator', {
-    configurable: true,
-    get: () => (/[\\/]pg[\\/]lib[\\/]stream\.js/.test(new Error().stack ?? '') ? { userAgent: 'Node.js' } : undefined),
-  })
-  return () => Reflect.deleteProperty(globalThis, 'navigator')
 }

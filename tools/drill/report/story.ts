@@ -110,7 +110,7 @@ function shortened(lines: readonly string[]): readonly string[] {
   // Repetitions differ only in their position numbers.
   const alike = lines.map((line) => line.replaceAll(/\b(sql|amqp|redis|socket):\d+:/g, '$1:'))
   const out: string[] = []
-  for (let at = 0; at < lines.length; ) {
+  for (let at = 0; at < lines.length;) {
     let [size, times] = [1, 1]
     for (let length = 1; length <= GROUP_MAX && times === 1; length += 1) {
       const group = alike.slice(at, at + length).join('\n')

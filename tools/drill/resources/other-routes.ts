@@ -11,10 +11,7 @@ export function otherRoutes(
   redis: RunRedis,
   providerUrl: string,
 ): Pick<Route, 'redis' | 'isRedisPort' | 'onRedisCommand' | 'isProvider' | 'refuse' | 'refused'> {
-  let refuse: (error: unknown) => void = () => {}
-  const refused = new Promise<unknown>((resolve) => {
-    refuse = resolve
-  })
+  const { promise: refused, resolve: refuse } = Promise.withResolvers<unknown>()
   return {
     redis: (insteadOf) => redis.address(insteadOf),
     isRedisPort: (port) => redis.otherPorts.includes(port),

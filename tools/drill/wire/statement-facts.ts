@@ -82,7 +82,7 @@ export function boundValues(body: Buffer): readonly string[] {
   at += 2 + 2 * body.readUInt16BE(at)
   if (at + 2 > body.length) return values
   const count = body.readUInt16BE(at)
-  for (at += 2; values.length < count && at + 4 <= body.length; ) {
+  for (at += 2; values.length < count && at + 4 <= body.length;) {
     const length = Math.max(0, body.readInt32BE(at))
     values.push(digest(body.subarray(at + 4, at + 4 + length)))
     at += 4 + length

@@ -132,10 +132,7 @@ class MemoryInboxHooks implements MemoryHooks<readonly InboxVerdict[], undefined
   /** Other transactions that use the entity wait until this one ends. */
   async #lock(name: string): Promise<void> {
     const before = this.#store.locks.get(name)
-    let unlock = () => {}
-    const over = new Promise<void>((resolve) => {
-      unlock = resolve
-    })
+    const { promise: over, resolve: unlock } = Promise.withResolvers<void>()
     this.#store.locks.set(name, over)
     this.#unlocks.push(() => {
       if (this.#store.locks.get(name) === over) this.#store.locks.delete(name)

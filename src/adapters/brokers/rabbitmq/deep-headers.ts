@@ -69,7 +69,7 @@ function flattenFrame(bytes: Buffer): void {
 
 /** Lists, tables and byte arrays have the same layout, so only the type has to be changed. */
 function flatten(values: Buffer, isTable: boolean, depth: number): void {
-  for (let at = 0; at < values.length; ) {
+  for (let at = 0; at < values.length;) {
     if (isTable) at += 1 + values.readUInt8(at)
     const type = String.fromCharCode(values.readUInt8(at))
     const end = at + 1 + (FIXED_BYTES[type] ?? 4 + values.readUInt32BE(at + 1))

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { Suspended } from '../../../domain/effect/suspended.ts'
 import { lentContext } from '../../../http/handler/attach-context.ts'
 import { layersOf, type Mounted } from './route-pattern.ts'
@@ -17,7 +17,7 @@ const servers = new WeakSet<object>()
 
 /** Only the application that the server calls gets the handler, because an inner one passes its errors on. */
 export function catchSuspendedLast({ socket }: IncomingMessage): void {
-  const server = (socket as { readonly server?: Partial<Server> } | undefined)?.server
+  const server = socket?.server
   if (server?.listeners === undefined || servers.has(server)) return
   servers.add(server)
   for (const app of server.listeners('request') as Application[]) {

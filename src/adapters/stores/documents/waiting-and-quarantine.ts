@@ -259,7 +259,7 @@ export class Holding {
     const hasten = async (id: string) => {
       if (await this.#rows.change(id, isLate, () => ({ dueAtMs: nowMs }))) count += 1
     }
-    for (let isFull = ids === undefined; isFull; ) {
+    for (let isFull = ids === undefined; isFull;) {
       const before = count
       const rows = await this.#documents.notDue(consumer, nowMs, PAGE)
       await fewAtATime(rows, (row) => hasten(row.id))

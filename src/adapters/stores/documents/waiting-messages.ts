@@ -57,7 +57,7 @@ export class WaitingRows {
       }
     })
     const results: Added[] = []
-    for (let turn = 0; results.length < documents.length; ) {
+    for (let turn = 0; results.length < documents.length;) {
       const created = await this.#messages.create('waiting', documents.slice(results.length))
       for (let count = 0; count < created; count += 1) results.push('waiting')
       const next = documents[results.length]

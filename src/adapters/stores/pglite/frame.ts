@@ -15,7 +15,7 @@ const HEAD_BYTES = 5
 /** The whole messages at the start of `bytes`. */
 export function framesIn(bytes: Buffer): Frame[] {
   const frames: Frame[] = []
-  for (let at = 0; at + HEAD_BYTES <= bytes.length; ) {
+  for (let at = 0; at + HEAD_BYTES <= bytes.length;) {
     const end = at + 1 + bytes.readUInt32BE(at + 1)
     if (end > bytes.length) break
     frames.push({ type: String.fromCharCode(bytes[at] ?? 0), bytes: bytes.subarray(at, end) })

@@ -171,7 +171,7 @@ export class Poller {
     const { store, loop, holder, storeFailed } = this.#host
     const { leaseMs } = this.#settings
     const everyMs = leaseMs / 3
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       await pause(failures === 0 ? everyMs : lookAgainMs(failures, everyMs), loop.signal)
       if (loop.signal.aborted) return
       const claims = holder.claims()

@@ -38,8 +38,7 @@ import { isOutage } from './schema-registry-outage.ts'
  * the retention, and may be a repeat.
  */
 export type NotApplied =
-  | Exclude<AttemptResult, { kind: 'committed' }>
-  | { readonly kind: 'noHandler' | 'exhausted' | 'expired' }
+  Exclude<AttemptResult, { kind: 'committed' }> | { readonly kind: 'noHandler' | 'exhausted' | 'expired' }
 
 export interface FallbackSettings extends RetryLimits {
   /** Only waiting messages of these types hold back their keys; undefined if all do. */

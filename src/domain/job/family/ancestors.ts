@@ -46,7 +46,7 @@ export async function hasCancelledAncestor(
 async function lookUp(families: Families, child: Family, queue: Queue): Promise<boolean> {
   // An id that was used again within one millisecond could close a circle.
   const seen = new Set<string>()
-  for (let below: Family | undefined = child; below?.parent !== undefined && !seen.has(below.parent); ) {
+  for (let below: Family | undefined = child; below?.parent !== undefined && !seen.has(below.parent);) {
     if (below.parentStartMs === undefined) return false
     const [parent]: readonly (Member | undefined)[] = await families.members([below.parent])
     if (parent === undefined || !isLivingParent(parent, below)) return false

@@ -82,7 +82,7 @@ export function lostClassOf(thrown: unknown, named: ErrorClasses | undefined): s
 
 function chainOf(thrown: unknown): object[] {
   const chain: object[] = []
-  for (let one = thrown; typeof one === 'object' && one !== null && chain.length < CAUSES_MAX; ) {
+  for (let one = thrown; typeof one === 'object' && one !== null && chain.length < CAUSES_MAX;) {
     chain.push(one)
     one = Reflect.get(one, 'cause')
   }

@@ -28,16 +28,7 @@ import { encodeOutcome } from '../../operation/outcome.ts'
  * - `notFound`: the job is not started yet, or is past its retention. Throw, so that the sender repeats it.
  */
 export type SignalAnswer =
-  | 'delivered'
-  | 'early'
-  | 'repeated'
-  | 'timedOut'
-  | 'ended'
-  | 'other'
-  | 'succeeded'
-  | 'erased'
-  | 'disputed'
-  | 'notFound'
+  'delivered' | 'early' | 'repeated' | 'timedOut' | 'ended' | 'other' | 'succeeded' | 'erased' | 'disputed' | 'notFound'
 
 export interface Sending extends Omit<Signal, keyof StoredEnd> {
   readonly text: string

@@ -51,8 +51,8 @@ describe('a message for SQS', () => {
     orderingKey: fc.constantFrom(null, 'order-7', 'Bestellung 7 für Zoë', 'k'.repeat(129)),
   })
 
-  test.for(Object.keys(WAYS))('keeps the rules of AWS, and comes back unchanged through %s', (way) => {
-    fc.assert(
+  test.for(Object.keys(WAYS))('keeps the rules of AWS, and comes back unchanged through %s', async (way) => {
+    await fc.assert(
       fc.property(members, (given) => {
         const sent = message('order.paid', given)
         const wire = toWire(sent, `${QUEUE}.fifo`)

@@ -54,7 +54,7 @@ const SHOPS: Record<string, (shop: Shop, ran: () => void) => ReturnType<typeof r
     const Stock = mongoose.model('Stock', new mongoose.Schema({ sku: String, sold: Number }), 'stock')
     const Order = mongoose.model('Order', new mongoose.Schema({ number: Number, lines: [{ sku: String }] }))
     await Promise.all([Stock.init(), Order.init()])
-    return await routeOn(connection.getClient().db(), async () => {
+    return await routeOn(connection.getClient().db() as never, async () => {
       ran()
       const order = await Order.create({ lines: [TEA] })
       order.lines.push(TEA)

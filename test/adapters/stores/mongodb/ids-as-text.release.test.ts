@@ -86,7 +86,7 @@ describe.skipIf(sharedMongo === undefined)('a string in a filter for ObjectIds',
     await mongoose.connect(url)
     onTestFinished(() => mongoose.disconnect())
     const Order = mongoose.model('Order', new mongoose.Schema({ code: String, paid: Boolean }))
-    await Order.create({ _id: ID, code: HEX })
+    await Order.create({ _id: HEX, code: HEX })
     await once.transaction(named(null), async () => {
       await Order.updateOne({ _id: HEX, code: HEX }, PAID)
       await Order.aggregate().match({ _id: HEX })

@@ -227,7 +227,7 @@ describe.skipIf(sharedMongo === undefined)('on MongoDB', () => {
   test('R37: of three processors on one stream each chunk is worked on by one', async () => {
     const stream = { scope: 'etl', name: 'orders', whenInProgress: 'wait' } as const
     const processor = async (once: ReturnType<typeof plain>) => {
-      for (let isAdvanced = true; isAdvanced; ) {
+      for (let isAdvanced = true; isAdvanced;) {
         const chunk = await once.chunk<number>(stream, async ({ tx, position = 0 }) => {
           if (position >= 8) return undefined
           await tx.collection('seen').insertOne({ value: position })

@@ -265,7 +265,7 @@ describe.skipIf(sharedMongo === undefined)('Express with Mongoose', () => {
     const write = (joins: boolean) =>
       route(async (req, res) => {
         const options = joins ? { session: onceOf(once, req).tx.session } : {}
-        await (joins ? onceOf(once, req).tx : db).collection('orders').insertOne({}, options)
+        await (joins ? onceOf(once, req).tx : db).collection('orders').insertOne({}, options as never)
         res.status(201).end()
       })()
     await write(true)

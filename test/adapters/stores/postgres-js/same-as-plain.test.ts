@@ -108,7 +108,7 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
 
   test('reserved connections give the same answers and rows inside guarded work, or are refused as the guide says', async () => {
     const { rows: empty } = await takeRows(observer)
-    const property = fc.asyncProperty(cases, async ({ during, throws, after }) => {
+    const property = fc.property(cases, async ({ during, throws, after }) => {
       const model = new Program(asPool(plain))
       await model.run(possible(during))
       const goesOn = !throws && !model.mayBeRefused
@@ -131,12 +131,12 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
       expect(throws ? ['thrown'] : ['committed', ...(goesOn ? [] : ['NOT_A_TRANSACTION'])]).toContain(end)
       expect(found.rows).toEqual(end === 'committed' ? expected.rows : empty)
     })
-    await fc.assert(property, { numRuns: sized(2, 15, 600), includeErrorInReport: true })
+    await fc.assert(property, { numRuns: sized(2, 15, 600) })
   }, 1_800_000)
 
   test('sql.begin and sql.savepoint give the same answers and rows inside guarded work, also if errors are caught', async () => {
     await takeRows(observer)
-    const property = fc.asyncProperty(nodes(0), async (tree) => {
+    const property = fc.property(nodes(0), async (tree) => {
       const expected = { answers: await runTree(plain, tree), rows: (await takeRows(observer)).rows }
       let answers: readonly string[] = []
       const end = await inWork(async () => {
@@ -144,6 +144,6 @@ describe.for(Object.entries(DRIVERS))('postgres.js %s', ([, driver]) => {
       })
       expect({ end, answers, rows: (await takeRows(observer)).rows }).toEqual({ end: 'committed', ...expected })
     })
-    await fc.assert(property, { numRuns: sized(4, 30, 1_000), includeErrorInReport: true })
+    await fc.assert(property, { numRuns: sized(4, 30, 1_000) })
   }, 1_800_000)
 })

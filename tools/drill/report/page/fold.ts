@@ -37,7 +37,7 @@ export function folded({ lanes, rows, spans }: Sequence, stepsMax: number): Sequ
 function withoutRepeats(rows: readonly Row[]): readonly Kept[] {
   const keys = rows.map((row) => JSON.stringify(row))
   const kept: Kept[] = []
-  for (let at = 0; at < rows.length; ) {
+  for (let at = 0; at < rows.length;) {
     const { size, times } = repetitionAt(keys, at)
     for (const [offset, row] of rows.slice(at, at + size).entries()) kept.push({ row, at: at + offset })
     if (times > 1) {

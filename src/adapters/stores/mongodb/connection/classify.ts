@@ -18,15 +18,7 @@ import type { WorkFailure } from '../../../../contracts/store/operation/operatio
  * - `other`: any other error, also one that is not the driver's.
  */
 export type ErrorKind =
-  | 'connection'
-  | 'expired'
-  | 'conflict'
-  | 'aborted'
-  | 'duplicate'
-  | 'privilege'
-  | 'full'
-  | 'tooLarge'
-  | 'other'
+  'connection' | 'expired' | 'conflict' | 'aborted' | 'duplicate' | 'privilege' | 'full' | 'tooLarge' | 'other'
 
 // https://www.mongodb.com/docs/manual/reference/error-codes/
 const BY_CODE: Readonly<Record<number, ErrorKind>> = {

@@ -106,7 +106,7 @@ export class MongoDueJobs {
     const next = async (filter: Document) =>
       (await this.#first({ ...filter, ...HAS_DUE_TIME }, { 'job.kind': 1, 'job.version': 1, 'job.dueAt': 1 }, 1))[0]
     const overdue: OverdueKind[] = []
-    for (let oldest = await next({}); oldest !== undefined; ) {
+    for (let oldest = await next({}); oldest !== undefined;) {
       const { kind, version, dueInMs }: Candidate = oldest
       if (dueInMs <= 0) overdue.push({ kind, version, overdueMs: Math.abs(dueInMs) })
       oldest =

@@ -68,7 +68,7 @@ export class MongoTurns {
     const mayBegin = { 'job.behind': { $nin: running.map(({ id }) => id) } }
     const heads: LinedJob[] = []
     for (const lap of [{ $gt: lastScope }, { $gt: '', $lte: lastScope }]) {
-      for (let { $gt } = lap; countByScope(heads).size < count; ) {
+      for (let { $gt } = lap; countByScope(heads).size < count;) {
         const page = await this.#find(kinds, 'line', count, { $lte: now }, { ...lap, $gt, $nin }, mayBegin)
         heads.push(...page)
         if (page.length < count) break

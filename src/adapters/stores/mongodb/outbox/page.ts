@@ -56,7 +56,7 @@ export async function fetchRows<State extends keyof Rows>(
 ): Promise<Rows[State][]> {
   const chosen = new Set(seqs)
   const rows: (PendingRow | ParkedRow)[] = []
-  for (let left = seqs; left.length > 0; ) {
+  for (let left = seqs; left.length > 0;) {
     const seq = isRun
       ? { $gte: calls.stamp(left[0] as number), $lte: calls.stamp(left.at(-1) as number) }
       : calls.among(left)

@@ -105,7 +105,7 @@ export class ConnectionMutex {
    * that has thrown may never close it.
    */
   async idle(): Promise<void> {
-    for (let seen = -1; seen !== this.#count || this.isBusy; ) {
+    for (let seen = -1; seen !== this.#count || this.isBusy;) {
       if (this.isBusy) {
         await new Promise<void>((resolve) => {
           this.#onFree = resolve

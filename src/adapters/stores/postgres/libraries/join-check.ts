@@ -17,7 +17,6 @@ interface JoinCheck {
 }
 
 const joinChecks = /* @__PURE__ */ new AsyncLocalStorage<JoinCheck>()
-let running = 0
 
 /** If a call succeeds without the replaced method, no further work starts on the pool. A failure proves nothing: the application may have closed the library. */
 export function startJoinCheck(library: string, plain: PlainPool, ...calls: readonly (() => unknown)[]): void {
@@ -34,11 +33,7 @@ export function failInJoinCheck(): void {
 
 async function run(library: string, plain: PlainPool, call: () => unknown): Promise<void> {
   const joinCheck: JoinCheck = { hasAsked: false, isOver: false }
-  running += 1
   const [{ status }] = await Promise.allSettled([joinChecks.run(joinCheck, async () => await call())])
   joinCheck.isOver = true
-  running -= 1
-  // Before Node.js 24, each enabled storage slows down every promise of the process.
-  if (running === 0) joinChecks.disable()
   if (!joinCheck.hasAsked && status === 'fulfilled') plain.bypassedBy = library
 }

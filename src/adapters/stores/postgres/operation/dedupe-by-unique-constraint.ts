@@ -34,8 +34,7 @@ export interface MadeOrExistingOptions<M, E> {
 }
 
 export type MadeOrExisting<M, E> =
-  | { readonly kind: 'made'; readonly value: M }
-  | { readonly kind: 'existing'; readonly value: E }
+  { readonly kind: 'made'; readonly value: M } | { readonly kind: 'existing'; readonly value: E }
 
 /**
  * Creates a resource, or finds the existing one if a unique constraint refuses it. A savepoint keeps the transaction

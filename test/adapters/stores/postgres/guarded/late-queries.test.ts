@@ -139,7 +139,7 @@ test('a work that retries a serialization failure itself writes its rows once', 
   await once.transaction(operation(), async () => {
     await insert('order')
     const client = await pool.connect()
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       await client.query('begin')
       await insert('payment', client)
       isDone = tries++ > 0

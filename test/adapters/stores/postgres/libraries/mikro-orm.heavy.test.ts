@@ -1,4 +1,4 @@
-/** MikroORM has a file of its own, because `npm run test:versions` runs it again with version 7, which is built on Kysely. */
+/** MikroORM has a file of its own, because `npm run test:versions` runs it again with version 6, which is built on Knex. */
 import { afterAll, describe, expect, test } from 'vitest'
 import { inTransactionCases } from './in-transaction.cases.ts'
 import { lateCases } from './late.cases.ts'

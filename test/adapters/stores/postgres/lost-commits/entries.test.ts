@@ -17,7 +17,7 @@ test('list advises the runbook in place of starting work, until the loss is acce
   )
   await listLoss(pool, { from: FROM, to: TO })
   const listed = async (...words: string[]) => (await cli('list', '--still-ms', '0', ...words)).out
-  await expect.poll(listed, UNTIL).toMatch(/no-worker: .*restore\.md.*no-relay: .*restore\.md/s)
+  await expect.poll(() => listed(), UNTIL).toMatch(/no-worker: .*restore\.md.*no-relay: .*restore\.md/s)
   for (const words of [[], ['--json'], ['--only', 'outbox'], ['--only', 'operations']])
     expect(await listed(...words)).not.toMatch(/once\.(work|relay|listen)/)
   await cli('account', '--lost-until', TO, ...BY)

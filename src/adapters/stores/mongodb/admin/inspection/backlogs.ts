@@ -89,7 +89,7 @@ export async function kindsWithDueTime(database: MongoDatabase): Promise<Documen
       database.collection(JOBS).findOne<{ kind: string; version: number }>({ ...filter, ...HAS_DUE_TIME }, options),
     )
   const kinds: Document[] = []
-  for (let found = await next({}); found !== null; ) {
+  for (let found = await next({}); found !== null;) {
     const { kind, version } = found
     kinds.push({ 'job.kind': kind, 'job.version': version })
     found =
