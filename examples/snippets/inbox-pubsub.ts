@@ -1,5 +1,5 @@
 /** The endpoint of an authenticated push subscription of Google Pub/Sub, called with requests in their documented form. */
-import { createPublicKey, generateKeyPairSync, sign, verify } from 'node:crypto'
+import { createPublicKey, generateKeyPairSync, sign, verify, type webcrypto } from 'node:crypto'
 import { createOnce } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'
@@ -44,7 +44,7 @@ async function push(request: Request): Promise<Response> {
   }
 }
 
-let known = { keys: [] as { kid: string }[], untilMs: 0 }
+let known = { keys: [] as (webcrypto.JsonWebKey & { kid: string })[], untilMs: 0 }
 
 /** Google signs tokens for all its customers, so the account and the audience matter as much as the signature. */
 async function isOurSubscription(request: Request): Promise<boolean> {

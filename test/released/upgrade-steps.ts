@@ -14,8 +14,8 @@ export const UPGRADE_STEPS: readonly UpgradeStep[] = [
   {
     step: 'Update Node.js to 26. Its types have no `JsonWebKey` in `node:crypto`.',
     edits: [
-      ['run/inbox-pubsub.ts', 'type JsonWebKey, ', ''],
-      ['run/inbox-pubsub.ts', '[] as JsonWebKey[]', '[] as { kid: string }[]'],
+      ['run/inbox-pubsub.ts', 'type JsonWebKey', 'type webcrypto'],
+      ['run/inbox-pubsub.ts', '[] as JsonWebKey[]', '[] as (webcrypto.JsonWebKey & { kid: string })[]'],
     ],
   },
   {
