@@ -5,8 +5,7 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander'
-import type { Zone } from '../statement/zone.ts'
-import { clockOf } from '../statement/zone.ts'
+import { clockOf, type Zone } from '../statement/zone.ts'
 
 /** Milliseconds since 1970. */
 export interface PeriodFlags {

@@ -6,8 +6,7 @@
 
 import { inspect } from 'node:util'
 import { isOfRefundJob } from '../../src/admin/inspection/unaccounted-calls.ts'
-import type { FactFields } from '../../src/domain/payment/facts.ts'
-import { MissingDirection } from '../../src/domain/payment/facts.ts'
+import { type FactFields, MissingDirection } from '../../src/domain/payment/facts.ts'
 import { type ProviderProfile, providers } from '../../src/domain/provider/index.ts'
 import type { OnceEvent, Part } from '../../src/shared/events/event.ts'
 import type { Span, Tracer } from '../../src/shared/events/tracer.ts'

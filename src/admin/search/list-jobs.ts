@@ -5,8 +5,7 @@
  */
 
 import type { Position } from '../../contracts/store/admin/finder.ts'
-import type { JobPages, JobRange, PagedJob } from '../../contracts/store/admin/job-pages.ts'
-import { FIRST_ID } from '../../contracts/store/admin/job-pages.ts'
+import { FIRST_ID, type JobPages, type JobRange, type PagedJob } from '../../contracts/store/admin/job-pages.ts'
 import { isAboutToPark } from '../../contracts/store/job/park.ts'
 import type { Wait } from '../../contracts/store/job/signal.ts'
 import { keyInPayload } from '../../domain/job/key-in-payload.ts'

@@ -6,8 +6,7 @@
 
 import { UNDO_MS } from '../../contracts/store/admin/repair.ts'
 import type { Act, PartAct } from '../../contracts/store/admin-act.ts'
-import type { Decision } from '../../contracts/store/job/job-changes.ts'
-import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import { type Changing, type Decision } from '../../contracts/store/job/job-changes.ts'
 import type { View } from '../../contracts/store/job/job-view.ts'
 import { audited, perform } from './perform.ts'
 

@@ -8,8 +8,13 @@
  */
 
 import type { VersionedAct } from '../../contracts/store/admin-act.ts'
-import type { Decision, Outcome, RowWrite, Write } from '../../contracts/store/job/job-changes.ts'
-import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import {
+  type Changing,
+  type Decision,
+  type Outcome,
+  type RowWrite,
+  type Write,
+} from '../../contracts/store/job/job-changes.ts'
 import { REJECTION_POSITION } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
 import { isInDoubt } from '../stored/call-doubt.ts'

@@ -4,8 +4,7 @@
  * @module
  */
 
-import type { Decision, Outcome, Write } from '../../contracts/store/job/job-changes.ts'
-import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import { type Changing, type Decision, type Outcome, type Write } from '../../contracts/store/job/job-changes.ts'
 import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
 import { isInDoubt } from '../stored/call-doubt.ts'

@@ -8,8 +8,7 @@
  */
 
 import type { Act } from '../../contracts/store/admin-act.ts'
-import type { CallChanges, Decision, Write } from '../../contracts/store/job/job-changes.ts'
-import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import { type CallChanges, type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
 import { type EffectReference, type JobStore, NO_RESULT } from '../../contracts/store/job/job-store.ts'
 import type { JobView, ListedCall, View } from '../../contracts/store/job/job-view.ts'
 import type { StoredEnd } from '../../contracts/store/job/signal.ts'

@@ -5,8 +5,7 @@
  */
 
 import type { PartAct, VersionedAct } from '../../contracts/store/admin-act.ts'
-import type { Decision, Write } from '../../contracts/store/job/job-changes.ts'
-import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import { type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
 import { asDetail, DUE_NOW, FRESH_BUDGET, hasOutcome, liveJob } from './job-facts.ts'
 import { audited, perform } from './perform.ts'

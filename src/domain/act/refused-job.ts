@@ -5,8 +5,7 @@
  */
 
 import type { Act, VersionedAct } from '../../contracts/store/admin-act.ts'
-import type { Changes, Decision, Write } from '../../contracts/store/job/job-changes.ts'
-import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import { type Changes, type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
 import type { JobView, View } from '../../contracts/store/job/job-view.ts'
 import { asDetail } from './job-facts.ts'
 import { audited, perform } from './perform.ts'

@@ -5,8 +5,7 @@
  */
 
 import type { VersionedAct } from '../../contracts/store/admin-act.ts'
-import type { Decision, Outcome, Write } from '../../contracts/store/job/job-changes.ts'
-import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import { type Changing, type Decision, type Outcome, type Write } from '../../contracts/store/job/job-changes.ts'
 import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
 import { isOpenCall } from '../stored/call-doubt.ts'

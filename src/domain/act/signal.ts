@@ -5,8 +5,7 @@
  */
 
 import type { VersionedAct } from '../../contracts/store/admin-act.ts'
-import type { Decision, Write } from '../../contracts/store/job/job-changes.ts'
-import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import { type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
 import { ENCRYPTED, REJECTION_POSITION, REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView, View } from '../../contracts/store/job/job-view.ts'
 import { SIGNALS_MAX, type StoredEnd, WAIT_VERSION } from '../../contracts/store/job/signal.ts'

@@ -7,8 +7,7 @@
 
 import { UNDO_MS, type UndoAnswer } from '../../contracts/store/admin/repair.ts'
 import type { Act, PartAct } from '../../contracts/store/admin-act.ts'
-import type { Decision, Write } from '../../contracts/store/job/job-changes.ts'
-import { type Changing } from '../../contracts/store/job/job-changes.ts'
+import { type Changing, type Decision, type Write } from '../../contracts/store/job/job-changes.ts'
 import type { UndoableJobAct, View } from '../../contracts/store/job/job-view.ts'
 import { hasOutcome, liveJob } from './job-facts.ts'
 import { audited, perform } from './perform.ts'

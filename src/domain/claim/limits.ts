@@ -4,8 +4,7 @@
  * @module
  */
 
-import type { ClaimLimit } from '../../contracts/store/job/limits.ts'
-import { FINISHING, TURN_TAKEN_MS } from '../../contracts/store/job/limits.ts'
+import { type ClaimLimit, FINISHING, TURN_TAKEN_MS } from '../../contracts/store/job/limits.ts'
 
 /** Claims make up for this much lateness, because no timer is exact. Older turns are lost, so a rest earns no burst. */
 export const CATCH_UP_MS = 40

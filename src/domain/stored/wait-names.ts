@@ -4,8 +4,7 @@
  * @module
  */
 
-import type { Wait } from '../../contracts/store/job/signal.ts'
-import { END_POSITION } from '../../contracts/store/job/signal.ts'
+import { END_POSITION, type Wait } from '../../contracts/store/job/signal.ts'
 
 /** The name of the memo that ends a wait. Handlers cannot use it. */
 export function endName(wait: Wait): string {

@@ -6,8 +6,7 @@
 
 import type { FormerView, JobQuery, JobView, View } from '../../../src/contracts/store/job/job-view.ts'
 import { isRunOf } from '../../../src/domain/stored/runs-per-key.ts'
-import type { StepRow } from '../../../src/domain/stored/step-rows.ts'
-import { stepViewOf } from '../../../src/domain/stored/step-rows.ts'
+import { type StepRow, stepViewOf } from '../../../src/domain/stored/step-rows.ts'
 import { versionOf } from './evidence.ts'
 import type { MemoryJobReplacing } from './job-replace.ts'
 import type { JobTable } from './job-table.ts'

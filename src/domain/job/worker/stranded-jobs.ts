@@ -7,8 +7,7 @@
  * @module
  */
 
-import type { JobPages, JobQueue, PagedJob } from '../../../contracts/store/admin/job-pages.ts'
-import { FIRST_ID } from '../../../contracts/store/admin/job-pages.ts'
+import { FIRST_ID, type JobPages, type JobQueue, type PagedJob } from '../../../contracts/store/admin/job-pages.ts'
 import type { ProcessRow } from '../../../contracts/store/process-rows.ts'
 import type { Store } from '../../../contracts/store/store.ts'
 import { controlName, withoutScope } from '../../claim/limits.ts'

@@ -16,8 +16,7 @@ import type { Document, MongoSession } from '../driver-types.ts'
 import { takeKey } from '../operation/take-key.ts'
 import type { JobRecords } from './document-access.ts'
 import { type JobFields, LATEST, LATEST_FORMAT, UNACCOUNTED } from './documents.ts'
-import type { ReadLeased } from './rows.ts'
-import { type ReadOperation } from './rows.ts'
+import { type ReadLeased, type ReadOperation } from './rows.ts'
 import { happened, jobFields, newJobFields } from './update-expressions.ts'
 
 const SPARED_MS = 1_000 * 365 * 86_400_000
