@@ -1,8 +1,7 @@
 /**
  * Subject: the package as users get it, from dist/. `npm run bench` builds it first.
  *
- * The suites themselves run through tsx, which wraps functions to keep their names. Measured code must not pay for that,
- * so it is loaded from the build and only its types come from the sources.
+ * Measured code is loaded from the build, and only its types come from the sources.
  *
  * @module
  */

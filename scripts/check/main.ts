@@ -19,14 +19,14 @@ interface Step {
 
 /** TypeScript 7 checks several times faster. The scripts need the API of 6, and both packages call their program `tsc`. */
 const TSC = 'node node_modules/typescript-7/bin/tsc'
-const RESTORE = 'tsx scripts/check/restore-examples.ts'
+const RESTORE = 'node scripts/check/restore-examples.ts'
 
 /** The longest steps come first, so that both cores have work until the end. */
 const steps: readonly Step[] = [
   { name: 'build', command: 'npm run build --silent' },
-  { name: 'install', command: 'tsx scripts/on-demand/main.ts', isOnDemand: true },
-  { name: 'package', command: 'tsx scripts/check/package.ts', after: ['build', 'install'] },
-  { name: 'modules', command: 'tsx scripts/check/module-systems.ts', after: ['build'] },
+  { name: 'install', command: 'node scripts/on-demand/main.ts', isOnDemand: true },
+  { name: 'package', command: 'node scripts/check/package.ts', after: ['build', 'install'] },
+  { name: 'modules', command: 'node scripts/check/module-systems.ts', after: ['build'] },
   // The examples get their types from dist/.
   { name: 'lint', command: 'oxlint --type-aware --deny-warnings', after: ['build', 'install'] },
   { name: 'types', command: `${TSC} -p tsconfig.json` },
@@ -38,20 +38,20 @@ const steps: readonly Step[] = [
   {
     name: 'layers',
     command:
-      'tsx scripts/check/folders.ts && depcruise src tools console scripts/soak --config .dependency-cruiser.mjs --output-type err',
+      'node scripts/check/folders.ts && depcruise src tools console scripts/soak --config .dependency-cruiser.mjs --output-type err',
   },
-  { name: 'sql', command: 'tsx scripts/check/sql.ts' },
-  { name: 'schema', command: 'tsx scripts/schema/revision.ts --check && tsx scripts/schema/main.ts --check' },
-  { name: 'links', command: 'tsx scripts/check/links.ts' },
-  { name: 'errors', command: 'tsx scripts/docs/check-errors.ts' },
-  { name: 'options', command: 'tsx scripts/docs/check-options.ts' },
-  { name: 'guarantees', command: 'tsx scripts/docs/check-guarantees.ts' },
+  { name: 'sql', command: 'node scripts/check/sql.ts' },
+  { name: 'schema', command: 'node scripts/schema/revision.ts --check && node scripts/schema/main.ts --check' },
+  { name: 'links', command: 'node scripts/check/links.ts' },
+  { name: 'errors', command: 'node scripts/docs/check-errors.ts' },
+  { name: 'options', command: 'node scripts/docs/check-options.ts' },
+  { name: 'guarantees', command: 'node scripts/docs/check-guarantees.ts' },
   { name: 'dead code', command: 'knip --no-progress' },
-  { name: 'exports', command: 'tsx scripts/check/exports.ts', after: ['build'] },
-  { name: 'api', command: 'tsx scripts/check/api.ts --check', after: ['build'] },
+  { name: 'exports', command: 'node scripts/check/exports.ts', after: ['build'] },
+  { name: 'api', command: 'node scripts/check/api.ts --check', after: ['build'] },
   {
     name: 'examples',
-    command: `${TSC} -p examples && ${TSC} -p examples/tsconfig.bundler.json && tsx scripts/docs/check-examples.ts`,
+    command: `${TSC} -p examples && ${TSC} -p examples/tsconfig.bundler.json && node scripts/docs/check-examples.ts`,
     after: ['build'],
   },
   { name: 'plugins', command: `${TSC} -p test/adapters/frameworks/plugins` },

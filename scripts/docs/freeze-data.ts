@@ -1,5 +1,5 @@
 /**
- * `npx tsx scripts/docs/freeze-data.ts`: runs the programs in `test/released/COMMIT/data` with the build of the last release,
+ * `node scripts/docs/freeze-data.ts`: runs the programs in `test/released/COMMIT/data` with the build of the last release,
  * on an empty database of each store, and writes the stored data into that folder. A file that exists is kept.
  */
 import { spawn } from 'node:child_process'

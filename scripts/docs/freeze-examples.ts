@@ -1,5 +1,5 @@
 /**
- * `npm run build && npx tsx scripts/docs/freeze-examples.ts`: keeps the documented programs and the surface of this commit.
+ * `npm run build && node scripts/docs/freeze-examples.ts`: keeps the documented programs and the surface of this commit.
  *
  * Run it at each release, on the released commit. The tests in test/released hold the next release to what it writes
  * into `test/released/COMMIT`. ./freeze-data.ts does the same for stored data. The files of examples/ need no copy, because

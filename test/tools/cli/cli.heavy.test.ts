@@ -226,9 +226,7 @@ describe('cli', () => {
     })
     await writeFile(join(folder, 'typed.ts'), 'export const once: unknown = {}')
     const typed = await cli(['migrate', '--config', 'typed.ts'])
-    const readsTypeScript = Boolean(Reflect.get(process.features, 'typescript'))
-    const step = readsTypeScript ? 'must export the object' : 'npm install --save-dev tsx'
-    expect(typed).toMatchObject({ code: 2, stderr: expect.stringContaining(step) })
+    expect(typed).toMatchObject({ code: 2, stderr: expect.stringContaining('must export the object') })
   })
 
   test('SIGTERM stops a waiting migration: exit code 143, and committed files stay', async () => {

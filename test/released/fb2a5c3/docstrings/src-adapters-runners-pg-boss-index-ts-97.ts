@@ -5,7 +5,7 @@ import { postgres } from 'effectively-once/postgres'
 declare const connectionString: string
 const pool = new pg.Pool({ connectionString })
 const once = createOnce({ store: postgres(pool) })
-import PgBoss, { type Job } from 'pg-boss'
+import { type Job, PgBoss } from 'pg-boss'
 import { workHandler } from 'effectively-once/pg-boss'
 const boss = new PgBoss(connectionString)
 const options = { scope: 'invoice', key: (job: Job<{ orderId: string }>) => job.data.orderId }
