@@ -70,7 +70,6 @@ function supabaseAt(url: URL) {
 
 export const CLIENTS: Readonly<Record<string, Client>> = {
   resend: {
-    hidesCause: true,
     takesKeys: true,
     reply: ofResend,
     connect({ url }) {
@@ -79,7 +78,6 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
     },
   },
   'resend, thrown': {
-    hidesCause: true,
     takesKeys: true,
     reply: ofResend,
     connect({ url }) {

@@ -26,7 +26,7 @@ interface AuthInfo {
   readonly authenticatedUserPrivileges?: readonly Privilege[]
 }
 
-const STOPS = 'The application cannot start or store anything.'
+const STOPS = 'Processes of this release cannot start or store anything.'
 const NO_REPORT =
   'It is off on MongoDB. Commits wait for a majority, so a fail-over loses none, but a restore or a forced rs.reconfig can.'
 const ACTIONS = ['find', 'insert', 'update', 'remove']

@@ -23,7 +23,7 @@ import { FOUND, indexesOf, type Row, rightsOf, settingsOf, unloggedOf } from './
 import { statements } from './checks.sql.ts'
 
 const CONNECTIONS = { limit: 1, acquireTimeoutMs: 15_000, waitersMax: 1 }
-const STOPS = 'The application cannot start or store anything.'
+const STOPS = 'Processes of this release cannot start or store anything.'
 const NO_REPORT =
   'The server hides its timeline, as Aurora does, so only a process that survives a restore can notice it. Run `restored` after each restore.'
 
