@@ -50,7 +50,7 @@ test('an idle worker with a pollMs of a minute pings once a minute, and sends wh
   await pass(MINUTES * 60_000)
 
   const { rows } = await counter.query(`
-    select sum(calls)::int as all, sum(calls) filter (where query ~ 'connection.ping')::int as pings
+    select sum(calls)::int as all, sum(calls) filter (where query like '%select _1 as one%')::int as pings
     from pg_stat_statements where query !~ 'pg_stat_statements'`)
   const manual = readFileSync(new URL('../../../../../docs/operate/database.md', import.meta.url), 'utf8')
   const stated = Number(/`once\.work\(\{ pollMs: 60_000 \}\)` \| about (\d+) /.exec(manual)?.[1])
