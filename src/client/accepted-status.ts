@@ -63,7 +63,9 @@ function storedAnswer(result: unknown): Pick<Answer, 'status' | 'headers' | 'bod
   const bytes =
     typeof base64 === 'string' ? fromBase64(base64) : body === undefined ? new Uint8Array(0) : jsonBytes(body)
   try {
-    return bytes === undefined ? undefined : { status, headers: new Headers(headers), body: bytes }
+    if (bytes === undefined) return undefined
+    // oxlint-disable-next-line typescript/no-unnecessary-type-assertion -- The types of a browser need it.
+    return { status, headers: new Headers(headers as Record<string, string>), body: bytes }
   } catch {
     return undefined
   }

@@ -246,13 +246,16 @@ test('text that a parser has decoded is not decoded again, and is refused if it 
   expect(await statusOf(asUtf8, sent)).toBe(500)
   expect(logged).toContain('The route needs the raw bytes')
   expect(await statusOf(express().use(express.text({ type: '*/*' }), route), sent)).toBe(200)
-  const onText = onHono.webhook(given()[0], { from }, () => {})
+  const onText = onHono.webhook(given()[0], { from, writes: 'none' }, ({ id }) => void seen.push(id))
+  let keepsBytes = false
   const hono = new Hono().use(path, async (context) => {
     await context.req.text()
+    // Hono 5 keeps the bytes of text that is not UTF-8, and Hono 4 does not.
+    keepsBytes = 'arrayBuffer' in context.req.bodyCache
     return await onText(context)
   })
-  expect((await hono.request(path, { method: 'POST', ...sent })).status).toBe(500)
-  expect(seen).toEqual(['Иван'])
+  const { status } = await hono.request(path, { method: 'POST', ...sent })
+  expect([status, seen]).toEqual(keepsBytes ? [200, ['Иван', 'Иван']] : [500, ['Иван']])
 })
 
 const CHUNKED = { 'transfer-encoding': 'chunked' }
