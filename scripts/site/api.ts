@@ -15,7 +15,6 @@ import {
 } from 'typedoc'
 import type { PluginOptions } from 'typedoc-plugin-markdown'
 import { entryPoints } from '../build/entry-points.ts'
-import { writeSqlModules } from '../build/sql-modules.ts'
 
 /** Has only the entry points: the project's own tsconfig.json would make TypeDoc read all tests too. */
 const TSCONFIG = '.tmp/site-tsconfig.json'
@@ -66,8 +65,8 @@ const OPTIONS: TypeDocOptions & PluginOptions & { placeInternalsInOwningModule: 
 
 /** @throws {Error} TypeDoc has warned, for example of a link tag that names nothing. */
 export async function writeApiReference(out: string): Promise<void> {
-  const sources = entryPoints().map(({ source }) => resolve(source))
-  writeSqlModules()
+  // The built declarations lack the internal members, like those that users get.
+  const sources = entryPoints().map(({ source }) => resolve('dist/types', source.replace(/\.ts$/, '.d.ts')))
   writeFileSync(TSCONFIG, JSON.stringify({ extends: '../tsconfig.json', include: sources }))
   const app = await Application.bootstrapWithPlugins({ ...OPTIONS, entryPoints: sources, out })
   app.converter.on(Converter.EVENT_CREATE_DECLARATION, nameAsImported)

@@ -4,8 +4,9 @@ import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 
 async function check(flag: string): Promise<string> {
-  const args = ['--import', 'tsx', 'scripts/check/module-systems.ts', flag]
-  return (await promisify(execFile)(process.execPath, args)).stdout
+  // It installs packages, and the tests run without the certificates that the registry may need.
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: process.env['EO_INSTALL_CA_CERTS'] }
+  return (await promisify(execFile)(process.execPath, ['scripts/check/module-systems.ts', flag], { env })).stdout
 }
 
 test('the last commit, installed from its git URL, migrates a database and runs an application', async () => {

@@ -146,15 +146,15 @@ describe.skipIf(sharedMongo === undefined).each([
     await jobs.writeStep(due.lease, effectOf('$set', { request: '$request', providerKey: '$key' }, 1))
     await jobs.release(due.lease, releaseOf({ reason: '$state' }))
     expect((await bench.find(job.id)).reason).toBe('$state')
-    await resolveEffect(jobs, { providerKey: '$key' }, { state: 'done', result: '$result', resultVersion: 1 }, ACT)
     await redriveJob(jobs, job.id, { actor: '$actor', reason: '$$ROOT' })
+    await resolveEffect(jobs, { providerKey: '$key' }, { state: 'done', result: '$result', resultVersion: 1 }, ACT)
     const steps = await jobs.steps(job.id)
     expect(steps).toMatchObject([
       { name: '$job.fence' },
       { name: '$set', result: '$result', effect: { request: '$request' } },
     ])
     const details = (await jobs.history(job.id)).map(({ detail }) => detail)
-    expect(details).toEqual([null, '$state', '$set: done', '$$ROOT'])
+    expect(details).toEqual([null, '$state', '$$ROOT', '$set: done'])
     const next = await bench.successor(job.id)
     await jobs.complete(next, recordOf(job, next.token, { outcome: '$outcome' }))
     expect(await opened.store.operations.lookup(job.id)).toMatchObject({ outcome: '$outcome' })
