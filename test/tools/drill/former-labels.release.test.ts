@@ -46,6 +46,8 @@ test.each<[string, (values: never) => { readonly text: string }]>([
   ['select shop.job_keep_digests', queue.statements(SCHEMA).replace],
   ['select shop.job_keep_digests', queue.statements(SCHEMA).latest],
   ['select shop.job_end', changes.statements(SCHEMA).change],
+  ['select from shop.job_latest', changes.statements(SCHEMA).change],
+  ['update shop.unaccounted', changes.statements(SCHEMA).change],
   ['select job.signal', changes.statements(SCHEMA).change],
   ['update shop.inbox_waiting', waiting.statements(SCHEMA).claimDue],
   ['select from shop.inbox_waiting', marks.statements(SCHEMA).openUnmarked],

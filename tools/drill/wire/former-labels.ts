@@ -11,8 +11,15 @@ import { LEASE_CHECK, labelOfParts, ownName, statementLabel } from './statement.
 
 const PREFIX = 'effectively-once:'
 
-/** Each act on a job had a statement of its own. */
-const ACTS = ['signal', 'end', 'outdate'].map((name) => `/* ${PREFIX}job.${name} */ select :schema.act()`)
+/** Each act on a job had a statement of its own. A select without a table or function was labelled by its name. */
+const ACTS = [
+  ...['effect_resolve', 'effect_answer', 'effect_account', 'job_end', 'job_redrive', 'job_rerun', 'job_resolve'].map(
+    (name) => `select :schema.${name}()`,
+  ),
+  ...['signal', 'end', 'outdate', 'refused_close'].map((name) => `/* ${PREFIX}job.${name} */ select 1`),
+  'select from :schema.job_latest',
+  'update :schema.unaccounted',
+]
 
 /** The words that gave each statement its earlier labels. */
 const FORMER_TEXTS: ReadonlyMap<string, readonly string[]> = new Map([
@@ -24,7 +31,7 @@ const FORMER_TEXTS: ReadonlyMap<string, readonly string[]> = new Map([
   ['job.enqueue_in', ['select :schema.enqueue()']],
   ['job.enqueue_new', ['select :schema.enqueue()', 'select nullif()']],
   ['job.enqueue_list', ['select :schema.enqueue()', 'select nullif()']],
-  ['job.change', ['effect_resolve', 'effect_answer', 'job_end'].map((name) => `select :schema.${name}()`).concat(ACTS)],
+  ['job.change', ACTS],
   ['job.find', ['select o.id, o.scope, o.state,']],
   ['job.steps', ['select r.standby, s.name, s.position,']],
   ['job.progress_read', ['select s.standby, s.now_ms, p.number::text']],
