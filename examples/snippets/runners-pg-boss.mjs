@@ -3,7 +3,10 @@ import { createOnce } from 'effectively-once'
 import { workHandler } from 'effectively-once/pg-boss'
 import { postgres } from 'effectively-once/postgres'
 import pg from 'pg'
-import { PgBoss } from 'pg-boss'
+import * as pgBoss from 'pg-boss'
+
+// For pg-boss 10 to 12. With 12 alone, write: import { PgBoss } from 'pg-boss'
+const { PgBoss = pgBoss.default } = pgBoss
 
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool) })

@@ -144,9 +144,9 @@ describe.skipIf(sharedMongo === undefined).each([
     expect(due).toMatchObject({ kind: '$kind', scope: '$scope', payload: '$token' })
     expect(await bench.runStep(due.lease, '$job.fence')).toBe('committed')
     await jobs.writeStep(due.lease, effectOf('$set', { request: '$request', providerKey: '$key' }, 1))
-    await jobs.release(due.lease, releaseOf({ reason: '$state' }))
+    await jobs.release(due.lease, releaseOf({ reason: '$state', failed: true }))
     expect((await bench.find(job.id)).reason).toBe('$state')
-    await redriveJob(jobs, job.id, { actor: '$actor', reason: '$$ROOT' })
+    expect(await redriveJob(jobs, job.id, { actor: '$actor', reason: '$$ROOT' })).toBe('redriven')
     await resolveEffect(jobs, { providerKey: '$key' }, { state: 'done', result: '$result', resultVersion: 1 }, ACT)
     const steps = await jobs.steps(job.id)
     expect(steps).toMatchObject([
