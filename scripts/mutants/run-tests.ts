@@ -32,7 +32,8 @@ export async function runTests(
       '--config=scripts/mutants/vitest.config.ts',
       '--root=.',
       '--testNamePattern',
-      [...new Set(names)].map((name) => RegExp.escape(name)).join('|'),
+      // Mutants name their tests with spaces between the levels, and Vitest with " > ".
+      [...new Set(names)].map((name) => name.split(' ').map(RegExp.escape).join(' (?:> )?')).join('|'),
       ...(bail ? ['--bail', '1'] : []),
     ],
     // A process group of its own, so that the time limit also ends its children.
