@@ -123,7 +123,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     except: ['adapters/brokers/rabbitmq/cluster.'],
   },
   stores: {
-    needs: ['postgres18'],
+    needs: ['postgres19'],
     runs: [
       ...CONFORMANCE,
       ...below('tools/conformance', 'erase.', 'outbox.', 'own-store.', 'postgres-js.', 'progress.', 'retention.'),
