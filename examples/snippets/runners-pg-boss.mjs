@@ -6,7 +6,7 @@ import pg from 'pg'
 import * as pgBoss from 'pg-boss'
 
 // For pg-boss 10 to 12. With 12 alone, write: import { PgBoss } from 'pg-boss'
-const { PgBoss = pgBoss.default } = pgBoss
+const PgBoss = pgBoss.PgBoss ?? Reflect.get(pgBoss, 'default')
 
 const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL })
 const once = createOnce({ store: postgres(pool) })

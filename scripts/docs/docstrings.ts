@@ -10,7 +10,7 @@ import { join, resolve } from 'node:path'
 /** An application with a database, as most examples assume it. */
 export const APPLICATION = `
 import pg from 'pg'
-import { type Outbox, createOnce } from 'effectively-once'
+import { createOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'
 declare const connectionString: string
 const pool = new pg.Pool({ connectionString })
@@ -25,7 +25,7 @@ const SURROUNDINGS: Readonly<Record<string, string>> = {
 declare const id: string`,
   'src/once/create-once.ts': `
 import pg from 'pg'
-import { type Outbox, createOnce } from 'effectively-once'
+import { createOnce } from 'effectively-once'
 import { postgres } from 'effectively-once/postgres'
 const pool = new pg.Pool()`,
   'src/adapters/brokers/kafka/index.ts': `
@@ -116,10 +116,11 @@ const pool = new pg.Pool()`,
 import { rejected } from 'effectively-once'
 declare const order: { customer: string; amount: number }, limit: number, key: string`,
   'src/domain/outbox/buffer.ts': `
+import type { Outbox } from 'effectively-once'
 declare const outbox: Outbox, order: { id: string }`,
   'src/adapters/stores/postgres-js/index.ts': `
 import postgres from 'postgres'
-import { type Outbox, createOnce } from 'effectively-once'
+import { createOnce } from 'effectively-once'
 import { guardedSql, postgresJs } from 'effectively-once/postgres-js'
 declare const url: string`,
   'tools/console/index.ts': `${APPLICATION}
@@ -128,7 +129,7 @@ import { operatorConsole } from 'effectively-once/console'
 declare global { namespace Express { interface Request { staff?: { email: string } } } }
 declare const app: Express`,
   'src/adapters/stores/pglite/index.ts': `
-import { type Outbox, createOnce } from 'effectively-once'
+import { createOnce } from 'effectively-once'
 import { pglite } from 'effectively-once/pglite'
 import { postgres } from 'effectively-once/postgres'`,
   'src/adapters/stores/mongodb/index.ts': `
@@ -162,7 +163,7 @@ declare const tx: pg.PoolClient, res: Response, merchantId: string, clientOrderI
 declare const INSERT: string, SELECT: string`,
   'src/adapters/stores/postgres/guarded/guarded-pool.ts': `
 import pg from 'pg'
-import { type Outbox, createOnce } from 'effectively-once'
+import { createOnce } from 'effectively-once'
 import { guardedPool, postgres } from 'effectively-once/postgres'
 declare const connectionString: string`,
   'src/domain/transaction/outside.ts': `

@@ -33,7 +33,7 @@ export async function runTests(
       '--root=.',
       '--testNamePattern',
       // Mutants name their tests with spaces between the levels, and Vitest with " > ".
-      [...new Set(names)].map((name) => name.split(' ').map(RegExp.escape).join(' (?:> )?')).join('|'),
+      [...new Set(names)].map((name) => RegExp.escape(name).replaceAll(RegExp.escape(' '), ' (?:> )?')).join('|'),
       ...(bail ? ['--bail', '1'] : []),
     ],
     // A process group of its own, so that the time limit also ends its children.
