@@ -37,7 +37,7 @@ export function setSocket(response: { socket: Socket | null }, socket: Socket | 
 }
 
 /**
- * In HTTP/1 `socket` is an own member, except that it is an accessor of `ServerResponse`. In HTTP/2 it is a
+ * In HTTP/1 `socket` is an own member of a request, and an accessor of `ServerResponse`. In HTTP/2 it is a
  * getter of other classes, for a connection that all streams share.
  */
 export function ownsSocket(message: IncomingMessage | ServerResponse): boolean {

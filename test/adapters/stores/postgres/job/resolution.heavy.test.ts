@@ -26,6 +26,7 @@ test('the README of effects shows the table that the stores use', () => {
 test.each([
   ['the effect gets its answer', `step set state = 'done' where operation_id = $1`, 'decided'],
   ['the operation gets an owner', `operation set claims = 1, lease_until = now() + '1 hour' where id = $1`, 'busy'],
+  ['a worker prefetches the job', `operation set lease_until = now() + '1 hour' where id = $1`, 'busy'],
   ['only a counter changes', 'operation set failures = 1 where id = $1', 'resolved'],
 ])('I11: a proof is judged by the newest facts if %s between its read and its write', async (_, change, answer) => {
   const jobs = database.jobs()
