@@ -9,7 +9,7 @@ import { type EffectIntent, type Lease, LOOKS_PROVEN } from '../../../src/contra
 import { resolveCall } from '../../../src/domain/act/proof.ts'
 import { type EffectCall } from '../../../src/domain/act/proof-verdict.ts'
 import { DAY_MS } from '../../../src/shared/time-units.ts'
-import { ACT, again, effectOf, type JobBench, jobOf, recordOf, releaseOf, withJobs } from './job-setup.ts'
+import { ACT, again, effectOf, type JobBench, jobOf, LEASE_MS, recordOf, releaseOf, withJobs } from './job-setup.ts'
 import type { StoreCase } from './suite.ts'
 
 const PAID = { result: '"paid"', resultVersion: 1 } as const
@@ -196,7 +196,7 @@ export const jobCallCases: readonly StoreCase[] = [
         await opened.advance(DAY_MS + 1)
         const anew = again(job)
         // The first claim removes the expired record.
-        await jobs.claim(anew, 1_000)
+        await jobs.claim(anew, LEASE_MS)
         const { token, fence } = await bench.find(job.id)
         const { providerKey, requestHash } = call
         const intent = effectOf('charge', { delivery: 'at-most-once', providerKey, requestHash })

@@ -121,7 +121,7 @@ test('I5: a step that is committing when its lease ends is not taken over before
   await holder.query('select pg_advisory_lock(42)')
 
   const job = newJob()
-  await jobs.claim(job, 700)
+  await jobs.claim(job, 3_000)
   const step = await jobs.openGuarded(leaseOf(job), { idleTimeoutMs: 10_000 })
   await step.tx.query('insert into slow values ($1)', ['x'])
   const finished = step.commit(newStep('slow', { type: 'transaction' }), [])
