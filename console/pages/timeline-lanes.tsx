@@ -36,6 +36,7 @@ const LOOKS: ReadonlyMap<string, Look> = new Map(
     failed: ['cross', 'bad'],
     stepFailed: ['cross', 'bad'],
     refused: ['cross', 'plain'],
+    givenUp: ['cross', 'plain'],
     rejected: ['cross', 'plain'],
     succeeded: ['check', 'good'],
     applied: ['check', 'good'],

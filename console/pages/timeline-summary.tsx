@@ -21,6 +21,7 @@ const CALLS_MAX = 6
 const RESULTS: Readonly<Record<string, readonly [string, Tone]>> = {
   applied: ['Took effect', 'good'],
   refused: ['Refused', 'plain'],
+  givenUp: ['Given up', 'plain'],
   notApplied: ['Not applied', 'plain'],
   inDoubt: ['In doubt', 'warn'],
 }

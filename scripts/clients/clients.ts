@@ -2,6 +2,8 @@
  * Real clients, each with the `call` that the table in docs/reference/clients.md shows. Every client gets the address of its stand-in
  * (test/support/client-stand-in.ts) and a dummy credential.
  */
+import { createOpenAI } from '@ai-sdk/openai'
+import Anthropic from '@anthropic-ai/sdk'
 import { SESv2Client, SendEmailCommand } from '@aws-sdk/client-sesv2'
 import { BrevoClient } from '@getbrevo/brevo'
 import { Client as Notion } from '@notionhq/client'
@@ -9,6 +11,7 @@ import { Octokit } from '@octokit/core'
 import sendgridMail from '@sendgrid/mail'
 import { LogLevel, WebClient } from '@slack/web-api'
 import { createClient } from '@supabase/supabase-js'
+import { generateText, type LanguageModel, streamText } from 'ai'
 import axios from 'axios'
 import got from 'got'
 import { Api } from 'grammy'
@@ -23,7 +26,7 @@ import { Resend } from 'resend'
 import Stripe from 'stripe'
 import superagent from 'superagent'
 import twilio from 'twilio'
-import type { Client, Failure, Reply } from '../../test/support/client-stand-in.ts'
+import type { Client, Connection, Failure, Reply } from '../../test/support/client-stand-in.ts'
 
 /** It must reach no stored result and no log. */
 export const SECRET = 'dummy-credential'
@@ -63,6 +66,69 @@ const SES_ERRORS = {
 
 const SLACK_ERRORS = { refusal: 'channel_not_found', 401: 'invalid_auth', 429: 'ratelimited', 500: 'internal_error' }
 const SLACK_KINDS: Record<string, 'refused' | 'transient'> = { channel_not_found: 'refused', invalid_auth: 'transient' }
+
+const ANTHROPIC_ERRORS: Record<number, string> = {
+  400: 'invalid_request_error',
+  401: 'authentication_error',
+  429: 'rate_limit_error',
+}
+const MESSAGE = { id: 'msg_1', type: 'message', role: 'assistant', usage: { input_tokens: 1, output_tokens: 1 } }
+const ofAnthropic = (success: unknown) =>
+  replies(400, success, (status) => ({
+    type: 'error',
+    error: { type: ANTHROPIC_ERRORS[status] ?? 'api_error', message: 'No' },
+  }))
+const ofOpenai = (success: unknown) => replies(400, success, () => ({ error: { type: 'api_error', message: 'No' } }))
+
+const events = (...all: readonly Record<string, unknown>[]) =>
+  all
+    .map((data) => `${'type' in data ? `event: ${String(data['type'])}\n` : ''}data: ${JSON.stringify(data)}\n\n`)
+    .join('')
+
+const chunks = events(
+  { id: 'c1', choices: [{ index: 0, delta: { content: 'Hello' } }] },
+  { id: 'c1', choices: [{ index: 0, delta: {}, finish_reason: 'stop' }] },
+)
+
+function anthropicAt({ url, retries }: Connection) {
+  const message = { model: 'model', max_tokens: 16, messages: [{ role: 'user' as const, content: 'Greet' }] }
+  return {
+    message,
+    anthropic: new Anthropic({ apiKey: SECRET, baseURL: url.origin, ...(!retries && { maxRetries: 0 }) }),
+  }
+}
+
+const modelAt = (url: URL) => createOpenAI({ apiKey: SECRET, baseURL: url.origin }).chat('model')
+
+// #region stream-text
+async function ask(model: LanguageModel, prompt: string, signal: AbortSignal) {
+  const result = streamText({ model, prompt, abortSignal: signal, maxRetries: 0, onError() {} })
+  for await (const part of result.stream) {
+    if (part.type === 'error') throw part.error
+  }
+  return await result.text
+}
+// #endregion
+
+/** Calls whose results cannot be stored. */
+export const UNREAD_STREAMS: Readonly<Record<string, Client>> = {
+  ai: {
+    takesKeys: false,
+    reply: ofOpenai(chunks),
+    connect:
+      ({ url }) =>
+      () =>
+        streamText({ model: modelAt(url), prompt: 'Greet', maxRetries: 0, onError() {} }),
+  },
+  '@anthropic-ai/sdk': {
+    takesKeys: false,
+    reply: ofAnthropic(events({ type: 'message_stop' })),
+    connect(connection) {
+      const { anthropic, message } = anthropicAt(connection)
+      return () => anthropic.messages.create({ ...message, stream: true })
+    },
+  },
+}
 
 function supabaseAt(url: URL) {
   return createClient(url.origin, SECRET, { auth: { persistSession: false, autoRefreshToken: false } })
@@ -249,6 +315,68 @@ export const CLIENTS: Readonly<Record<string, Client>> = {
       const batch = { input_file_id: 'file-1', endpoint: '/v1/responses', completion_window: '24h' } as const
       return () => openai.batches.create(batch)
     },
+  },
+  '@anthropic-ai/sdk': {
+    takesKeys: false,
+    reply: ofAnthropic({ ...MESSAGE, content: [{ type: 'text', text: 'Hello' }] }),
+    result: { content: [{ text: 'Hello' }] },
+    connect(connection) {
+      const { anthropic, message } = anthropicAt(connection)
+      return (_, { signal }) => anthropic.messages.create(message, { signal })
+    },
+  },
+  '@anthropic-ai/sdk, streamed': {
+    takesKeys: false,
+    reply: ofAnthropic(
+      events(
+        { type: 'message_start', message: { ...MESSAGE, content: [] } },
+        { type: 'content_block_start', index: 0, content_block: { type: 'text', text: '' } },
+        { type: 'content_block_delta', index: 0, delta: { type: 'text_delta', text: 'Hello' } },
+        { type: 'content_block_stop', index: 0 },
+        { type: 'message_stop' },
+      ),
+    ),
+    result: { content: [{ text: 'Hello' }] },
+    connect(connection) {
+      const { anthropic, message } = anthropicAt(connection)
+      return (_, { signal }) => anthropic.messages.stream(message, { signal }).finalMessage()
+    },
+  },
+  ai: {
+    takesKeys: false,
+    reply: ofOpenai({
+      id: 'c1',
+      choices: [{ index: 0, message: { role: 'assistant', content: 'Hello' }, finish_reason: 'stop' }],
+      usage: { prompt_tokens: 1, completion_tokens: 2 },
+    }),
+    result: { text: 'Hello', usage: { outputTokens: 2 }, finalStep: { text: 'Hello' }, steps: [{ text: 'Hello' }] },
+    connect({ url, retries }) {
+      const model = modelAt(url)
+      if (retries) return ({ text: prompt }) => generateText({ model, prompt })
+      return ({ text: prompt }, { signal }) => generateText({ model, prompt, abortSignal: signal, maxRetries: 0 })
+    },
+  },
+  'ai, streamed': {
+    takesKeys: false,
+    reply: ofOpenai(chunks),
+    result: 'Hello',
+    connect:
+      ({ url }) =>
+      ({ text }, { signal }) =>
+        ask(modelAt(url), text, signal),
+  },
+  'ai, with a stream that hides its errors': {
+    takesKeys: false,
+    hidesCause: true,
+    ignoresCut: true,
+    reply: ofOpenai(chunks),
+    result: 'Hello',
+    connect:
+      ({ url }) =>
+      async ({ text: prompt }) => {
+        const { textStream } = streamText({ model: modelAt(url), prompt, maxRetries: 0, onError() {} })
+        return (await Array.fromAsync(textStream)).join('')
+      },
   },
   '@octokit/core': {
     ignoresCut: true,

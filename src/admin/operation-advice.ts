@@ -7,6 +7,7 @@
 import type { JobSummary } from '../contracts/store/job/job-store.ts'
 import { EXPIRED } from '../domain/operation/expired/permit.ts'
 import { isSecondRefundReason } from '../domain/payment/second-refund-reason.ts'
+import { bareCallReason } from '../shared/call-reasons.ts'
 import { ACT_FLAGS } from '../shared/cli-command.ts'
 import { refusedCallIn } from '../shared/refused-reason.ts'
 
@@ -66,6 +67,14 @@ export function isParkedByRefusal({ reason }: { readonly reason: string | null }
 
 export const REFUSED_CALL_STEP: Advice = [
   'After EffectRefused a redrive sends the refused call again, so do not redrive if its work was done by hand. Cancel a refund job that you have settled at the provider',
+]
+
+export function isParkedByCall({ state, reason }: { readonly state: string; readonly reason: string | null }): boolean {
+  return state === 'parked' && bareCallReason(reason) !== undefined
+}
+
+export const BOUNDED_CALL_STEP: Advice = [
+  'A call that was given up, timed out or failed after a 2xx may have taken effect, and been billed. Check the provider, and timeoutMs and the code of the call. A redrive makes the call again, with all its attempts',
 ]
 
 export function isSecondRefund({ state, reason }: { readonly state: string; readonly reason: string | null }): boolean {

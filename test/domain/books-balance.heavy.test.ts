@@ -32,6 +32,7 @@ const EVENTS = [
   'resolve',
   'redrive',
   'run again',
+  'given up',
   'finish',
   'account',
   'listed as partial',

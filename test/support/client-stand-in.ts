@@ -10,6 +10,7 @@ export type Fault = Failure | 'cut' | 'lost' | 'lost-then-down'
 export interface Reply {
   readonly status: number
   readonly headers?: Record<string, string>
+  /** A text is sent as server-sent events. */
   readonly body: unknown
 }
 
@@ -31,6 +32,8 @@ export interface Client {
   readonly takesKeys: boolean
   /** The service's response, as its documentation or the client's source shows it. */
   readonly reply: ((failure: Failure | undefined) => Reply) | 'smtp'
+  /** A part of the result that a job gets after a success. */
+  readonly result?: unknown
   /** For a client whose errors the profile cannot read. */
   readonly classify?: (error: unknown) => 'refused' | 'transient' | undefined
   /** The error of a refused connection is the same as that of a lost response. */
@@ -88,8 +91,9 @@ function http(reply: Exclude<Client['reply'], 'smtp'>, faultNow: () => Fault | u
         return void response.write('{"id":', () => response.destroy())
       }
       const { status, headers, body } = reply(failure)
-      response.writeHead(status, { 'content-type': 'application/json', connection: 'close', ...headers })
-      response.end(JSON.stringify(body))
+      const type = typeof body === 'string' ? 'text/event-stream' : 'application/json'
+      response.writeHead(status, { 'content-type': type, connection: 'close', ...headers })
+      response.end(typeof body === 'string' ? body : JSON.stringify(body))
     }),
   )
 }

@@ -9,9 +9,11 @@ import type { FindingState } from '../../domain/standstill/finding.ts'
 import type { Standstills, StateAdvice } from '../../domain/standstill/standstills.ts'
 import { actCommand, command, inFull, type NextStep } from '../next-step.ts'
 import {
+  BOUNDED_CALL_STEP,
   callerStep,
   changedStep,
   hasOtherCode,
+  isParkedByCall,
   isParkedByRefusal,
   isSecondRefund,
   REFUSED_CALL_STEP,
@@ -189,7 +191,17 @@ function parkedStep(standstills: readonly Standstill[]): NextStep {
   const changed = reasons.some((reason) => hasOtherCode({ reason: reason ?? null })) ? [changedStep()] : []
   const refused = reasons.some((reason) => isParkedByRefusal({ reason: reason ?? null })) ? [REFUSED_CALL_STEP] : []
   const second = reasons.some((reason) => isSecondRefund({ state: 'parked', reason: reason ?? null }))
-  const steps = [redriveStep(), ...changed, ...refused, ...(second ? [secondRefundStep()] : []), ...heldSteps(reasons)]
+  const bounded = reasons.some((reason) => isParkedByCall({ state: 'parked', reason: reason ?? null }))
+    ? [BOUNDED_CALL_STEP]
+    : []
+  const steps = [
+    redriveStep(),
+    ...changed,
+    ...refused,
+    ...bounded,
+    ...(second ? [secondRefundStep()] : []),
+    ...heldSteps(reasons),
+  ]
   return inFull([steps.map(([task]) => task).join('. '), ...new Set(steps.flatMap(([, ...commands]) => commands))])
 }
 

@@ -121,9 +121,9 @@ export function operationEnded(isFound: boolean): string {
 
 const NO_NEW_STEP = 'It takes no new step, and is rejected with CANCELLED after its work of op.onRejected has run.'
 const CANCEL_MAY_CALL =
-  'A keyed call in doubt is repeated first, unless its effect has reconcile. It may take effect only then, and is compensated or listed. To prevent the repeat, add --no-resend (`resend: false`).'
+  'A keyed call in doubt is repeated first, unless its effect has reconcile or mayStay. It may take effect only then, and is compensated or listed. To prevent the repeat, add --no-resend (`resend: false`).'
 const CANCEL_WITHHOLDS =
-  'A call in doubt is not repeated. Unless its effect has reconcile, the operation is unknown until you resolve that call.'
+  'A call in doubt is not repeated. Unless its effect has reconcile or mayStay, the operation is unknown until you resolve that call.'
 
 export function callsAfterCancel(resend: boolean | undefined): string {
   return resend === false ? CANCEL_WITHHOLDS : CANCEL_MAY_CALL

@@ -14,12 +14,14 @@ import { listedText } from '../inspection/unaccounted-calls.ts'
 import {
   type Advice,
   act,
+  BOUNDED_CALL_STEP,
   CANCELLED_STEP,
   callerStep,
   changedStep,
   expiredStep,
   hasOtherCode,
   isKept,
+  isParkedByCall,
   isParkedByRefusal,
   isSecondRefund,
   needsCaller,
@@ -119,6 +121,7 @@ function steps(operation: LinkedOperation, job: JobRecord, why: WhyWaiting | und
     ])
   }
   if (job.state === 'parked' && isParkedByRefusal(job)) next.push(['needsCare', REFUSED_CALL_STEP])
+  if (isParkedByCall(job)) next.push(['needsCare', BOUNDED_CALL_STEP])
   if (hasOtherCode(job)) next.push(['hasOtherCode', changedStep(id)])
   if (needsCaller(job)) next.push(['needsCaller', callerStep([job], id)])
   if (why !== undefined) next.push(dueStep(noun, why, nowMs))

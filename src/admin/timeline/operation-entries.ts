@@ -15,7 +15,7 @@ import {
 import { RESTORED_STEP } from '../../contracts/store/job/lost-window.ts'
 import { ROUND_VERSION } from '../../contracts/store/job/signal.ts'
 import { isSignal } from '../../domain/job/step/signal-value-and-answers.ts'
-import { isRefusedResult } from '../../domain/stored/call-doubt.ts'
+import { endedWithoutAnswer, isRefusedResult } from '../../domain/stored/call-doubt.ts'
 import { isRunOf, mayBeLaterRun } from '../../domain/stored/runs-per-key.ts'
 import { isEndOfWait, withWait } from '../../domain/stored/wait-names.ts'
 import type { TimelineEntry } from './entry.ts'
@@ -199,6 +199,10 @@ function callEntries(
   )
   if (proof?.detail === `${name}: ${looks === LOOKS_PROVEN && state === 'intended' ? 'notApplied' : state}`)
     return entries
+  if (endedWithoutAnswer(step)) {
+    const fate = looks === LOOKS_PROVEN ? 'had no effect' : 'may have taken effect'
+    return [...entries, call('givenUp', `the call ${name} was given up, and ${fate}`)]
+  }
   if (state === 'refused') return [...entries, call('refused', `the provider refused the call ${name}`)]
   if (state === 'done') return [...entries, call('applied', `the call ${name} took effect`)]
   if (looks === LOOKS_PROVEN) return [...entries, call('notApplied', `the call ${name} had no effect`)]

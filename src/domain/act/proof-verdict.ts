@@ -12,7 +12,7 @@ import type { CallChanges } from '../../contracts/store/job/job-changes.ts'
 import { ENCRYPTED, type Lease, LOOKS_PROVEN, LOOKS_REFUTED, NO_RESULT } from '../../contracts/store/job/job-store.ts'
 import type { CallView } from '../../contracts/store/job/job-view.ts'
 import { type StepState } from '../../contracts/store/job/step-state.ts'
-import { isInDoubt, isRefusedResult } from '../stored/call-doubt.ts'
+import { isGivenUpCall, isInDoubt, isRefusedResult } from '../stored/call-doubt.ts'
 import { areOfOtherTexts, idHashOf, NO_TEXT } from '../stored/call-hashes.ts'
 import { isEncryptedResult } from '../stored/encrypted-result.ts'
 
@@ -129,7 +129,17 @@ export interface Resolution {
 }
 
 export function resolutionOf(facts: EffectFacts, proof: EffectProof, call: ProvenCall): Resolution {
+  // Only a harmless call is given up in doubt, so it is no news that it has taken effect.
+  if (isGivenUpCall(facts) && facts.looks < LOOKS_PROVEN) return { verdict: 'decided' }
   if (call.finding !== undefined) return resolutionOfFinding(facts, call)
+  const resolution = resolutionByRules(facts, proof, call)
+  // Nor is a further answer to a call that may happen twice.
+  if (facts.delivery !== 'at-least-once' || call.attempt === undefined || isGivenUpCall(facts)) return resolution
+  if (resolution.verdict === 'store') return { verdict: 'store' }
+  return facts.state === 'done' || facts.state === 'refused' ? { verdict: 'decided' } : resolution
+}
+
+function resolutionByRules(facts: EffectFacts, proof: EffectProof, call: ProvenCall): Resolution {
   const key = call.providerKey === facts.providerKey ? 'present' : 'former'
   // Calls with one key are one effect if the provider drops repeats. Otherwise each attempt counts by itself.
   const attempt = key === 'present' && facts.delivery !== 'keyed' ? call.attempt : undefined

@@ -28,7 +28,7 @@ export async function repeatEffect<Request, Result>(
 ): Promise<unknown> {
   const { request, requestHash, delivery } = settings
   const { held, resultBytesMax } = port
-  const retryPolicy = new RetryPolicy(port, settings.patienceMs)
+  const retryPolicy = new RetryPolicy(port, settings)
   let generation = 0
   /** The provider reported the present key as applied. */
   let applied = false

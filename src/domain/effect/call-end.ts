@@ -11,8 +11,9 @@ import { certainDeclineOf } from '../payment/declined-result.ts'
 import { afterEarlierRequests } from '../provider/earlier-requests.ts'
 import { refuseFailed } from '../provider/fetch-response.ts'
 import { type Classified, classifyFailure, isAnswerKind, readBodyOf } from '../provider/index.ts'
+import { isNetworkCode } from '../provider/network-failure.ts'
 import type { CallContext } from './options.ts'
-import { type CallFailure, isProviderOutage } from './outage.ts'
+import { type CallFailure, hasTimedOut, isProviderOutage } from './outage.ts'
 import { noteReceiverFailure } from './receivers.ts'
 import { type ReturnedFailure, returnedFailureOf } from './returned-failure.ts'
 import { SentRequests } from './sent-requests.ts'
@@ -30,6 +31,8 @@ export interface SuccessfulCall {
 
 export interface FailedCall extends CallFailure {
   readonly kind: 'failed'
+  /** It has timed out, or failed after a 2xx. So the provider has probably done the work, and bills it. */
+  readonly isPaid: boolean
 }
 
 /** One attempt of a call. */
@@ -53,6 +56,9 @@ export class Call<Request, Result> {
     }
     const returned = returnedFailureOf(value)
     if (returned !== undefined) return await this.#returned(value, returned)
+    // A stream of text that hides its errors, as that of `ai` does, simply ends.
+    if (value === '' && this.#mayInfer() && this.#requests.hasOnlyFailed)
+      return this.failed(new Error('the call returned no text'))
     return { kind: 'result', value, isRetry: this.#requests.earlier.isRetry }
   }
 
@@ -61,12 +67,22 @@ export class Call<Request, Result> {
     const kind = this.#askClassify(error)
     const { lastKind: _, ...facts } = failure
     const { receiver } = this.#settings
+    const call: CallFailure = { failure: kind === undefined ? failure : { ...facts, kind, decides: 'attempt' }, error }
     return {
       kind: 'failed',
-      failure: kind === undefined ? failure : { ...facts, kind, decides: 'attempt' },
-      error,
+      ...call,
+      isPaid: receiver === undefined && this.#isPaid(call),
       ...(receiver?.hasCaused(error) && { receivers: noteReceiverFailure(this.#caller.reporter, receiver) }),
     }
+  }
+
+  #isPaid(call: CallFailure): boolean {
+    const { kind, status, codes } = call.failure
+    if (kind !== 'ambiguous' && kind !== 'applied') return false
+    if (status !== undefined) return status < 300
+    if (hasTimedOut(call)) return !this.#requests.areTurnedAway
+    // The 2xx may have been that of a token, before a connection of another protocol broke.
+    return this.#requests.endsWithCutSuccess || (this.#requests.endsWithSuccess && !codes.some(isNetworkCode))
   }
 
   async #returned(value: unknown, { error, isBare }: ReturnedFailure): Promise<CallEnd> {

@@ -23,6 +23,10 @@ export interface Situation {
   readonly hasReconcile: boolean
   /** The operation is cancelled or rejected, so the call is no longer wanted. */
   readonly isHalted?: boolean
+  /** It may stay and moves no money, so its doubt need not be settled. */
+  readonly isHarmless?: boolean
+  /** What is left of `attemptsMax`, if that is set. */
+  readonly attemptsLeft?: number | undefined
   /** An attempt may have happened whose fate is not known. */
   readonly doubt: boolean
   /** The provider can still be expected to know the key. */
@@ -34,11 +38,21 @@ export interface Situation {
  * - `call`: attempt it, with the same key and bytes.
  * - `newKey`: record a new key first; only without doubt, or where it may happen twice.
  * - `reconcile`: ask the provider.
+ * - `giveUp`: end it without an answer; only without doubt, or if it is harmless.
  * - `unknown`: nothing that this process may do can decide it.
  */
-export type NextAct = 'call' | 'newKey' | 'reconcile' | 'unknown'
+export type NextAct = 'call' | 'newKey' | 'reconcile' | 'giveUp' | 'unknown'
 
-export function nextAct({ delivery, hasReconcile, isHalted, doubt, keyAlive, keySpoiled }: Situation): NextAct {
+export function nextAct(situation: Situation): NextAct {
+  const { isHalted, isHarmless, attemptsLeft, doubt } = situation
+  if (isHalted === true && isHarmless === true) return 'giveUp'
+  const act = unboundedAct(situation)
+  if (attemptsLeft === undefined || (attemptsLeft > 0 && act !== 'unknown')) return act
+  return !doubt || isHarmless === true ? 'giveUp' : settling(situation)
+}
+
+function unboundedAct(situation: Situation): NextAct {
+  const { delivery, hasReconcile, isHalted, doubt, keyAlive, keySpoiled } = situation
   // A repeat would make the call if the first one never arrived.
   if (isHalted === true && doubt && hasReconcile) return 'reconcile'
   const keyed = delivery === 'keyed'
@@ -47,6 +61,10 @@ export function nextAct({ delivery, hasReconcile, isHalted, doubt, keyAlive, key
   if (delivery === 'at-least-once') return keySpoiled === 'useless' ? 'newKey' : 'call'
   if (!doubt) return keySpoiled || (keyed && !keyAlive) ? 'newKey' : 'call'
   if (keyed && keyAlive && !keySpoiled) return 'call'
+  return settling(situation)
+}
+
+function settling({ hasReconcile }: Situation): NextAct {
   return hasReconcile ? 'reconcile' : 'unknown'
 }
 

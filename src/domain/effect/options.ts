@@ -91,6 +91,12 @@ export interface EffectOptions<Request, Result> {
    * have a direction; 1 to 5.
    */
   readonly looks?: number | undefined
+  /**
+   * Gives the call up after so many attempts, however they have ended: it throws an `EffectRefused` with `isGivenUp`. A call in doubt is
+   * settled first, unless it may stay and moves no money. Default: an `at-least-once` call parks its operation after eight attempts that
+   * time out or fail after a 2xx; 1 to 1_000.
+   */
+  readonly attemptsMax?: number | undefined
   /** Time limit of one call, milliseconds. Default 30_000; 1 to 3_600_000. */
   readonly timeoutMs?: number | undefined
   /**
@@ -104,9 +110,9 @@ export interface EffectOptions<Request, Result> {
   readonly classify?: ((error: unknown) => AnswerKind | undefined) | undefined
   /** Amount, currency, reference and direction of the money that the call moves. Stored with the request, and kept after it is erased. */
   readonly facts?: CallFacts | undefined
-  /** The call needs no compensation, like an e-mail, so it is not listed if its operation is cancelled. Default false. */
+  /** The call needs no compensation, like an e-mail, so a cancel neither settles nor lists it. Default false. */
   readonly mayStay?: boolean | undefined
-  /** Selects the part of the response to store. Default: the whole response as JSON. */
+  /** Selects the part of the response to store. Default: the whole response as JSON, with its getters. */
   readonly keep?: ((result: Result) => unknown) | undefined
   /**
    * Whether the result, as `keep` left it, is a declined payment. The call then throws `EffectRefused` with status 402.

@@ -30,6 +30,8 @@ export interface StoredEvidence extends Findings {
   readonly hasReconcile?: boolean | undefined
   /** An attempt may have taken effect without its key (./key-use.ts). */
   readonly ignoresKey?: true | undefined
+  /** The attempts before the last redrive, which do not count towards `attemptsMax`. */
+  readonly attemptsBefore?: number | undefined
 }
 
 type Call = Pick<StoredEffect, 'attempts' | 'keyGeneration'>
@@ -46,6 +48,7 @@ export function encodeEvidence(evidence: StoredEvidence, call: Call | undefined)
 export class Notes {
   /** Holds for as long as the doubt, over all attempts. */
   ignoresKey = false
+  attemptsBefore: number | undefined
   readonly #settings: StoredEvidence
   #findings: Findings = {}
   #call: string | undefined
@@ -66,7 +69,11 @@ export class Notes {
   /** @param call - Absent for the intent. */
   encode(call?: Call, more?: StoredEvidence): string {
     const ignoresKey = this.ignoresKey || undefined
-    return encodeEvidence({ ...(call && this.about(call)), ignoresKey, ...more, ...this.#settings }, call)
+    const { attemptsBefore } = this
+    return encodeEvidence(
+      { ...(call && this.about(call)), ignoresKey, attemptsBefore, ...more, ...this.#settings },
+      call,
+    )
   }
 }
 
@@ -81,8 +88,9 @@ export function evidenceOf({
   const { call, proof, isContradicted, ...stored } = JSON.parse(effect.evidence) as StoredEvidence & {
     readonly call?: string
   }
-  const { settleAfterMs, hasReconcile, ignoresKey } = stored
-  if (call !== callName(effect)) return { settleAfterMs, hasReconcile, ...(ignoresKey && { ignoresKey }) }
+  const { settleAfterMs, hasReconcile, ignoresKey, attemptsBefore } = stored
+  if (call !== callName(effect))
+    return { settleAfterMs, hasReconcile, attemptsBefore, ...(ignoresKey && { ignoresKey }) }
   return isInDoubt(state, effect.looks) ? { ...stored, proof, isContradicted } : stored
 }
 

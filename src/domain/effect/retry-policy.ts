@@ -4,9 +4,12 @@
  * @module
  */
 
+import type { PaidAttempts } from '../../shared/call-reasons.ts'
+import { hasReason } from '../../shared/error-subtype.ts'
 import { backoffMs, pause } from '../../shared/waiting.ts'
 import type { FailedCall } from './call-end.ts'
 import { hasTimedOut, isProviderOutage } from './outage.ts'
+import type { EffectSettings } from './settings.ts'
 import type { EffectPort } from './step-writes.ts'
 import { Suspended } from './suspended.ts'
 
@@ -20,14 +23,21 @@ const ASK_AGAIN = { minMs: 1_000, maxMs: 300_000 }
 
 export class RetryPolicy {
   readonly #port: EffectPort
+  /** ../job/owner/paid-attempts.ts has the bound. */
+  readonly #boundsPaid: boolean
+  /** How long the handler may still wait between attempts. */
   #leftMs: number
+  #paid: PaidAttempts | undefined
   #attempts = 0
   #failures = 0
 
-  /** @param leftMs - How long the handler may wait between attempts, in all. */
-  constructor(port: EffectPort, leftMs: number) {
+  constructor(
+    port: EffectPort,
+    settings: Pick<EffectSettings<never, never>, 'delivery' | 'attemptsMax' | 'patienceMs'>,
+  ) {
     this.#port = port
-    this.#leftMs = leftMs
+    this.#boundsPaid = settings.delivery === 'at-least-once' && settings.attemptsMax === undefined
+    this.#leftMs = settings.patienceMs
   }
 
   /** An attempt starts. */
@@ -37,7 +47,8 @@ export class RetryPolicy {
 
   /** Pauses before the next attempt. @throws {Suspended} if that attempt is left to a later owner. */
   async rest(name: string, call: FailedCall): Promise<void> {
-    const { pausesMax, signal } = this.#port.held
+    const { held } = this.#port
+    const { pausesMax, signal } = held
     this.#failures += 1
     // A call that its owner has aborted says nothing about the provider.
     const isOutage = !signal.aborted && isProviderOutage(call)
@@ -45,7 +56,12 @@ export class RetryPolicy {
     const backoff = sparesSlot ? { ...RETRY, maxMs: SLOT_PAUSE_MAX_MS } : RETRY
     const waitMs = Math.max(call.failure.retryAfterMs ?? 0, backoffMs(this.#failures, backoff))
     const freesSlot = sparesSlot && (waitMs > SLOT_PAUSE_MAX_MS || this.#failures > pausesMax || hasTimedOut(call))
-    if (!freesSlot && this.#attempts < ATTEMPTS_MAX && this.lasts(waitMs)) return await this.wait(waitMs)
+    const isPaid = this.#boundsPaid && call.isPaid && (!signal.aborted || hasReason(signal.reason, 'timedOut'))
+    if (isPaid) this.#paid = { name, count: (this.#paid?.count ?? 0) + 1, hasTimedOut: hasTimedOut(call) }
+    // A caller may not come back, so it retries at once while it knows that no earlier owner has used up the bound.
+    const isLeft = freesSlot || (isPaid && (held.isOfWorker || held.lease.fence > 1n || signal.aborted))
+    if (!isLeft && this.#attempts < ATTEMPTS_MAX && this.lasts(waitMs)) return await this.wait(waitMs)
+    if (this.#paid !== undefined) (held.paid ??= []).push(this.#paid)
     const facts = { cause: call.error, isOutage, atReceiver: call.receivers === 'one' }
     throw new Suspended(name, 'processing', waitMs, failureReason(call), facts)
   }

@@ -7,8 +7,7 @@
  * @module
  */
 
-import { memberOf } from '../../shared/unknown-values.ts'
-import { isError, objectAt, statusAt } from '../provider/error-members.ts'
+import { isError, objectAt, readMember, statusAt } from '../provider/error-members.ts'
 import { isFetched } from '../provider/fetch-response.ts'
 import { answerOf } from '../provider/index.ts'
 import { codeOf, isNetworkCode } from '../provider/network-failure.ts'
@@ -28,23 +27,23 @@ const OF_EXCHANGE: ReadonlySet<string> = new Set(['error', 'headers', 'request',
 export function returnedFailureOf(result: unknown): ReturnedFailure | undefined {
   if (isError(result)) return { error: result, isBare: false }
   if (isFailing(statusOfResponse(result))) return { error: errorWith({ response: result }), isBare: false }
-  const caught = memberOf(result, 'ok') === false ? Object.values(result as object).find(isError) : undefined
+  const caught = readMember(result, 'ok') === false ? Object.values(result as object).find(isError) : undefined
   if (caught === undefined && !hasErrorForData(result)) return undefined
-  const [error, response] = [caught ?? memberOf(result, 'error'), memberOf(result, 'response')]
+  const [error, response] = [caught ?? readMember(result, 'error'), readMember(result, 'response')]
   const status = [result, response, error].map((one) => statusAt(one, 'status', 'statusCode')).find(isFailing)
   if (isError(error) && (status === undefined || answerOf(error) !== undefined)) return { error, isBare: false }
   if (status !== undefined) {
     const headers = objectAt(result, 'headers') ?? objectAt(response, 'headers')
     return { error: errorWith({ status, headers, body: error }), isBare: false }
   }
-  const wrapped = errorWith({ status: memberOf(result, 'status') === 0 ? 0 : undefined, body: error, cause: error })
-  return { error: wrapped, isBare: typeof memberOf(result, 'status') !== 'number' && !isNetworkCode(codeOf(wrapped)) }
+  const wrapped = errorWith({ status: readMember(result, 'status') === 0 ? 0 : undefined, body: error, cause: error })
+  return { error: wrapped, isBare: typeof readMember(result, 'status') !== 'number' && !isNetworkCode(codeOf(wrapped)) }
 }
 
 function hasErrorForData(result: unknown): boolean {
-  const response = memberOf(result, 'response')
-  if (!memberOf(result, 'error') && !(isFetched(response) && !response.ok)) return false
-  if (memberOf(result, 'data') === null) return memberOf(result, 'id') === undefined
+  const response = readMember(result, 'response')
+  if (!readMember(result, 'error') && !(isFetched(response) && !response.ok)) return false
+  if (readMember(result, 'data') === null) return readMember(result, 'id') === undefined
   return Object.entries(result as object).every(
     ([name, value]) =>
       OF_EXCHANGE.has(name) || (name.startsWith('status') && typeof value === 'number') || isEmpty(value),

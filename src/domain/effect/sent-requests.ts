@@ -66,6 +66,22 @@ export class SentRequests {
     return last?.isSafe === false && isCutSuccess(last)
   }
 
+  get endsWithSuccess(): boolean {
+    return (this.#all.at(-1)?.response?.statusCode ?? Number.NaN) < 300
+  }
+
+  /** There were requests, and each has found no connection or got an error. */
+  get areTurnedAway(): boolean {
+    return (
+      this.#all.length > 0 && this.#all.every(({ hasLeft, response }) => !hasLeft || (response?.statusCode ?? 0) >= 400)
+    )
+  }
+
+  /** There were unsafe requests, and each has got an error or no response. */
+  get hasOnlyFailed(): boolean {
+    return this.hasUnsafe && this.#all.every(({ response }) => (response?.statusCode ?? 400) >= 400)
+  }
+
   get hasUnsafe(): boolean {
     return this.#all.some(({ isSafe }) => !isSafe)
   }

@@ -7,12 +7,14 @@
  * @module
  */
 
+import { GIVEN_UP_VERSION } from '../../contracts/store/job/job-store.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { certainDeclineOf, type Refusing } from '../payment/declined-result.ts'
 import { isRefusedResult } from '../stored/call-doubt.ts'
 import { providerIdIn } from '../stored/call-hashes.ts'
 import type { CallState } from './call-state.ts'
-import { EffectRefused, RefusedResult } from './refused-error.ts'
+import { EffectRefused, GAVE_UP, RefusedResult } from './refused-error.ts'
+import { encodeEvidence } from './repair-evidence.ts'
 import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 import type { EffectSettings } from './settings.ts'
 import {
@@ -30,7 +32,7 @@ import {
 import { Suspended } from './suspended.ts'
 import { reportContradiction } from './warnings.ts'
 
-const GIVEN_UP = { status: undefined, codes: ['NOT_APPLIED'] }
+const NOT_APPLIED = { status: undefined, codes: ['NOT_APPLIED'] }
 
 /**
  * For a decline that is stored as a result. The answer that code without `declined` has stored stays "done", and is judged again in
@@ -118,13 +120,13 @@ export class Answers<Request, Result> {
   /**
    * Returns only if another call's result, or a proof that stays, is stored.
    *
-   * @param failure - Absent if the owner gives the call up. That is no answer of the provider, and replaces no proof.
+   * @param failure - Absent if a halted owner ends a call that did nothing. That is no answer of the provider, and replaces no proof.
    * @throws {EffectRefused} {RefusedResult}
    */
   async refuse(known: CallState, failure?: Refusing): Promise<unknown> {
     const { providerKey } = known
-    const { refusal, result } = refusalOf(failure ?? GIVEN_UP, this.#port.resultBytesMax)
-    const change = { to: 'refused', result, resultVersion: OUTCOME_VERSION } as const
+    const { refusal, result } = refusalOf(failure ?? NOT_APPLIED, this.#port.resultBytesMax)
+    const change = { to: 'refused', result, resultVersion: OUTCOME_VERSION, ...this.#forRedrive(known) } as const
     if ((await changeEffect(this.#port, this.#name, change)) !== 'decided') throw new EffectRefused(this.#name, refusal)
     await submitProof(this.#port, this.#name, providerKey, { state: 'notApplied' })
     const first = await readAgain(this.#port, this.#name)
@@ -138,6 +140,25 @@ export class Answers<Request, Result> {
       (await changeEffect(this.#port, this.#name, { ...change, overProofOf: providerKey })) === 'stored'
     if (isReplaced || known.attempts === 1) reportContradiction(this.#port, this.#name)
     return storedAnswer(await readAgain(this.#port, this.#name))
+  }
+
+  /**
+   * Ends the call without an answer. Returns only if a result was faster. @throws {EffectRefused}
+   *
+   * @param last - The failure of the last attempt. Its status stays out of `refusal.status`, where a handler would take it for a decline.
+   */
+  async giveUp(known: CallState, last: Refusing | undefined): Promise<unknown> {
+    const why = last?.status === undefined ? (last?.codes.slice(0, 1) ?? []) : [`HTTP ${last.status}`]
+    const { refusal, result } = refusalOf({ status: undefined, codes: [GAVE_UP, ...why] }, this.#port.resultBytesMax)
+    const change = { to: 'refused', result, resultVersion: GIVEN_UP_VERSION, ...this.#forRedrive(known) } as const
+    if ((await changeEffect(this.#port, this.#name, change)) === 'stored') throw new EffectRefused(this.#name, refusal)
+    return storedAnswer(await readAgain(this.#port, this.#name))
+  }
+
+  /** A call that is opened again keeps its evidence, and gets its whole `attemptsMax` once more. */
+  #forRedrive({ attempts }: CallState): { readonly evidence?: string } {
+    if (this.#settings.attemptsMax === undefined) return {}
+    return { evidence: encodeEvidence({ attemptsBefore: attempts }, undefined) }
   }
 
   callOf({ providerKey, attempts: attempt, lastAttemptMs: startedMs }: CallState): OwnCall {

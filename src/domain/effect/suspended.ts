@@ -72,6 +72,13 @@ export function providerPending(message: string, cause: unknown): OnceError {
   return error
 }
 
+/** The error for the caller of an operation that a bound on a call has parked. */
+export function parkedByCall(reason: string, cause: unknown): OnceError {
+  const error = new OnceError('OPERATION_PARKED', `The operation is parked: ${reason}`)
+  setUnprintedCause(error, cause instanceof Suspended ? cause.cause : cause)
+  return error
+}
+
 /** Whether `error` stands for a failed call, which its effect has reported. */
 export function isFailedCall(error: unknown): boolean {
   if (error instanceof Suspended || callErrors.has(error as object)) return true

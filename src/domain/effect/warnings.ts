@@ -169,6 +169,12 @@ function named({ operationId }: Caller, { name }: Effect): string {
   return `effect "${name}" (operation ${operationId})`
 }
 
+export function reportWorkAfterMayStay({ reporter, operationId }: Caller, name: string): void {
+  const cause = `op.onRejected follows effect "${name}", which has mayStay. A cancel gives such a call up in doubt, and that work then does not run`
+  const next = 'If the work undoes this call, remove mayStay. Otherwise register it before the call'
+  reporter.report('compensation-after-may-stay', `${cause}. ${next}`, name, { operationId, effect: name })
+}
+
 export function reportKeyChanged({ reporter, operationId }: Caller, name: string): void {
   const cause = `Effect "${name}" of operation ${operationId} was started with another key, and continues with that one`
   const step = 'Unless you have just changed the option key, make it only of the payload and of results of steps'

@@ -10,6 +10,7 @@
 import { DETAILS_PLACE, encryptedDetails } from '../../encryption/error-details.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, hasKeyOf, isEncrypted, keyNameOf, opens } from '../../encryption/text.ts'
+import { bareCallReason } from '../../shared/call-reasons.ts'
 import { ERRORS } from '../../shared/errors.ts'
 import { isFinalFailureReason } from '../../shared/final-failure-reason.ts'
 import { bareRefusal } from '../../shared/refused-reason.ts'
@@ -39,8 +40,8 @@ export function revealedDetails(text: string | null | undefined, ring: KeyRing |
 
 export function encryptedReason(reason: string, ring: KeyRing): string {
   // A process without the keys has to keep refused work out of a bulk redrive.
-  const refusal = bareRefusal(reason)
-  if (refusal !== undefined) return refusal
+  const bare = bareRefusal(reason) ?? bareCallReason(reason)
+  if (bare !== undefined) return bare
   if (isFinalFailureReason(reason)) return reason
   // A character that is cut in two would grow to the three bytes of U+FFFD.
   return encryptedError(

@@ -5,7 +5,9 @@
  * @module
  */
 
+import { after } from '../../shared/fake-timer-safe-waits.ts'
 import { pause } from '../../shared/waiting.ts'
+import { newCallsMs } from '../lease/stop-times.ts'
 import type { Engine } from '../operation/engine.ts'
 import { STOP_OPTIONS, type StopOptions } from './options.ts'
 import { Stopping } from './owner/lease-release-errors.ts'
@@ -23,6 +25,21 @@ export async function stopRuns<Tx>(engine: Engine<Tx>, options: StopOptions = {}
   await untilIdle(engine, stopTimeoutMs / 2)
   owner.value?.keeperOf(engine).stop(new Stopping())
   await untilIdle(engine, STOP_ABORTED_MS)
+}
+
+/**
+ * For `close`, which admits new runs until its other parts have stopped. The time of the runs passes meanwhile, so that the waits do not
+ * add up.
+ *
+ * @returns the rest of the stop.
+ */
+export function beginStopOfRuns<Tx>(engine: Engine<Tx>, stopTimeoutMs: number): () => Promise<void> {
+  const untilMs = performance.now() + stopTimeoutMs
+  const cancel = after(newCallsMs(stopTimeoutMs), () => owner.value?.keeperOf(engine).announceStop(new Stopping()))
+  return () => {
+    const leftMs = Math.max(0, Math.floor(untilMs - performance.now()))
+    return stopRuns(engine, { stopTimeoutMs: leftMs }).finally(cancel)
+  }
 }
 
 /** A lease outlives its run while the outcome is still to be saved, and a call that was given up outlives both. */

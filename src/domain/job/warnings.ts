@@ -5,18 +5,20 @@
  */
 
 import type { ClaimableKind, Release } from '../../contracts/store/job/job-store.ts'
+import { bareCallReason } from '../../shared/call-reasons.ts'
 import { commandOf, LIST } from '../../shared/cli-command.ts'
 import { causeOf } from '../../shared/error-text.ts'
 import { isFinalFailureReason } from '../../shared/final-failure-reason.ts'
 import type { Reporter } from '../../shared/reporter.ts'
 import { controlName } from '../claim/limits.ts'
-import { EffectRefused, type RefusedEffect } from '../effect/refused-error.ts'
+import { EffectRefused, isGivenUp, type RefusedEffect } from '../effect/refused-error.ts'
 import { Suspended } from '../effect/suspended.ts'
 import { isGivenBack } from '../lease/release-without-failure.ts'
 import { LeftToCaller } from '../operation/unfinished-request-data.ts'
 import { factsOf, named, type Subject } from '../operation/warning-subject.ts'
 import { statusAndCodes, thrownWords } from '../provider/failure-text.ts'
 import { TooManySteps } from './step/too-many-steps.ts'
+import { isUnstorableMemo } from './step/unstorable-memo.ts'
 
 const NOT_APPLIED =
   '--not-applied instead of --found allows a second call: use it only if the first did not happen and can no longer arrive'
@@ -38,12 +40,15 @@ export function reportWaiting(
     reporter.failed('job-parked', message, `${subject.kind} ${release.reason}`, factsOf(subject, cause))
     return
   }
-  const why = isFinalFailureReason(release.reason) ? String(release.reason) : whyStopped(cause)
+  const why = isFinalFailureReason(release.reason) ? String(release.reason) : whyStopped(cause, release)
   if (state === 'parked') reportParked(reporter, subject, why + advice, cause)
   else reportGivenUp(reporter, subject, why, cause)
 }
 
-function whyStopped(cause: unknown): string {
+function whyStopped(cause: unknown, { reason }: Release): string {
+  if (isGivenUp(cause)) return `its handler has not caught this: ${cause.message}`
+  if (bareCallReason(reason) !== undefined) return `${reason}, and the provider may have billed each attempt`
+  if (isUnstorableMemo(cause)) return `op.memo cannot store its value: ${thrownWords(cause)}`
   if (cause instanceof EffectRefused) return refusalWords({ effect: cause.effect, ...cause.refusal })
   if (cause instanceof TooManySteps) return cause.message
   const limit = cause instanceof Suspended && cause.isOutage ? ' or waited 12 hours for its provider' : ''

@@ -1,5 +1,5 @@
 /**
- * Active keepers: how a cancel reaches the owners in its own process, without loading their code.
+ * Active keepers: how a cancel reaches the owners in a process, without loading their code.
  *
  * @module
  */
@@ -18,6 +18,15 @@ export function activeOn(store: object): Set<Keeper> {
   const found = active.get(store) ?? new Set()
   active.set(store, found)
   return found
+}
+
+/** Workers of other processes hear this like the name of a kind, which never begins so. */
+export function cancelNotice(keyId: string): string {
+  return `#${keyId}`
+}
+
+export function cancelledIdIn(notice: string): string | undefined {
+  return notice.startsWith('#') ? notice.slice(1) : undefined
 }
 
 /** Calls `check` of each of them. Never rejects. */

@@ -14,11 +14,10 @@
 import type { OutboxStore } from '../../contracts/store/outbox/outbox-store.ts'
 import type { RunningPart } from '../../shared/running-parts.ts'
 import { bounded, pause } from '../../shared/waiting.ts'
-import { stopRuns } from '../job/graceful-shutdown.ts'
+import { beginStopOfRuns } from '../job/graceful-shutdown.ts'
+import { STOP_TIMEOUT_MS } from '../lease/stop-times.ts'
 import type { Engine } from '../operation/engine.ts'
 
-/** As in `once.stop`. */
-const RUNS_MS = 10_000
 const TIMEOUT_MS = 40_000
 /** The default bound exceeds the longest `stopTimeoutMs` by at least this time, for the later steps. */
 const SPARE_MS = 10_000
@@ -38,9 +37,13 @@ export async function close<Tx>(engine: Engine<Tx>, timeoutMs: number | undefine
   const leftMs = () => Math.max(STEP_MIN_MS, untilMs - performance.now())
   const step = (works: readonly unknown[], ms = leftMs()) => bounded(Promise.allSettled(works), ms)
   const publishers = parts.filter(({ kind }) => kind === 'relay' || kind === 'listeners')
+  // The handler of a job may call `once.run`, which then gets as long as its worker.
+  const workers = parts.filter(({ kind }) => kind === 'worker')
+  const runsMs = Math.max(STOP_TIMEOUT_MS, ...workers.map(({ stopTimeoutMs = 0 }) => stopTimeoutMs))
 
+  const stopRuns = beginStopOfRuns(engine, Math.min(runsMs, leftMs() - STEP_MIN_MS))
   await step(parts.filter(({ kind }) => kind !== 'relay').map((part) => part.stopHandlers?.() ?? stop(part)))
-  await step([stopRuns(engine, { stopTimeoutMs: Math.min(RUNS_MS, Math.floor(leftMs() - STEP_MIN_MS)) })])
+  await step([stopRuns()])
   if (publishers.length > 0) {
     const over = new AbortController()
     await step([published(store.outbox, over.signal)], Math.min(PUBLISH_MS, leftMs()))

@@ -153,6 +153,9 @@ const WAIT_MAX_MS = 86_400_000
  * comes from the same clock. (RFC 9110, sections 6.6.1 and 10.2.3)
  */
 export function retryAfterOf(header: (name: string) => string | undefined): number | undefined {
+  // The SDKs of OpenAI and Anthropic prefer this header, and take fractions.
+  const exact = header('retry-after-ms')?.trim() ?? ''
+  if (/^\d{1,12}(\.\d+)?$/.test(exact) && Number(exact) > 0) return Math.min(Math.ceil(Number(exact)), WAIT_MAX_MS)
   const text = header('retry-after')?.trim() ?? ''
   if (/^\d{1,9}$/.test(text)) return Math.min(Number(text) * 1_000, WAIT_MAX_MS)
   const until = instant(text)

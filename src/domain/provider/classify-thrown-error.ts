@@ -7,6 +7,7 @@
  * @module
  */
 
+import { memberOf } from '../../shared/unknown-values.ts'
 import { answerOf } from './answer-in-error.ts'
 import { type Classified, classifyAnswer, type ProviderAnswer } from './classify-answer.ts'
 import { afterEarlierRequests, earlierRequestsIn } from './earlier-requests.ts'
@@ -20,7 +21,8 @@ import { smtpFailureOf } from './smtp-failure.ts'
  * everything else is `ambiguous`. So is a failure that follows a retry of the client, because the first request may have got through.
  */
 export function classifyFailure(profile: ProviderProfile, thrown: unknown): Classified {
-  const answer = answerOf(thrown)
+  // `ai` wraps the errors of its own retries.
+  const answer = answerOf(thrown) ?? answerOf(memberOf(thrown, 'lastError'))
   const last = answer === undefined ? withoutAnswer(thrown) : withAnswer(profile, answer)
   return afterEarlierRequests(last, earlierRequestsIn(thrown))
 }

@@ -43,7 +43,8 @@ export function earlierRequestsIn(thrown: unknown): EarlierRequests {
         .some((count) => typeof count === 'number' && count > first),
     )
   const isWorded = chain.some((error) => RETRIED.test(textAt(error, 'message')))
-  return { isRetry: isWorded || counts(ATTEMPTS_AT), isRedirect: counts(REDIRECTS_AT) }
+  const isWrapped = memberOf(thrown, 'lastError') !== undefined
+  return { isRetry: isWorded || isWrapped || counts(ATTEMPTS_AT), isRedirect: counts(REDIRECTS_AT) }
 }
 
 /** The target of a redirect answers for the whole call, so a redirect leaves doubt only without a response. */

@@ -7,6 +7,8 @@
  * @module
  */
 
+import { readMember } from './error-members.ts'
+
 interface Fetched {
   readonly ok: boolean
   readonly status: number
@@ -19,13 +21,11 @@ interface Fetched {
 
 /** Whether a value is a Response, of whichever implementation of `fetch`. */
 export function isFetched(value: unknown): value is Fetched {
-  if (typeof value !== 'object' || value === null) return false
-  const { ok, status, headers, text } = value as Partial<Fetched>
   return (
-    typeof ok === 'boolean' &&
-    typeof status === 'number' &&
-    typeof text === 'function' &&
-    typeof headers?.get === 'function'
+    typeof readMember(value, 'ok') === 'boolean' &&
+    typeof readMember(value, 'status') === 'number' &&
+    typeof readMember(value, 'text') === 'function' &&
+    typeof readMember(readMember(value, 'headers'), 'get') === 'function'
   )
 }
 

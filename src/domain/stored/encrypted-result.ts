@@ -4,9 +4,8 @@
  * @module
  */
 
-import { ENCRYPTED, FAILURE_VERSION } from '../../contracts/store/job/job-store.ts'
-import { RESTORED_VERSION } from '../../contracts/store/job/lost-window.ts'
+import { ENCRYPTED, FAILURE_VERSION, GIVEN_UP_VERSION } from '../../contracts/store/job/job-store.ts'
 
 export function isEncryptedResult(resultVersion: number): boolean {
-  return resultVersion >= ENCRYPTED && (resultVersion < FAILURE_VERSION || resultVersion > RESTORED_VERSION)
+  return resultVersion >= ENCRYPTED && (resultVersion < FAILURE_VERSION || resultVersion > GIVEN_UP_VERSION)
 }

@@ -7,8 +7,8 @@ import type { AddressInfo } from 'node:net'
 import { text } from 'node:stream/consumers'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Call } from '../../../src/domain/effect/call-end.ts'
-import { jsonWithoutRequests } from '../../../src/domain/effect/client-response.ts'
 import { isProviderOutage } from '../../../src/domain/effect/outage.ts'
+import { resultJson } from '../../../src/domain/effect/result-json.ts'
 import { returnedFailureOf } from '../../../src/domain/effect/returned-failure.ts'
 import { effectSettings } from '../../../src/domain/effect/settings.ts'
 import { classifyFailure } from '../../../src/domain/provider/index.ts'
@@ -134,7 +134,7 @@ test.for<[string, string, unknown]>([
 test("a generated SDK's response is stored without its request, and a provider's data with it", () => {
   const log = { status: 200, headers: {}, request: { headers: { accept: '*/*' } } }
   const response = { statusCode: 200, headers: {}, result: { log } }
-  const json = jsonWithoutRequests({ ...response, request: { headers: { authorization: 'Bearer dummy' } } })
+  const json = resultJson({ ...response, request: { headers: { authorization: 'Bearer dummy' } } })
   expect(JSON.parse(json ?? '')).toEqual(response)
 })
 

@@ -12,7 +12,8 @@ import { SOON } from './failure-setup.ts'
 
 await installOnDemand(ON_DEMAND.clients)
 const SOURCE = resolve(ON_DEMAND.clients, 'clients.ts')
-const { CLIENTS, SECRET } = (await import(SOURCE)) as { CLIENTS: Record<string, Client>; SECRET: string }
+type Clients = Record<'CLIENTS' | 'UNREAD_STREAMS', Record<string, Client>>
+const { CLIENTS, UNREAD_STREAMS, SECRET } = (await import(SOURCE)) as Clients & { SECRET: string }
 
 type Situation = Fault | 'success' | 'down'
 const SITUATIONS: readonly Situation[] = ['success', 'refusal', '401', '429', '500', 'down', 'lost']
@@ -56,6 +57,8 @@ async function endOf(client: Client, delivery: Delivery, situation: Situation): 
     const shown = await show()
     expect(inspect([shown, lines], { depth: 8, maxStringLength: null })).not.toContain(SECRET)
     expect(lines.join()).not.toContain('effect-key-unused')
+    if (client.result !== undefined && shown?.state === 'succeeded' && !(situation === 'cut' && client.ignoresCut))
+      expect({ result: JSON.parse(shown.outcome ?? 'null') as unknown }).toMatchObject({ result: client.result })
     return { state: String(shown?.state), effects: service.effects() }
   } finally {
     await once.close()
@@ -87,6 +90,14 @@ const RETRYING = Object.entries(CLIENTS).filter(([name]) => (name !== 'stripe') 
 test.for(isRelease ? [] : Object.entries(CLIENTS))(
   'every job with %s ends right, and shows no credential',
   ([, client]) => expectRightEnds(client, client.hangsOnCut ? SITUATIONS : [...SITUATIONS, 'cut']),
+)
+
+test.for(isRelease ? [] : Object.entries(UNREAD_STREAMS))(
+  'an unread stream of %s stops its job',
+  async ([, client]) => {
+    expect(await endOf(client, 'at-least-once', 'success')).toMatchObject({ state: 'unknown' })
+    expect(await endOf(client, 'at-least-once', '429')).toMatchObject({ state: 'unknown' })
+  },
 )
 
 describe('with default retries, a lost response and then a refused connection', () => {

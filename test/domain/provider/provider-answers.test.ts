@@ -524,3 +524,14 @@ test('B90: a lifetime that is not published is the shortest one that is, and for
   expect(keyLifetimeOf({ ...providers.square, keyLifetimeMs: null })).toBeNull()
   expect(keyLifetimeOf(providers.stripeV1)).toBe(86_400_000)
 })
+
+test.for([
+  ['250', 250],
+  ['0.5', 1],
+  ['0', 2_000],
+  ['soon', 2_000],
+  ['999999999999', 86_400_000],
+] as const)('retry-after-ms: %s beside a Retry-After of two seconds is %i ms', ([exact, ms]) => {
+  const headers = { 'retry-after-ms': exact, 'retry-after': '2' }
+  expect(classifyAnswer(providers.generic, { status: 429, headers }).retryAfterMs).toBe(ms)
+})

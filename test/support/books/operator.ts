@@ -1,4 +1,5 @@
 /** The operator sees the product's lists and the provider's dashboard, and uses a command only where the advice names it. */
+
 import {
   found,
   type JobSummary,
@@ -7,6 +8,7 @@ import {
   notApplied,
   type Standstill,
 } from '../../../src/index.ts'
+import { givenUpCallIn } from '../../../src/shared/call-reasons.ts'
 import type { Order } from './order.ts'
 import { keep, resultOf } from './provider.ts'
 import { ACT, CALM_ROUND, REFUND_KIND, type World } from './world.ts'
@@ -90,6 +92,7 @@ export class Operator {
   }
 
   async #unpark(order: Order, { id, kind, reason }: JobSummary, mayAccept: boolean): Promise<void> {
+    if (givenUpCallIn(reason) !== undefined) order.count('given up')
     if (this.#world.isCalm) {
       // The deploy changes no amount and no reference.
       const act = { ...ACT, acceptChanged: mayAccept && reason === 'STEP_CHANGED' }

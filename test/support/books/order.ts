@@ -38,11 +38,13 @@ const TWISTS = {
   complains: 0.5,
   /** The checkout waits once with `keepOpen`, and then sends its mail again. */
   reminds: 0.5,
+  /** Its calls have `attemptsMax`, and its handler does not catch their error. */
+  bounded: 0.25,
 }
 export type Twist = keyof typeof TWISTS
 
 const ANY: readonly Twist[] = ['bug', 'crash', 'webhook', 'staleAct', 'pause']
-const JOB: readonly Twist[] = [...ANY, 'declined', 'draft', 'erased']
+const JOB: readonly Twist[] = [...ANY, 'declined', 'draft', 'erased', 'bounded']
 const SALE: readonly Twist[] = [...JOB, 'cancel', 'chargeRefused', 'closed', 'impatient']
 const CHECKOUT: readonly Twist[] = [
   'bug',

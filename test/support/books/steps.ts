@@ -55,6 +55,7 @@ export class Steps {
       timeoutMs: LONG_MS,
       settleAfterMs: SETTLE_MS,
       patienceMs: this.#patienceMs,
+      ...this.#bound(),
       keep,
       call: async (sent, { idempotencyKey: key }) => {
         calls += 1
@@ -70,6 +71,11 @@ export class Steps {
         },
       }),
     }
+  }
+
+  /** The last release refuses the option. */
+  #bound(): { readonly attemptsMax?: number } {
+    return this.order.has('bounded') && this.#world.plan.beside === undefined ? { attemptsMax: 2 } : {}
   }
 
   pay(name = 'charge'): Promise<Result> {
@@ -122,6 +128,7 @@ export class Steps {
       delivery: 'at-least-once',
       timeoutMs: LONG_MS,
       patienceMs: this.#patienceMs,
+      ...this.#bound(),
       call: (_sent, { idempotencyKey: key }) => this.#world.provider.receive({ ...call, key }),
     })
   }

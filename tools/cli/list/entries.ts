@@ -9,12 +9,14 @@ import { type ListedCall, orderText, WHY_LISTED } from '../../../src/admin/inspe
 import { inFull } from '../../../src/admin/next-step.ts'
 import {
   type Advice,
+  BOUNDED_CALL_STEP,
   CANCELLED_STEP,
   callerStep,
   changedStep,
   expiredStep,
   hasOtherCode,
   isKept,
+  isParkedByCall,
   isParkedByRefusal,
   isSecondRefund,
   needsCaller,
@@ -56,6 +58,7 @@ function operationTable({ operations }: Entries): Table {
     ...heldSteps(operations.filter(isHeldEvent).map(({ reason }) => reason)),
     ...(others.some(({ state }) => state === 'parked') ? [redriveStep()] : []),
     ...(others.some(isParkedByRefusal) ? [REFUSED_CALL_STEP] : []),
+    ...(others.some(isParkedByCall) ? [BOUNDED_CALL_STEP] : []),
     ...(others.some(hasOtherCode) ? [changedStep()] : []),
     ...(others.some(needsCaller) ? [callerStep(others.filter(needsCaller))] : []),
   ]

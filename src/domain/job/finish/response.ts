@@ -40,7 +40,7 @@ export async function responseOfJob(
     const { state, value } = endingOf(result)
     return state === 'succeeded' ? jsonOf(status, value) : rejectedResponse(value)
   } catch (error) {
-    if (!(error instanceof EffectRefused)) throw error
+    if (!(error instanceof EffectRefused) || error.isGivenUp) throw error
     onRefused(error)
     return refusedResponse()
   }

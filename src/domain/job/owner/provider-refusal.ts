@@ -6,6 +6,7 @@
 
 import type { RefusedListing } from '../../../contracts/store/effect/refused-work.ts'
 import type { JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
+import { givenUpReason } from '../../../shared/call-reasons.ts'
 import { stored } from '../../../shared/error-name.ts'
 import { refusedReason } from '../../../shared/refused-reason.ts'
 import { EffectRefused, storedNameOf } from '../../effect/refused-error.ts'
@@ -26,15 +27,20 @@ export function isDeclinedPayment(error: EffectRefused, { isRefund }: LeaseSetti
 
 /**
  * A handler that has taken a step in its `catch` has built on the refusal, so that call cannot succeed any more. A runner's job
- * parks even then, because only a rejected job of a kind is listed.
+ * parks even then, because only a rejected job of a kind is listed. So does a given-up call, which is no reason to undo anything.
  */
 export function parksHandler(error: EffectRefused, { history }: Run, settings: LeaseSettings): boolean {
+  if (error.isGivenUp) return true
   const parks = settings.whenRefused === 'park' && !isDeclinedPayment(error, settings)
   return parks && (settings.kind === undefined || !history.isOrdered || history.lastStarted === storedNameOf(error))
 }
 
-/** Further attempts would only replay the refusal. A finishing job is never parked, because that would lock its caller out. */
+/** Further attempts would only replay the refusal. A refusal never parks a finishing job, because that would lock its caller out. */
 export function releaseAfterRefusal(error: EffectRefused, settings: LeaseSettings): Release {
+  if (error.isGivenUp) {
+    const reason = givenUpReason(storedNameOf(error), error.refusal.codes[1])
+    return { state: 'parked', dueInMs: null, failed: true, reason }
+  }
   const state = settings.finishes === true ? 'processing' : 'parked'
   return { state, dueInMs: null, failed: true, reason: reasonOf(error, settings) }
 }

@@ -10,7 +10,7 @@
 
 import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { OnceError } from '../../../shared/errors.ts'
-import { EffectRefused } from '../../effect/refused-error.ts'
+import { EffectRefused, isGivenUp } from '../../effect/refused-error.ts'
 import { writeVerdicts } from '../../effect/step-writes.ts'
 import { encodeDone } from '../../operation/irreversible-outcome.ts'
 import type { Ending } from '../../operation/work-result.ts'
@@ -95,6 +95,8 @@ export async function reject<Tx>(attempt: Rejecting<Tx>, ending: Ending, mayLeav
   const grounds = { cause: causeOf(attempt.run), late: finished.late() }
   await windDown(attempt)
   if (!mayLeaveOut || compensation.names.length > 0) history.end()
+  // A route has made a 4xx of this error, but no provider has said no.
+  if (isGivenUp(attempt.run.uncaught)) throw attempt.run.uncaught
   return await compensate(attempt, ending, grounds)
 }
 

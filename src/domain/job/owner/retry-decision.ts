@@ -6,6 +6,7 @@
  */
 
 import type { JobRecord, Release } from '../../../contracts/store/job/job-store.ts'
+import { type PaidAttempts, paidReason } from '../../../shared/call-reasons.ts'
 import { nameOfError, stored } from '../../../shared/error-name.ts'
 import { hasReason, isFailover } from '../../../shared/error-subtype.ts'
 import { isOnceError } from '../../../shared/errors.ts'
@@ -21,8 +22,10 @@ import { MissingDirection } from '../../payment/facts.ts'
 import type { LeaseSettings } from '../options.ts'
 import { Waiting } from '../step/suspend-for-wait.ts'
 import { TooManySteps } from '../step/too-many-steps.ts'
+import { isUnstorableMemo } from '../step/unstorable-memo.ts'
 import { countAfterFailure, countAfterProgress, excusedOf, WAIT_MAX_MS } from './failure-count.ts'
 import { PutBack, Stopping } from './lease-release-errors.ts'
+import { PAID_ATTEMPTS_MAX, pauseAfterPaid } from './paid-attempts.ts'
 
 /** An operation that this process cannot decrypt is due again after this time, for a process that can. Milliseconds. */
 const UNREADABLE_MS = 5_000
@@ -32,12 +35,13 @@ interface Releasing {
   readonly settings: LeaseSettings
   readonly reporter: Reporter
   readonly held: HeldLease
+  readonly paid: PaidAttempts | undefined
 }
 
 export function decideRetry(cause: unknown, releasing: Releasing): Release {
   if (cause instanceof Waiting) return cause.release
   const release = withoutFailure(cause, releasing)
-  if (release === undefined) return afterFailure(cause, releasing)
+  if (release === undefined) return withPaid(afterFailure(cause, releasing), releasing.paid)
   // The time that a person takes is no wait for a provider.
   const endsWait = release.dueInMs === null && excusedOf(releasing.job).waitedMs !== null
   return releasing.held.hasAdvanced || endsWait ? { ...release, count: countAfterProgress(releasing.job) } : release
@@ -64,6 +68,15 @@ function withoutFailure(cause: unknown, { job, settings, reporter }: Releasing):
   return undefined
 }
 
+/** It also parks a finishing job, because the caller's own handler would make the same call. */
+function withPaid(release: Release, paid: PaidAttempts | undefined): Release {
+  if (paid === undefined) return release
+  const reason = paidReason(paid, PAID_ATTEMPTS_MAX)
+  if (paid.count >= PAID_ATTEMPTS_MAX) return { ...release, state: 'parked', dueInMs: null, reason }
+  const { dueInMs } = release
+  return { ...release, dueInMs: dueInMs === null ? null : Math.max(dueInMs, pauseAfterPaid(paid)), reason }
+}
+
 function reasonOf(cause: unknown, { finalFailure }: HeldLease): string {
   if (finalFailure !== undefined) return stored(finalFailureReason(finalFailure))
   if (cause instanceof MissingDirection) return stored(cause.message)
@@ -80,7 +93,8 @@ function afterFailure(cause: unknown, { job, settings, held }: Releasing): Relea
   const reason = reasonOf(cause, held)
   // The deploy that declares the direction should need no redrive.
   const isExhausted = failures >= settings.failuresMax && !(cause instanceof MissingDirection)
-  if (isExhausted || held.finalFailure !== undefined || ((isOverdue || cause instanceof TooManySteps) && isWorker)) {
+  const isHopeless = cause instanceof TooManySteps || isUnstorableMemo(cause)
+  if (isExhausted || held.finalFailure !== undefined || ((isOverdue || isHopeless) && isWorker)) {
     // The failures of a finishing job must not lock out the caller, whose own handler may work.
     return { state: settings.finishes === true ? 'processing' : 'parked', dueInMs: null, failed: true, reason, count }
   }

@@ -13,7 +13,10 @@ import { run } from '../../../../tools/cli/run.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { pglitePool } from '../../../support/harnesses/pglite.ts'
 import { openDatabase, sharedMongo, type TestDatabase } from '../../../support/mongodb.ts'
+import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
 import { type JobSetup, openJobs } from '../../../support/scenes/jobs.ts'
+import { boundedCallCases, model, reserve } from '../../effect/bounded-calls.cases.ts'
+import { answer, WAITS } from '../../effect/failure-setup.ts'
 import { providerFailureCases } from '../../effect/provider-failures.cases.ts'
 import { callCases } from './calls.cases.ts'
 import { ACT, CANCELLED, cancelCases, down, Gate, REFUNDED, Shop } from './cancel.cases.ts'
@@ -93,7 +96,25 @@ describe('postgres', () => {
   cancelCases(() => new Shop(onServer()))
   callCases(() => new Shop(onServer()))
   providerFailureCases(() => new Shop(onServer()))
+  describe('a call', () => boundedCallCases(() => new Shop(onServer())))
   acrossProcesses(() => new Shop(onServer()))
+
+  test('a worker hears the cancel of another process long before its next renewal', async () => {
+    const [shop, other] = [new Shop(onServer()), new Shop(onServer())]
+    const gate = new Gate()
+    const handler = shop.order((op) =>
+      op.fence === 1n ? Promise.race([gate.pass(), event(op.signal, 'abort')]) : null,
+    )
+    const kind = shop.define(handler, { leaseMs: 3_600_000 })
+    const there = other.once.define<null, unknown>(kind.name, { handler })
+    onTestFinished(() => shop.once.close({ timeoutMs: 0 }))
+    await kind.start(shop.job)
+    await shop.once.work()
+    await gate.reached
+    // The worker may not listen yet, and a repeated cancel is announced again.
+    await expect.poll(() => there.cancel(shop.name), POLL).toBe('cancelled')
+    expect(shop.done).toEqual(REFUNDED)
+  })
 })
 describe('PGlite', () => {
   const inProcess = pglitePool({ pipeline: false })
@@ -114,6 +135,7 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   cancelCases(open)
   callCases(open)
   providerFailureCases(open)
+  describe('a call', () => boundedCallCases(open))
   acrossProcesses(open)
 })
 
@@ -245,6 +267,31 @@ async function cli(...words: string[]): Promise<string> {
   const io = { out: print, err: print, env: { DATABASE_URL: setup.url }, cwd: import.meta.dirname, signal }
   return `${await run(words, '0.0.0', io)} ${lines.join('\n')}`
 }
+
+test('list and show do not blame the provider for a given-up call', async () => {
+  const shop = new Shop(onServer())
+  await shop.once.run(shop.job, (op) => model(op, () => answer(529), { attemptsMax: 1 })).catch(() => {})
+  const shown = await cli('show', idOf(shop))
+  expect(shown).toMatch(/gave up the call "model".*given-up.*was given up, and may have taken effect.*been billed/s)
+  expect(shown).not.toMatch(/refus/i)
+  expect(await cli('list', '--state', 'parked')).toMatch(/gave up the call "model".*been billed/s)
+})
+
+test('release 0.6.0 leaves a job with a given-up call alone, and undoes nothing', async () => {
+  const shop = new Shop(onServer())
+  const ask = (more: object) => (op: LiveOp<unknown>) =>
+    reserve(shop, op).then(() => model(op, (_, { attempt }) => (attempt === 1 ? answer(529) : 'answer'), more))
+  const kind = shop.define(ask({ attemptsMax: 1 }))
+  await kind.run(shop.job).catch(() => {})
+  await shop.once.admin.redrive(shop.name, ACT)
+  const old = await codeOf(PREVIOUS)
+  const former = old
+    .createOnce({ store: old.postgres(pool), quiet: true })
+    .define<null, unknown>(kind.name, { handler: ask({}) })
+  await expect(former.run(shop.job)).rejects.toMatchObject({ code: 'SECRET_MISSING' })
+  await shop.once.admin.redrive(shop.name, ACT)
+  expect([(await kind.run(shop.job, WAITS)).value, shop.done]).toEqual(['answer', ['reserve']])
+})
 
 test('the command previews, cancels with an entry in the audit, and list and show explain the state', async () => {
   const shop = new Shop(onServer())
