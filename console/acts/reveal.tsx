@@ -78,10 +78,11 @@ function RevealDialog({ of, id, isEntry }: Props) {
   )
 }
 
-function OperationData({ payload, outcome, steps, history }: ShownOperation) {
+function OperationData({ payload, outcome, output, steps, history }: ShownOperation) {
   const failed = history.findLast(({ place, errorDetails }) => place ?? errorDetails)
   const texts = [
     ['Last error', failed && (failed.errorDetails ?? `${failed.detail} at ${failed.place}\n${NO_DETAILS}`)],
+    ['Latest output', output?.latest],
     ['Payload', payload],
     ['Outcome', outcome],
     ...steps.flatMap(({ name, request, result }) => [

@@ -101,7 +101,7 @@ function Told(story: Story) {
 
 function About({ operation, message }: Story) {
   if (operation === null) return message && <Facts facts={{ State: <State state={message.state} /> }} />
-  const { state, scope, key, resource, unfinished, refused } = operation
+  const { state, scope, key, resource, output, unfinished, refused } = operation
   const [customer, ...rest] = scopeParts(scope)
   const reason = (unfinished ?? refused)?.reason
   const facts = {
@@ -117,6 +117,11 @@ function About({ operation, message }: Story) {
     ),
     Key: key && <Name text={key} />,
     Resource: resource && <Name text={resource} />,
+    'Latest output': output && (
+      <>
+        <Time atMs={output.atMs} as="age" /> <RevealButton of="operation" id={operation.id} label="Read…" />
+      </>
+    ),
     Refused: refused && REFUSALS[refused.state],
     'Last reason': reason && visible(reason),
   }

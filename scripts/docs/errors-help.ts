@@ -75,7 +75,7 @@ the customer could be charged twice. [Effects](guides/effects.md) shows how \`re
 **Cause.** The operation took place, but there is no result to return:
 
 - The response of a route is older than \`responseRetentionMs\`, 24 hours by default.
-- The result was too large or a stream and was not stored.
+- The result was too large, or a stream that lacks a part, and was not stored.
 - The record was damaged or written by a newer release.
 
 **What to do.** Read the resource that the operation created; the response of a route names it as \`resource\`.`,
@@ -155,7 +155,7 @@ Or the handler has left the path that it took after [a failed step](reference/co
 \`redrive --accept-changed\` lets the operation continue, and \`cancel\` ends it and runs its refunds.`,
 
   RESPONSE_NOT_STORABLE: `
-**Cause.** The response is larger than \`responseBytesMax\`, is an event stream, or has trailers. Everything was rolled back.
+**Cause.** The response is larger than \`responseBytesMax\`, or has trailers. Everything was rolled back.
 
 **What to do.** Return a smaller response, for instance the address of the file instead of the file. Or set
 \`unstorable: 'pass'\`: then the response is sent, and a retry gets \`RESULT_UNAVAILABLE\`.`,

@@ -26,6 +26,7 @@ import { mongodbMutants } from './mongodb.ts'
 import type { Mutant } from './mutant.ts'
 import { newServerMutants } from './new-server.ts'
 import { operationMutants } from './operation.ts'
+import { outputMutants } from './output.ts'
 import { postgresJsMutants } from './postgres-js.ts'
 import { probeMutants } from './probe.ts'
 import { providerMutants } from './provider.ts'
@@ -69,6 +70,7 @@ export const mutants: readonly Mutant[] = [
   ...cancelMutants,
   ...endingMutants,
   ...waitMutants,
+  ...outputMutants,
   ...refundMutants,
   ...longLivedMutants,
   ...refusedMutants,

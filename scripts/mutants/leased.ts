@@ -310,7 +310,7 @@ export const leasedMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/job/step/op-run.ts', {
     'step-of-a-stopped-owner-ends-the-process': [
-      'if (this.port.held.stopped !== undefined) void handled(answer)',
+      'if (held.stopped !== undefined) void handled(answer)',
       '',
       'test/domain/job/left-running.test.ts',
       'R31: a memo that its handler does not wait for yet ends no process when the operation is given back',

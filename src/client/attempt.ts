@@ -22,6 +22,8 @@ export interface AttemptRequest {
   readonly timeoutMs: number
   readonly responseBytesMax: number
   readonly signal: AbortSignal | undefined
+  /** Reads a body of server-sent events, which the answer then lacks. */
+  readonly readEvents?: ((body: ReadableStream<Uint8Array>) => Promise<void>) | undefined
 }
 
 export interface Answer {
@@ -70,7 +72,7 @@ export async function attempt(request: AttemptRequest): Promise<Attempted> {
     const response = await request.fetch(request.url, init)
     // Node's fetch accepts such a status, but the `Response` constructor does not.
     if (response.status > 599) throw new RangeError(`${response.status} is not an HTTP status`)
-    const body = await bodyOf(response, request.responseBytesMax)
+    const body = await bodyOf(response, request)
     return {
       kind: 'answer',
       answer: {
@@ -91,9 +93,16 @@ export async function attempt(request: AttemptRequest): Promise<Attempted> {
   }
 }
 
-/** The whole body; undefined if it is longer than `bytesMax`. */
-async function bodyOf(response: Response, bytesMax: number): Promise<Uint8Array<ArrayBuffer> | undefined> {
+/** The whole body; undefined if it is longer than `responseBytesMax`. */
+async function bodyOf(
+  response: Response,
+  { responseBytesMax: bytesMax, readEvents }: AttemptRequest,
+): Promise<Uint8Array<ArrayBuffer> | undefined> {
   if (response.body === null) return new Uint8Array(0)
+  if (readEvents !== undefined && isEventStream(response.headers)) {
+    await readEvents(response.body as ReadableStream<Uint8Array>)
+    return new Uint8Array(0)
+  }
   const reader = (response.body as ReadableStream<Uint8Array>).getReader()
   const chunks: Uint8Array[] = []
   let length = 0
@@ -114,6 +123,10 @@ async function bodyOf(response: Response, bytesMax: number): Promise<Uint8Array<
     at += chunk.length
   }
   return body
+}
+
+export function isEventStream(headers: Headers): boolean {
+  return headers.get('content-type')?.startsWith('text/event-stream') === true
 }
 
 /** Statuses that a `Response` refuses to have a body with. */

@@ -10,6 +10,7 @@ export type { Fetch } from './attempt.ts'
 export type { BackoffOptions } from './backoff.ts'
 export type { Clock } from './clock.ts'
 export { ClientError, type ClientErrorCode } from './errors.ts'
+export type { OnOutput } from './job-output.ts'
 export { createOperation, type OperationOptions, type SendOperation } from './operation.ts'
 export type { Problem } from './problem.ts'
 export type {

@@ -8,10 +8,11 @@
  */
 
 import { answerOf, statusOf, statusUrlOf } from './accepted-status.ts'
-import { type Answer, type Attempted, attempt, responseOf } from './attempt.ts'
+import { type Answer, type Attempted, type AttemptRequest, attempt, isEventStream, responseOf } from './attempt.ts'
 import { backoffMs } from './backoff.ts'
 import { type Decision, decide, type Seen, turnedAway } from './classify-answer.ts'
 import { type GivenHeaders, headersOfAttempt, pairsOf } from './headers.ts'
+import { JobOutput } from './job-output.ts'
 import { keyHeader } from './key.ts'
 import { problemOf, problemOfRefusal } from './problem.ts'
 import type { GaveUpReason, LastSeen, OperationResult, UnknownReason } from './result.ts'
@@ -52,6 +53,9 @@ export class Sending {
   #last: LastSeen | undefined
   /** The 202 whose status resource is asked instead of sending again. */
   #accepted: Accepted | undefined
+  readonly #output: JobOutput | undefined
+  /** The time limit of the call. */
+  readonly #deadlineMs: number
 
   constructor(
     record: OperationRecord,
@@ -67,6 +71,8 @@ export class Sending {
     this.#turn = turn
     this.#settings = settings
     this.#deadlineAt = deadlineAt
+    this.#deadlineMs = deadlineAt - settings.clock.now()
+    this.#output = settings.onOutput && new JobOutput(settings.onOutput)
     this.#signal = signal
     this.#budget = settings.budget ?? hostBudget(new URL(record.url).host)
     this.#nextAt = (record.notBeforeAt ?? 0) - setBackMs(record, settings.clock.now())
@@ -178,9 +184,18 @@ export class Sending {
     const headers = new Headers(
       pairsOf(extra, 'attemptHeaders').map(([name, value]): [string, string] => [name, value]),
     )
-    const attempted = await this.#attempt('GET', statusUrl, headers, null)
+    const output = ours && this.#output?.isOver === false ? this.#output : undefined
+    const attempted = await (output === undefined
+      ? this.#attempt('GET', statusUrl, headers, null)
+      : this.#readOutput(output, statusUrl, headers))
     if (attempted.kind !== 'answer') return this.#failed(attempted)
     const { answer } = attempted
+    if (output !== undefined && (isEventStream(answer.headers) || answer.status === 403)) {
+      // A caller may be allowed to see the state of a job, but not its output.
+      output.isOver ||= answer.status === 403
+      this.#retries = 0
+      return output.isOver ? undefined : this.#again(0, 'progress')
+    }
     // This answer is about the status resource, not about an attempt.
     const seen = { ...this.#seen(answer), unanswered: false }
     this.#last = { kind: 'answer', status: answer.status, problem: seen.problem }
@@ -222,12 +237,40 @@ export class Sending {
     return this.#again(0, 'paced')
   }
 
-  #attempt(method: string, url: string, headers: Headers, body: Uint8Array<ArrayBuffer> | null): Promise<Attempted> {
+  async #readOutput(output: JobOutput, url: string, headers: Headers): Promise<Attempted> {
+    const { lastId } = output
+    headers.set('accept', 'text/event-stream, application/json')
+    if (lastId !== '') headers.set('last-event-id', lastId)
+    const attempted = await this.#attempt('GET', url, headers, null, (body) => output.read(body))
+    if (output.thrown !== undefined) throw output.thrown.error as Error
+    if (output.lastId !== lastId) this.#deadlineAt = this.#now() + this.#deadlineMs
+    return attempted
+  }
+
+  #attempt(
+    method: string,
+    url: string,
+    headers: Headers,
+    body: Uint8Array<ArrayBuffer> | null,
+    readEvents?: AttemptRequest['readEvents'],
+  ): Promise<Attempted> {
     const { attemptTimeoutMs, fetch, redirect, responseBytesMax } = this.#settings
     const { credentials } = this.#record
     const timeoutMs = Math.min(attemptTimeoutMs, this.#deadlineAt - this.#now())
     const signal = this.#signal
-    return attempt({ fetch, url, method, headers, body, credentials, redirect, timeoutMs, responseBytesMax, signal })
+    return attempt({
+      fetch,
+      url,
+      method,
+      headers,
+      body,
+      credentials,
+      redirect,
+      timeoutMs,
+      responseBytesMax,
+      signal,
+      readEvents,
+    })
   }
 
   async #attemptHeaders(url: string): Promise<GivenHeaders | undefined> {

@@ -8,6 +8,7 @@ import type { Fetch } from './attempt.ts'
 import type { BackoffOptions } from './backoff.ts'
 import { type Clock, systemClock } from './clock.ts'
 import { type GivenHeaders, type HeaderPairs, pairsOf } from './headers.ts'
+import type { OnOutput } from './job-output.ts'
 import type { Completed, Refused } from './result.ts'
 import type { RetryBudget } from './retry-budget.ts'
 import type { OperationStorage } from './storage.ts'
@@ -40,6 +41,11 @@ export interface ClientOptions {
    * same answer.
    */
   readonly onAnswer?: ((answer: Completed | Refused) => void | Promise<void>) | undefined
+  /**
+   * Follows the job of a 202. Called with all values of its `op.emit` so far, whenever they change: the list gets shorter if a step
+   * takes its values back. Each change starts `deadlineMs` anew. If it throws, the call rejects and the operation stays pending.
+   */
+  readonly onOutput?: OnOutput | undefined
   /** Time limit of one attempt including its response, milliseconds. Default 30_000. */
   readonly attemptTimeoutMs?: number | undefined
   /** Time limit of a call, milliseconds. Default 60_000. */
@@ -86,6 +92,7 @@ export interface Settings {
   readonly isAnswer: (response: Response) => boolean | undefined
   readonly attemptHeaders: AttemptHeaders
   readonly onAnswer: (answer: Completed | Refused) => void | Promise<void>
+  readonly onOutput: OnOutput | undefined
   readonly attemptTimeoutMs: number
   readonly deadlineMs: number
   readonly responseBytesMax: number
@@ -109,6 +116,7 @@ export function settingsOf(options: ClientOptions): Settings {
     isAnswer: callable('isAnswer', options.isAnswer) ?? (() => undefined),
     attemptHeaders: callable('attemptHeaders', options.attemptHeaders) ?? (() => ({})),
     onAnswer: callable('onAnswer', options.onAnswer) ?? (() => undefined),
+    onOutput: callable('onOutput', options.onOutput),
     attemptTimeoutMs: positive('attemptTimeoutMs', options.attemptTimeoutMs, ATTEMPT_TIMEOUT_MS),
     deadlineMs: positive('deadlineMs', options.deadlineMs, DEADLINE_MS),
     responseBytesMax: positive('responseBytesMax', options.responseBytesMax, RESPONSE_BYTES_MAX),

@@ -206,12 +206,12 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
   readonly keepHeaders?: readonly string[] | undefined
   /** Largest request body, bytes; larger requests get 413. Default 1_048_576; 0 to 67_108_864. */
   readonly bodyBytesMax?: number | undefined
-  /** Largest response body to store, bytes. Default 262_144; 0 to 16_777_216. */
+  /** Largest response body to store, bytes. Default 262_144, or 8_388_608 for a stream; 0 to 16_777_216. */
   readonly responseBytesMax?: number | undefined
   /**
-   * How to treat a response that is larger, an event stream, or has trailers. `refuse` (default): roll back and
-   * answer RESPONSE_NOT_STORABLE. `pass`: commit and send it; a retry gets RESULT_UNAVAILABLE or the response of
-   * `reconstruct`. With `mode: 'run'` such a response is always sent; without `pass` it is also reported to `onError`.
+   * How to treat a response that is larger, or has trailers. `refuse` (default): roll back and answer RESPONSE_NOT_STORABLE.
+   * `pass`: commit and send it, and an event stream too; a retry gets RESULT_UNAVAILABLE or the response of `reconstruct`.
+   * With `mode: 'run'` such a response is always sent; without `pass` it is also reported to `onError`.
    */
   readonly unstorable?: 'refuse' | 'pass' | undefined
   /** Whether to store responses. With `false` only their status and reference are stored. Default true. */
@@ -249,7 +249,7 @@ export interface RouteOptions<Req> extends LateRepeatOptions {
   /**
    * Time limit of a handler until its response is complete, milliseconds. After that everything is rolled back and the
    * caller gets 503.
-   * Default 30_000, or 60_000 with `mode: 'run'`; 100 to 3_600_000.
+   * Default 30_000; with `mode: 'run'` 60_000, or 600_000 after a stream has begun; 100 to 3_600_000.
    */
   readonly timeoutMs?: number | undefined
   /** Warn if a handler has not responded after this time, milliseconds. Default 3_000; 100 to 86_400_000. */

@@ -197,7 +197,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorFacts>> = {
     false,
     false,
     false,
-    'The response is too large, a stream or has trailers, and the route does not allow that.',
+    'The response is too large or has trailers, and the route does not allow that.',
     "Return a complete body, or set `unstorable: 'pass'` on the route; retries then do not get this response.",
   ),
   NOT_A_TRANSACTION: facts(

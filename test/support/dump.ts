@@ -1,6 +1,8 @@
 /** Searches every column of every table of a database for a text, in each form in which a column could hold it. */
+
 import type { Db } from 'mongodb'
 import type pg from 'pg'
+import { OUTPUT_ROW } from '../../src/contracts/store/job/output.ts'
 import type { MemoryStore } from '../../tools/memory/store/index.ts'
 
 /** Base64 depends on the offset of the text. The characters at both ends also depend on its neighbours, so they are cut off. */
@@ -79,6 +81,7 @@ export async function memoryCellsWith(store: MemoryStore, text: string): Promise
     const record = operation.isFinished ? await store.operations.lookup(operation.id) : undefined
     rows.push(['operation', [operation.content, operation.digests, record && 'response' in record && record.response]])
     rows.push(['step', (await store.jobs.steps(operation.id)).map(({ result, effect }) => [result, effect?.request])])
+    rows.push(['step', await store.jobs.output([{ id: operation.id, after: OUTPUT_ROW }])])
     rows.push(['event', await store.jobs.history(operation.id)])
   }
   for (const place of ['outbox', 'waiting', 'inboxQuarantine', 'history', 'discarded', 'results'] as const) {

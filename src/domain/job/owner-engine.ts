@@ -16,6 +16,7 @@ import {
   type StepRecord,
 } from '../../contracts/store/job/job-store.ts'
 import { RESTORED_STEP } from '../../contracts/store/job/lost-window.ts'
+import type { OutputRow } from '../../contracts/store/job/output.ts'
 import type { Store } from '../../contracts/store/store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
 import { decryptText, encryptText, isEncrypted, keyMissing } from '../../encryption/text.ts'
@@ -34,6 +35,7 @@ export interface OwnerStore<Tx> extends Pick<Store<Tx>, 'operations' | 'outbox'>
     | 'find'
     | 'takeOver'
     | 'steps'
+    | 'output'
     | 'openGuarded'
     | 'claim'
     | 'writeStep'
@@ -79,7 +81,12 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     claim: (job, leaseMs) => jobs.claim(job, leaseMs),
     takeOver: (job) => jobs.takeOver(job),
     release: (lease, release) => jobs.release(lease, release),
-    steps: async (id) => (await jobs.steps(id)).map((step) => decryptedStep(step, id, ring)),
+    steps: async (id, options) => (await jobs.steps(id, options)).map((step) => decryptedStep(step, id, ring)),
+    output: async (requests) =>
+      (await jobs.output(requests)).map(({ state, rows }, at) => ({
+        state,
+        rows: rows.map((row) => decryptedOutput(row, requests[at]?.id ?? '', ring)),
+      })),
     writeStep: (lease, step) => jobs.writeStep(lease, encryptedStep(step, lease.id, ring)),
     changeEffect: (lease, name, change) => {
       const isAnswer = change.to === 'done' || change.to === 'refused'
@@ -125,7 +132,8 @@ function encryptedProofs<Tx>(jobs: JobStore<Tx>, ring: KeyRing): Proofs {
 function encryptedStep(step: NewStep, id: string, ring: KeyRing): NewStep {
   const { name, state, effect } = step
   const hasResult = state === 'done' || state === 'refused'
-  if (effect === undefined) return { ...step, ...(hasResult && encryptedResult(step, id, name, ring)) }
+  const output = step.output && { output: encryptedStep(step.output, id, ring) }
+  if (effect === undefined) return { ...step, ...(hasResult && encryptedResult(step, id, name, ring)), ...output }
   const result = hasResult ? encryptedAnswer(step, id, name, ring) : {}
   const request = encryptText(effect.request, stepPlace('request', id, name), ring)
   const requestHash = encryptText(effect.requestHash, stepPlace('hash', id, name), ring)
@@ -158,6 +166,20 @@ function decryptedStep(step: StepRecord, id: string, ring: KeyRing): StepRecord 
   const request = { request: open('request', effect.request), requestHash: open('hash', effect.requestHash) }
   const facts = effect.facts && { facts: open('facts', effect.facts) }
   return { ...step, ...plain, effect: { ...effect, ...request, ...facts } }
+}
+
+/** @throws {OnceError} SECRET_MISSING, RESULT_UNAVAILABLE. */
+export function decryptedOutput(row: OutputRow, id: string, ring: KeyRing): OutputRow {
+  const { name, result, resultVersion } = row
+  if (result === null) return row
+  if (isEncryptedResult(resultVersion))
+    return {
+      name,
+      result: decryptText(result, stepPlace('result', id, name), ring),
+      resultVersion: resultVersion - ENCRYPTED,
+    }
+  if (ring.refusePlain) throw new OnceError('RESULT_UNAVAILABLE', 'the output is not encrypted, and refusePlain is set')
+  return row
 }
 
 /**

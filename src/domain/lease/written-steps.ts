@@ -25,6 +25,8 @@ export function isFinal(state: string | undefined): boolean {
 export class WrittenSteps {
   /** In the order of their first writes. */
   readonly byName: Map<string, WrittenStep> = new Map()
+  /** The parts of a route's response that its steps have written. */
+  readonly output: NewStep[] = []
   newest: readonly string[] = []
   mayBeLost = false
 

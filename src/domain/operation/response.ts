@@ -14,8 +14,8 @@ export interface WholeResponse {
   readonly body: Uint8Array
 }
 
-/** Why an answer cannot be kept. */
-export type UnstorableReason = 'too-big' | 'event-stream' | 'trailers'
+/** Why an answer cannot be kept. `incomplete`: it lacks the bytes of a finished step. */
+export type UnstorableReason = 'too-big' | 'event-stream' | 'trailers' | 'incomplete'
 
 export const NO_BODY: Uint8Array = new Uint8Array(0)
 

@@ -15,6 +15,11 @@ import { Joined, type Origin } from './joined-calls.ts'
 import { filtered, isRolledBack, lateWrite, type Undoable } from './late-writes.ts'
 import type { Cause, CauseSource, Link } from './links.ts'
 
+/** One run of a step's function, and the lease under which it runs. */
+interface Tried {
+  readonly owner: object
+}
+
 /** A function of the user. Its timers and promises keep this context after it has ended, so `open` marks the end. */
 interface Running {
   open: boolean
@@ -22,6 +27,7 @@ interface Running {
   readonly id: string | undefined
   /** The attempt whose step it is; undefined for the work of a transaction. */
   readonly stepOf: object | undefined
+  readonly tried?: Tried | undefined
   /** The function that started it, if that was still running. */
   readonly around: Running | undefined
   /** The transaction in which it works; undefined when it has none. */
@@ -191,6 +197,13 @@ export function stepAround<T>(Attempt: new () => T): T | undefined {
   return around?.stepOf as T | undefined
 }
 
+/** The nearest try of this owner for which `runStep` has started the caller. It may be over. */
+export function tryAround(owner: object): Tried | undefined {
+  let around = running.getStore()
+  while (around !== undefined && around.tried?.owner !== owner) around = around.around
+  return around?.tried
+}
+
 /** The nearest work or step around the caller that can name itself as the cause of a job. */
 function causingWork(): Running | undefined {
   let around = running.getStore()
@@ -332,8 +345,8 @@ function started<T>(work: () => Promise<T> | T): Promise<T> {
 }
 
 /** Runs the function of a step that is not a transaction, so that no other step of its attempt starts in it. */
-export async function runStep<T>(attempt: object, step: () => T): Promise<Awaited<T>> {
-  const own: Running = { open: true, id: undefined, stepOf: attempt, source: attempt, around: openAround() }
+export async function runStep<T>(attempt: object, step: () => T, tried?: Tried): Promise<Awaited<T>> {
+  const own: Running = { open: true, id: undefined, stepOf: attempt, source: attempt, around: openAround(), tried }
   try {
     return await running.run(own, step)
   } finally {

@@ -4,8 +4,16 @@
  * @module
  */
 
+import { isFinalStatus } from '../../domain/operation/response.ts'
 import { addChunk } from '../request/body-chunks.ts'
-import { type HeaderList, headerOf, isEventStream, NO_BODY, type Produced } from '../response/response.ts'
+import {
+  type BodyLimits,
+  type HeaderList,
+  isEventStream,
+  isStream,
+  NO_BODY,
+  type Produced,
+} from '../response/response.ts'
 import { cancelLater } from './body.ts'
 import { peekLightResponse } from './hono-node-response.ts'
 
@@ -17,32 +25,42 @@ export interface Captured {
   drop(): void
 }
 
-/** Returns a promise only if the body has to be read from a stream. */
+/**
+ * Returns a promise only if the body has to be read from a stream.
+ *
+ * @param live - Takes a successful response of unknown length.
+ */
 export function captureResponse(
   response: Response,
-  bytesMax: number,
+  limits: BodyLimits,
   passUnstorable: boolean,
+  live?: (response: Response) => Promise<Captured>,
 ): Captured | Promise<Captured> {
   checkResponse(response)
-  return captureLight(response, bytesMax) ?? captureStream(response, bytesMax, passUnstorable)
+  const light = captureLight(response, limits.responseBytesMax)
+  if (light !== undefined) return light
+  const mayStream = response.status < 300 && response.body !== null && !response.headers.has('content-length')
+  return live !== undefined && mayStream ? live(response) : captureStream(response, limits, passUnstorable)
 }
 
 function captureLight(response: Response, bytesMax: number): Captured | undefined {
   const light = peekLightResponse(response)
   if (light === undefined) return undefined
   const { text, headers } = light
-  // An event stream is not stored, and with a transfer encoding the host could not send the response as it is.
-  if (isEventStream(headers) || headerOf(headers, 'transfer-encoding') !== undefined) return undefined
+  // An event stream may pass, and with a transfer encoding the host could not send the response as it is.
+  if (isStream(headers)) return undefined
   const body = text === null ? NO_BODY : Buffer.from(text, 'utf8')
   if (body.byteLength > bytesMax) return undefined
   return { produced: whole(response.status, headers, body), response: () => response, drop: () => {} }
 }
 
-async function captureStream(response: Response, bytesMax: number, pass: boolean): Promise<Captured> {
+async function captureStream(response: Response, limits: BodyLimits, pass: boolean): Promise<Captured> {
   const { status } = response
   const headers: HeaderList = [...response.headers]
   const untouched = () => response
-  if (isEventStream(headers)) {
+  const bytesMax = isStream(headers) ? limits.streamBytesMax : limits.responseBytesMax
+  // An error status releases the key, so its stream need not be held.
+  if (isEventStream(headers) && (pass || !isFinalStatus(status))) {
     return {
       produced: { kind: 'unstorable', status, headers, reason: 'event-stream' },
       response: untouched,

@@ -9,9 +9,17 @@ import type { Exchange, GuardAnswer, LiveRouteContext, Raised, RequestBody } fro
 import type { Guard } from '../guard.ts'
 import { whenReady } from '../hooks.ts'
 import { SetupError } from '../reports/setup-error.ts'
-import { type HeaderList, headOf, type Produced, sharedHeaders, type WholeResponse } from '../response/response.ts'
+import {
+  type HeaderList,
+  headOf,
+  type Produced,
+  type StatusResponse,
+  sharedHeaders,
+  type WholeResponse,
+} from '../response/response.ts'
 import { consumeBody, readClonedBody, withBody } from './body.ts'
 import { type Captured, captureResponse } from './capture-response.ts'
+import { LiveResponse } from './live-response.ts'
 
 export interface FetchExchange<Req> {
   /** The framework's request, for hooks. */
@@ -50,10 +58,13 @@ export function guardFetch<Tx, Req>(
   start: (context: LiveRouteContext<Tx>, readable: HandlerRequest) => Promise<Response | undefined>,
 ): Promise<Response | undefined> {
   const { raw } = exchange
-  const { responseBytesMax, keyHeader } = guard.policy
+  const { keyHeader } = guard.policy
   let read: Uint8Array | undefined
   let captured: Captured | undefined
   let running: Promise<Produced> | undefined
+  let live: LiveResponse | undefined
+  /** Has the response of a stream, which goes out before the guard's answer. */
+  const early = guard.policy.run && Promise.withResolvers<Response | undefined>()
   const key = keyHeader === undefined ? null : raw.headers.get(keyHeader)
   const facts: Exchange<Tx, Req> = {
     request: exchange.request,
@@ -88,7 +99,10 @@ export function guardFetch<Tx, Req>(
           guard.policy.warnings.returnedNothing(facts, 'Return a Response')
           throw inOwnWords(new TypeError('The guarded handler returned no Response: it must return a Response'))
         }
-        return whenReady(captureResponse(response, responseBytesMax, passUnstorable), (ready) => {
+        const { stream } = facts
+        const follow =
+          stream && early && ((own: Response) => (live = new LiveResponse(own, stream, early.resolve)).read())
+        return whenReady(captureResponse(response, guard.policy, passUnstorable, follow), (ready) => {
           captured = ready
           return ready.produced
         })
@@ -98,7 +112,8 @@ export function guardFetch<Tx, Req>(
     produced: () => captured?.produced,
     uncaught: () => exchange.uncaught?.(),
   }
-  return guard.handle(facts).then((answer) => {
+  const answering = guard.handle(facts).then((answer) => {
+    if (answer.kind !== 'handler') live?.drop()
     switch (answer.kind) {
       case 'unguarded':
         return runUnguarded(exchange, answer)
@@ -115,6 +130,13 @@ export function guardFetch<Tx, Req>(
         return new Response(null, { status: 400 })
     }
   })
+  if (early === undefined) return answering
+  answering.then(early.resolve, (error: unknown) => {
+    live?.drop()
+    if (facts.stream?.wasOpened === true) guard.policy.warnings.failed(error, facts)
+    else early.reject(error)
+  })
+  return early.promise
 }
 
 async function runUnguarded<Req>(
@@ -148,9 +170,10 @@ function withAddedHeaders(response: Response, addedHeaders: HeaderList): Respons
 }
 
 /** A `Response` of a whole answer. */
-export function responseOf({ status, headers, body }: WholeResponse): Response {
+export function responseOf({ status, headers, body, events }: StatusResponse): Response {
   const made = new Headers()
   for (const [name, value] of headers) made.append(name, value)
+  if (events !== undefined) return new Response(events, { status, headers: made })
   // `Response` refuses even an empty body with a status such as 204.
   return new Response(body.byteLength === 0 ? null : (body as Uint8Array<ArrayBuffer>), { status, headers: made })
 }

@@ -60,7 +60,7 @@ const ANSWERED_ALREADY: Produced = { kind: 'whole', response: { status: 408, hea
 /** Guards one request. */
 export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange<Req>, adapter: NodeAdapter<Tx>): void {
   const { raw, response } = exchange
-  const { responseBytesMax: bytesMax, problems, warnings } = guard.policy
+  const { problems, warnings } = guard.policy
   let held: HeldResponse | undefined
   let uncaught: unknown
   const facts: Exchange<Tx, Req> = {
@@ -79,7 +79,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
     run: (context, passUnstorable) => {
       if (response.writableEnded) return Promise.resolve(ANSWERED_ALREADY)
       if (!raw.readableEnded) bindEvents(raw)
-      held = new HeldResponse(response, { bytesMax, passUnstorable })
+      held = new HeldResponse(response, { limits: guard.policy, passUnstorable, stream: facts.stream })
       guard.handlerStarts(facts)
       adapter.start(context, handlerFailed, swallowed, threw)
       return held.produced
@@ -89,6 +89,7 @@ export function guardNode<Tx, Req>(guard: Guard<Tx, Req>, exchange: NodeExchange
   }
   const threw = (error: unknown): void => {
     uncaught = error
+    held?.failStream(error)
   }
   const handlerFailed = (error: unknown): void => {
     threw(error)

@@ -7,7 +7,7 @@
 import type { ServerResponse } from 'node:http'
 import { currentWork } from '../../domain/transaction/current-work.ts'
 import { noteAnswer } from '../../domain/transaction/refused-write.ts'
-import { groupedHeaders, headerOf, type WholeResponse } from '../response/response.ts'
+import { groupedHeaders, headerOf, type StatusResponse, type WholeResponse } from '../response/response.ts'
 import { sendWhole } from './whole-response.ts'
 
 /** The part of Fastify's reply that is used. */
@@ -36,7 +36,10 @@ export function isReplay({ headers }: WholeResponse, replayHeader: string): bool
 }
 
 /** Through the reply, so that hooks of the application (CORS, compression) see it. */
-export function sendReply(reply: FastifyReply, { status, headers, body }: WholeResponse): void {
+export function sendReply(reply: FastifyReply, answer: StatusResponse): void {
+  const { status, headers, body, events } = answer
+  // A compression in the hooks would hold the events back.
+  if (events !== undefined) return sendReplay(reply, answer)
   reply.code(status)
   for (const [name, value] of groupedHeaders(headers)) reply.header(name, value)
   reply.send(body.byteLength === 0 ? undefined : Buffer.from(body))
@@ -46,7 +49,7 @@ export function sendReply(reply: FastifyReply, { status, headers, body }: WholeR
  * Skips the `onSend` hooks, because they have processed the stored response already. Headers that are set on the reply
  * (CORS) stay.
  */
-export function sendReplay(reply: FastifyReply, answer: WholeResponse): void {
+export function sendReplay(reply: FastifyReply, answer: StatusResponse): void {
   const laid = Object.entries(reply.getHeaders()) as [string, number | string | string[] | undefined][]
   reply.hijack()
   for (const [name, value] of laid) if (value !== undefined) reply.raw.setHeader(name, value)

@@ -8,27 +8,34 @@
  * One thing is different: writes after the end are dropped without an error. An error would make the framework destroy the
  * connection on which the response has yet to be sent.
  *
+ * With `mode: 'run'`, the bytes of a stream do leave (./live-response.ts), and only its end is held.
+ *
  * A caller that hangs up does not end the work: as long as the answer is held, the response shows no sign of it.
  *
  * @module
  */
 
 import type { ServerResponse } from 'node:http'
+import { isFinalStatus } from '../../domain/operation/response.ts'
 import { currentWork, isInside, withoutWork } from '../../domain/transaction/current-work.ts'
 import { noteAnswer } from '../../domain/transaction/refused-write.ts'
 import { inOwnWords } from '../../shared/error-name.ts'
 import { microtask } from '../../shared/fake-timer-safe-waits.ts'
 import { addChunk, joinChunks } from '../request/body-chunks.ts'
 import {
+  type BodyLimits,
   type HeaderList,
   type Produced,
   sharedHeaders,
   type UnstorableReason,
   type WholeResponse,
 } from '../response/response.ts'
+import { ResponseDestroyed } from '../stream/route-stream.ts'
+import type { StreamedBody } from '../stream/streamed-body.ts'
 import { deferSocketDestroy, resumeSocketDestroy, watchConnection } from './deferred-socket-close.ts'
 import { ClientDisconnect } from './hide-client-disconnect.ts'
 import { http } from './http-module.ts'
+import { type Holding, LiveResponse } from './live-response.ts'
 import {
   type Holder,
   type NativeMethods,
@@ -64,13 +71,14 @@ import {
 type Phase = 'holding' | 'ended' | 'open' | 'dropped'
 
 export interface HoldOptions {
-  /** Largest body that is held, bytes. */
-  readonly bytesMax: number
+  readonly limits: BodyLimits
   /** Whether a response that cannot be stored may still be sent. */
   readonly passUnstorable: boolean
+  /** Takes a successful body of unknown length, which then goes out while the response is held. */
+  readonly stream?: StreamedBody | undefined
 }
 
-export class HeldResponse implements Holder {
+export class HeldResponse implements Holder, Holding {
   /**
    * Resolves when the handler's response is complete, or turns out not to be storable. Rejects if the handler or the
    * framework destroys it before that.
@@ -102,6 +110,10 @@ export class HeldResponse implements Holder {
   /** The body that `replace` sends. The `end` of an injected response passes it to `write`. */
   #replacement: Buffer | undefined
   #disconnect: ClientDisconnect | undefined
+  readonly #live: LiveResponse | undefined
+  /** Set when the handler has begun such a body. */
+  #stream: StreamedBody | undefined
+  #bytesMax: number
   /** The value of `produced`, as soon as it has one. */
   result: Produced | undefined
   hasHead = false
@@ -116,6 +128,11 @@ export class HeldResponse implements Holder {
     })
     this.#outer = headerEntries(response)
     this.#native = redirectMethods(response, this)
+    this.#bytesMax = options.limits.responseBytesMax
+    if (options.stream !== undefined) {
+      this.#live = new LiveResponse(response, this.#native, this)
+      options.stream.attach(this.#live, (produced) => this.#report(produced))
+    }
     watchConnection(response)
     if (response.destroyed) this.#hideDisconnect()
   }
@@ -131,6 +148,9 @@ export class HeldResponse implements Holder {
    */
   release(addedHeaders: HeaderList = []): void {
     if (!this.isHolding) return
+    const stream = this.#stream
+    if (stream !== undefined && (!stream.hasEnded || this.#live?.isCut === true)) return this.#cutStream()
+    if (stream !== undefined) this.#chunks = stream.wasOpened ? [] : [stream.bytes]
     this.#open('open')
     const response = this.#response
     if (!response.headersSent) for (const [name, value] of addedHeaders) response.setHeader(name, value)
@@ -138,7 +158,7 @@ export class HeldResponse implements Holder {
       response.statusCode = this.#status
       setReasonPhrase(response, this.#reason)
     }
-    if (!this.hasEnded) {
+    if (!this.hasEnded && stream === undefined) {
       for (const chunk of this.#chunks) Reflect.apply(this.#native.write, response, [chunk])
       if (this.#needDrain) microtask(() => response.emit('drain'))
       if (this.#cut) response.destroy()
@@ -153,6 +173,7 @@ export class HeldResponse implements Holder {
   /** Sends another response, and drops all earlier and later writes of the handler. */
   replace(answer: WholeResponse): void {
     if (!this.isHolding) return
+    if (this.#stream?.wasOpened === true) return this.#cutStream()
     this.#chunks = []
     this.#open('dropped')
     const response = this.#response
@@ -167,6 +188,7 @@ export class HeldResponse implements Holder {
   /** Answers in place of a handler that failed before its answer was complete. */
   fail(answer: WholeResponse): void {
     const response = this.#response
+    if (this.#stream !== undefined) return
     if (this.#phase === 'holding' && !this.#settled) {
       this.#chunks = []
       this.#size = 0
@@ -179,6 +201,52 @@ export class HeldResponse implements Holder {
       // A part may have been sent, so only a closed connection can show that the response is incomplete.
       response.destroy()
     }
+  }
+
+  /** The handler has thrown. Its framework then finds a response without a head, whose writes are dropped, and keeps the connection. */
+  failStream(error: unknown): void {
+    if (this.#stream === undefined || this.#settled) return
+    this.#abandon(error as Error)
+    this.#phase = 'ended'
+    this.hasHead = false
+    this.#freezeHeaders()
+  }
+
+  reopen(): void {
+    if (this.#settled) return
+    this.#phase = 'holding'
+    this.hasHead = false
+    this.hasEnded = false
+    this.#frozen = this.#stream?.wasOpened === true
+  }
+
+  unheld<T>(act: () => T): T {
+    const [phase, frozen] = [this.#phase, this.#frozen]
+    this.#phase = 'open'
+    this.#frozen = false
+    try {
+      return act()
+    } finally {
+      this.#phase = phase
+      this.#frozen = frozen
+    }
+  }
+
+  #beginStream(): void {
+    const { stream } = this.#options
+    const response = this.#response
+    if (stream === undefined || this.#settled || this.#status >= 300 || !hasBody(this.#status)) return
+    if (response.hasHeader('content-length')) return
+    this.#stream = stream
+    // Outer layers change the headers when the head goes out, as for a compression that the stored body does not have.
+    stream.begin({ status: this.#status, headers: headerList(response) })
+  }
+
+  #cutStream(): void {
+    this.#open('dropped')
+    this.#freezeHeaders()
+    this.#live?.cut()
+    this.#showDisconnect()
   }
 
   #resetHeaders(): void {
@@ -230,9 +298,18 @@ export class HeldResponse implements Holder {
     }
     applyHeadArguments(response, args)
     this.#closeHead()
-    if (announcesEventStream(response)) this.#unstorable('event-stream')
-    else if (response.hasHeader('trailer')) this.#unstorable('trailers')
+    if (response.hasHeader('trailer')) this.#unstorable('trailers')
+    else if (announcesEventStream(response)) this.#beginEvents()
+    else if (response.hasHeader('transfer-encoding')) this.#bytesMax = this.#options.limits.streamBytesMax
     return response
+  }
+
+  #beginEvents(): void {
+    const { limits, passUnstorable } = this.#options
+    this.#bytesMax = limits.streamBytesMax
+    this.#beginStream()
+    // An error status releases the key, so its stream need not be held.
+    if (this.#stream === undefined && (passUnstorable || !isFinalStatus(this.#status))) this.#unstorable('event-stream')
   }
 
   #closeHead(): void {
@@ -250,7 +327,9 @@ export class HeldResponse implements Holder {
   }
 
   flushHeaders(): void {
-    if (this.#phase === 'holding') this.#head()
+    if (this.#phase !== 'holding') return
+    this.#head()
+    if (this.#stream === undefined) this.#beginStream()
   }
 
   write(args: unknown[]): boolean {
@@ -260,7 +339,12 @@ export class HeldResponse implements Holder {
     if (chunk === undefined) throw invalidChunkError(args[0])
     if (callback !== undefined) microtask(() => callback(null))
     if (this.#phase !== 'holding') return true
-    this.#head()
+    this.flushHeaders()
+    if (this.#stream !== undefined) {
+      const slow = this.#stream.write(chunk)
+      void slow?.then(() => Reflect.apply(this.#native.emit, this.#response, ['drain']))
+      return slow === undefined
+    }
     checkLength(this.#response, this.#size + chunk.byteLength, 'write')
     this.#take(chunk)
     // After `produced` is settled, backpressure makes further writes wait for the commit.
@@ -278,13 +362,17 @@ export class HeldResponse implements Holder {
     if (this.#phase !== 'holding') return response
     this.#head()
     checkLength(response, this.#size + (chunk?.byteLength ?? 0), 'end')
-    if (chunk !== undefined) this.#take(chunk)
+    if (chunk !== undefined) void (this.#stream === undefined ? this.#take(chunk) : this.#stream.write(chunk))
     if (this.#phase !== 'holding') return response
     this.hasEnded = true
     noteAnswer(this.#work)
     this.#phase = 'ended'
     deferSocketDestroy(response)
     this.#freezeHeaders()
+    if (this.#stream !== undefined) {
+      this.#stream.end()
+      return response
+    }
     const body = this.#settled ? Buffer.alloc(0) : joinChunks(this.#chunks)
     this.#report({ kind: 'whole', response: { status: this.#status, headers: headerList(response), body } })
     return response
@@ -297,7 +385,7 @@ export class HeldResponse implements Holder {
       checkTrailers(trailers)
       this.#head()
       this.#trailers.push(trailers)
-      this.#unstorable('trailers')
+      if (this.#stream === undefined) this.#unstorable('trailers')
     }
   }
 
@@ -305,7 +393,7 @@ export class HeldResponse implements Holder {
     if (!hasBody(this.#status)) return
     addChunk(this.#chunks, chunk)
     this.#size += chunk.byteLength
-    if (this.#size > this.#options.bytesMax) this.#unstorable('too-big')
+    if (this.#size > this.#bytesMax) this.#unstorable('too-big')
   }
 
   #unstorable(reason: UnstorableReason): void {
@@ -328,7 +416,7 @@ export class HeldResponse implements Holder {
     if (this.#phase === 'open') return Reflect.apply(this.#native.destroy, response, [error]) as ServerResponse
     if (this.#phase === 'holding') {
       if (this.#settled) this.#cut = true
-      else this.#abandon(error ?? inOwnWords(new Error('the handler destroyed its response before it was complete')))
+      else this.#abandon(error ?? new ResponseDestroyed('the handler destroyed its response before it was complete'))
     }
     return response
   }
@@ -342,6 +430,8 @@ export class HeldResponse implements Holder {
 
   /** The handler, or its framework, closes it instead of answering; or the caller has gone, and that is hidden. */
   connectionCloses(error: Error | undefined): void {
+    this.#options.stream?.leave()
+    this.#live?.listeners?.hide()
     if (this.#phase === 'holding' && !this.#settled && this.#work !== undefined && isInside(this.#work)) {
       this.#abandon(inOwnWords(new Error('the handler closed the connection before its response was complete')))
     }
@@ -358,19 +448,31 @@ export class HeldResponse implements Holder {
       this.#hideDisconnect()
       return false
     }
+    if (event === 'drain' && this.isHolding && this.#stream !== undefined) {
+      this.#stream.drained()
+      return false
+    }
     if (event === 'timeout') this.#clientDisconnect().timedOut = true
     return Reflect.apply(this.#native.emit, this.#response, [event, ...args]) as boolean
   }
 
   #hideDisconnect(): void {
     const disconnect = this.#clientDisconnect()
-    if (disconnect.isOurs && this.#phase === 'holding' && this.hasHead && !this.#settled) {
+    this.#options.stream?.leave()
+    if (
+      disconnect.isOurs &&
+      this.#live?.isCut !== true &&
+      this.#phase === 'holding' &&
+      this.hasHead &&
+      !this.#settled
+    ) {
       this.#abandon(inOwnWords(new Error('the connection closed before the response was complete')))
     }
     disconnect.hide()
   }
 
   #showDisconnect(): void {
+    this.#live?.listeners?.show()
     if (this.#disconnect?.show() === true) Reflect.apply(this.#native.emit, this.#response, ['close'])
   }
 

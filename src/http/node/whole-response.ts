@@ -5,15 +5,23 @@
  */
 
 import type { ServerResponse } from 'node:http'
-import { groupedHeaders, type HeaderList, type WholeResponse } from '../response/response.ts'
+import { groupedHeaders, type HeaderList, type StatusResponse, type WholeResponse } from '../response/response.ts'
 import { ownsSocket } from './internals.ts'
 
 /** A header as node keeps it. */
 export type HeaderEntry = readonly [name: string, value: number | string | string[]]
 
 /** Does nothing if the response has begun. Headers of outer middleware stay. */
-export function sendWhole(response: ServerResponse, answer: WholeResponse): void {
-  if (response.headersSent || response.writableEnded) return
+export function sendWhole(response: ServerResponse, answer: StatusResponse): void {
+  if (response.headersSent || response.writableEnded) return void answer.events?.cancel()
+  if (answer.events !== undefined) {
+    writeHeaders(response, answer.headers)
+    // The caller connects again after an error.
+    return void process
+      .getBuiltinModule('node:stream/promises')
+      .pipeline(answer.events, response)
+      .catch(() => {})
+  }
   setHead(response, answer)
   if (answer.body.byteLength === 0) response.end()
   else response.end(answer.body)

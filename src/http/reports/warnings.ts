@@ -137,6 +137,12 @@ export class RouteWarnings<Req> {
     this.#noResponse(matched, `has not answered after ${afterMs} ms. ${ANSWER} warnAfterMs.`)
   }
 
+  holdsStream(matched: Matched): void {
+    const route = this.#nameOf(matched)
+    const cause = 'answers with a stream, whose bytes wait for the end of its transaction'
+    this.#reporter.report('stream-held', `${route} ${cause}. Set mode: 'run' to send them at once.`, route)
+  }
+
   leftOpen(matched: Matched): void {
     this.#noResponse(matched, `${LEFT_OPEN}. ${END_IT}`)
   }

@@ -102,6 +102,13 @@ function checkedReference(reference: unknown): string | undefined {
 
 export function notStorable(reason: UnstorableReason): OnceError {
   const message = `The response cannot be stored: ${reason}`
+  if (reason === 'incomplete') {
+    const hint =
+      'The operation has succeeded. If `reconcile` finds a call, let it write what the call would have written.'
+    return new OnceError('RESPONSE_NOT_STORABLE', 'The response lacks the bytes of a step of an earlier attempt', {
+      hint,
+    })
+  }
   if (reason !== 'too-big') return new OnceError('RESPONSE_NOT_STORABLE', message)
   return new OnceError('RESPONSE_NOT_STORABLE', 'The response cannot be stored: it is larger than responseBytesMax', {
     hint: "Raise that option of the route, or set `unstorable: 'pass'`; retries then do not get this response.",

@@ -18,6 +18,11 @@ export type Produced =
       readonly reason: UnstorableReason
     }
 
+/** With `events`, the body is that stream. */
+export interface StatusResponse extends WholeResponse {
+  readonly events?: ReadableStream<Uint8Array> | undefined
+}
+
 export function headOf(produced: Produced): Pick<WholeResponse, 'status' | 'headers'> {
   return produced.kind === 'whole' ? produced.response : produced
 }
@@ -37,6 +42,17 @@ export function headerOf(headers: HeaderList, name: string): string | undefined 
 
 export function isEventStream(headers: HeaderList): boolean {
   return headerOf(headers, 'content-type')?.toLowerCase().startsWith('text/event-stream') === true
+}
+
+/** Whether the head announces a body that is meant to arrive in parts. */
+export function isStream(headers: HeaderList): boolean {
+  return isEventStream(headers) || headerOf(headers, 'transfer-encoding') !== undefined
+}
+
+/** The limits of a route for the bodies that it stores. */
+export interface BodyLimits {
+  readonly responseBytesMax: number
+  readonly streamBytesMax: number
 }
 
 /** Never kept, even if a route asks for them: they belong to one connection, one caller or one moment. */

@@ -3,6 +3,7 @@
  * way.
  */
 
+import type { Readable } from 'node:stream'
 import type { LiveRouteContext } from '../../../src/http/exchange.ts'
 import type { RouteOptions } from '../../../src/http/options.ts'
 import type { StatusOptions } from '../../../src/http/status.ts'
@@ -18,6 +19,8 @@ export interface Reply {
    * second time with another body, and then the handler fails; `cut`: the handler closes the connection instead.
    */
   readonly as?: 'whole' | 'stream' | 'broken' | 'twice' | 'cut'
+  /** With `stream` or `broken`: takes the place of `body`. */
+  readonly source?: Readable
 }
 
 /** The argument of a handler. */

@@ -66,6 +66,8 @@ export interface HonoApp {
   request(url: string, init: RequestInit): Promise<Response>
 }
 
+export const honoStreams = (await load('hono/streaming')) as Readonly<Record<string, unknown>>
+
 export const Hono: new () => HonoApp = ((await load('hono')) as { readonly Hono: new () => HonoApp }).Hono
 
 type Listener = (fetch: HonoApp['fetch']) => RequestListener

@@ -48,6 +48,7 @@ function factsText({
   resource,
   payload,
   outcome,
+  output,
   refused,
   unfinished: job,
 }: ShownOperation): string {
@@ -66,6 +67,7 @@ function factsText({
     Failures: job && String(job.failures),
     Reason: reasonText((job ?? refused)?.reason ?? null),
     Payload: payload ?? null,
+    Output: output === undefined ? null : (output.latest ?? `last at ${new Date(output.atMs).toISOString()}`),
     Outcome: outcome ?? null,
   }
   return Object.entries(facts)

@@ -13,6 +13,7 @@ import { jobFormerKeyCases } from './job-former-key.cases.ts'
 import { jobHandOverCases } from './job-hand-over.cases.ts'
 import { jobLimitCases } from './job-limit.cases.ts'
 import { jobOperatorCases } from './job-operator.cases.ts'
+import { jobOutputCases } from './job-output.cases.ts'
 import { jobParkCases } from './job-park.cases.ts'
 import { jobPrefetchCases } from './job-prefetch.cases.ts'
 import { jobRepairCases } from './job-repair.cases.ts'
@@ -38,6 +39,7 @@ const cases: readonly StoreCase[] = [
   ...jobReplaceCases,
   ...jobFormerKeyCases,
   ...jobCallCases,
+  ...jobOutputCases,
   ...jobOperatorCases,
   ...jobRepairCases,
   ...jobDigestCases,

@@ -16,6 +16,7 @@ import type {
 } from '../../../src/contracts/store/operation/operation-store.ts'
 import type { PurgeBatch } from '../../../src/contracts/store/purge.ts'
 import { isLivingParent } from '../../../src/domain/stored/causes.ts'
+import { isOutput } from '../../../src/domain/stored/output-rows.ts'
 import { runIdsOf } from '../../../src/domain/stored/runs-per-key.ts'
 import type { StepRow } from '../../../src/domain/stored/step-rows.ts'
 import { withWait } from '../../../src/domain/stored/wait-names.ts'
@@ -203,7 +204,11 @@ export class MemoryRecords {
     let erased = 0
     for (const [id, finished] of taken) {
       if (finished.expiresAtMs <= before) this.#rows.delete(id)
-      else this.#rows.set(id, { job: this.#withoutRequests(id), finished: { ...finished, response: undefined } })
+      else
+        this.#rows.set(id, {
+          job: withoutOutput(this.#withoutRequests(id)),
+          finished: { ...finished, response: undefined },
+        })
       if (finished.expiresAtMs > before) erased += 1
     }
     return { removed: taken.length - erased, erased, after }
@@ -347,4 +352,9 @@ function withOlderCall(step: StepRow, ms: number): StepRow {
   const attempts = { firstAttemptAtMs: effect.firstAttemptAtMs - ms, lastAttemptAtMs: effect.lastAttemptAtMs - ms }
   const unknownSinceMs = effect.unknownSinceMs === null ? null : effect.unknownSinceMs - ms
   return { ...step, effect: { ...effect, ...attempts, unknownSinceMs } }
+}
+
+/** The output of a route's steps is a part of its response. */
+function withoutOutput(job: JobRow | undefined): JobRow | undefined {
+  return job && { ...job, steps: new Map([...job.steps].filter(([, step]) => !isOutput(step))) }
 }

@@ -117,6 +117,7 @@ async function writeAgain(jobs: Jobs, lease: Lease, written: WrittenSteps, rows:
     .flatMap(({ row, state }) =>
       row === undefined || states.has(row.name) || (state === undefined && !isAnswer(row)) ? [] : [row],
     )
+  for (const row of written.output) requireStored(await jobs.writeStep(lease, row))
   for (const row of rowsToRestore(missing, pathOf(rows).lastNumber)) {
     requireStored(await jobs.writeStep(lease, { ...row, unlessPaused: undefined }))
     if (row.type === 'effect') states.set(row.name, row.state)

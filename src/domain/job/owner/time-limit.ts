@@ -11,11 +11,15 @@ import type { HeldLease } from '../../lease/lease.ts'
 /** Rejects after `timeoutMs` even if the handler ignores its signal. */
 export function inTime(held: HeldLease, timeoutMs: number, handle: () => unknown): Promise<unknown> {
   return new Promise((resolve, refuse) => {
-    const timer = setTimeout(() => {
-      held.stop(
-        withReason('timedOut', new OnceError('TOO_BUSY', `The handler ran longer than ${timeoutMs} ms (timeoutMs)`)),
-      )
-    }, timeoutMs)
+    const expire = (limitMs: number) => {
+      const { timeoutMs: raisedMs = 0 } = held
+      if (raisedMs > limitMs) timer = setTimeout(expire, raisedMs - limitMs, raisedMs)
+      else
+        held.stop(
+          withReason('timedOut', new OnceError('TOO_BUSY', `The handler ran longer than ${limitMs} ms (timeoutMs)`)),
+        )
+    }
+    let timer = setTimeout(expire, timeoutMs, timeoutMs)
     const end = () => {
       clearTimeout(timer)
       held.ignore(fail)

@@ -14,6 +14,7 @@ import { nextTurn } from '../../../shared/fake-timer-safe-waits.ts'
 import type { Delivery } from '../../effect/options.ts'
 import type { EffectPort } from '../../effect/step-writes.ts'
 import type { HeldLease } from '../../lease/lease.ts'
+import { isFinal } from '../../lease/written-steps.ts'
 import { refuseNestedStep } from '../../transaction/current-work.ts'
 import type { ErrorClasses } from './error-classes.ts'
 import { isFailure } from './failure-rows.ts'
@@ -73,7 +74,17 @@ export class StepAdmission {
   }
 
   mustAdmit(started: StartedStep): boolean {
-    return !this.failures.isEmpty || isFailure(started.stored) || this.#history.mustAdmit(started)
+    return (
+      !this.failures.isEmpty ||
+      isFailure(started.stored) ||
+      this.#history.mustAdmit(started) ||
+      this.#mustDrain(started)
+    )
+  }
+
+  /** A route's earlier bytes must not count as the output of this step. */
+  #mustDrain({ stored }: StartedStep): boolean {
+    return this.#held.output?.drain !== undefined && !isFinal(stored?.state)
   }
 
   /** Resolves when the step may go on. Throws its stored failure, if it has one. */
@@ -82,6 +93,7 @@ export class StepAdmission {
     const { stored } = started
     // Parallel branches pass their stored steps first, as they did while the step was running.
     if (isFailure(stored)) await nextTurn()
+    else if (this.#mustDrain(started)) await this.#held.output?.drain?.()
     try {
       if (history.mustAdmit(started)) await history.admit(started, delivery)
     } catch (error) {

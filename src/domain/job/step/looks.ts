@@ -6,7 +6,8 @@
 
 import { inOwnWords } from '../../../shared/error-name.ts'
 import { integerOption, refuseUnknownOptions } from '../../../shared/options.ts'
-import { currentWork, runStep } from '../../transaction/current-work.ts'
+import { currentWork } from '../../transaction/current-work.ts'
+import { type Run, tryStep } from '../output/try-step.ts'
 
 export interface WaitUntilOptions {
   /** The time-out, at most 366 days. A later attempt keeps the first one. */
@@ -34,12 +35,12 @@ export function checkLooking({ look, ...options }: Looking): void {
   integerOption('op.waitUntil everyMs', options.everyMs, { min: 10, max: 86_400_000, default: 10 })
 }
 
-/** @param attempt - Whose steps the function must not start. */
 export function lookOnce(
-  attempt: object,
+  run: Run,
+  name: string,
   { look }: Looking,
 ): Promise<{ value?: unknown; awaits?: string | undefined }> {
-  return runStep(attempt, async () => {
+  return tryStep(run, name, 'compute', async () => {
     const work = currentWork() as object
     const value = await look()
     // A condition such as `status === 'paid'` must not end the wait with false.

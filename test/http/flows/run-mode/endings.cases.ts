@@ -257,7 +257,7 @@ export const endingScenarios: readonly RunScenario[] = [
           assert.deepEqual([again.status, again.json()['code']], [409, 'RESULT_UNAVAILABLE'])
           assert.deepEqual([stage.started, reported], [1, ['RESPONSE_NOT_STORABLE']])
         },
-        { onError: (error) => reported.push((error as { code?: string }).code) },
+        { responseBytesMax: 8, onError: (error) => reported.push((error as { code?: string }).code) },
       )
     },
   },

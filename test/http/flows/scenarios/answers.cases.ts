@@ -208,7 +208,7 @@ export const answerScenarios: readonly Scenario[] = [
     },
   },
   {
-    name: 'B03: an event stream is refused unless the route lets it pass',
+    name: 'B03: an event stream is stored whole unless the route lets it pass',
     run: (adapter, world) => {
       const reply = (): Reply => ({
         status: 200,
@@ -221,16 +221,15 @@ export const answerScenarios: readonly Scenario[] = [
         world,
         {
           routes: (stage) => [
-            { path: '/refused', handler: stage.handler(reply) },
+            { path: '/stored', handler: stage.handler(reply) },
             { path: '/passed', options: { unstorable: 'pass' }, handler: stage.handler(reply) },
           ],
         },
         async (stage) => {
-          assertProblem(await stage.post({ path: '/refused' }), 500, 'RESPONSE_NOT_STORABLE')
-          assert.equal(await stage.written(), 0)
-          assert.equal((await stage.post({ path: '/passed' })).text, 'data: 1\n\ndata: 2\n\n')
+          for (const path of ['/stored', '/stored', '/passed'])
+            assert.equal((await stage.post({ path })).text, 'data: 1\n\ndata: 2\n\n')
           assertProblem(await stage.post({ path: '/passed' }), 409, 'RESULT_UNAVAILABLE')
-          assert.equal(await stage.written(), 1)
+          assert.equal(await stage.written(), 2)
         },
       )
     },

@@ -25,7 +25,8 @@ const adapterOn = (name: string, create: typeof express, parsedFirst: boolean): 
       const answer = async (request: Request, response: Response) => {
         const body = async () => (parsedFirst ? JSON.stringify(request.body) : await textOf(request))
         const context = isUnguarded(route) ? (undefined as never) : onceOf(once, request)
-        const { status: code, headers = [], body: content, as } = await route.handler({ once: context, body })
+        const reply = await route.handler({ once: context, body })
+        const { status: code, headers = [], body: content, as } = reply
         response.status(code)
         for (const [header, value] of headers) {
           if (header === 'set-cookie') response.append(header, value)
@@ -36,11 +37,11 @@ const adapterOn = (name: string, create: typeof express, parsedFirst: boolean): 
           return
         }
         if (as === 'stream') {
-          streamOf(content, as).pipe(response)
+          streamOf(reply).pipe(response)
           return
         }
         if (as === 'broken') {
-          pipeline(streamOf(content, as), response, () => {})
+          pipeline(streamOf(reply), response, () => {})
           return
         }
         if (content === undefined) response.end()

@@ -34,7 +34,7 @@ export const fastifyAdapter: Adapter = {
             request.socket.destroy()
             return reply
           }
-          if (as === 'stream' || as === 'broken') return reply.send(streamOf(body, as))
+          if (as === 'stream' || as === 'broken') return reply.send(streamOf(answer))
           void reply.send(typeof body === 'string' || body === undefined ? body : Buffer.from(body))
           if (as !== 'twice') return reply
           void reply.code(202).header('x-second', 'yes').send({ second: true })

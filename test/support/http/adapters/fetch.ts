@@ -33,12 +33,13 @@ export const fetchAdapter: Adapter = {
 }
 
 /** A reply as a Response. */
-export function replyResponse({ status, headers = [], body, as }: Reply): Response {
+export function replyResponse(reply: Reply): Response {
+  const { status, headers = [], body, as } = reply
   const made = new Headers()
   for (const [name, value] of headers) made.append(name, value)
   const content =
     as === 'stream' || as === 'broken'
-      ? (Readable.toWeb(streamOf(body, as)) as ReadableStream)
+      ? (Readable.toWeb(streamOf(reply)) as ReadableStream)
       : body === undefined || typeof body === 'string'
         ? (body ?? null)
         : Uint8Array.from(body)

@@ -32,7 +32,7 @@ export const koaAdapter: Adapter = {
         context.status = code
         for (const [name, value] of headers) context.append(name, value)
         if (as === 'cut') context.req.socket.destroy()
-        else if (as === 'stream' || as === 'broken') context.body = streamOf(body, as)
+        else if (as === 'stream' || as === 'broken') context.body = streamOf(reply)
         else if (body !== undefined) context.body = typeof body === 'string' ? body : Buffer.from(body)
         else if (code === 200) context.body = ''
       })

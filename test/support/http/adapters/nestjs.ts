@@ -83,7 +83,7 @@ function controllerOf<Tx>(once: LiveOnce<Tx>, routes: readonly Route<Tx>[], stat
         return
       }
       if (as === 'stream' || as === 'broken') {
-        const stream = streamOf(body, as)
+        const stream = streamOf(reply)
         if (response.end === undefined) response.send(stream)
         else pipeline(stream, response as never, () => {})
         return

@@ -42,16 +42,14 @@ export async function textOf(stream: Readable): Promise<string> {
 }
 
 /** Answers on node's own response. */
-export async function writeReply(
-  response: ServerResponse,
-  { status, headers = [], body, as = 'whole' }: Reply,
-): Promise<void> {
+export async function writeReply(response: ServerResponse, reply: Reply): Promise<void> {
+  const { status, headers = [], body, as = 'whole' } = reply
   response.statusCode = status
   for (const [name, value] of headers) response.appendHeader(name, value)
   if (as === 'cut') {
     response.socket?.destroy()
   } else if (as === 'stream' || as === 'broken') {
-    await pipeline(streamOf(body, as), response)
+    await pipeline(streamOf(reply), response)
   } else {
     response.end(body)
     if (as === 'twice') {
@@ -72,7 +70,8 @@ export function chunksOf(body: string | Uint8Array = ''): Buffer[] {
 }
 
 /** The body as a stream, also one that fails after its first half. */
-export function streamOf(body: Reply['body'] | undefined, as: Reply['as']): Readable {
+export function streamOf({ body, as, source }: Reply): Readable {
+  if (source !== undefined) return source
   const chunks = chunksOf(body)
   if (as !== 'broken') return Readable.from(chunks)
   return Readable.from(

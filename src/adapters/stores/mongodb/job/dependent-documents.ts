@@ -8,6 +8,7 @@ import type { MongoDatabase } from '../connection/call-runner.ts'
 import type { LeasedParts } from '../operation/documents.ts'
 import { LATEST, STEPS, UNACCOUNTED } from './documents.ts'
 import { neededChildren } from './family.ts'
+import { IS_OUTPUT } from './output.ts'
 
 export function dependentDocuments(database: MongoDatabase): LeasedParts {
   return {
@@ -21,6 +22,9 @@ export function dependentDocuments(database: MongoDatabase): LeasedParts {
     async remove(ids, session) {
       await database.collection(STEPS).deleteMany({ operation: { $in: ids } }, { session })
       await database.collection(LATEST).deleteMany({ job: { $in: ids } }, { session })
+    },
+    async removeOutput(ids, session) {
+      await database.collection(STEPS).deleteMany({ operation: { $in: ids }, ...IS_OUTPUT }, { session })
     },
     async forgetRequests(ids, session) {
       const filter = { operation: { $in: ids }, effect: { $exists: true } }

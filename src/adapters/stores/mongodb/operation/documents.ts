@@ -90,6 +90,8 @@ export interface LeasedParts {
   remove(ids: readonly string[], session: MongoSession): Promise<void>
   /** The responses are erased in this transaction; the requests of their effects go with them. */
   forgetRequests(ids: readonly string[], session: MongoSession): Promise<void>
+  /** So does the output of their steps, which is a part of the response. */
+  removeOutput(ids: readonly string[], session: MongoSession): Promise<void>
 }
 
 /**

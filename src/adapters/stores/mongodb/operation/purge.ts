@@ -99,6 +99,9 @@ async function purgeGroup(
   if (leasedOf(removed).length > 0) await leased?.remove(leasedOf(removed), session)
   const erase = [{ $set: { purgeAt: '$expiresAt' } }, { $unset: ['response', 'responseExpiresAt'] }]
   if (erased.length > 0) await records.updateMany(among(erased), erase, { session })
-  if (leasedOf(erased).length > 0) await leased?.forgetRequests(leasedOf(erased), session)
+  if (leasedOf(erased).length > 0) {
+    await leased?.forgetRequests(leasedOf(erased), session)
+    await leased?.removeOutput(leasedOf(erased), session)
+  }
   return { removed: removed.length, erased: erased.length }
 }

@@ -14,6 +14,7 @@ import type {
   JobSummary,
   StepRecord,
 } from '../../../../contracts/store/job/job-store.ts'
+import type { OutputPage } from '../../../../contracts/store/job/output.ts'
 import { keyInPayload } from '../../../../domain/job/key-in-payload.ts'
 import { withRunFacts } from '../../../../domain/stored/runs-per-key.ts'
 import { withWait } from '../../../../domain/stored/wait-names.ts'
@@ -163,4 +164,17 @@ export function flagsOf({ rows }: PgResult): string {
 /** The answer to a batch: the positions, from 1, of the rows that succeeded. */
 export function positionsOf({ rows }: PgResult): ReadonlySet<number> {
   return new Set(textOrNull(rows[0]?.['done'])?.split(',').map(Number))
+}
+
+export function toOutputPages(rows: readonly Row[]): OutputPage[] {
+  return [...Map.groupBy(rows, (row) => row['place']).values()].map((page) => ({
+    state: (page[0]?.['state'] ?? undefined) as OutputPage['state'],
+    rows: page
+      .filter((row) => row['name'] !== null)
+      .map((row) => ({
+        name: String(row['name']),
+        result: textOrNull(row['result']),
+        resultVersion: Number(row['result_version']),
+      })),
+  }))
 }

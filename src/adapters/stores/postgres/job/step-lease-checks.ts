@@ -38,7 +38,8 @@ export function stepHooks(
       })
       // `op.transaction` stores only usual steps, but the contract accepts any.
       const isUsual = step.type === 'transaction' && step.state === 'done' && step.effect === undefined
-      return isUsual ? [sql.sealStep(values)] : [sql.seal(values), sql.storeStep(values)]
+      const own = isUsual ? [sql.sealStep(values)] : [sql.seal(values), sql.storeStep(values)]
+      return step.output === undefined ? own : [...own, sql.storeStep(stepValues(lease, step.output))]
     },
     endOfError(error) {
       const constraint = violatedConstraint(error, schema.replaceAll('"', ''))

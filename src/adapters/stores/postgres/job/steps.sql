@@ -16,8 +16,20 @@ from (
   select case when :mayBeStale::boolean then pg_catalog.pg_is_in_recovery()
     else pg_catalog.current_setting('transaction_read_only')::boolean end as standby
 ) server
-left join :schema.step on operation_id = :id::uuid
+left join :schema.step on operation_id = :id::uuid and (name not like '#out:%' or :withOutput::boolean and name = (
+  select pg_catalog.max(name) from :schema.step where operation_id = :id::uuid and name like '#out:%' offset 0))
 order by position, name;
+
+-- name: job.output
+-- Each request gets a row without a name if it has no news. A collation may sort other names into the range.
+select place, (select state::text from :schema.operation where id = asked.id) as state, name, result, result_version
+from unnest((select :id::uuid[]), (select :after::text[])) with ordinality asked (id, after, place)
+left join lateral (
+  select name, result, result_version from :schema.step
+  where operation_id = asked.id and name > asked.after and name <= '#out:9999999999999999' and name like '#out:%'
+  offset 0
+) news on true
+order by place, name;
 
 -- name: job.write_steps
 -- columns: flags

@@ -44,6 +44,10 @@ with due as materialized (
 ), forgotten as (
   update :schema.step set request = null
   where step.operation_id = any(array(select erased.id from erased)) and step.request is not null
+), copies as (
+  -- The output of a route's steps is a part of its response.
+  delete from :schema.step
+  where step.operation_id = any(array(select erased.id from erased)) and step.name like '#out:%'
 )
 select (select pg_catalog.count(*) from gone)::int as removed,
   (select pg_catalog.count(*) from erased)::int as erased,

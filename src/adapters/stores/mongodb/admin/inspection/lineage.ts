@@ -8,6 +8,7 @@ import type { Lineages } from '../../../../../contracts/store/admin/lineage.ts'
 import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { JobRecords } from '../../job/document-access.ts'
 import { JOBS, STEPS } from '../../job/documents.ts'
+import { NO_OUTPUT } from '../../job/output.ts'
 
 const DOING = 'reading the links of an operation'
 const WITHOUT_DATA = { projection: { result: 0, 'effect.request': 0 } }
@@ -20,7 +21,12 @@ export function lineages(database: MongoDatabase): Lineages {
         if (found === undefined) return undefined
         const { job, now } = found
         const record = 'expiresAt' in found ? found : undefined
-        const steps = job && (await database.collection(STEPS).find({ operation: id }, WITHOUT_DATA).toArray())
+        const steps =
+          job &&
+          (await database
+            .collection(STEPS)
+            .find({ operation: id, ...NO_OUTPUT }, WITHOUT_DATA)
+            .toArray())
         return {
           nowMs: now.getTime(),
           createdAtMs: (job?.createdAt ?? record?.finishedAt)?.getTime(),

@@ -11,7 +11,7 @@ select extract(epoch from pg_catalog.clock_timestamp()) * 1000 as now_ms,
   extract(epoch from step.created_at) * 1000 as step_at_ms,
   extract(epoch from step.last_attempt_at) * 1000 as last_attempt_at_ms
 from :schema.operation record
-left join :schema.step on step.operation_id = record.id
+left join :schema.step on step.operation_id = record.id and step.name not like '#out:%'
 where record.id = :id::uuid;
 
 -- name: lineage.linking

@@ -1,0 +1,76 @@
+/**
+ * Feeds: the jobs that the callers of one kind or status route follow in this process.
+ *
+ * @module
+ */
+
+import type { OutputRow } from '../../../contracts/store/job/output.ts'
+import type { KeyRing } from '../../../encryption/key-ring.ts'
+import { hasKeyOf, isEncrypted, keyMissing } from '../../../encryption/text.ts'
+import type { Engine } from '../../operation/engine.ts'
+import { decryptedOutput } from '../owner-engine.ts'
+import { type Entry, Feed, Place } from './feed.ts'
+import { type Poll, pollOf } from './poll.ts'
+
+export interface Follower {
+  readonly feed: Feed
+  /** Ends at an abort, or when the job has an outcome, waits for a person or is gone. */
+  lists(after: number, signal: AbortSignal | undefined): AsyncGenerator<readonly Entry[], void>
+  /** The last follower frees the feed. */
+  leave(): void
+}
+
+interface Followed {
+  readonly feed: Feed
+  readonly followers: Set<Follower>
+}
+
+export class Feeds {
+  readonly #poll: Poll
+  readonly #ring: KeyRing | undefined
+  readonly #others: () => readonly KeyRing[]
+  readonly #followed: Map<string, Followed> = new Map()
+
+  /** @param ring - Also decides whether plain rows are refused. */
+  constructor(engine: Engine<unknown>, ring: KeyRing | undefined, others: () => readonly KeyRing[] = () => []) {
+    this.#poll = pollOf(engine)
+    this.#ring = ring
+    this.#others = others
+  }
+
+  join(id: string): Follower {
+    // A job that waits for a person may go on later.
+    if (this.#followed.get(id)?.feed.state !== 'processing')
+      this.#followed.set(id, { feed: new Feed(id, (row, runId) => this.#open(row, runId)), followers: new Set() })
+    const followed = this.#followed.get(id) as Followed
+    const follower: Follower = {
+      feed: followed.feed,
+      lists: (after, signal) => this.#lists(followed.feed, after, signal),
+      leave: () => {
+        followed.followers.delete(follower)
+        if (followed.followers.size === 0 && this.#followed.get(id) === followed) this.#followed.delete(id)
+      },
+    }
+    followed.followers.add(follower)
+    return follower
+  }
+
+  async *#lists(feed: Feed, after: number, signal: AbortSignal | undefined): AsyncGenerator<readonly Entry[], void> {
+    const place = new Place(feed, after)
+    while (signal?.aborted !== true) {
+      const list = place.next()
+      if (list.length > 0) yield list
+      else if (feed.state === 'processing') await this.#poll.news(feed, signal)
+      else return
+    }
+  }
+
+  #open(row: OutputRow, id: string): OutputRow {
+    const { result } = row
+    if (result === null) return row
+    const ring = (isEncrypted(result) && this.#others().find((known) => hasKeyOf(result, known))) || this.#ring
+    if (ring !== undefined) return decryptedOutput(row, id, ring)
+    if (isEncrypted(result)) throw keyMissing(result)
+    return row
+  }
+}

@@ -1,0 +1,33 @@
+import { describe, expect, test } from 'vitest'
+import { onMongo, onPostgres } from '../../../support/books/places.ts'
+import { sharedMongo } from '../../../support/mongodb.ts'
+import { codeOf, PREVIOUS } from '../../../support/released-code.ts'
+import { JOB, model, OutputScene, outputCases } from './output.cases.ts'
+
+describe.skipIf(sharedMongo === undefined)('with MongoDB', () =>
+  outputCases(async () => await (await onMongo(sharedMongo))()),
+)
+
+test('a process of the last release finishes a job that has output, and the values of the crashed call go', async () => {
+  const [release, place] = [await codeOf(PREVIOUS), await (await onPostgres())()]
+  const scene = new OutputScene(place, async (op) => {
+    await model(op, () => op.emit('kept'), 'before')
+    await model(op, () => (op.emit('half'), new Promise(() => {})))
+  })
+  const live = await scene.start()
+  void scene.attempt()
+  await live.has('half')
+  await place.advance(120_000)
+  const old = release.createOnce({ store: place.connect(release), quiet: true })
+  const kind = old.define('answer', {
+    async handler(op, _payload: null) {
+      await model(op, () => expect.unreachable(), 'before')
+      return await model(op, () => 'whole')
+    },
+  })
+  expect(await kind.run(JOB)).toMatchObject({ state: 'succeeded', value: 'whole' })
+  expect((await live.ended()).values).toEqual(['kept'])
+  expect((await old.admin.show(JOB))?.steps.map(({ name }) => name)).toEqual(
+    expect.arrayContaining(['before', 'model']),
+  )
+})

@@ -1,0 +1,142 @@
+/** The output of an accepted job at its status URL, on every framework, and as the client follows it. */
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { createOperation } from '../../../src/client/index.ts'
+import { createOnce, type LiveOp } from '../../../src/index.ts'
+import { memory } from '../../../tools/memory/store/index.ts'
+import { eventually } from '../../support/eventually.ts'
+import type { Adapter, Call, ScenarioOptions } from '../../support/http/adapter.ts'
+import { ADAPTERS } from '../../support/http/everywhere.ts'
+import { Latch } from '../../support/http/latch.ts'
+import { down, Reading } from './stream-scene.ts'
+
+const [NODE] = ADAPTERS as [Adapter]
+
+async function accepting(adapter: Adapter, handler: (op: LiveOp<unknown>) => unknown, options: ScenarioOptions = {}) {
+  const store = memory()
+  const once = createOnce({ store, quiet: true })
+  const kind = once.define('answer', { handler: (op, _payload: null) => handler(op) as string, failuresMax: 1 })
+  const route = {
+    path: '/answers',
+    options: { statusPath: '/operations', ...options },
+    async handler({ once: context }: Call<unknown>) {
+      const job = await context.accept(kind, null)
+      const headers = [['content-type', 'application/json'] as const, ['location', job.location] as const]
+      return { status: 202, headers, body: JSON.stringify(job) }
+    },
+  }
+  const served = await adapter.serve(once, [route], { authorizeReplay: options.authorizeReplay })
+  await once.work()
+  onTestFinished(async () => void (await Promise.all([served.close(), once.stop({ stopTimeoutMs: 0 })])))
+  const url = `http://127.0.0.1:${served.port}`
+  const post = async () => {
+    const headers = { 'x-tenant': 'acme', 'idempotency-key': 'answer-7f3a' }
+    const { location } = (await (await fetch(`${url}/answers`, { method: 'POST', headers })).json()) as {
+      location: string
+    }
+    return async (more: Record<string, string> = {}) =>
+      new Reading(
+        await fetch(url + location, { headers: { 'x-tenant': 'acme', accept: 'text/event-stream', ...more } }),
+      )
+  }
+  return { store, url, post }
+}
+
+const idsOf = ({ text }: Reading) => [...text.matchAll(/^id: (.*)$/gm)].map(([, id = '']) => id)
+const withoutIds = ({ text }: Reading) => text.replaceAll(/^id: \d+\n|"operation_ref":"[^"]*",/gm, '')
+
+describe.for(ADAPTERS)('$name', (adapter) => {
+  test('the status URL sends values as they come, resumes after an id, and refuses another tenant', async () => {
+    const slow = new Latch()
+    const { post } = await accepting(adapter, async (op) => {
+      op.emit('one\n\nevent: end')
+      await slow.wait()
+      op.emit(2)
+      return 'whole'
+    })
+    const get = await post()
+    const live = await get()
+    await live.has('one')
+    expect((await get({ 'x-tenant': 'other' })).status).toBe(404)
+    slow.open()
+    expect([await live.ended, live.headers.get('content-type')]).toEqual([true, 'text/event-stream'])
+    const [retry, first, second, end] = withoutIds(live).split('\n\n')
+    expect([retry, first, second]).toEqual([
+      'retry: 250',
+      'event: output\ndata: {"step":null,"value":"one\\n\\nevent: end"}',
+      'event: output\ndata: {"step":null,"value":2}',
+    ])
+    expect(end).toMatch(
+      /^id: end\nevent: end\ndata: \{"state":"completed","result":\{"status":200,.*"body":"whole"\}\}$/,
+    )
+    const resumed = await get({ 'last-event-id': idsOf(live)[0] as string })
+    await resumed.ended
+    expect(idsOf(resumed)).toEqual(idsOf(live).slice(1))
+    expect((await get({ 'last-event-id': 'end' })).status).toBe(204)
+  })
+})
+
+test('a caller who may not see the result gets no output', async () => {
+  for (const decision of [false, 'receipt'] as const) {
+    const { post } = await accepting(NODE, (op) => op.emit('secret'), { authorizeReplay: () => decision })
+    expect((await (await post())()).status).toBe(403)
+  }
+})
+
+test('a parked job ends the connection with its state, and without the id that stops an EventSource', async () => {
+  const { post } = await accepting(NODE, () => Promise.reject(new Error('a bug')))
+  const live = await (await post())()
+  await live.ended
+  expect(withoutIds(live)).toBe('retry: 250\n\nretry: 10000\nevent: status\ndata: {"state":"unknown"}\n\n')
+})
+
+test('the followers of a job share the reads of its record', async () => {
+  const slow = new Latch()
+  const { store, post } = await accepting(NODE, (op) => (op.emit('one'), slow.wait()))
+  const get = await post()
+  await slow.reached
+  const lookups = vi.spyOn(store.operations, 'lookup')
+  const followers = await Promise.all(Array.from({ length: 50 }, () => get()))
+  slow.open()
+  expect(new Set(await Promise.all(followers.map(({ ended }) => ended)))).toEqual(new Set([true]))
+  expect(lookups.mock.calls.length).toBe(2)
+})
+
+test('the client follows a job across broken connections, and drops the values that are taken back', async () => {
+  const [broken, slow] = [new Latch(), new Latch()]
+  let calls = 0
+  const { url } = await accepting(NODE, async (op) => {
+    op.emit('started')
+    const call = async () => {
+      op.emit(`ä${++calls}`)
+      await (calls === 1 ? broken : slow).wait()
+      if (calls === 1) throw down()
+      op.emit('b2')
+    }
+    await op.effect('model', { request: {}, delivery: 'at-least-once', call })
+    return 'whole'
+  })
+  let connection = new AbortController()
+  let values: readonly unknown[] = []
+  const sending = createOperation({
+    url: `${url}/answers`,
+    attemptHeaders: () => ({ 'x-tenant': 'acme' }),
+    backoff: { baseMs: 1 },
+    fetch: (to, init) => fetch(to, { ...init, signal: (connection = new AbortController()).signal }),
+    onOutput: (all) => (values = all),
+  })()
+  await eventually('the first call has emitted', () => values.includes('ä1'))
+  connection.abort()
+  broken.open()
+  await eventually('the repeat has emitted', () => values.includes('ä2'))
+  slow.open()
+  const result = await sending
+  expect(values).toEqual(['started', 'ä2', 'b2'])
+  expect(result.state === 'completed' && (await result.response.json())).toBe('whole')
+})
+
+test('an error of onOutput rejects the call', async () => {
+  const { url } = await accepting(NODE, (op) => op.emit(1))
+  const onOutput = () => expect.unreachable('from the page')
+  const send = createOperation({ url: `${url}/answers`, attemptHeaders: () => ({ 'x-tenant': 'acme' }), onOutput })
+  await expect(send()).rejects.toThrow('from the page')
+})
