@@ -92,6 +92,8 @@ create table :schema.operation (
   causes text,
   parent uuid,
   parent_start_ms bigint,
+  -- true: it was started with whenCancelled: 'compensate'.
+  compensates_early boolean,
   constraint operation_pkey primary key (id)
 );
 

@@ -26,6 +26,11 @@ create table :schema.control (
   held_until timestamptz,
   held_by uuid,
   held_for text,
+  -- The control `limit:NAME` that the kind's last claim has used, and the time of that claim.
+  shares text,
+  shared_at timestamptz,
+  -- That claim had a slot but no turn for a job: its due time, less the kind's head start.
+  waits_since timestamptz,
   constraint control_pkey primary key (part, name),
   constraint control_part check (part = any (array['kind'::text, 'consumer'::text, 'scope'::text]))
 );

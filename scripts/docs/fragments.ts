@@ -92,9 +92,15 @@ type Cart = { id: string }
 declare const DAY: number, sendReceipt: ${HANDLER}, remind: ${HANDLER}`,
   'docs/guides/deploys.md': `
 declare const handler: ${HANDLER}, former: ${HANDLER}`,
+  'docs/guides/compensation.md': `
+type Upload = { id: string }
+declare const releaseCredits: (tx: unknown, upload: Upload) => Promise<void>
+declare const embeddingOf: (upload: Upload) => import('effectively-once').EffectOptions<string, number[]>`,
   'docs/guides/jobs.md': `
 declare const sendInvoice: ${HANDLER}, checkOut: ${HANDLER}
 type User = { id: number; company: string }
+type Question = { id: string; tokens: number }
+declare const key: (question: Question) => string
 declare const user: User, sendMail: (user: User) => Promise<void>, handler: ${HANDLER}
 const report = once.define('report.make', { key: ({ month }: { month: string; rows: number }) => month, handler })`,
   'docs/integrations/rabbitmq.md': `

@@ -27,7 +27,7 @@ export const cancelMutants: readonly Mutant[] = [
   }),
   ...inFile('src/domain/act/cancel.ts', {
     'cancel-ends-job-with-steps': [
-      ' && !job.mayHaveSteps',
+      ' && !mayCompensate(job)',
       '',
       SUITE,
       'postgres, pipelined pool I5: a cancelled job with steps is claimed only under its negated version',

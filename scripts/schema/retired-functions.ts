@@ -11,6 +11,7 @@ export const RETIRED: readonly string[] = [
   'inbox_claim_next/11',
   'job_cancel/11',
   'job_end/7',
+  'job_keep_line/4',
   'job_listed_answer/3',
   'job_outdate/8',
   'job_payment_answer/4',

@@ -79,6 +79,8 @@ const HOOKS_MS = 2_000
 export class Registry {
   /** For each running worker, also that of a listener: the versions of its kinds. */
   readonly workers: Set<() => readonly { readonly name: string; readonly versions: readonly number[] }[]> = new Set()
+  /** By kind, in the order of their definitions: the name of its limit, and the numbers of a shared one as text. */
+  readonly limits: Map<string, { readonly name: string; readonly numbers: string | undefined }> = new Map()
   readonly #parts: Set<Entry> = new Set()
   /** The parts whose start has succeeded. */
   readonly #started: Set<Entry> = new Set()

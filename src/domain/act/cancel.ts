@@ -19,7 +19,7 @@ import { REJECTION_POSITION } from '../../contracts/store/job/job-store.ts'
 import type { JobView, StepView, View } from '../../contracts/store/job/job-view.ts'
 import { isInDoubt } from '../stored/call-doubt.ts'
 import { isCancelled } from '../stored/cancel-flag.ts'
-import { DUE_NOW, FRESH_BUDGET, hasOutcome } from './job-facts.ts'
+import { DUE_NOW, FRESH_BUDGET, hasOutcome, mayCompensate } from './job-facts.ts'
 import { audited, performSettled } from './perform.ts'
 import { closed } from './refused-job.ts'
 
@@ -29,7 +29,7 @@ export interface Cancel {
   readonly withRuns: boolean
   /** An operation without a kind is `notFound`. */
   readonly onlyJobs?: boolean | undefined
-  /** For an operation without steps. Every changed operation gets its `token`. */
+  /** For an operation that ends at once. Every changed operation gets its `token`. */
   readonly outcome: Outcome
   /** If set, each change is audited. */
   readonly act?: VersionedAct | undefined
@@ -86,7 +86,7 @@ function decideCancel(job: JobView, { outcome, act, withholds, dryRun }: Cancel)
     return job.refused === null ? { answer } : { answer, ...closed(job, act) }
   }
   const cancelEntry = audited(act, 'operation.cancel', id, { operation: state })
-  if (!isCancelled(job) && !job.mayHaveSteps) {
+  if (!isCancelled(job) && !mayCompensate(job)) {
     return { answer: 'cancelled', jobs: [{ id, writes: endAtOnce(outcome) }], audit: cancelEntry }
   }
   // A repeated cancel revokes no lease, and the owner has read its steps.
@@ -99,12 +99,12 @@ function decideCancel(job: JobView, { outcome, act, withholds, dryRun }: Cancel)
   return { answer, jobs: [{ id, writes: [...compensateFirst(outcome), ...writes] }], audit: [...cancelEntry, ...audit] }
 }
 
-/** The cancel of a job without steps. A cancelled parent applies it to its waiting children at once, without `decideCancel`. */
+/** The cancel of a job that cannot have a compensation. A cancelled parent applies it to its waiting children at once, without `decideCancel`. */
 export function endAtOnce(outcome: Outcome): RowWrite[] {
   return [{ do: 'markCancelled' }, { do: 'finish', outcome, unjudged: 'cancelled' }, LOG]
 }
 
-/** The cancel of a job with steps. The new token revokes the lease. */
+/** The cancel of any other job. The new token revokes the lease. */
 export function compensateFirst({ token }: Outcome): Write[] {
   return [{ do: 'markCancelled' }, { do: 'set', fields: { token, reason: null, ...FRESH_BUDGET } }, DUE_NOW, LOG]
 }

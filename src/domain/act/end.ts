@@ -9,7 +9,7 @@ import { REJECTION_STEP } from '../../contracts/store/job/job-store.ts'
 import type { JobView } from '../../contracts/store/job/job-view.ts'
 import { isInDoubt } from '../stored/call-doubt.ts'
 import { compensateFirst } from './cancel.ts'
-import { asDetail, hasOutcome, isRejecting, liveJob } from './job-facts.ts'
+import { asDetail, hasOutcome, isRejecting, liveJob, mayCompensate } from './job-facts.ts'
 import { performSettled } from './perform.ts'
 
 export interface End {
@@ -17,7 +17,7 @@ export interface End {
   readonly outcome: Outcome
   /** The name of its replacement, for the history. */
   readonly by: string
-  /** A job with a step is cancelled instead, and gets `replacedBy`. */
+  /** A job that may have a compensation is cancelled instead, and gets `replacedBy`. */
   readonly replays?: boolean | undefined
   /** If set, a job with another token is kept: it was claimed after it was read. */
   readonly ifToken?: string | undefined
@@ -47,7 +47,7 @@ function decideEnd(job: JobView | undefined, end: End): Decision<EndAnswer> {
   const staysParked = job.state === 'parked' && end.keepsParked === true
   if (isRejecting(job) || hasDoubt || staysParked || ifToken !== job.owner.token) return { answer: 'kept' }
   const writes: Write[] =
-    end.replays === true && job.mayHaveSteps
+    end.replays === true && mayCompensate(job)
       ? [...compensateFirst(outcome), { do: 'set', fields: { replacedBy: by } }]
       : [{ do: 'finish', outcome, unjudged: 'replaced' }]
   return {

@@ -36,3 +36,8 @@ export function stepOf(job: JobView | undefined, name: string): StepView | undef
 export function isRejecting(job: JobView): boolean {
   return isCancelled(job) || stepOf(job, REJECTION_STEP) !== undefined
 }
+
+/** Only a replay of its handler can show that such a job has no compensation. */
+export function mayCompensate({ mayHaveSteps, compensatesEarly }: JobView): boolean {
+  return mayHaveSteps || compensatesEarly
+}

@@ -15,6 +15,9 @@ export const TURN_MIN_MS = 10
 /** While a full kind has had a claim within `TURN_TAKEN_MS`, a place is expected after this time. */
 export const PLACE_MS = 500
 
+/** A turn is left to a rival for this long (./shares.ts). Its worker wakes for the turn, so it needs only a round trip. */
+const RIVAL_MS = 50
+
 export interface Allowance {
   /** How many jobs may be claimed now. */
   readonly room: number
@@ -28,6 +31,11 @@ export function allowance({ everyMs, concurrency }: ClaimLimit, nextInMs: number
   const turns = everyMs === 0 ? Number.POSITIVE_INFINITY : Math.floor(Math.min(-nextInMs, CATCH_UP_MS) / everyMs) + 1
   const room = concurrency === undefined ? turns : Math.min(turns, concurrency - running)
   return room > 0 ? { room, opensInMs: 0 } : { room: 0, opensInMs: -nextInMs < TURN_TAKEN_MS ? PLACE_MS : null }
+}
+
+/** The allowance of a claim that leaves a rival the first chance at each turn, and one place. */
+export function allowanceAfterRival(limit: ClaimLimit, nextInMs: number, running: number): Allowance {
+  return allowance(limit, nextInMs + RIVAL_MS, running + 1)
 }
 
 /** `nextInMs` after so many claims. */

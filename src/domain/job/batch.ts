@@ -73,7 +73,9 @@ export function batchingOf(
 ): Batching | undefined {
   const { handleBatch: handle, batchMax, handlerTimeoutMs, timeoutMs, claimsMax, limit } = checked
   const has = (name: string) => Reflect.get(given, name) !== undefined
-  const misplaced = (handle === undefined ? ['batchMax', 'handlerTimeoutMs'] : ['handler', 'whenUnused']).find(has)
+  const misplaced = (
+    handle === undefined ? ['batchMax', 'handlerTimeoutMs'] : ['handler', 'whenCancelled', 'whenUnused']
+  ).find(has)
   if (misplaced !== undefined)
     throw new TypeError(`once.define takes ${misplaced} only ${handle === undefined ? 'with' : 'without'} handleBatch`)
   if (handle === undefined) return undefined

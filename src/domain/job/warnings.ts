@@ -158,6 +158,11 @@ export function reportSplit(reporter: Reporter, kind: string, end: { kind: strin
   reporter.failed('batch-split', `${cause}. ${next}`, kind)
 }
 
+export function reportCostFailed(reporter: Reporter, kind: string, error: unknown): void {
+  const cause = `limit.cost of "${kind}" failed (${thrownWords(error)}), so a job runs without its weight`
+  reporter.failed('cost-failed', `${cause}. Make it accept the payloads of waiting jobs too`, kind, { kind, error })
+}
+
 export function reportUnclaimed(
   reporter: Reporter,
   kind: string,

@@ -23,6 +23,7 @@ export interface RequestedJob {
   readonly retentionMs?: number | undefined
   /** As in `NewJob`. */
   readonly hasLine?: true | undefined
+  readonly compensatesEarly?: true | undefined
   /** Default: the active trace context. */
   readonly trace?: string | undefined
 }
@@ -36,12 +37,14 @@ export function newJob<Tx>(engine: Engine<Tx>, requested: RequestedJob, version:
     digests,
     retentionMs,
     hasLine,
+    compensatesEarly,
     trace = storedTrace(engine.reporter.events),
   } = requested
   const { id, scope, token } = attempt
   const asked = digests ? { ...attempt.fingerprint, members: undefined } : attempt.fingerprint
   const stored = storedFingerprint(asked, engine.secrets)
   const fingerprint = digests ? { ...stored, memberDigests: digests } : stored
-  const job = { id, scope, token, fingerprint, kind, version, payload, retentionMs, ...(hasLine && { hasLine }) }
+  const options = { ...(hasLine && { hasLine }), ...(compensatesEarly && { compensatesEarly }) }
+  const job = { id, scope, token, fingerprint, kind, version, payload, retentionMs, ...options }
   return trace === undefined ? job : { ...job, trace }
 }

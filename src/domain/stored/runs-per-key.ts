@@ -32,7 +32,8 @@ export function runIdsOf(keyId: string): readonly [string, string] {
 }
 
 /** The member `run` of a job. Most jobs have no such facts, and do not get it. */
-export function withRunFacts({ hasRuns, compensates, replacedBy }: RunFacts): { readonly run: RunFacts } | undefined {
-  const hasFacts = hasRuns === true || compensates === true || replacedBy !== undefined
-  return hasFacts ? { run: { hasRuns, compensates, replacedBy } } : undefined
+export function withRunFacts(facts: RunFacts): { readonly run: RunFacts } | undefined {
+  const { hasRuns, compensates, compensatesEarly, replacedBy } = facts
+  const hasFacts = hasRuns === true || compensates === true || compensatesEarly === true || replacedBy !== undefined
+  return hasFacts ? { run: { hasRuns, compensates, compensatesEarly, replacedBy } } : undefined
 }

@@ -77,17 +77,21 @@ const DOUBT = [intend, change({ to: 'unknown' })]
 const SECOND_ATTEMPT = change({ to: 'attempt', attempt: 2, keyAgeMaxMs: null })
 const SECOND_KEY: Work = (scene, lease) => change({ to: 'newKey', providerKey: `${keyOf(scene)}-2` })(scene, lease)
 const TIME_OUT = [memo('paid', 0, 2_003), memo('paid#signal', -1, 2_003)]
-const refusedAs = (state: 'unread' | 'half-done') =>
-  owned([
-    intend,
-    change({ to: 'refused', result: null, resultVersion: 1, attempt: 1 }),
-    complete({ ...REJECTED, refused: { state, reason: 'EffectRefused: charge' } }),
-  ])
+const refusedAs = (state: 'unread' | 'half-done', parts?: Partial<NewJob>) =>
+  owned(
+    [
+      intend,
+      change({ to: 'refused', result: null, resultVersion: 1, attempt: 1 }),
+      complete({ ...REJECTED, refused: { state, reason: 'EffectRefused: charge' } }),
+    ],
+    undefined,
+    parts,
+  )
 
 const enqueue =
-  (delayMs: number): Move =>
+  (delayMs: number, parts?: Partial<NewJob>): Move =>
   ({ store, job }) =>
-    store.jobs.enqueue(job, delayMs)
+    store.jobs.enqueue({ ...job, ...parts }, delayMs)
 const cancel =
   (parts?: Partial<Cancel>): Move =>
   (scene, act = ACT) =>
@@ -147,12 +151,14 @@ const fresh =
     await move(scene, { ...ACT, ifVersion: await (await scene.store.evidence?.())?.version(scene.job.id) })
 
 const WAITING = owned([memo('paid', 0, 2_003)], { dueInMs: 60_000, waitsFor: 'paid#signal' })
+const EARLY = { compensatesEarly: true } as const
 const REQUEST = { kind: null, payload: null }
 
 export const STATES: Readonly<Record<string, Move>> = {
   missing: async () => {},
   due: enqueue(0),
   delayed: enqueue(60_000),
+  'delayed, with an early compensation': enqueue(60_000, EARLY),
   held: owned([]),
   'held, with an open call': owned([intend]),
   'in backoff': owned([], FAILED),
@@ -165,6 +171,7 @@ export const STATES: Readonly<Record<string, Move>> = {
   'proven by a person': inOrder(owned(DOUBT, UNKNOWN), prove(chargeOf('wrong'))),
   compensating: owned([...CHARGE, memo('#rejected', 1_000, 2_002)], FAILED),
   cancelling: inOrder(owned(CHARGE, FAILED), cancel()),
+  'cancelling before its first step': inOrder(enqueue(0, EARLY), cancel()),
   waiting: WAITING,
   signalled: inOrder(WAITING, signal()),
   'timed out': owned(TIME_OUT, FAILED),
@@ -175,6 +182,7 @@ export const STATES: Readonly<Record<string, Move>> = {
   refused: refusedAs('unread'),
   'refused, and half done': refusedAs('half-done'),
   'refused, and running again': inOrder(refusedAs('unread'), rerun),
+  'refused after an early compensation, and running again': inOrder(refusedAs('unread', EARLY), rerun),
   'resolved as succeeded': inOrder(owned(CHARGE, PARKED), resolve({})),
   'resolved as not applied': inOrder(owned(CHARGE, PARKED), resolve(NOT_APPLIED)),
   'resolved despite its call': inOrder(owned(DOUBT, UNKNOWN), resolve({}, { despiteCalls: true })),

@@ -18,6 +18,7 @@ import { jobParkCases } from './job-park.cases.ts'
 import { jobPrefetchCases } from './job-prefetch.cases.ts'
 import { jobRepairCases } from './job-repair.cases.ts'
 import { jobReplaceCases } from './job-replace.cases.ts'
+import { jobShareCases } from './job-share.cases.ts'
 import { jobSignalCases } from './job-signal.cases.ts'
 import { jobStepCases } from './job-step.cases.ts'
 import { jobTurnCases } from './job-turn.cases.ts'
@@ -31,6 +32,7 @@ const cases: readonly StoreCase[] = [
   ...jobDueCases,
   ...jobPrefetchCases,
   ...jobLimitCases,
+  ...jobShareCases,
   ...jobTurnCases,
   ...jobCancelCases,
   ...jobHandOverCases,

@@ -20,6 +20,8 @@ export interface ControlRow {
   versions?: readonly number[]
   perScope?: number | undefined
   lastScope?: string
+  /** Of the kind's last claim with a shared limit. `sinceMs` is that of its `Share`, if the claim had a slot but no turn. */
+  share?: { readonly limit: string; readonly atMs: number; readonly sinceMs: number | undefined }
   /** By scope, and under the empty text for the whole kind. */
   holds?: Map<string, HoldCause & { readonly untilMs: number }>
 }

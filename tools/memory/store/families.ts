@@ -62,12 +62,13 @@ export class MemoryFamilies implements Families {
 
   async changeUnstarted(parent: string, ids: readonly string[], writes: readonly RowWrite[]): Promise<void> {
     const { records, locked } = this.#table
-    const isUnstarted = ({ family, state, fence, steps }: JobRow) =>
+    const isUnstarted = ({ family, state, fence, steps, compensatesEarly }: JobRow) =>
       family?.parent === parent &&
       family.parentStartMs !== undefined &&
       state === 'processing' &&
       fence === 0n &&
-      steps.size === 0
+      steps.size === 0 &&
+      compensatesEarly !== true
     const children = ids.flatMap((id) => (locked.has(id) ? [] : (records.unfinished(id) ?? []))).filter(isUnstarted)
     this.#changes.commit({ jobs: children.map(({ id }) => ({ id, writes })) })
   }

@@ -11,7 +11,14 @@ import {
   type KindControls,
   TURN_TAKEN_MS,
 } from '../../../src/contracts/store/job/limits.ts'
-import { type Allowance, allowance, controlName, nextTurnInMs } from '../../../src/domain/claim/limits.ts'
+import {
+  type Allowance,
+  allowance,
+  allowanceAfterRival,
+  controlName,
+  nextTurnInMs,
+} from '../../../src/domain/claim/limits.ts'
+import { isRival, isShared, type Share } from '../../../src/domain/claim/shares.ts'
 import { countByScope, inTurns } from '../../../src/domain/claim/turns.ts'
 import { type ControlRow, controlRow, controlTable, pauseOf } from './controls.ts'
 import type { JobTable } from './job-table.ts'
@@ -38,9 +45,14 @@ export class MemoryLimits implements KindControls {
     if (scope === '') row.nextAtMs = Math.max(row.nextAtMs ?? 0, untilMs)
   }
 
+  async postpone(name: string, byMs: number): Promise<void> {
+    const row = this.#row(name)
+    row.nextAtMs = (row.nextAtMs ?? 0) + byMs
+  }
+
   async held(limit: number): Promise<readonly HeldJobs[]> {
     const { now, records } = this.#table
-    const rows = [...controlTable(this.#table.operations.database).values()]
+    const rows = this.#ofKinds()
     const holds = rows.flatMap(({ name: kind, holds: all = [] }) =>
       Array.from(
         all,
@@ -83,7 +95,7 @@ export class MemoryLimits implements KindControls {
   }
 
   async limited(): ReturnType<KindControls['limited']> {
-    return [...controlTable(this.#table.operations.database).values()]
+    return this.#ofKinds()
       .filter(({ nextAtMs = 0 }) => nextAtMs > this.#table.now - TURN_TAKEN_MS)
       .map(({ name, versions = [] }) => ({ name, versions }))
   }
@@ -92,17 +104,45 @@ export class MemoryLimits implements KindControls {
     return typeof name === 'string' && pauseOf(this.#table.operations.database, 'kind', name) !== undefined
   }
 
-  allowance(limit: ClaimLimit | undefined, nowMs: number): Allowance {
+  allowance(limit: ClaimLimit | undefined, nowMs: number, hasRival = false): Allowance {
     if (limit === undefined) return OPEN
     const row = this.#row(limit.name)
     row.running = this.#running(row).map(({ id }) => id)
-    return allowance(limit, (row.nextAtMs ?? 0) - nowMs, row.running.length)
+    return (hasRival ? allowanceAfterRival : allowance)(limit, (row.nextAtMs ?? 0) - nowMs, row.running.length)
   }
 
   use(limit: ClaimLimit, { id, scope }: JobRow, nowMs: number): void {
     const row = this.#stored(limit, 1, nowMs)
     row.running = (limit.concurrency ?? limit.perScope) === undefined ? [] : [...(row.running ?? []), id]
     row.lastScope = scope
+  }
+
+  hasRival(limit: ClaimLimit, own: readonly Share[], nowMs: number): boolean {
+    return this.#ofKinds().some(
+      ({ name: kind, share }) =>
+        share?.limit === limit.name &&
+        share.atMs > nowMs - TURN_TAKEN_MS &&
+        !this.hasPause(kind) &&
+        isRival({ kind, sinceMs: share.sinceMs }, own),
+    )
+  }
+
+  /** Copies the next turn and the hold of a shared limit to the controls of its kinds. */
+  share({ name }: ClaimLimit, shares: readonly Share[], waits: boolean, nowMs: number): void {
+    const { nextAtMs = 0, holds } = this.#row(name)
+    const hold = holds?.get('')
+    for (const { kind, versions, sinceMs } of shares) {
+      const row = this.#row(kind)
+      row.share = { limit: name, atMs: nowMs, sinceMs: waits ? sinceMs : undefined }
+      const hasNewHold = hold !== undefined && hold.untilMs > Math.max(row.holds?.get('')?.untilMs ?? 0, nowMs)
+      if (hasNewHold) row.holds = new Map(row.holds).set('', hold)
+      if (hasNewHold || sinceMs !== undefined)
+        Object.assign(row, { versions, nextAtMs: Math.max(row.nextAtMs ?? 0, nextAtMs, nowMs) })
+    }
+  }
+
+  #ofKinds(): ControlRow[] {
+    return [...controlTable(this.#table.operations.database).values()].filter(({ name }) => !isShared(name))
   }
 
   #stored(limit: ClaimLimit, claims: number, nowMs: number): ControlRow {

@@ -327,6 +327,7 @@ export function recordOf(job: JobRow, nowMs: number): JobRecord {
     events: _events,
     retentionMs: _retentionMs,
     run: _run,
+    compensatesEarly: _compensatesEarly,
     waits: _waits,
     alertedFence: _alertedFence,
     signals: _signals,

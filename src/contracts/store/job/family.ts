@@ -74,8 +74,8 @@ export interface Families {
   /** If the parent is due and not locked, it becomes due just before the first job of this queue. */
   moveAhead(parent: string, queue: Queue): Promise<void>
   /**
-   * Carries out the writes on those of `ids` that are children of `parent`, wait for their first claim, and have no step. It may leave
-   * any of them out. This ends thousands of children in one statement.
+   * Carries out the writes on those of `ids` that are children of `parent`, wait for their first claim, and have neither a step nor
+   * `compensatesEarly`. It may leave any of them out. This ends thousands of children in one statement.
    */
   changeUnstarted(parent: string, ids: readonly string[], writes: readonly RowWrite[]): Promise<void>
   relatives(parent: string, limit: number): Promise<Relatives>

@@ -69,6 +69,8 @@ export interface JobView {
   readonly owner: OwnerView
   /** Also true if a step is committing, or if the snapshot may lack one. */
   readonly mayHaveSteps: boolean
+  /** As in `NewJob`. */
+  readonly compensatesEarly: boolean
   readonly steps: readonly StepView[]
   /** Set while it is listed as refused. */
   readonly refused: RefusedView | null

@@ -4,17 +4,20 @@
  * Each claim brings its limits along, and the control holds only their use. So a limit ends with the code that has set it.
  * A place is taken while its job has a live lease: the end of a job writes nothing more, and a dead worker leaks none.
  *
+ * Kinds with one `limit.name` share a control, whose name begins with `SHARED`. Each claim copies its next turn and its hold to the
+ * controls of the kinds that it asks for. So lists read only the controls of kinds, and a kind leaves a limit by no longer asking.
+ *
  * @module
  */
 
-/** One object for all versions of a kind and its finishing jobs. */
+/** One object for all versions of a kind and its finishing jobs, and for all kinds that share it. */
 export interface ClaimLimit {
-  /** The name in `once.define`. */
+  /** Of its control: the name in `once.define`, or `SHARED` and `limit.name`. */
   readonly name: string
   /** The time between two claims; 0 without a rate. */
   readonly everyMs: number
   readonly concurrency: number | undefined
-  /** With it, scopes take turns (../../../domain/claim/turns.ts). */
+  /** With it, scopes take turns (../../../domain/claim/turns.ts). A shared limit has none. */
   readonly perScope?: number | undefined
   /** The versions that the worker knows. Only their backlog is explained by the limit. */
   readonly versions: readonly number[]
@@ -27,8 +30,10 @@ export interface ClaimLimit {
 export interface KindControls {
   /** @param claimedMs - Monotonic instant of the job's claim. With it, the answer `false` may be a second old. */
   isPaused(name: string, claimedMs?: number): Promise<boolean>
-  /** Claims with a limit take no job of the kind, or of the cause's scope, for this time. It never shortens an earlier hold. */
+  /** Claims with this limit take no job, or none of the cause's scope, for this time. It never shortens an earlier hold. */
   holdBack(name: string, forMs: number, cause: HoldCause): Promise<void>
+  /** Makes the next turn of this limit so much later. Called after a claim with that limit. */
+  postpone(name: string, byMs: number): Promise<void>
   /**
    * The kinds whose next turn is ahead, or has waited less than `TURN_TAKEN_MS`. Their due jobs lack no worker. With `perScope`, a
    * claim that finds no scope with room counts as a turn.
@@ -79,6 +84,9 @@ export interface HeldJobs {
 }
 
 export const TURN_TAKEN_MS = 3_000
+
+/** Begins the name of a control that kinds share. No defined kind has a colon, so it is never the control of a kind. */
+export const SHARED = 'limit:'
 
 /**
  * Begins the stored kind of a request that a job finishes. No defined kind has a colon, so workers of earlier releases never

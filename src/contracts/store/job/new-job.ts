@@ -29,6 +29,8 @@ export interface NewJob extends OperationIdentity {
   readonly retentionMs?: number | undefined
   /** Its kind has `limit.perScope`, so it stands in the line of its scope while it is due. */
   readonly hasLine?: true | undefined
+  /** Its kind has `whenCancelled: 'compensate'`. A replacement brings its own value, and the new run of a refused job has none. */
+  readonly compensatesEarly?: true | undefined
   /** From `OperationStore.withSavepointToken`. */
   readonly savepointToken?: unknown
 }

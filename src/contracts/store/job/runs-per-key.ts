@@ -10,6 +10,8 @@ export interface RunFacts {
   readonly hasRuns?: boolean | undefined
   /** A release has said that the handler has called `op.onRejected`. */
   readonly compensates?: boolean | undefined
+  /** As in `NewJob`. */
+  readonly compensatesEarly?: boolean | undefined
   /** The job whose start has cancelled it (src/domain/act/end.ts). */
   readonly replacedBy?: string | undefined
 }

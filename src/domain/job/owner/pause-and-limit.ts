@@ -9,7 +9,7 @@ import type { OperationIdentity } from '../../../contracts/store/operation/opera
 import { OnceError } from '../../../shared/errors.ts'
 import type { CallGate } from '../../lease/pause-and-limit-interface.ts'
 import { GivenBack } from '../../lease/release-without-failure.ts'
-import type { KindLimit } from '../limit.ts'
+import { controlOfLimit, type KindLimit } from '../limit.ts'
 
 /** One response must not stop all other jobs for hours. Its own job waits for the whole time. */
 const HOLD_MAX_MS = 300_000
@@ -52,11 +52,14 @@ export class KindGate implements CallGate {
   }
 
   async holdBack(forMs: number, call: string, isOfOneScope: boolean): Promise<void> {
-    const holds = this.#limit?.retryAfterHolds
-    if (holds === undefined || (holds === 'kind' && isOfOneScope)) return
+    const limit = this.#limit
+    const holds = limit?.retryAfterHolds
+    if (limit === undefined || (holds === 'kind' && isOfOneScope)) return
+    // A colon comes before the status, and before the number of a round.
+    if (limit.otherCalls?.some((name) => `${call}:`.startsWith(`${name}:`)) === true) return
     const { id, scope } = this.#job
     const cause = { id, call, ...(holds === 'scope' && { scope }) }
     // The job's next write reports a store that is away, and the next throttled job sets the hold.
-    await this.#controls.holdBack(this.kind, Math.min(forMs, HOLD_MAX_MS), cause).catch(() => {})
+    await this.#controls.holdBack(controlOfLimit(this.kind, limit), Math.min(forMs, HOLD_MAX_MS), cause).catch(() => {})
   }
 }

@@ -16,6 +16,7 @@ export interface WaitLength {
   readonly timeoutMs?: number | undefined
   readonly until?: Date | undefined
   readonly keepOpen?: boolean | undefined
+  readonly mayStay?: boolean | undefined
   readonly looking?: Looking | undefined
 }
 

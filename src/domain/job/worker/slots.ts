@@ -5,6 +5,7 @@
  */
 
 import type { ClaimableKind } from '../../../contracts/store/job/job-store.ts'
+import type { ClaimLimit } from '../../../contracts/store/job/limits.ts'
 import { controlName } from '../../claim/limits.ts'
 import { finishingKind } from '../../operation/unfinished-request-data.ts'
 import type { DefinedKind } from '../kind.ts'
@@ -38,6 +39,7 @@ export class Slots {
     const max = this.#max
     this.#rooms.clear()
     this.#mayRest = kinds.filter(({ isResting }) => isResting !== undefined)
+    const limits = new Map<string, ClaimLimit>()
     this.claimable = kinds.flatMap(({ name, handlers, concurrency = max, settings }) => {
       const { leaseMs, claimsMax, headStartMs } = settings
       if (concurrency < max) this.#rooms.set(name, concurrency - (this.#usedBy.get(name) ?? 0))
@@ -46,7 +48,8 @@ export class Slots {
       const mayPrefetch = concurrency >= max && claimsMax > 1 && isPlain
       // A cancelled job has its version negated.
       const versions = [...handlers.keys()].flatMap((version) => [version, -version])
-      const limit = settings.limit && claimLimit(name, versions, settings.limit)
+      const own = settings.limit && claimLimit(name, versions, settings.limit)
+      const limit = own && limits.getOrInsert(own.name, own)
       return versions.flatMap((version) =>
         [name, finishingKind(name)].map((kind) => ({
           kind,

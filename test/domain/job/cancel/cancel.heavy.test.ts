@@ -20,6 +20,7 @@ import { answer, WAITS } from '../../effect/failure-setup.ts'
 import { providerFailureCases } from '../../effect/provider-failures.cases.ts'
 import { callCases } from './calls.cases.ts'
 import { ACT, CANCELLED, cancelCases, down, Gate, REFUNDED, Shop } from './cancel.cases.ts'
+import { earlyBulkCases, earlyCases } from './early.cases.ts'
 
 const POLL = { timeout: 30_000, interval: 10 }
 let setup: JobSetup
@@ -95,6 +96,8 @@ function acrossProcesses(open: () => Shop): void {
 describe('postgres', () => {
   cancelCases(() => new Shop(onServer()))
   callCases(() => new Shop(onServer()))
+  earlyCases(() => new Shop(onServer()))
+  earlyBulkCases(() => new Shop(onServer()))
   providerFailureCases(() => new Shop(onServer()))
   describe('a call', () => boundedCallCases(() => new Shop(onServer())))
   acrossProcesses(() => new Shop(onServer()))
@@ -134,6 +137,8 @@ describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   afterAll(() => database.close())
   cancelCases(open)
   callCases(open)
+  earlyCases(open)
+  earlyBulkCases(open)
   providerFailureCases(open)
   describe('a call', () => boundedCallCases(open))
   acrossProcesses(open)

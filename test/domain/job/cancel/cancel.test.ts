@@ -3,12 +3,14 @@ import type { Store } from '../../../../src/contracts/store/store.ts'
 import { memory } from '../../../../tools/memory/store/index.ts'
 import { callCases } from './calls.cases.ts'
 import { ACT, cancelCases, down, Shop } from './cancel.cases.ts'
+import { EARLY, earlyCases, refunding } from './early.cases.ts'
 
 const inMemory = () => memory() as Store<unknown>
 
 describe('memory', () => {
   cancelCases(() => new Shop(inMemory()))
   callCases(() => new Shop(inMemory()))
+  earlyCases(() => new Shop(inMemory()))
 })
 
 test('a misspelt dryRun cancels nothing, and erase only names cancel', async () => {
@@ -29,4 +31,34 @@ test('a dry run says that a cancelled job may still make its call', async () => 
   const dry = { ...ACT, dryRun: true, onNotice: (notice: unknown) => notices.push(JSON.stringify(notice)) }
   await shop.once.admin.cancel(shop.name, dry)
   expect(notices).toEqual([expect.stringContaining('A keyed call in doubt is repeated')])
+})
+
+test.for([
+  [undefined, ['early-compensation']],
+  ['end', []],
+] as const)(
+  'with whenCancelled %s, an early op.onRejected warns with %j, and a waiting job still ends at once',
+  async ([whenCancelled, codes]) => {
+    const shop = new Shop(inMemory())
+    const kind = shop.define(refunding(shop), { whenCancelled })
+    for (const key of ['order-1', 'order-2']) await kind.run({ ...shop.job, key })
+    await kind.start(shop.job)
+    expect([await kind.cancel(shop.name), shop.done]).toEqual(['cancelled', ['work', 'work']])
+    expect(shop.warnings.map(({ code }) => code)).toEqual(codes)
+  },
+)
+
+test('a second op.onRejected before the first step is refused, unless the job was started without the option', async () => {
+  const shop = new Shop(inMemory())
+  const handler = refunding(shop, (op) => op.onRejected('second', () => {}))
+  const former = { ...shop.job, key: 'order-1' }
+  await shop.define(handler).start(former)
+  const kind = shop.define(handler, EARLY)
+  await expect(kind.run(shop.job)).rejects.toThrow('only once before its first step')
+  expect(await kind.run(former)).toMatchObject({ state: 'succeeded' })
+})
+
+test('a kind with handleBatch takes no whenCancelled', () => {
+  const options = { ...EARLY, handleBatch() {} }
+  expect(() => new Shop(inMemory()).once.define('batch', options as never)).toThrow('whenCancelled only without')
 })

@@ -1,18 +1,20 @@
 /** The parts that both tables of ./matrix.cases.ts share. */
 import type { Store } from '../../../../src/contracts/store/store.ts'
-import { createOnce, type LiveOnce } from '../../../../src/index.ts'
+import { createOnce, type LiveOnce, type LiveOp } from '../../../../src/index.ts'
 import { keyOf } from '../../../support/scenes/card.ts'
 import { workAll } from '../../payment/refund-shop.ts'
 import { Shop } from '../cancel/cancel.cases.ts'
 import { workOn } from './family.cases.ts'
 
-export type Guard = 'erasure' | 'encryption' | 'purge' | 'pause' | 'cancel' | 'cancel of the starter' | 'timeline'
+export type Guard =
+  'erasure' | 'encryption' | 'purge' | 'pause' | 'cancel' | 'early cancel' | 'cancel of the starter' | 'timeline'
 
 export interface Row {
   /** The reason for each guard that this way need not obey. */
   readonly exempt?: Readonly<Partial<Record<Guard, string>>>
 }
 
+export const EARLY = { whenCancelled: 'compensate' } as const
 export const SECRET = 'Elm Street 7'
 
 export class Scene extends Shop {
@@ -22,6 +24,8 @@ export class Scene extends Shop {
   readonly store: Store<unknown>
   /** Like another process: its acts do not reach the workers in memory. */
   readonly operator: LiveOnce<unknown>
+  /** The jobs whose early compensation has run. */
+  readonly undone: string[] = []
   isEncrypted = false
 
   constructor(store: Store<unknown>, operatorsStore: Store<unknown>) {
@@ -33,6 +37,10 @@ export class Scene extends Shop {
   /** The option of a kind or a route. */
   get encrypted(): { encryption?: { current: string; keys: Record<string, ReturnType<typeof keyOf>> } } {
     return this.isEncrypted ? { encryption: { current: 'a', keys: { a: keyOf(1) } } } : {}
+  }
+
+  registerUndo(op: LiveOp<unknown>): void {
+    op.onRejected('undo', () => op.memo('undo', () => this.undone.push(op.id)))
   }
 
   /** Without kinds, it runs the jobs of all. */

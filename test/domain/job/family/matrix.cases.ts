@@ -96,6 +96,24 @@ const GUARDS: Record<Guard, { start(start: Start): Promise<void>; run(run: Run):
       await run.expectEachOnce(cancelled)
     },
   },
+  'early cancel': {
+    async start(start) {
+      const { id } = await start.begin()
+      expect(await start.operator.admin.cancel({ id }, ACT)).toBe('cancelling')
+      await start.work()
+      expect({ done: start.done, undone: start.undone }).toEqual({ done: [], undone: [id] })
+    },
+    async run(run) {
+      run.compensatesEarly = true
+      let id = ''
+      await run.interrupted(async () => {
+        id = run.ids.findLast((one) => !run.begun.includes(one)) ?? ''
+        expect(await run.operator.admin.cancel({ id }, ACT)).toBe('cancelling')
+      })
+      await run.expectEachOnce([id])
+      expect(run.begun).not.toContain(id)
+    },
+  },
   'cancel of the starter': {
     async start(start) {
       const { id, starter } = await start.begin({ sleeps: true })
@@ -136,7 +154,7 @@ const GUARDS: Record<Guard, { start(start: Start): Promise<void>; run(run: Run):
 const ALL = Object.keys(GUARDS) as Guard[]
 /** The heavy run takes the guards in which the stores differ most. That of the purge erases too. */
 const TRIED: Record<'start' | 'run', readonly Guard[]> = {
-  start: sized(ALL, ['purge', 'timeline'], ALL),
+  start: sized(ALL, ['purge', 'early cancel', 'timeline'], ALL),
   run: sized(ALL, ['pause', 'cancel', 'cancel of the starter'], ALL),
 }
 
@@ -163,7 +181,7 @@ export function matrixCases(open: () => ConstructorParameters<typeof Scene>, lac
 
   const guardsOfStarts = TRIED.start.filter((guard) => guard !== 'timeline' || !lacks.includes('linking'))
   cells('start', Object.entries(WAYS_TO_START), guardsOfStarts, (guard, way) =>
-    GUARDS[guard].start(closing(new Start(open(), way))),
+    GUARDS[guard].start(closing(new Start(open(), way, guard === 'early cancel'))),
   )
 
   const waysToRun = Object.entries(WAYS_TO_RUN).filter(([, { needs }]) => needs === undefined || !lacks.includes(needs))

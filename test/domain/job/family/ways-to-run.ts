@@ -9,7 +9,7 @@ import { CANCELLED, DOWN, down, Gate } from '../cancel/cancel.cases.ts'
 import { call } from '../ending/left.cases.ts'
 import { DAY_MS } from '../wait/wait.cases.ts'
 import { numbers } from './family.cases.ts'
-import { post, type Row, Scene, SECRET } from './matrix-scene.ts'
+import { EARLY, post, type Row, Scene, SECRET } from './matrix-scene.ts'
 
 type Op = LiveOp<unknown>
 type Payload = { readonly key: string; readonly address: string }
@@ -21,6 +21,7 @@ export interface WayToRun extends Row {
   /** `halved`: a batch with all jobs fails. */
   readonly batch?: 'whole' | 'halved'
   readonly options?: object
+  readonly compensatesEarly?: true
   /** Default: the jobs are children of a parent that sleeps. */
   start?(run: Run): Promise<void>
   /** Resolves when nothing more can run. Default: one worker with one slot. */
@@ -32,6 +33,7 @@ export interface WayToRun extends Row {
 /** A job finishes only a request that has written. */
 const firstStep = (op: Pick<Op, 'transaction'>) => op.transaction('first', () => null)
 
+const BATCH = { 'early cancel': 'handleBatch has no op.onRejected' }
 const SHORT_JOBS = 25
 const SHORT = { key: '', address: '' }
 
@@ -59,24 +61,33 @@ export const WAYS_TO_RUN: Readonly<Record<string, WayToRun>> = {
         return jobs.filter((job) => job?.leaseLeftMs !== null).length === 1
       }),
   },
-  'batch that is being filled': { needs: 'claimAlong', batch: 'whole', jobs: 3, run: (run) => run.late('claimAlong') },
+  'batch that is being filled': {
+    needs: 'claimAlong',
+    batch: 'whole',
+    jobs: 3,
+    exempt: BATCH,
+    run: (run) => run.late('claimAlong'),
+  },
   'batch that waits for a connection': {
     needs: 'claimAlong',
     batch: 'whole',
     jobs: 3,
-    exempt: { 'cancel of the starter': 'it has read the parent before, and waits at most acquireTimeoutMs' },
+    exempt: { ...BATCH, 'cancel of the starter': 'it has read the parent before, and waits at most acquireTimeoutMs' },
     run: (run) => run.late('openBatch'),
   },
-  'second half of a batch': { needs: 'claimAlong', batch: 'halved', jobs: 4 },
-  'leftover of a batch, which runs alone': { needs: 'claimAlong', batch: 'halved', jobs: 3 },
-  'batch of one': { batch: 'whole', options: { batchMax: 1 } },
+  'second half of a batch': { needs: 'claimAlong', batch: 'halved', jobs: 4, exempt: BATCH },
+  'leftover of a batch, which runs alone': { needs: 'claimAlong', batch: 'halved', jobs: 3, exempt: BATCH },
+  'batch of one': { batch: 'whole', options: { batchMax: 1 }, exempt: BATCH },
   'kind.run': {
     async run(run) {
       for (const payload of run.payloads) await run.kind.run(run.kind.job(payload)).catch(() => {})
     },
   },
   'finishing job': {
-    exempt: { 'cancel of the starter': 'it continues a request, and no request is a child' },
+    exempt: {
+      'cancel of the starter': 'it continues a request, and no request is a child',
+      'early cancel': 'it has a step',
+    },
     async start(run) {
       const operation = 'POST /orders'
       for (const payload of run.payloads) {
@@ -91,6 +102,19 @@ export const WAYS_TO_RUN: Readonly<Record<string, WayToRun>> = {
     },
   },
   'limit with turns': { options: { limit: { perScope: 1 } }, run: (run) => run.inWorker(4) },
+  'shared limit with a cost': {
+    options: {
+      limit: {
+        name: 'model',
+        concurrency: 1,
+        perSecond: 1_000,
+        costPerMinute: 60_000,
+        cost: ({ address }: Payload) => address.length,
+      },
+    },
+    run: (run) => run.inWorker(4),
+  },
+  'early compensation': { compensatesEarly: true },
 }
 
 export class Run extends Scene {
@@ -102,12 +126,14 @@ export class Run extends Scene {
   readonly begun: string[] = []
   kind!: LiveKind<unknown, Payload, unknown>
   hasMissedWay = false
+  compensatesEarly: boolean
   readonly #gate = new Gate()
   readonly #failures = new Map<string, number>()
 
   constructor([store, operators]: ConstructorParameters<typeof Scene>, way: WayToRun) {
     super(store, operators)
     this.way = way
+    this.compensatesEarly = way.compensatesEarly === true
     this.payloads = numbers(way.jobs ?? 2).map((key) => ({ key: `job-${key}`, address: SECRET }))
   }
 
@@ -144,6 +170,7 @@ export class Run extends Scene {
     expect(states).toEqual(this.ids.map((id) => (cancelled.includes(id) ? CANCELLED.state : 'succeeded')))
     const called = this.way.batch === undefined ? this.ids.filter((id) => !cancelled.includes(id)) : []
     expect(this.done.toSorted()).toEqual(called.toSorted())
+    expect(this.undone.toSorted()).toEqual(this.compensatesEarly ? cancelled.toSorted() : [])
   }
 
   async storedText(): Promise<string> {
@@ -172,6 +199,7 @@ export class Run extends Scene {
     const { batch, options } = this.way
     const handler = async (op: Op, { address }: Payload) => {
       if (address === SHORT.address) return null
+      if (this.compensatesEarly) this.registerUndo(op)
       this.begun.push(op.id)
       await firstStep(op)
       await this.#gate.pass()
@@ -185,7 +213,13 @@ export class Run extends Scene {
       return jobs.map(({ payload }) => payload.address)
     }
     const naming = { key: ({ key }: Payload) => key, scope: () => this.tenant }
-    const all = { ...naming, ...this.encrypted, ...options, ...(batch === undefined ? { handler } : { handleBatch }) }
+    const all = {
+      ...naming,
+      ...this.encrypted,
+      ...options,
+      ...(this.compensatesEarly && EARLY),
+      ...(batch === undefined ? { handler } : { handleBatch }),
+    }
     this.kind = this.once.define(this.kindName, all as never) as never
   }
 

@@ -9,7 +9,7 @@ import { YEAR_MS } from '../../payment/refund-shop.ts'
 import { ACT } from '../cancel/cancel.cases.ts'
 import { call } from '../ending/left.cases.ts'
 import { DAY_MS } from '../wait/wait.cases.ts'
-import { post, type Row, Scene, SECRET } from './matrix-scene.ts'
+import { EARLY, post, type Row, Scene, SECRET } from './matrix-scene.ts'
 
 type Op = LiveOp<unknown>
 type Erased = Parameters<LiveOnce<unknown>['admin']['erase']>[0]
@@ -108,7 +108,10 @@ export const WAYS_TO_START: Readonly<Record<string, WayToStart>> = {
   whenUnused: { kind: 'refund', start: (s) => s.unusedPayment('early') },
   'late deliver': { kind: 'refund', start: (s) => s.unusedPayment('late') },
   'redrive of a child': {
-    exempt: { timeline: "the parent's timeline follows a new run only while that waits or needs a person" },
+    exempt: {
+      timeline: "the parent's timeline follows a new run only while that waits or needs a person",
+      'early cancel': 'the refused run has compensated its start',
+    },
     isChild: true,
     async start(s) {
       const starter = await s.inJob(s.startChild)
@@ -142,10 +145,12 @@ export class Start extends Scene {
   isRefused = false
   #sleeps = false
 
-  constructor([store, operators]: ConstructorParameters<typeof Scene>, way: WayToStart) {
+  constructor([store, operators]: ConstructorParameters<typeof Scene>, way: WayToStart, compensatesEarly = false) {
     super(store, operators)
     this.way = way
+    const early = compensatesEarly && EARLY
     const handler = async (op: Op) => {
+      if (early) this.registerUndo(op)
       if (this.isRefused) await call('charge', { call: () => Response.json({}, { status: 400 }) })(op)
       await op.memo('apply', () => this.apply(op.id))
       return SECRET
@@ -153,8 +158,8 @@ export class Start extends Scene {
     const naming = way.kind === undefined && { key: () => PAYLOAD.id }
     this.caused =
       way.kind === 'refund'
-        ? this.once.defineRefund(this.kindName, { handler, encryption: null })
-        : this.once.define(this.kindName, { handler, retentionMs: YEAR_MS, ...naming })
+        ? this.once.defineRefund(this.kindName, { handler, encryption: null, ...early })
+        : this.once.define(this.kindName, { handler, retentionMs: YEAR_MS, ...naming, ...early })
   }
 
   /** @param sleeps - A job that is the starter stays unfinished. */

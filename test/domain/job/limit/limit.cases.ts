@@ -10,8 +10,10 @@ import { backlogsOf } from '../../../../src/admin/inspection/overview.ts'
 import type { Store } from '../../../../src/contracts/store/store.ts'
 import { engineOf } from '../../../../src/domain/operation/engine.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
+import type { KindHandler, KindLimit } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { ACT, CANCELLED, Gate, Shop } from '../cancel/cancel.cases.ts'
+import { workOn } from '../family/family.cases.ts'
 
 const MINUTE_MS = 60_000
 const PAUSED = { code: 'OPERATION_IN_PROGRESS', message: expect.stringContaining('is paused') }
@@ -348,6 +350,95 @@ export function limitCases(openPlace: () => Promise<Place>, isEncrypted = false)
     expect([await next(shop.job), await alerts()]).toEqual([expect.stringContaining('waits for a worker'), true])
     await place.advance(2 * MINUTE_MS)
     expect(await unserved()).toEqual([1, 2])
+  })
+
+  /** Two kinds with one limit, whose payload is their cost. */
+  function sharing({ once }: Shop, limit: KindLimit<number>, handler: KindHandler<unknown, number, unknown>) {
+    const options = { key: (tokens: number) => `job-${tokens}`, limit: { name: 'model', ...limit }, handler }
+    return [once.define('free', options), once.define('paying', { ...options, headStartMs: 60 * MINUTE_MS })] as const
+  }
+
+  test('the cost of a job delays the next one of any kind, by a minute at most, and paying jobs go first', async () => {
+    const { shop, place } = await open()
+    const limit = { perSecond: 1_000, concurrency: 1, costPerMinute: 1_000, cost: (tokens: number) => tokens }
+    const [free, paying] = sharing(shop, limit, (_op, tokens) => shop.apply(String(tokens)))
+    await free.add(1)
+    await paying.add(1e15)
+    await place.advance(10)
+    await paying.add(1_000)
+    const worked = async () => {
+      await workOn(shop, free, paying)
+      expect(await shop.once.admin.standstills({ of: 'operations', stillMs: 0 })).toEqual({
+        standstills: [],
+        unread: [],
+      })
+      await place.advance(1.1 * MINUTE_MS)
+      return shop.done.splice(0)
+    }
+    expect([await worked(), await worked(), await worked()]).toEqual([[String(1e15)], ['1000'], ['1']])
+  })
+
+  test('a cancelled job pays no cost, and a job whose cost fails after a deploy runs with a warning', async () => {
+    const { shop } = await open()
+    const handler: KindHandler<unknown, number, unknown> = (op, tokens) => {
+      op.onRejected('refund', () => shop.apply('refund'))
+      shop.apply(String(tokens))
+    }
+    const options = { key: (tokens: number) => `job-${tokens}`, whenCancelled: 'compensate', handler } as const
+    const before = shop.once.define('free', options)
+    for (const tokens of [-1, -2, 1_000]) await before.add(tokens)
+    await before.cancel('job-1000')
+    const kind = shop.once.define('free', {
+      ...options,
+      limit: { perSecond: 1_000, costPerMinute: 1, cost: (tokens) => tokens },
+    })
+    await workOn(shop, kind)
+    await kind.add(0)
+    await workOn(shop, kind)
+    expect(shop.done.toSorted()).toEqual(['-1', '-2', '0', 'refund'])
+    expect(shop.warnings).toMatchObject([{ code: 'cost-failed', message: expect.stringContaining('got -') }])
+  })
+
+  test.for([
+    ['model', [], ['free', 'paying']],
+    ['fallback-model', [], ['free', 'paying']],
+    ['fallback', ['2'], []],
+    ['fallback:7', ['2'], []],
+  ] as const)(
+    'after a Retry-After for the call %s, the jobs %j of another kind run, and %j are held',
+    async ([name, done, held]) => {
+      const { shop, next, alerts } = await open()
+      const call = (tokens: number) =>
+        tokens === 1 ? Promise.reject(failure(429, { 'retry-after': '600' })) : shop.apply(String(tokens))
+      const limit = { concurrency: 5, otherCalls: ['fallback'] }
+      const [free, paying] = sharing(shop, limit, (op, request) =>
+        op.effect(name, { request, delivery: 'at-least-once', call }),
+      )
+      await free.add(1)
+      await workOn(shop, free)
+      await paying.add(2)
+      await workOn(shop, paying)
+      const listed = await shop.once.admin.standstills({ of: 'operations', stillMs: 0 })
+      expect([shop.done, (listed.held ?? []).map(({ kind }) => kind).sort()]).toEqual([done, held])
+      expect(listed.standstills.map(({ state }) => state)).not.toContain('no-worker')
+      expect(await alerts()).toBe(held.length > 0)
+      if (held.length > 0)
+        expect(await next(paying.job(2) as never)).toContain(`a Retry-After (${name}: HTTP 429) holds`)
+      await passTime(shop.once, 6 * MINUTE_MS)
+      await workOn(shop, paying)
+      expect(shop.done).toEqual(['2'])
+    },
+  )
+
+  test('a kind without a worker is listed, although another kind uses their limit', async () => {
+    const { shop, place } = await open()
+    const [free, paying] = sharing(shop, { perSecond: 0.01 }, () => {})
+    for (const tokens of [1, 2]) await free.add(tokens)
+    await paying.add(3)
+    await place.advance(10)
+    await workOn(shop, free)
+    const { standstills } = await shop.once.admin.standstills({ of: 'operations', stillMs: 0 })
+    expect(standstills).toMatchObject([{ state: 'no-worker', name: 'paying' }])
   })
 
   test('a limit ends with the code that has set it', async () => {

@@ -2,7 +2,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { guardedPool, postgres } from '../../../../src/adapters/stores/postgres/index.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
-import { createOnce } from '../../../../src/index.ts'
+import { createOnce, type LiveOp } from '../../../../src/index.ts'
 import { run } from '../../../../tools/cli/run.ts'
 import { mongoHarness } from '../../../support/harnesses/mongodb.ts'
 import { pgliteHarness, pglitePool } from '../../../support/harnesses/pglite.ts'
@@ -68,6 +68,36 @@ describe('postgres', () => {
     await expect.poll(() => now.admin.unfinished({ states: ['processing'] }), { timeout: 60_000 }).toEqual([])
     await Promise.all([now.close(), old.close()])
     expect([done.length, new Set(done).size]).toEqual([200, 200])
+  }, 300_000)
+
+  test('beside a worker of the last release, whose kinds have their own limits, each job runs or compensates once', async () => {
+    const release = await codeOf(PREVIOUS)
+    const [now, old] = [
+      createOnce({ store: postgres(pool) }),
+      release.createOnce({ store: release.postgres(pool), quiet: true }),
+    ]
+    const done: string[] = []
+    const handler = async (op: Pick<LiveOp<unknown>, 'key' | 'onRejected' | 'memo'>) => {
+      op.onRejected('refund', () => op.memo('refund', () => done.push(`refund ${op.key}`)))
+      await op.memo('work', () => done.push(op.key))
+    }
+    const limit = { name: 'model', concurrency: 2, perSecond: 1_000, costPerMinute: 1e6, cost: () => 30 }
+    const names = ['free', 'paying']
+    const kinds = names.map((name) => now.define(name, { handler, limit, whenCancelled: 'compensate' }))
+    const olds = names.map((name) => old.define(name, { handler, limit: { concurrency: 1 } }))
+    const jobOf = (key: string) => ({ scope: 'shop', key, payload: null })
+    await kinds[0]?.start(jobOf('cancelled'))
+    await kinds[0]?.cancel(jobOf('cancelled'))
+    const worker = old.worker({ kinds: olds })
+    await worker.start()
+    await worker.drain()
+    expect(done).toEqual(['refund cancelled'])
+    await now.work()
+    for (const [at, kind] of [...kinds, ...olds].entries())
+      await kind.startMany(Array.from({ length: 20 }, (_, n) => jobOf(`job-${at}-${n}`)))
+    await expect.poll(() => now.admin.unfinished({ states: ['processing'] }), { timeout: 60_000 }).toEqual([])
+    await Promise.all([now.close(), old.close()])
+    expect([done.length, new Set(done).size]).toEqual([81, 81])
   }, 300_000)
 
   test('the command names a held scope below "Nothing needs attention"', async () => {

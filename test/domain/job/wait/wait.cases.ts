@@ -47,6 +47,61 @@ export function waitCases(open: () => Shop): void {
     expect([shop.done, await listed(shop)]).toEqual([['attempt 1'], []])
   })
 
+  test.for([
+    ['read before a cancel', 'signal run cancel', []],
+    ['unread at a cancel', 'signal cancel', []],
+    ['read before an operator ends the job', 'signal run resolve', []],
+    ['unread when an operator ends the job', 'signal resolve', ['approved#signal signal']],
+    ['sent after a time-out that keeps it open', 'day run signal day run', []],
+  ] as const)('with mayStay, a signal that is %s (%s) is listed as %j', async ([, moves, expected]) => {
+    const shop = open()
+    const kind = await waiting(shop, async (op) => {
+      const approved = await op.waitFor('approved', { timeoutMs: DAY_MS, keepOpen: true, mayStay: true })
+      await op.memo('seen', () => shop.apply(JSON.stringify(approved)))
+      await op.sleep('later', DAY_MS)
+    })
+    const all: Record<string, () => Promise<unknown>> = {
+      signal: () => kind.signal(shop.name, 'approved', 'ann'),
+      run: () => shop.work(kind),
+      day: () => passTime(shop.once, DAY_MS + 1),
+      cancel: () => kind.cancel(shop.name).then(() => shop.work(kind)),
+      resolve: () => shop.once.admin.resolve(shop.name, notApplied(), ACT),
+    }
+    for (const move of moves.split(' ')) await all[move]?.()
+    expect((await shop.once.admin.show(shop.name))?.state).toMatch(/succeeded|rejected/)
+    expect(await listed(shop)).toEqual(expected)
+    if (moves.startsWith('signal run')) expect(shop.done).toEqual(['{"timedOut":false,"value":"ann"}'])
+  })
+
+  test('a signal with mayStay is not listed if the replay of a cancelled job ends at its wait', async () => {
+    const shop = open()
+    const kind = shop.define((op) => op.waitFor('approved', { timeoutMs: DAY_MS, mayStay: true }))
+    await kind.start(shop.job)
+    await kind.signal(shop.name, 'approved', true)
+    await kind.cancel(shop.name)
+    expect([await kind.run(shop.job), await listed(shop)]).toMatchObject([CANCELLED, []])
+  })
+
+  test.for([
+    [[REFUND], []],
+    [[], ['charge cancelled', ...UNREAD]],
+  ] as const)(
+    'an approval with mayStay between a charge and its signal changes nothing for the payment: %#',
+    async ([refund, expected]) => {
+      const shop = open()
+      const approval = (op: Op) => op.waitFor('approved', { timeoutMs: DAY_MS, mayStay: true })
+      const kind = await waiting(
+        shop,
+        inOrder(opened(PAYMENT.id), ...refund, approval, awaitPayment, (op) => op.sleep('later', DAY_MS)),
+      )
+      await kind.signal(shop.name, 'approved', true)
+      await kind.signal(shop.name, PAID, PAYMENT)
+      await shop.work(kind)
+      await kind.cancel(shop.name)
+      expect([await kind.run(shop.job), await listed(shop)]).toMatchObject([CANCELLED, expected])
+    },
+  )
+
   test('a signal in the commit of the start is kept for the wait', async () => {
     const shop = open()
     const kind = shop.define(awaitPayment)

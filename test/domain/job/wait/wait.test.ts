@@ -100,3 +100,10 @@ test('the console offers the signal in place of "Run now", and sends it', async 
   expect(await oncePerTicket()(asking, { act, version, reason: 'lost', ticket: 'a' })).toMatchObject({ isDone: true })
   expect(await kind.run(shop.job)).toMatchObject({ value: 'pi_1' })
 })
+
+test('the wait for a payment of whenUnused takes no mayStay', async () => {
+  const shop = open()
+  const whenUnused = { paid: shop.once.defineRefund('refund', { handler() {} }) }
+  const kind = shop.define((op) => op.waitFor(PAID, { timeoutMs: 1_000, mayStay: true }), { whenUnused })
+  await expect(kind.run(shop.job)).rejects.toThrow('takes no mayStay')
+})

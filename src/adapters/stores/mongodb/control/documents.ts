@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { HoldCause } from '../../../../contracts/store/job/limits.ts'
+import { type HoldCause, SHARED } from '../../../../contracts/store/job/limits.ts'
 import type { ControlPart } from '../../../../contracts/store/pauses-and-limits.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { Document } from '../driver-types.ts'
@@ -37,6 +37,11 @@ export interface ControlDocument {
   readonly revision?: string
   /** A provider's `Retry-After`. */
   readonly hold?: HoldCause & { readonly until: Date }
+  /** The shared limit that the kind's last claim has used, and the time of that claim (../job/shares.ts). */
+  readonly shares?: string
+  readonly sharedAt?: Date
+  /** `sinceMs` of its `Share`, if that claim had a slot but no turn. */
+  readonly waitsSinceMs?: number | null
 }
 
 /** Taken while its job has a live lease. Before that it is reserved: until `until`, while the job still has `token`. */
@@ -56,3 +61,6 @@ export const holdId = (kind: string, scope: string): string => `scope ${kind} ${
 
 /** An expression. */
 export const IS_PAUSED: Document = { $gt: ['$pausedUntil', NOW] }
+
+/** A filter that leaves out the controls of shared limits. */
+export const IS_NOT_SHARED: Document = { name: { $not: { $regex: `^${SHARED}` } } }

@@ -34,6 +34,7 @@ export interface JobFields {
   readonly behind: string | null
   /** As in `RunFacts`. */
   readonly compensates?: boolean | undefined
+  readonly compensatesEarly?: boolean | undefined
   readonly replacedBy?: string | undefined
   readonly trace?: string | undefined
   readonly retentionMs?: number | undefined

@@ -11,8 +11,10 @@ import type {
   DueOptions,
   JobRecord,
 } from '../../../../contracts/store/job/job-store.ts'
+import type { ClaimLimit } from '../../../../contracts/store/job/limits.ts'
 import type { OverdueKind } from '../../../../contracts/store/job/overdue.ts'
 import { controlName, nextLook, PLACE_MS, TURN_MIN_MS } from '../../../../domain/claim/limits.ts'
+import { sharesOf, waitsForTurn } from '../../../../domain/claim/shares.ts'
 import { isSuspect } from '../../../../domain/claim/suspects.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { msUntil } from '../connection/expressions.ts'
@@ -23,6 +25,7 @@ import type { MongoLeases } from './leases.ts'
 import type { LimitUse, MongoLimits } from './limits.ts'
 import { isHeld, isUnfinished, type ReadJob } from './rows.ts'
 import { runRecordOf, WITH_LATEST } from './runs.ts'
+import { hasRival, share } from './shares.ts'
 import { MongoTurns } from './turns.ts'
 import { lockedAmong } from './write-lock-probe.ts'
 
@@ -38,10 +41,15 @@ interface Candidate {
   readonly kind: string
   readonly version: number
   readonly dueInMs: number
+  /** Absent if scopes take turns. */
+  readonly dueAtMs?: number
   readonly headStartMs?: number | undefined
   /** Set if its kind has a limit and a due job. */
   readonly use?: LimitUse | undefined
 }
+
+/** The kinds of one claim that share a limit have one use of it. */
+type Uses = Map<ClaimLimit, Promise<LimitUse>>
 
 export class MongoDueJobs {
   readonly #records: JobRecords
@@ -61,11 +69,20 @@ export class MongoDueJobs {
   async claimDue(kinds: readonly ClaimableKind[], limit: number, options?: DueOptions): Promise<DueJobs> {
     if (kinds.length === 0) return { claimed: [], parked: [], nextDueInMs: null }
     await this.#forgetUnlocked()
-    const candidates = await this.#candidates(kinds, limit)
+    const uses: Uses = new Map()
+    const candidates = await this.#candidates(kinds, limit, uses)
     const due = candidates.filter(({ dueInMs }) => dueInMs <= 0)
+    for (const [shared, shares] of sharesOf(kinds, due)) {
+      const use = await uses.get(shared)
+      if (use !== undefined) use.hasRival = await hasRival(this.#records.database, shared.name, shares)
+    }
     const untried = new Set(due.toSorted((one, other) => placeOf(one) - placeOf(other)))
     const taken: (DueJob | JobRecord)[] = []
     const spared: string[] | undefined = options?.sparesLast === true ? [] : undefined
+    const unlessTaken = (error: unknown) => {
+      // The claimed jobs would count as crashed.
+      if (taken.length === 0) throw error
+    }
     let hasProbed = false
     try {
       while (taken.length < limit) {
@@ -82,10 +99,14 @@ export class MongoDueJobs {
         }
       }
     } catch (error) {
-      // The claimed jobs would count as crashed.
-      if (taken.length === 0) throw error
+      unlessTaken(error)
     }
     const left = candidates.filter(({ _id }) => !this.#locked.has(_id) && !taken.some(({ id }) => id === _id))
+    const leftDue = left.filter(({ dueInMs }) => dueInMs <= 0)
+    for (const [shared, shares] of sharesOf(kinds, leftDue)) {
+      const isWaiting = waitsForTurn(limit, taken.length, (await uses.get(shared))?.allowance.room ?? 0)
+      await share(this.#records.database, shared.name, shares, isWaiting).catch(unlessTaken)
+    }
     const waits = [
       ...taken.flatMap(({ dueInMs }) => dueInMs ?? []),
       ...(this.#locked.size > 0 ? [due.length > limit * CANDIDATES_EACH ? 0 : LOCKED_AGAIN_MS] : []),
@@ -117,13 +138,13 @@ export class MongoDueJobs {
   }
 
   /** A kind with a limit or a head start is read by itself, because a backlog would hide the jobs that come first. */
-  async #candidates(kinds: readonly ClaimableKind[], wanted: number): Promise<Candidate[]> {
+  async #candidates(kinds: readonly ClaimableKind[], wanted: number, uses: Uses): Promise<Candidate[]> {
     const groupOf = ({ kind, limit, headStartMs }: ClaimableKind) => (limit || headStartMs ? controlName(kind) : '')
     const groups = Array.from(new Set(kinds.map(groupOf)), (name) => kinds.filter((kind) => groupOf(kind) === name))
-    return (await Promise.all(groups.map((group) => this.#ofGroup(group, wanted)))).flat()
+    return (await Promise.all(groups.map((group) => this.#ofGroup(group, wanted, uses)))).flat()
   }
 
-  async #ofGroup(kinds: readonly ClaimableKind[], wanted: number): Promise<Candidate[]> {
+  async #ofGroup(kinds: readonly ClaimableKind[], wanted: number, uses: Uses): Promise<Candidate[]> {
     if (kinds[0] === undefined) return []
     const $or = kinds.map(({ kind, version }) => ({ 'job.kind': kind, 'job.version': version, ...HAS_DUE_TIME }))
     const filter = { $or, ...(this.#locked.size > 0 && { _id: { $nin: [...this.#locked] } }) }
@@ -132,9 +153,9 @@ export class MongoDueJobs {
     if (found.every(({ dueInMs }) => dueInMs > 0)) return found
     const paused = await this.#limits.paused()
     const open = kinds.filter(({ kind }) => !paused.includes(controlName(kind)))
-    if (open.length < kinds.length) return await this.#ofGroup(open, wanted)
+    if (open.length < kinds.length) return await this.#ofGroup(open, wanted, uses)
     const { limit, leaseMs, headStartMs } = kinds[0]
-    const use = limit && (await this.#limits.use(limit, leaseMs))
+    const use = limit && (await uses.getOrInsertComputed(limit, () => this.#limits.use(limit, leaseMs)))
     const hasTurns = use?.limit.perScope !== undefined && use.allowance.room > 0
     const next = hasTurns ? await this.#inTurns(kinds, use, Math.max(wanted, 1)) : found
     return next.map((candidate) => Object.assign(candidate, { headStartMs, use }))
@@ -151,7 +172,12 @@ export class MongoDueJobs {
 
   #first(filter: Document, sort: Document, limit: number): Promise<Candidate[]> {
     const { database } = this.#records
-    const projection = { kind: '$job.kind', version: '$job.version', dueInMs: msUntil('$job.dueAt') }
+    const projection = {
+      kind: '$job.kind',
+      version: '$job.version',
+      dueInMs: msUntil('$job.dueAt'),
+      dueAtMs: { $toDouble: '$job.dueAt' },
+    }
     return database.run('looking for jobs that are due', () =>
       database.collection(JOBS).find<Candidate>(filter, { sort, limit, projection, hint: 'due' }).toArray(),
     )

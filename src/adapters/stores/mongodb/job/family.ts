@@ -45,7 +45,8 @@ export function families(records: JobRecords): Required<Families> {
     },
     async changeUnstarted(parent, ids, writes) {
       const isChild = { 'job.family.parent': parent, 'job.family.parentStartMs': { $exists: true } }
-      const filter = { _id: { $in: ids }, ...isChild, state: 'processing', 'job.fence': 0, 'job.steppedAt': null }
+      const isUnstarted = { state: 'processing', 'job.fence': 0, 'job.steppedAt': null, 'job.compensatesEarly': null }
+      const filter = { _id: { $in: ids }, ...isChild, ...isUnstarted }
       const revision = randomUUID()
       const stages = writes.map((write) => ({ $set: { ...fieldsOf(write), 'job.revision': revision } }))
       await database.run('cancelling children', () => database.collection(JOBS).updateMany(filter, stages))

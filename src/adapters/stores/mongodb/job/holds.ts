@@ -9,7 +9,14 @@ import { countByScope } from '../../../../domain/claim/turns.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { fromNow, literals, msUntil, NOW } from '../connection/expressions.ts'
-import { CONTROL_FORMAT, CONTROLS, type ControlDocument, controlId, holdId } from '../control/documents.ts'
+import {
+  CONTROL_FORMAT,
+  CONTROLS,
+  type ControlDocument,
+  controlId,
+  holdId,
+  IS_NOT_SHARED,
+} from '../control/documents.ts'
 import { HAS_DUE_TIME, JOBS } from './documents.ts'
 
 export const DOING = 'keeping the limit of a kind'
@@ -45,7 +52,10 @@ export async function listHolds(database: MongoDatabase, limit: number): Promise
     limit,
   }
   const found = await database.run(DOING, () =>
-    database.collection(CONTROLS).find<Required<ControlDocument> & { endsInMs: number }>(IS_HELD, options).toArray(),
+    database
+      .collection(CONTROLS)
+      .find<Required<ControlDocument> & { endsInMs: number }>({ ...IS_HELD, ...IS_NOT_SHARED }, options)
+      .toArray(),
   )
   return found.map(({ name, hold: { until: _until, ...by }, endsInMs }) => ({
     kind: name,

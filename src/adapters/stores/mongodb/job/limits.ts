@@ -14,6 +14,7 @@ import {
 import {
   type Allowance,
   allowance,
+  allowanceAfterRival,
   CATCH_UP_MS,
   controlName,
   nextTurnInMs,
@@ -27,6 +28,7 @@ import {
   CONTROLS,
   type ControlDocument,
   controlId,
+  IS_NOT_SHARED,
   IS_PAUSED,
   type Place,
 } from '../control/documents.ts'
@@ -70,6 +72,16 @@ export class MongoLimits implements KindControls {
     return holdBack(this.#database, name, forMs, cause)
   }
 
+  async postpone(name: string, byMs: number): Promise<void> {
+    const database = this.#database
+    const ms = { $add: [{ $ifNull: ['$nextFraction', 0] }, byMs] }
+    const turn = { nextAt: { $add: ['$nextAt', { $floor: ms }] }, nextFraction: { $mod: [ms, 1] } }
+    const $set = { ...turn, ...literals({ revision: randomUUID() }) }
+    await database.run(DOING, () =>
+      database.collection(CONTROLS).updateOne({ _id: controlId('kind', name) }, [{ $set }]),
+    )
+  }
+
   async held(limit: number): Promise<readonly HeldJobs[]> {
     const full: HeldJobs[] = []
     for (const control of await this.#read({ perScope: { $gt: 0 } }))
@@ -83,7 +95,7 @@ export class MongoLimits implements KindControls {
 
   async limited(): ReturnType<KindControls['limited']> {
     const database = this.#database
-    const filter = { $expr: { $gt: ['$nextAt', fromNow(-TURN_TAKEN_MS)] } }
+    const filter = { $expr: { $gt: ['$nextAt', fromNow(-TURN_TAKEN_MS)] }, ...IS_NOT_SHARED }
     const found = await database.run(DOING, () => database.collection(CONTROLS).find(filter).toArray())
     return found.map(({ name, versions = [] }) => ({ name, versions }))
   }
@@ -138,6 +150,7 @@ export class LimitUse {
   #revision: string | undefined
   #own: readonly Place[] = []
   #isOvertaken = false
+  hasRival = false
 
   constructor(database: MongoDatabase, limit: ClaimLimit, leaseMs: number, control: ReadControl) {
     this.#database = database
@@ -149,7 +162,7 @@ export class LimitUse {
 
   get allowance(): Allowance {
     if (this.#isOvertaken) return { room: 0, opensInMs: TURN_MIN_MS }
-    return allowance(this.limit, this.#nextInMs, this.#running.length)
+    return (this.hasRival ? allowanceAfterRival : allowance)(this.limit, this.#nextInMs, this.#running.length)
   }
 
   isReserved(id: string): boolean {

@@ -91,7 +91,7 @@ export async function startRun(
   await records.updateIn(session, found._id, { expiresAt, ...jobFields({ rerun: runId }) })
   await unlistRefused(records, session, found)
   const run = { ...found.job, id: runId, token: randomUUID(), scope: found.scope, fingerprint: found.fingerprint }
-  await takeKey(database, undefined, session, runId, newJobFields(run, 0))
+  await takeKey(database, undefined, session, runId, newJobFields({ ...run, compensatesEarly: undefined }, 0))
   await records.updateIn(session, runId, happened('redriven', reason))
   const newest = { $set: { format: LATEST_FORMAT, job: runId } }
   await database.collection(LATEST).updateOne({ _id: keyId }, newest, { session, upsert: true })

@@ -66,6 +66,7 @@ export function newJobFields(
       ...(job.startedBy !== undefined && literals({ startedBy: job.startedBy })),
       ...(job.family !== undefined && { family: literals({ ...job.family }) }),
       ...(job.hasLine === true && literals({ line: dueInMs === 0 ? scope : '' })),
+      ...(job.compensatesEarly === true && literals({ compensatesEarly: true })),
       createdAt: NOW,
       leaseUntil: leaseMs === undefined ? null : fromNow(leaseMs),
       dueAt: kind === null ? null : fromNow(dueInMs),
@@ -86,6 +87,7 @@ export function replacedBy(job: NewJob, delayMs: number | null): Document {
     ...(job.family !== undefined && { 'job.family.causes': literal(job.family.causes) }),
     ...(delayMs !== null && dueIn(delayMs)),
     ...(job.hasLine === true && jobFields({ line: delayMs === 0 ? job.scope : '' })),
+    'job.compensatesEarly': job.compensatesEarly ?? '$$REMOVE',
     ...happened('replaced'),
   }
 }

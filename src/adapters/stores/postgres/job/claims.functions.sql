@@ -4,7 +4,8 @@
 -- counting the claim (src/domain/claim/prefetch.ts). Looks for the lease of an earlier run only if the job has one.
 -- Returns a row for each claimed or parked job, and a last row without a job.
 -- It sees only due times from p_floor to p_ceiling. r_entries counts the index entries that the searches for the next one have read.
--- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind.
+-- The arguments from p_limited on describe the limits, and p_limit_of has the place in them for each of p_kind. A limit whose
+-- name begins with `limit:` is shared (./shares.functions.sql).
 --
 -- A function for the sake of its settings, which also hold in the functions that it calls: plans are made once, and stay right if the
 -- table was empty at that time. Each statement has the condition of one index only. `is true` hides the others from the planner.
@@ -36,6 +37,10 @@ declare
   v_entries bigint := 0;
   v_due_at timestamptz;
   v_places integer[];
+  v_place integer;
+  v_first_at timestamptz;
+  v_has_rival boolean;
+  v_delay interval;
   v_allowed record;
   v_turns record;
   -- By the place of the limit. v_used counts its claims, and is null if its control stays as it is.
@@ -67,7 +72,9 @@ begin
   end loop;
   for v_of in 1 .. coalesce(pg_catalog.cardinality(p_limited), 0) loop
     v_entries := v_entries - pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
-    select pg_catalog.min(oldest.due_at), pg_catalog.array_agg(place) filter (where oldest.due_at <= v_now) into v_due_at, v_places
+    select pg_catalog.min(oldest.due_at), pg_catalog.array_agg(place) filter (where oldest.due_at <= v_now),
+      pg_catalog.min(oldest.due_at - p_head_start_ms[place] * interval '1 millisecond') filter (where oldest.due_at <= v_now)
+    into v_due_at, v_places, v_first_at
     from pg_catalog.unnest(pg_catalog.array_positions(p_limit_of, v_of)) place
     cross join lateral (
       select job.due_at from :schema.operation job
@@ -80,10 +87,13 @@ begin
     v_opens_at[v_of] := v_due_at;
     -- An idle worker locks nothing.
     continue when v_places is null;
-    v_allowed := :schema.job_allowance(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of], v_now);
+    -- With a rival, this is `allowanceAfterRival` of src/domain/claim/limits.ts.
+    v_has_rival := pg_catalog.starts_with(p_limited[v_of], 'limit:') and :schema.job_has_rival(p_limited[v_of], p_kind, v_first_at, v_now);
+    v_delay := v_has_rival::integer * interval '50 milliseconds';
+    v_allowed := :schema.job_allowance(p_limited[v_of], p_every_ms[v_of], p_concurrency[v_of] - v_has_rival::integer, v_now - v_delay);
     v_room[v_of] := v_allowed.r_room;
-    v_opens_at[v_of] := v_allowed.r_opens_at;
-    r_turn_at := least(r_turn_at, nullif(v_allowed.r_opens_at, v_now));
+    v_opens_at[v_of] := v_allowed.r_opens_at + v_delay;
+    r_turn_at := least(r_turn_at, nullif(v_opens_at[v_of], v_now));
     continue when v_allowed.r_room = 0;
     v_ids := v_ids || v_allowed.r_running;
     v_ids_of := v_ids_of || pg_catalog.array_fill(v_of, array[pg_catalog.cardinality(v_allowed.r_running)]);
@@ -197,7 +207,14 @@ begin
       v_opens_at[v_of] := v_due_at;
     end if;
     r_next_due_at := least(r_next_due_at, v_opens_at[v_of]);
-    p_kind := pg_catalog.array_replace(pg_catalog.array_replace(p_kind, p_limited[v_of], null), 'finish:' || p_limited[v_of], null);
+    v_places := pg_catalog.array_positions(p_limit_of, v_of);
+    if pg_catalog.starts_with(p_limited[v_of], 'limit:') then
+      perform :schema.job_share(p_limited[v_of], p_kind, p_version, p_head_start_ms, v_places,
+        p_limit = 0 and p_ahead = 0 or v_taken < p_limit and v_room[v_of] = 0, p_floor, v_now);
+    end if;
+    foreach v_place in array v_places loop
+      p_kind[v_place] := null;
+    end loop;
   end loop;
   r_entries := pg_catalog.pg_stat_get_xact_tuples_returned(v_index);
   select least(r_next_due_at, pg_catalog.min(waiting.due_at)) into r_next_due_at

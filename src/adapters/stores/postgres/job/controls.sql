@@ -26,6 +26,9 @@ where part = 'scope' and name = any(array(
   where part = 'scope' and held_until < pg_catalog.now() and name <> (select name from stored)
   for update skip locked));
 
+-- name: job.postpone
+update :schema.control set next_at = next_at + :byMs::float8 * interval '1 millisecond' where part = 'kind' and name = :name::text;
+
 -- name: job.held_back
 -- prepared: no
 (
@@ -33,7 +36,7 @@ where part = 'scope' and name = any(array(
     case when part = 'scope' then coalesce((select scope from :schema.operation where id = held_by), '') end as scope,
     extract(epoch from held_until - pg_catalog.now()) * 1000 as ends_in_ms
   from :schema.control
-  where held_until > pg_catalog.now()
+  where held_until > pg_catalog.now() and name not like 'limit:%'
   order by part, held_until desc limit :limit::integer
 ) union all (
   select name, 'per-scope', taken.count, null, null, taken.scope, null
@@ -59,7 +62,7 @@ where part = 'scope' and name = any(array(
 -- The interval is TURN_TAKEN_MS, here and in inspection.operations.
 select name, pg_catalog.array_to_string(versions, ',') as versions
 from :schema.control
-where part = 'kind' and versions is not null and next_at > pg_catalog.now() - interval '3 seconds';
+where part = 'kind' and versions is not null and next_at > pg_catalog.now() - interval '3 seconds' and name not like 'limit:%';
 
 -- name: job.due_oldest
 -- prepared: no

@@ -38,6 +38,9 @@ export function kindControls<C extends PgClient>(runner: StatementRunner<C>, sch
     async holdBack(name, forMs, { id, call, scope = null }) {
       await runner.ask(sql.holdBack({ name, forMs, id, call, scope }), 'holding a kind back')
     },
+    async postpone(name, byMs) {
+      await runner.ask(sql.postpone({ name, byMs }), 'counting the cost of a job')
+    },
     async held(limit) {
       return (await runner.ask(sql.heldBack({ limit }), 'reading the limits of kinds')).rows.map(toHeld)
     },

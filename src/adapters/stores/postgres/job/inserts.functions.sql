@@ -85,8 +85,25 @@ begin
 end
 $function$;
 
+-- Passes the answer of a start on, and gives the job that it has stored its line (./turns.functions.sql) and its early compensation.
+create or replace function :schema.job_keep_options(p_answer text, p_id uuid, p_token uuid, p_has_line boolean,
+    p_compensates_early boolean)
+  returns text
+  language plpgsql
+as $function$
+begin
+  if (p_has_line or p_compensates_early) and p_answer in ('stored', 'started', 'replaced') then
+    update :schema.operation set compensates_early = p_compensates_early,
+        lined_at = case when p_has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
+      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token;
+  end if;
+  return p_answer;
+end
+$function$;
+
 -- Gives a job that nobody has claimed yet new content. p_delay_ms null: it stays due when it was. The lock of the key is
--- taken as by job_enqueue. Answers replaced, started (it was claimed before, is finished, or is another kind's), missing, busy.
+-- taken as by job_enqueue. Answers replaced, started (it was claimed before, is cancelled or finished, or is another kind's),
+-- missing, busy.
 create or replace function :schema.job_replace(p_id uuid, p_key_lock bigint, p_token uuid,
     p_fingerprint_mode :schema.operation_fingerprint_mode, p_fingerprint_key text, p_fingerprint bytea,
     p_kind text, p_version integer, p_payload text, p_delay_ms bigint)
@@ -107,12 +124,12 @@ begin
   if not found then
     return 'missing';
   end if;
-  if v_job.state <> 'processing' or v_job.fence <> 0 or v_job.kind is distinct from p_kind then
+  if v_job.state <> 'processing' or v_job.fence <> 0 or v_job.kind_version < 0 or v_job.kind is distinct from p_kind then
     return 'started';
   end if;
   update :schema.operation set token = p_token, fingerprint_mode = p_fingerprint_mode,
       fingerprint_key = p_fingerprint_key, fingerprint = p_fingerprint, kind_version = p_version, payload = p_payload,
-      due_at = coalesce(pg_catalog.clock_timestamp() + p_delay_ms * interval '1 millisecond', due_at)
+      due_at = coalesce(pg_catalog.clock_timestamp() + p_delay_ms * interval '1 millisecond', due_at), compensates_early = null
     where id = p_id;
   insert into :schema.job_event (operation_id, fence, event) values (p_id, 0, 'replaced');
   return 'replaced';
@@ -150,10 +167,10 @@ begin
   if v_job.kind is distinct from p_kind and v_job.id is not null then
     return 'other';
   end if;
-  if v_job.state = 'processing' and v_job.fence = 0 then
+  if v_job.state = 'processing' and v_job.fence = 0 and v_job.kind_version > 0 then
     update :schema.operation set token = p_token, fingerprint_mode = p_fingerprint_mode,
         fingerprint_key = p_fingerprint_key, fingerprint = p_fingerprint, kind_version = p_version, payload = p_payload,
-        due_at = v_due_at
+        due_at = v_due_at, compensates_early = null
       where id = v_job.id;
     insert into :schema.job_event (operation_id, fence, event) values (v_job.id, 0, 'replaced');
     return 'replaced';

@@ -9,7 +9,7 @@
 -- columns: flags, starts
 -- Returns a letter for each row: s = stored, b = busy. Fails as a whole if one of the rows exists.
 with given as materialized (
-  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line,
+  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line, compensates_early,
     coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
     coalesce(scope, (:scope::text[])[1]) as scope,
     coalesce(version, (:version::integer[])[1]) as version,
@@ -24,18 +24,19 @@ with given as materialized (
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
     (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
     (select :leaseMs::bigint[]), (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[]),
-    (select :retentionMs::bigint[]), (select :hasLine::boolean[])
+    (select :retentionMs::bigint[]), (select :hasLine::boolean[]), (select :compensatesEarly::boolean[])
   ) with ordinality
     as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, lease_ms, due_in_ms,
-      member_digests, trace, retention_ms, has_line, place)
+      member_digests, trace, retention_ms, has_line, compensates_early, place)
 ), stored as (
   insert into :schema.operation (
     id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
-    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, lined_at)
+    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, compensates_early,
+    lined_at)
   select id, token, 'processing', mode, key_id, fingerprint, scope, kind, version, payload,
     0, 'infinity', 0, (lease_ms > 0)::integer, (lease_ms > 0)::integer,
     case when lease_ms > 0 then pg_catalog.clock_timestamp() + lease_ms * interval '1 millisecond' end,
-    due_at, member_digests, trace, retention_ms,
+    due_at, member_digests, trace, retention_ms, compensates_early,
     case when has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
   from given
   where free and :schema.sees_operations()
@@ -50,7 +51,7 @@ from given;
 -- columns: flags, starts
 -- Skips rows that exist, which is slower. Returns a letter for each row: s = stored, b = busy, x = expired, e = exists.
 with given as materialized (
-  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line,
+  select place, id, token, key_id, fingerprint, member_digests, kind, payload, trace, has_line, compensates_early,
     coalesce(mode, (:mode:: :schema.operation_fingerprint_mode[])[1]) as mode,
     coalesce(scope, (:scope::text[])[1]) as scope,
     coalesce(version, (:version::integer[])[1]) as version,
@@ -65,18 +66,19 @@ with given as materialized (
     (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
     (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
     (select :leaseMs::bigint[]), (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[]),
-    (select :retentionMs::bigint[]), (select :hasLine::boolean[])
+    (select :retentionMs::bigint[]), (select :hasLine::boolean[]), (select :compensatesEarly::boolean[])
   ) with ordinality
     as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, lease_ms, due_in_ms,
-      member_digests, trace, retention_ms, has_line, place)
+      member_digests, trace, retention_ms, has_line, compensates_early, place)
 ), stored as (
   insert into :schema.operation (
     id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
-    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, lined_at)
+    outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, compensates_early,
+    lined_at)
   select id, token, 'processing', mode, key_id, fingerprint, scope, kind, version, payload,
     0, 'infinity', 0, (lease_ms > 0)::integer, (lease_ms > 0)::integer,
     case when lease_ms > 0 then pg_catalog.clock_timestamp() + lease_ms * interval '1 millisecond' end,
-    due_at, member_digests, trace, retention_ms,
+    due_at, member_digests, trace, retention_ms, compensates_early,
     case when has_line then case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end end
   from given
   where free and :schema.sees_operations()
@@ -100,12 +102,13 @@ left join stored on stored.id = given.id;
 -- Returns no row if the operation exists or its key is busy.
 insert into :schema.operation (
   id, token, state, fingerprint_mode, fingerprint_key, fingerprint, scope, kind, kind_version, payload,
-  outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, lined_at)
+  outcome_version, expires_at, failures, fence, claims, lease_until, due_at, member_digests, trace, retention_ms, compensates_early,
+  lined_at)
 select :id::uuid, :token::uuid, 'processing', :mode:: :schema.operation_fingerprint_mode, :keyId::text, :fingerprint::bytea,
   :scope::text, :kind::text, :version::integer, :payload::text,
   0, 'infinity', 0, (:leaseMs::bigint > 0)::integer, (:leaseMs::bigint > 0)::integer,
   case when :leaseMs::bigint > 0 then pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond' end,
-  due_at, :memberDigests::bytea, :trace::text, :retentionMs::bigint,
+  due_at, :memberDigests::bytea, :trace::text, :retentionMs::bigint, :compensatesEarly::boolean,
   case when :hasLine::boolean then case when :dueInMs::bigint = 0 then due_at else '-infinity' end end
 from (
   select case when :kind::text is not null then pg_catalog.clock_timestamp() + :dueInMs::bigint * interval '1 millisecond' end as due_at
@@ -118,20 +121,20 @@ returning 's' as flags, pg_catalog.json_build_object(id, pg_catalog.floor(extrac
 -- name: job.insert_caused
 -- columns: flags
 -- Jobs that work starts outside its transaction. Returns a letter for each row: s = stored, b = busy, e = exists.
-select pg_catalog.string_agg(pg_catalog.left(:schema.job_keep_line(:schema.job_enqueue(
+select pg_catalog.string_agg(pg_catalog.left(:schema.job_keep_options(:schema.job_enqueue(
   pg_catalog.pg_current_xact_id()::text, id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms,
   member_digests, trace, started_by, retention_ms, causes, parent, parent_start_ms
-), id, token, has_line), 1), '' order by place) as flags
+), id, token, has_line, compensates_early), 1), '' order by place) as flags
 from unnest(
   (select :id::uuid[]), (select :keyLock::bigint[]), (select :token::uuid[]),
   (select :mode:: :schema.operation_fingerprint_mode[]), (select :keyId::text[]), (select :fingerprint::bytea[]),
   (select :scope::text[]), (select :kind::text[]), (select :version::integer[]), (select :payload::text[]),
   (select :dueInMs::bigint[]), (select :memberDigests::bytea[]), (select :trace::text[]), (select :startedBy::text[]),
-  (select :retentionMs::bigint[]), (select :hasLine::boolean[]), (select :causes::text[]), (select :parent::uuid[]),
-  (select :parentStartMs::bigint[])
+  (select :retentionMs::bigint[]), (select :hasLine::boolean[]), (select :compensatesEarly::boolean[]),
+  (select :causes::text[]), (select :parent::uuid[]), (select :parentStartMs::bigint[])
 ) with ordinality
   as sent (id, key_lock, token, mode, key_id, fingerprint, scope, kind, version, payload, due_in_ms, member_digests, trace,
-    started_by, retention_ms, has_line, causes, parent, parent_start_ms, place)
+    started_by, retention_ms, has_line, compensates_early, causes, parent, parent_start_ms, place)
 where :schema.sees_operations();
 
 -- name: job.remove_expired

@@ -19,7 +19,7 @@ select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode,
   extract(epoch from pg_catalog.clock_timestamp() - job.waiting_since) * 1000 as waited_ms,
   extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000 as age_ms,
   pg_catalog.floor(extract(epoch from job.created_at) * 1000) as started_at_ms,
-  job.compensates, job.replaced_by, (select true from :schema.job_latest where series = job.id) as has_runs,
+  job.compensates, job.compensates_early, job.replaced_by, (select true from :schema.job_latest where series = job.id) as has_runs,
   case when job.waits_until = job.due_at then job.waits_for end as waits_for, server.standby
 from (select pg_catalog.pg_is_in_recovery() as standby) server
 left join :schema.operation job on job.id = any(:ids::uuid[]) and job.state in ('processing', 'unknown', 'parked')

@@ -65,6 +65,7 @@ export function toJob(row: Row): JobRecord {
     ...withRunFacts({
       hasRuns: row['has_runs'] === true,
       compensates: row['compensates'] === true,
+      compensatesEarly: row['compensates_early'] === true,
       replacedBy: textOrNull(row['replaced_by']) ?? undefined,
     }),
     ...(typeof row['trace'] === 'string' && { trace: row['trace'] }),

@@ -131,17 +131,3 @@ begin
   end loop;
 end
 $function$;
-
--- Passes the answer of a start on, and gives the job that it has stored its line.
-create or replace function :schema.job_keep_line(p_answer text, p_id uuid, p_token uuid, p_has_line boolean)
-  returns text
-  language plpgsql
-as $function$
-begin
-  if p_has_line and p_answer in ('stored', 'started', 'replaced') then
-    update :schema.operation set lined_at = case when due_at <= pg_catalog.clock_timestamp() then due_at else '-infinity' end
-      where id = any(array[p_id, (select job from :schema.job_latest where series = p_id)]) and token = p_token;
-  end if;
-  return p_answer;
-end
-$function$;

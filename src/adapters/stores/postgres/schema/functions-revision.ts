@@ -1,5 +1,5 @@
 // Written by `npm run schema`, which raises the revision if the checksum of the functions has changed.
 export const REVISION = {
-  revision: 5,
-  checksum: 'e70e488ce3f1ff61471f4be320319cd7b8d1b915c74f9f48a0b0549fac85d24c',
+  revision: 6,
+  checksum: '86a7aaccc533b2e01362accccc210637866f41681279662e344625955a843dc3',
 }

@@ -166,6 +166,7 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['isPaused', sql.isPaused({ name: 'k1' })],
   ['holdBack', sql.holdBack({ name: 'k1', forMs: 1, id: lease.id, call: 'c', scope: '[]' })],
   ['heldBack', sql.heldBack({ limit: 20 })],
+  ['postpone', sql.postpone({ name: 'k1', byMs: 1 })],
   ['limited', sql.limited()],
   ['storeStep', sql.storeStep(step)],
   ['removeExpired', sql.removeExpired(lease)],
