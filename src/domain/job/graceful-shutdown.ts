@@ -1,6 +1,6 @@
 /**
  * Graceful shutdown: no handler of `once.run` begins any more; those that run are waited for, then aborted, and their leases given back.
- * In the second half of the wait they begin no call to a provider.
+ * Late in the wait they begin no call to a provider.
  *
  * @module
  */
@@ -20,9 +20,9 @@ const STOP_ABORTED_MS = 2_000
 export async function stopRuns<Tx>(engine: Engine<Tx>, options: StopOptions = {}): Promise<void> {
   const { stopTimeoutMs } = STOP_OPTIONS.read('once.stop', options)
   engine.runs.stop()
-  await untilIdle(engine, stopTimeoutMs / 2)
+  await untilIdle(engine, newCallsMs(stopTimeoutMs))
   owner.value?.keeperOf(engine).announceStop(new Stopping())
-  await untilIdle(engine, stopTimeoutMs / 2)
+  await untilIdle(engine, stopTimeoutMs - newCallsMs(stopTimeoutMs))
   owner.value?.keeperOf(engine).stop(new Stopping())
   await untilIdle(engine, STOP_ABORTED_MS)
 }

@@ -1,6 +1,8 @@
 /** After `once.stop` no handler starts and no lease stays held. */
 import { randomUUID } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { STOP_OPTIONS } from '../../../src/domain/job/options.ts'
+import { WORKER_OPTIONS } from '../../../src/domain/job/worker/options.ts'
 import { createOnce, type LiveOp } from '../../../src/index.ts'
 import { memory } from '../../../tools/memory/store/index.ts'
 import { type TcpProxy, tcpProxy } from '../../../tools/services/tcp-proxy.ts'
@@ -44,6 +46,10 @@ test('a run that is claiming when the process stops gives its lease back: its ha
   await told
   expect(started).toBe(0)
   expect(await setup.once().run(wanted, () => 'elsewhere')).toMatchObject({ value: 'elsewhere', replayed: false })
+})
+
+test('by default, a route or run gets as long for its open call as a job', () => {
+  expect(STOP_OPTIONS.read('once.stop', {}).stopTimeoutMs).toBe(WORKER_OPTIONS.read('once.worker', {}).stopTimeoutMs)
 })
 
 test.concurrent('a call that never ends keeps stop no longer than its bound', async ({ expect }) => {

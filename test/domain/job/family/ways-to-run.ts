@@ -1,8 +1,9 @@
 /** The ways to run jobs, for ./matrix.cases.ts. Each stops at a gate, while at least one of its jobs has not begun. */
 import { expect, onTestFinished, vi } from 'vitest'
 import { idempotency } from '../../../../src/adapters/frameworks/fetch/index.ts'
+import { OUTPUT_ROW } from '../../../../src/contracts/store/job/output.ts'
 import { identify } from '../../../../src/domain/operation/identity.ts'
-import type { LiveKind, LiveOp } from '../../../../src/index.ts'
+import { EffectRefused, type LiveKind, type LiveOp } from '../../../../src/index.ts'
 import { passTime } from '../../../../tools/testing/pass-time.ts'
 import { eventually } from '../../../support/eventually.ts'
 import { CANCELLED, DOWN, down, Gate } from '../cancel/cancel.cases.ts'
@@ -22,6 +23,9 @@ export interface WayToRun extends Row {
   readonly batch?: 'whole' | 'halved'
   readonly options?: object
   readonly compensatesEarly?: true
+  readonly emits?: true
+  /** The job's call is a fallback, after a call that it has given up. */
+  readonly givesUp?: true
   /** Default: the jobs are children of a parent that sleeps. */
   start?(run: Run): Promise<void>
   /** Resolves when nothing more can run. Default: one worker with one slot. */
@@ -32,6 +36,14 @@ export interface WayToRun extends Row {
 
 /** A job finishes only a request that has written. */
 const firstStep = (op: Pick<Op, 'transaction'>) => op.transaction('first', () => null)
+
+async function giveUp(op: Op, address: string): Promise<void> {
+  const overloaded = () => Promise.reject(Object.assign(new Error(`no answer for ${address}`), { status: 503 }))
+  const first = { request: address, delivery: 'at-least-once', attemptsMax: 1, call: overloaded } as const
+  await op.effect('first-provider', first).catch((error: unknown) => {
+    if (!(error instanceof EffectRefused && error.isGivenUp)) throw error
+  })
+}
 
 const BATCH = { 'early cancel': 'handleBatch has no op.onRejected' }
 const SHORT_JOBS = 25
@@ -115,6 +127,8 @@ export const WAYS_TO_RUN: Readonly<Record<string, WayToRun>> = {
     run: (run) => run.inWorker(4),
   },
   'early compensation': { compensatesEarly: true },
+  output: { emits: true },
+  'fallback after a given-up call': { givesUp: true },
 }
 
 export class Run extends Scene {
@@ -171,12 +185,27 @@ export class Run extends Scene {
     const called = this.way.batch === undefined ? this.ids.filter((id) => !cancelled.includes(id)) : []
     expect(this.done.toSorted()).toEqual(called.toSorted())
     expect(this.undone.toSorted()).toEqual(this.compensatesEarly ? cancelled.toSorted() : [])
+    if (this.way.emits) await this.#expectOutputOnce(cancelled)
+  }
+
+  async #expectOutputOnce(cancelled: readonly string[]): Promise<void> {
+    for (const [place, payload] of this.payloads.entries()) {
+      if (cancelled.includes(this.ids[place] ?? '')) continue
+      expect(await Array.fromAsync(this.kind.follow(this.kind.job(payload)))).toMatchObject([
+        { step: null, value: SECRET },
+        { step: 'send', value: SECRET },
+        { type: 'end' },
+      ])
+    }
   }
 
   async storedText(): Promise<string> {
     const { jobs, operations } = this.store
     const rows = await Promise.all(this.ids.flatMap((id) => [jobs.find(id), jobs.steps(id), operations.lookup(id)]))
-    return JSON.stringify(rows, (_name, value: unknown) => (typeof value === 'bigint' ? String(value) : value))
+    const output = await jobs.output(this.ids.map((id) => ({ id, after: OUTPUT_ROW })))
+    return JSON.stringify([rows, output], (_name, value: unknown) =>
+      typeof value === 'bigint' ? String(value) : value,
+    )
   }
 
   async inWorker(concurrency: number): Promise<void> {
@@ -196,14 +225,20 @@ export class Run extends Scene {
   }
 
   #define(): void {
-    const { batch, options } = this.way
+    const { batch, options, emits, givesUp } = this.way
     const handler = async (op: Op, { address }: Payload) => {
       if (address === SHORT.address) return null
       if (this.compensatesEarly) this.registerUndo(op)
       this.begun.push(op.id)
+      if (emits) op.emit(address)
       await firstStep(op)
       await this.#gate.pass()
-      await call('send', { request: address, call: () => this.apply(op.id) })(op)
+      if (givesUp) await giveUp(op, address)
+      const send = () => {
+        if (emits) op.emit(address)
+        return this.apply(op.id)
+      }
+      await call('send', { request: address, call: send })(op)
       return address
     }
     const handleBatch = async ({ jobs }: { jobs: readonly { id: string; payload: Payload }[] }) => {
