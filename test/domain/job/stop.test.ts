@@ -49,7 +49,8 @@ test('a run that is claiming when the process stops gives its lease back: its ha
 })
 
 test('by default, a route or run gets as long for its open call as a job', () => {
-  expect(STOP_OPTIONS.read('once.stop', {}).stopTimeoutMs).toBe(WORKER_OPTIONS.read('once.worker', {}).stopTimeoutMs)
+  const { stopTimeoutMs } = WORKER_OPTIONS.read('once.worker', { kinds: [] })
+  expect(STOP_OPTIONS.read('once.stop', {})).toEqual({ stopTimeoutMs })
 })
 
 test.concurrent('a call that never ends keeps stop no longer than its bound', async ({ expect }) => {
