@@ -11,7 +11,7 @@ export const outputMutants: readonly Mutant[] = [
       "hasReturned && rows.some(({ name, state }) => name === step && state === 'done')",
       'true',
       OUTPUT,
-      'its values go although its successor emits none',
+      'its values go although the repeated call emits none',
     ],
     'changed-replay-is-skipped': [
       "values.reduce(digestAfter, '') === this.#handler[1]",

@@ -166,7 +166,7 @@ export function outputCases(open: () => Promise<Place>): void {
     expect(live.values).toEqual(['second'])
   })
 
-  test('a replaced owner emits nothing, and its values go although its successor emits none', async () => {
+  test('a replaced owner emits nothing, and its values go although the repeated call emits none', async () => {
     const [frozen, woken] = [new Latch(), new Latch()]
     const own = await scene(async (op) => {
       await model(op, () => op.emit('kept'), 'before')
@@ -176,6 +176,7 @@ export function outputCases(open: () => Promise<Place>): void {
         await frozen.wait()
         op.emit('late')
       })
+      await model(op, () => op.emit('next'), 'after')
     })
     const live = await own.start()
     const first = own.attempt()
@@ -187,7 +188,7 @@ export function outputCases(open: () => Promise<Place>): void {
     expect(await first).toMatchObject({ code: 'LEASE_LOST' })
     woken.open()
     await live.done
-    expect([live.values, live.resets]).toEqual([['kept'], ['model']])
+    expect([live.values, live.resets]).toEqual([['kept', 'next'], ['model']])
   })
 
   test('the values of a replayed handler are not given twice, unless they have changed', async () => {
