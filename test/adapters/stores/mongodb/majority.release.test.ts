@@ -96,4 +96,18 @@ describe.skipIf(installedServer('mongodb') === undefined)('without a majority of
     const storing = store.jobs.writeStep({ id: job.id, token: job.token, fence: 1n }, effectOf('charge'))
     expect(await afterMajority(storing)).toBe('stored')
   })
+
+  test('a write whose time ends while it waits for the majority is confirmed later', async () => {
+    const { client, store, freeze, afterMajority } = await shop()
+    const job = jobOf()
+    await store.jobs.enqueue(job, 0)
+    await freeze()
+    const timeOuts = async () =>
+      (await client.db('admin').command({ serverStatus: 1 }))['metrics'].operation.killedDueToMaxTimeMSExpired
+    const before = await timeOuts()
+    const takeOver = { id: job.id, former: job.token, token: randomUUID(), leaseMs: LONG_MS, claimsMax: 3 }
+    const taking = store.jobs.takeOver(takeOver)
+    await eventually('the first try has ended', async () => (await timeOuts()) > before)
+    expect(await afterMajority(taking)).toMatchObject({ kind: 'claimed' })
+  })
 })

@@ -11,7 +11,7 @@ import type { PartAct } from '../../../../contracts/store/admin-act.ts'
 import { randomUUID } from '../../../../shared/crypto.ts'
 import { isOnceError } from '../../../../shared/errors.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
-import { classify, isDriverError } from '../connection/classify.ts'
+import { codeOf, isDriverError } from '../connection/classify.ts'
 import { refuseNewerFormat } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
 import type { Document, MongoSession } from '../driver-types.ts'
@@ -28,6 +28,8 @@ const LOCK_WAIT_MS = 2_000
 
 /** A server that is only slow gets this many times longer at each repeat. */
 export const WAIT_GROWTH = 4
+
+const MAX_TIME_EXPIRED = 50
 
 export class JobRecords {
   readonly database: MongoDatabase
@@ -135,9 +137,9 @@ export class JobRecords {
   }
 }
 
-/** Swallows the error of a call that has used up its `maxTimeMS`. */
+/** Swallows the error of a call that has used up its `maxTimeMS`, also in its wait for a majority, which is a write concern error. */
 export function unlessExpired(error: unknown): undefined {
-  if (classify(isOnceError(error) ? error.cause : error) !== 'expired') throw error
+  if (codeOf(isOnceError(error) ? error.cause : error) !== MAX_TIME_EXPIRED) throw error
 }
 
 /** If the driver's own repeat finds no server, it throws the error of the first send. */
