@@ -33,6 +33,7 @@ export const THREE_SIZES: readonly string[] = [
   'package/examples.heavy',
   'tools/explore/applications.heavy',
   'tools/explore/findings.heavy',
+  'tools/explore/streams.heavy',
   // In the release run these take only the cases that the heavy run leaves out.
   'domain/effect/real-clients.heavy',
   'package/starters.heavy',

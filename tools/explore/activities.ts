@@ -21,10 +21,13 @@ import { quoted, type Statement } from './transactions.ts'
 export interface Effect {
   readonly operationId: string
   readonly name: string
+  /** With the number of its round. */
+  readonly storedName: string
   readonly attempt: Attempt
   readonly place: Place
   /** It is `at-least-once`. */
   readonly mayRepeat: boolean
+  readonly attemptsMax?: number | undefined
   /** Its provider stores an error of its own for the key, as version 1 of Stripe's API does. */
   readonly storesErrors: boolean
   calls: number
@@ -41,7 +44,9 @@ interface Activity {
   readonly number: number
 }
 
-const NOT_REACHED = { step: '', place: NOWHERE, mayRepeat: false, storesErrors: false }
+type Reached = Pick<Effect, 'storedName' | 'place' | 'mayRepeat' | 'attemptsMax' | 'storesErrors'>
+
+const NOT_REACHED: Reached = { storedName: '', place: NOWHERE, mayRepeat: false, storesErrors: false }
 
 /** The words of the story for the results of events. */
 const WORDS: Readonly<Record<string, string>> = { inDoubt: 'in doubt', unresolved: 'unknown', leaseLost: 'stopped' }
@@ -58,19 +63,16 @@ export class Activities {
   /** Of the step at which a job has last begun to wait. */
   placeOfWait: Place = NOWHERE
   placeOfWrite: Place = NOWHERE
+  /** Of the jobs that have run, by their ids. */
+  readonly kinds: Map<string, string> = new Map()
   readonly #story: Story
   readonly #findings: Findings
   readonly #fail: (problem: NoVerdict) => void
-  /** By the id of the operation. */
-  readonly #kinds = new Map<string | undefined, string>()
   readonly #numbersJobs: boolean
   readonly #openEffects = new Set<Effect>()
   readonly #open = new Set<Activity>()
   /** By the id of the operation and the name of the step. */
-  readonly #reached = new Map<
-    string,
-    Pick<Effect, 'place' | 'mayRepeat' | 'storesErrors'> & { readonly step: string }
-  >()
+  readonly #reached = new Map<string, Reached>()
   /** By the id of the operation. */
   readonly #lastCalls = new Map<string, Place>()
   #count = 0
@@ -98,31 +100,32 @@ export class Activities {
         this.place = () => place() ?? before()
         if (call === undefined) return
         this.#lastCalls.set(id, place)
-        const step = `${id} ${call.storedName}`
-        const { request, delivery, provider, facts } = call.options ?? {}
+        const { storedName } = call
+        const { request, delivery, provider, facts, attemptsMax } = Object(call.options) as Record<string, unknown>
         const { amount, direction } = Object(facts) as FactFields
         // The handler may catch this error, and a job would be retried for ever.
         if (amount !== undefined && direction === undefined)
           this.#fail(
             new NoVerdict(`${new MissingDirection(name).message}. The call is never sent.`, { place: place() }),
           )
-        const how = { mayRepeat: delivery === 'at-least-once', storesErrors: storesErrors(provider) }
-        this.#reached.set(`${id} ${name}`, { step, place, ...how })
-        this.#findings.requested(step, name, request, place)
+        const how = { mayRepeat: delivery === 'at-least-once', attemptsMax: attemptsMax as number | undefined }
+        this.#reached.set(`${id} ${name}`, { storedName, place, ...how, storesErrors: storesErrors(provider) })
+        this.#findings.requested(`${id} ${storedName}`, name, request, place)
       },
       warned: (code, message) => {
         if (code === 'error-class-lost') this.#findings.add(`${message}.`, this.place)
       },
       start: (part, name, facts) => {
         const [operationId, number] = [facts?.id ?? '', ++this.#count]
-        const { step, ...reached } = this.#reached.get(`${operationId} ${name}`) ?? NOT_REACHED
-        const attempt = { owner: step, number: String(number) }
+        const reached = this.#reached.get(`${operationId} ${name}`) ?? NOT_REACHED
+        const attempt = { owner: `${operationId} ${reached.storedName}`, number: String(number) }
         const effect: Effect = { ...reached, operationId, name, attempt, calls: 0, isOwed: false, isMoney: false }
-        if (part === 'job') this.#kinds.set(facts?.id, name)
+        if (part === 'job') this.kinds.set(operationId, name)
         if (part === 'effect') this.#openEffects.add(effect)
         const activity = { part, name, id: facts?.id, process, number }
         this.#open.add(activity)
         process.activities += 1
+        process.hasEntered = true
         this.hasRunHandler = true
         const end = (event: OnceEvent) => {
           process.activities -= 1
@@ -185,8 +188,8 @@ export class Activities {
   }
 
   #nameOf(id: string | undefined): string {
-    const kind = this.#kinds.get(id) ?? 'handler'
-    const number = [...this.#kinds].filter(([, one]) => one === kind).findIndex(([one]) => one === id) + 1
+    const kind = this.kinds.get(id ?? '') ?? 'handler'
+    const number = [...this.kinds].filter(([, one]) => one === kind).findIndex(([one]) => one === id) + 1
     return this.#numbersJobs && number > 1 ? `${kind} #${number}` : kind
   }
 

@@ -7,6 +7,7 @@
 import type { Effect } from './activities.ts'
 import type { World } from './driver.ts'
 import type { Attempt, Findings } from './findings.ts'
+import type { BrokenStream } from './followers.ts'
 import type { Answer, Call } from './network.ts'
 import type { Settings, Settlement } from './options.ts'
 import { withoutIds } from './schedule.ts'
@@ -15,12 +16,19 @@ import type { Story } from './story.ts'
 export const PAYMENT_FAILS = 'payment fails'
 const PAYMENT_SUCCEEDS = 'payment succeeds later'
 const STORED_ERROR = 'status 500 stored'
+export const OUTAGE = 'throttle always'
+/** Each attempt needs a jump of the clock, and a run has a limited number of them. */
+const OUTAGE_ATTEMPTS_MAX = 20
+const BROKEN_STREAM = 'break stream'
+/** Between the first half of a stream and its break. A job stores its output in batches, and needs that time. */
+const STREAM_SILENCE_MS = 250
 const READS = ['GET', 'HEAD']
 
 const DECLINED = { status: 402, body: errorBody(402, 'card_error', 'card_declined') }
 /** No card is involved when a provider refuses to undo something. */
 const NOT_UNDONE = json(400, errorBody(400, 'invalid_request_error', 'charge_disputed'))
 const INTERNAL_ERROR = json(500, errorBody(500, 'api_error', 'internal'))
+const THROTTLED = json(429, errorBody(429, 'rate_limit_error', 'rate_limit'), { 'retry-after': '2' })
 const UNAVAILABLE = json(503, errorBody(503, 'api_error', 'unavailable'))
 
 interface Break {
@@ -38,10 +46,12 @@ const BREAKS: Readonly<Record<string, Break>> = {
     text: (name) => `the connection of ${name} is reset before the provider gets it`,
   },
   throttle: {
-    answer: json(429, errorBody(429, 'rate_limit_error', 'rate_limit'), { 'retry-after': '2' }),
+    answer: THROTTLED,
     isCarriedOut: false,
     text: (name) => `${name} is throttled with a 429`,
   },
+  // After a 5xx a call with money would be in doubt, and not be given up.
+  [OUTAGE]: { answer: THROTTLED, isCarriedOut: false, text: (name) => `${name} is throttled in every attempt` },
   lose: {
     answer: undefined,
     isCarriedOut: true,
@@ -88,6 +98,9 @@ export interface CallHost {
 /** Undefined for the test's own calls, which get no fault. */
 export type Caller = { readonly effect: Effect | undefined; readonly attempt: Attempt | undefined } | undefined
 
+/** What the application gets. `half`: that part of a stream, and then a reset. */
+export type Reply = Break['answer'] | { readonly half: Answer; readonly silenceMs: number }
+
 /** A write that the provider has answered with a success. */
 interface Carried {
   readonly key: string | undefined
@@ -102,19 +115,22 @@ export class Calls {
   beyondRepair: string | undefined
   /** A call that moves no money, such as a mail, was declined. Its job belongs on the list of refused ones. */
   hasRefusedOther = false
+  brokenStream: BrokenStream | undefined
   readonly #host: CallHost
   /** A provider declines only a request that it has not carried out, and gives each repeat the same answer. */
   readonly #requests = new Map<string, Answer | 'sent'>()
   /** The calls that have reached the provider, whatever their keys were. */
   readonly #intents = new Set<string>()
   readonly #carried = new Map<string, Carried>()
+  /** The steps that have met an outage. */
+  readonly #throttled = new Set<string | undefined>()
 
   constructor(host: CallHost) {
     this.#host = host
   }
 
-  /** @returns the response for the application, as in `Break`; and whether the provider's state may have changed. */
-  async send(call: Call, caller: Caller): Promise<[Break['answer'], boolean]> {
+  /** @returns also whether the provider's state may have changed. */
+  async send(call: Call, caller: Caller): Promise<[Reply, boolean]> {
     const { story, world, choose } = this.#host
     const isWrite = !READS.includes(call.method)
     const forward = () => world.clock.real(call.forward)
@@ -122,6 +138,7 @@ export class Calls {
     if (caller === undefined) return [await forward(), false]
 
     const { effect } = caller
+    if (this.#throttled.has(effect?.attempt.owner)) return [THROTTLED, false]
     const route = `${call.method} ${call.path}`
     const name = effect === undefined ? route : `"${effect.name}"`
     const intent = `${route} ${effect === undefined ? call.body : effect.operationId + effect.name}`
@@ -129,6 +146,7 @@ export class Calls {
     const known = this.#requests.get(request)
     const fault = choose(this.#faultsOf(call, isWrite, known === undefined, effect))
     const broken = BREAKS[fault ?? '']
+    if (fault === OUTAGE) this.#throttled.add(effect?.attempt.owner)
     if (broken?.isCarriedOut === false) {
       story.fault(broken.text(name))
       return [broken.answer, false]
@@ -143,6 +161,8 @@ export class Calls {
     }
 
     let answer = await forward()
+    // Only the response shows that it is a stream.
+    const half = fault === undefined && isStream(answer) && choose([BROKEN_STREAM]) !== undefined ? answer : undefined
     if (isWrite) {
       if (effect === undefined) story.tell(`${route}, outside of op.effect`)
       const how = call.key === undefined ? 'without a key' : known === undefined ? 'with another key' : undefined
@@ -153,8 +173,13 @@ export class Calls {
         this.#noteCarried(call, caller, {
           key: call.key,
           id: objectIn(answer.body)['id'],
-          isLost: broken !== undefined,
+          isLost: broken !== undefined || half !== undefined,
         })
+    }
+    if (half !== undefined) {
+      story.fault(`the stream of ${name} breaks halfway`)
+      this.brokenStream = effect && { effect, atMs: world.clock.nowMs + STREAM_SILENCE_MS }
+      return [{ half, silenceMs: STREAM_SILENCE_MS }, isWrite]
     }
     if (answer !== undefined && (fault === PAYMENT_FAILS || fault === PAYMENT_SUCCEEDS)) {
       answer = this.#processing(call, answer, name, fault === PAYMENT_FAILS ? 'failed' : 'succeeded')
@@ -174,6 +199,7 @@ export class Calls {
     const applies = {
       reset: true,
       throttle: true,
+      [OUTAGE]: isNew && effect?.attemptsMax !== undefined && effect.attemptsMax <= OUTAGE_ATTEMPTS_MAX,
       lose: isWrite,
       decline: isWrite && isNew,
       'status 401': strict,
@@ -195,7 +221,7 @@ export class Calls {
     const what = `${route} ${call.body}`
     findings.did(what)
     const by = effect?.attempt ?? attempt
-    if (by === undefined || effect?.mayRepeat === true || call.isWebhook) return
+    if (by === undefined || call.isWebhook) return
     const name = `${by.owner} ${withoutIds(what)}`
     const before = this.#carried.get(name)
     this.#carried.set(name, now)
@@ -203,6 +229,7 @@ export class Calls {
     // The provider's ids say it best, because a key may travel in any header or in the body.
     const isNew = now.id === undefined ? now.key === undefined || now.key !== before?.key : now.id !== before?.id
     if (!isRepeat || !isNew) return
+    if (effect?.mayRepeat === true) return void findings.repeated.add(effect.name)
     if (effect === undefined) {
       const cure = 'Make that call in op.effect. A route or a listener needs a job for it.'
       return findings.add(`The provider has carried out ${route} twice. ${cure}`, call.place)
@@ -228,6 +255,13 @@ export class Calls {
     story.fault(`${name} is ${undoes ? 'refused' : 'declined'} with a ${answer.status}`)
     return answer
   }
+}
+
+/** Servers also send JSON without a length, and a client cannot use half of that. */
+function isStream(answer: Answer | undefined): boolean {
+  if (answer === undefined || answer.status >= 300 || answer.body.length === 0) return false
+  const { 'content-length': length, 'content-type': type } = answer.headers
+  return length === undefined && type !== undefined && !/[/+]json\b/.test(String(type))
 }
 
 /** The members of a JSON body, or the fields of a form. */

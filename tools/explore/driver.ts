@@ -77,7 +77,7 @@ export class Driver {
       if (held !== undefined) {
         silentMs = 0
         await this.#pass(process, held)
-      } else if (ended !== undefined && !database.isTaken) return ended
+      } else if (ended !== undefined && !database.isTaken && !process.isServing) return ended
       else if (clock.nowMs < this.#skipsUntilMs) clock.stepTowards(this.#skipsUntilMs)
       else if (this.isUnanswered()) clock.stepTowards(clock.nowMs + SILENCE_MAX_MS)
       else await this.#wait(process, ++silentMs)

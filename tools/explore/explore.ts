@@ -5,7 +5,7 @@
  */
 
 import { processWide } from '../../src/shared/process-wide.ts'
-import { PAYMENT_FAILS } from './calls.ts'
+import { OUTAGE, PAYMENT_FAILS } from './calls.ts'
 import { Clock } from './clock.ts'
 import { Database } from './database.ts'
 import { Network } from './network.ts'
@@ -29,8 +29,8 @@ const turns = /* @__PURE__ */ processWide('explorations', () => ({ last: Promise
 /**
  * Runs your unchanged handlers on the real worker, on PGlite in this process, once for each schedule of faults, and checks your
  * books after each. The faults are a crash or a deploy at every moment, each outside event at every moment, a reset, an error, a decline
- * and a lost response for each call, and a time-out for each statement. A decline, a possible event and a missing one are combined with
- * each second fault.
+ * and a lost response for each call, a break of each stream, and a time-out for each statement. A decline, an outage that uses up
+ * `attemptsMax`, a possible event and a missing one are combined with each second fault.
  *
  * While it runs, it replaces the clock and the timers, and refuses connections to other servers than the provider. So no other
  * test may run in the same process meanwhile.
@@ -87,6 +87,8 @@ class Exploration {
   readonly #failures: ExploreFailure[] = []
   readonly #leftOut = new Set<string>()
   readonly #accepted = new Set<string>()
+  readonly #refusals = new Map<string, string>()
+  readonly #repeated = new Set<string>()
   readonly #findings = new Map<string, Finding>()
   #usualDeeds: string | undefined
   #schedules = 0
@@ -124,6 +126,7 @@ class Exploration {
       leftOut: [...this.#leftOut, ...this.#neverTried()],
       failures: this.#different(),
       findings: [...this.#findings.values()],
+      repeated: [...this.#repeated],
     }
   }
 
@@ -145,6 +148,8 @@ class Exploration {
     this.#schedules += 1
     this.#calls += run.calls.count
     for (const name of run.accepted) this.#accepted.add(name)
+    for (const [name, refusal] of run.refusals) this.#refusals.getOrInsert(name, refusal)
+    for (const name of run.findings.repeated) this.#repeated.add(name)
     for (const text of run.leftOut) this.#leftOut.add(text)
     if (problem === undefined && !run.activities.hasRunHandler && schedule.faults.length === 0) {
       problem = new NoVerdict('`start` has run no job and no handler.')
@@ -199,6 +204,7 @@ class Exploration {
   /** Whether the fault sends the job down a path that the run without faults has not taken. */
   #turns(fault: string): boolean {
     return (
+      fault === OUTAGE ||
       /^(decline$|late |never |payment )/.test(fault) ||
       Object.hasOwn(this.#settings.possible ?? {}, fault.replace(/ \d$/, ''))
     )
@@ -207,8 +213,10 @@ class Exploration {
   #failIfUntried(): void {
     const { expected, possible, provider } = this.#settings
     for (const name of ['start', ...Object.keys({ ...expected, ...possible })]) {
-      if (!this.#accepted.has(name))
-        this.#fail(`"${name}" was never tried: it has always returned false, or a status of 400 or more.`)
+      if (this.#accepted.has(name)) continue
+      const refusal = this.#refusals.get(name)
+      const why = refusal === undefined ? 'returned false.' : `been refused, as with ${refusal}`
+      this.#fail(`"${name}" was never tried: it has always ${why}`)
     }
     for (const path of Object.keys(this.#settings.processing ?? {})) {
       if (!this.#accepted.has(`settling ${path}`))
@@ -239,7 +247,7 @@ class Exploration {
         ? ['a payment that is processing first, because `processing` is not given']
         : []),
       ...(customers === 1 ? ['a race between customers, because `customers` is 1'] : []),
-      'transactions that overlap, because PGlite runs one at a time',
+      'a race inside transactions, as between a read and a write of one row, because PGlite runs one transaction at a time',
       'a frozen process, a fail-over, and an outage that outlasts the keys of the provider',
     ]
   }

@@ -24,6 +24,8 @@ export class Findings {
   readonly #done = new Map<string, string>()
   readonly #requests = new Map<string, string | undefined>()
   readonly #found = new Map<string, Place>()
+  /** The `at-least-once` effects that the provider has carried out twice. */
+  readonly repeated: Set<string> = new Set()
 
   get all(): Finding[] {
     return [...this.#found].map(([problem, place]) => ({ problem, place: place() }))

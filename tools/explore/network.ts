@@ -34,6 +34,8 @@ export interface Call {
   readonly forward: () => Promise<Answer | undefined>
   /** Undefined resets the connection. */
   end(answer: Answer | undefined): void
+  /** Sends the first half of the body, and leaves the response open. */
+  begin(answer: Answer): void
 }
 
 export interface NetworkHost {
@@ -50,6 +52,7 @@ interface Target {
   readonly path?: string | null | undefined
 }
 
+const UNTIL_CLOSE = Number.POSITIVE_INFINITY
 const PROVIDER_SILENCE_MS = 10_000
 const HOP_BY_HOP = ['connection', 'keep-alive', 'transfer-encoding', 'expect']
 
@@ -58,7 +61,8 @@ export class Network {
   #host: NetworkHost | undefined
   /** The application's sockets, with the provider that each leads to. */
   readonly #sockets = new Map<Socket, Target | undefined>()
-  readonly #inTransit = new Set<Socket>()
+  /** With the count of bytes after which a socket has got all that is sent. Most get everything with their close. */
+  readonly #inTransit = new Map<Socket, number>()
   /** Servers that the application has started, to which an outside event may send a request. */
   readonly #servers = new Set<Server>()
   /** Of the last request. */
@@ -77,12 +81,12 @@ export class Network {
 
   /** Whether a request is on its way to the proxy, or a response to the application. */
   get isBusy(): boolean {
-    return this.#inTransit.size > 0
+    return this.#inTransit.entries().some(([socket, bytes]) => socket.bytesRead < bytes)
   }
 
   /** Whether a client has connected to a provider and sent nothing, as one does that waits for a greeting. */
   get hasSilentClient(): boolean {
-    return [...this.#inTransit].some((socket) => socket.bytesWritten === 0)
+    return this.#inTransit.keys().some((socket) => socket.bytesWritten === 0)
   }
 
   get #port(): number {
@@ -115,7 +119,7 @@ export class Network {
       }),
       // A connection that is older than the run, such as one that `fetch` has kept alive. Pipes have no port.
       replace(Socket.prototype, 'write', function (this: Socket, ...given: unknown[]) {
-        if (sockets.get(this) !== undefined && this.bytesWritten === 0) inTransit.add(this)
+        if (sockets.get(this) !== undefined && this.bytesWritten === 0) inTransit.set(this, UNTIL_CLOSE)
         const isForeign = isInApplication() && !sockets.has(this) && this.remotePort !== undefined
         if (!isForeign) return Reflect.apply(write, this, given)
         sockets.set(this, undefined)
@@ -168,7 +172,8 @@ export class Network {
     })
     this.#sockets.set(socket, isProvider ? target : undefined)
     if (isProvider) {
-      this.#inTransit.add(socket.once('close', () => this.#inTransit.delete(socket)))
+      this.#inTransit.set(socket, UNTIL_CLOSE)
+      socket.once('close', () => this.#inTransit.delete(socket))
       socket.prependOnceListener(
         'connect',
         () => this.hasAborted && socket.bytesWritten === 0 && this.#inTransit.delete(socket),
@@ -198,9 +203,15 @@ export class Network {
       place: this.place,
       forward: () => send(target, incoming, body).catch(() => undefined),
       end: (answer) => {
-        if (!socket.destroyed) this.#inTransit.add(socket)
+        if (!socket.destroyed) this.#inTransit.set(socket, UNTIL_CLOSE)
         if (answer === undefined) response.destroy()
         else response.writeHead(answer.status, closing(answer.headers, answer.body)).end(answer.body)
+      },
+      begin: ({ status, headers: own, body: all }) => {
+        response.writeHead(status, closing(own, all)).flushHeaders()
+        const half = all.subarray(0, all.length >> 1)
+        if (!socket.destroyed) this.#inTransit.set(socket, incoming.socket.bytesWritten + half.length)
+        response.write(half)
       },
     })
   }

@@ -30,8 +30,9 @@ interface Routes {
  * @param sender - Its repeats have the same `Idempotency-Key`.
  * @param eventIds - Gets the `webhook-id` of each request.
  */
-export function postFor(sender: string, eventIds: Set<string | null>): Visit['post'] {
+export function postFor(sender: string, eventIds: Set<string | null>, onRequest: () => void): Visit['post'] {
   return async (routes, path, body = {}, headers = {}) => {
+    onRequest()
     const { method, headers: own, body: text } = isSigned(body) ? body : asJson(body, `${sender} ${path}`)
     const init = { method, headers: new Headers(own), body: text }
     for (const [name, value] of Object.entries(headers)) init.headers.set(name, value)

@@ -33,6 +33,8 @@ export interface ExploreResult {
   readonly failures: readonly ExploreFailure[]
   /** Those that `check` has not accepted. Each is a failure, unless `strict` is false. */
   readonly findings?: readonly Finding[] | undefined
+  /** The names of the `at-least-once` effects that the provider has carried out twice in a schedule. They are no failures. */
+  readonly repeated?: readonly string[] | undefined
 }
 
 /** `result.failures` has the others. */

@@ -13,10 +13,12 @@ import { engineOf } from '../../src/domain/operation/engine.ts'
 import { schedulesOf } from '../../src/domain/schedule/defined-schedule.ts'
 import { exploration } from '../../src/domain/standstill/background-checks-allowed.ts'
 import { Activities } from './activities.ts'
-import { Calls, PAYMENT_FAILS } from './calls.ts'
+import { Calls, PAYMENT_FAILS, type Reply } from './calls.ts'
+import { withTimers } from './clock.ts'
 import { Driver, type World } from './driver.ts'
 import { enterWorld } from './enter-world.ts'
 import { Findings } from './findings.ts'
+import { followJobs } from './followers.ts'
 import type { Call } from './network.ts'
 import {
   checkServers,
@@ -57,6 +59,8 @@ export class Run {
   readonly calls: Calls
   /** The start and the outside events that the application has accepted. */
   readonly accepted: Set<string> = new Set()
+  /** The last error response to each of them. */
+  readonly refusals: Map<string, string> = new Map()
   readonly leftOut: Set<string> = new Set()
   readonly #settings: Settings
   readonly #world: World
@@ -327,7 +331,8 @@ export class Run {
       const caller = process?.callsAsApp === true ? { effect, attempt: this.activities.attemptOf(process) } : undefined
       const [answer, hasChanged] = await this.calls.send(call, caller)
       this.#hasChanged ||= hasChanged
-      if (answer !== 'none') return void process?.held.unshift({ isTransaction: false, pass: () => call.end(answer) })
+      if (answer !== 'none')
+        return void process?.held.unshift({ isTransaction: false, pass: () => reply(call, answer) })
       this.#driver.isUnanswered = () => this.activities.openEffect === effect
       this.#world.network.hasAborted = true
     }
@@ -377,7 +382,15 @@ export class Run {
     const process = what === 'start' ? (this.#main as Process) : (this.#web ??= await this.#boot())
     const line = this.story.tell(text)
     process.serves = { sender, number: ++this.#tries }
-    const ended = await this.#driver.run(process, what, () => sender.send(process.app, this.#provider))
+    process.hasEntered = false
+    let answered: PromiseSettledResult<unknown> | undefined
+    const send = async () => {
+      const value = await sender.send(process.app, this.#provider, () => (process.hasEntered = true))
+      answered = { status: 'fulfilled', value }
+      return value
+    }
+    // A sender that has its answer does not notice a crash, so work that was not awaited is lost.
+    const ended = (await this.#driver.run(process, what, send)) ?? answered
     process.serves = undefined
     const answer = sender.tried(ended, this.#world.clock.nowMs)
     if (answer === false) {
@@ -386,10 +399,11 @@ export class Run {
     }
     if (answer !== '') this.story.answer(line, sender.name, answer)
     if (sender.wasAccepted) this.accepted.add(sender.event)
+    if (sender.refusal !== undefined) this.refusals.set(sender.event, sender.refusal)
     if (what === 'start' && sender.isRequest && sender.state === 'done') this.#tapped.push(sender)
     sender.attempts = this.activities.attempts
     this.#isSilent = false
-    this.#hasChanged = ended !== undefined
+    this.#hasChanged = process.isAlive
     return true
   }
 
@@ -443,18 +457,21 @@ export class Run {
 
   async #judge(): Promise<void> {
     const main = (this.#main ??= await this.#boot())
-    const { beyondRepair, hasRefusedOther } = this.calls
+    const { beyondRepair, hasRefusedOther, brokenStream } = this.calls
     const isCutShort = this.#jumps >= JUMPS_MAX
     if (isCutShort)
       this.leftOut.add(`the time after ${JUMPS_MAX} jumps of the clock, in a schedule with a job that stays due`)
     this.#judgeWhatWasIgnored()
     const parked = main.listeners.exist ? await this.#world.database.parkedMessages() : []
+    const engine = engineOf('explore', main.app.once)
+    const outputs = await this.#own(main, () => followJobs(engine, this.activities.kinds, brokenStream, this.findings))
     const isChecked = await this.#own(main, () =>
       judge(this.#settings, {
         app: main.app,
         provider: this.#provider,
         query: async (text, values) => (await main.pool.query(text, values)).rows,
         faults: this.choices.faults,
+        outputs,
         senders: [...this.#starts, ...this.#events],
         findings: this.unaccepted,
         parked,
@@ -467,9 +484,9 @@ export class Run {
         mayBeRefused: hasRefusedOther,
       }),
     )
-    if (!isChecked) this.leftOut.add(`the books after the provider ${beyondRepair}, which is listed for a person`)
-    if (schedulesOf(engineOf('explore', main.app.once)).schedules.size > 0)
-      this.leftOut.add('the ticks of `once.schedule`')
+    const cause = beyondRepair ?? 'has throttled every attempt of a call'
+    if (!isChecked) this.leftOut.add(`the books after the provider ${cause}, which is listed for a person`)
+    if (schedulesOf(engine).schedules.size > 0) this.leftOut.add('the ticks of `once.schedule`')
     if (await this.#world.database.hasMessages())
       this.leftOut.add('messages in the outbox, because `app` does not call once.listen')
   }
@@ -492,4 +509,10 @@ export class Run {
       place: place(),
     })
   }
+}
+
+function reply(call: Call, answer: Exclude<Reply, 'none'>): void {
+  if (answer === undefined || !('half' in answer)) return call.end(answer)
+  call.begin(answer.half)
+  withTimers(true, () => setTimeout(() => call.end(undefined), answer.silenceMs))
 }
