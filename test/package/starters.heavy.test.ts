@@ -8,13 +8,15 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { freePort } from '../../tools/services/postgres.ts'
 import { eventually } from '../support/eventually.ts'
 import { amqpUrl } from '../support/rabbitmq.ts'
+import { hasChromium, startChromium } from '../support/services/chromium.ts'
+import { installedForHeavy } from '../support/services/heavy.ts'
 import { sized } from '../support/sized.ts'
 
 vi.setConfig({ testTimeout: 1_200_000, hookTimeout: 600_000 })
 
 /** CI has the route's starter, and the release run the others. CI also has ./explored-checkout.heavy.test.ts. */
 const isRelease = sized(false, false, true)
-const STARTERS = isRelease ? ['job', 'events', 'checkout'] : ['route']
+const STARTERS = isRelease ? ['job', 'events', 'checkout', 'answers'] : ['route']
 const INVOICES = 'invoices: [ { order_id: 1, cents: 4200 } ]\n'
 const root = await mkdtemp(join(tmpdir(), 'starters-'))
 const env = {
@@ -55,7 +57,7 @@ beforeAll(async () => {
 afterAll(() => rm(root, { recursive: true, force: true }))
 
 test.for(STARTERS)('the test of the starter "%s" passes', async (starter) => {
-  expect((await npm(starter, ['test'])).stdout).toMatch(/pass 1\n. fail 0\n/)
+  expect((await npm(starter, ['test'])).stdout).toMatch(/pass [1-9]\n. fail 0\n/)
 })
 
 if (isRelease) {
@@ -66,6 +68,35 @@ if (isRelease) {
     await printed(/refund\.created/)
     const page = await fetch(await printed(/Console: (\S+)/))
     expect([page.status, page.headers.get('content-type')]).toEqual([200, expect.stringContaining('text/html')])
+  })
+
+  test.skipIf(!installedForHeavy('chromium', hasChromium))(
+    'the page of the answers outlasts a reload and a broken stream, for one credit',
+    async () => {
+      const printed = await serve('answers')
+      const browser = await startChromium(join(root, 'profile'))
+      onTestFinished(() => browser.kill())
+      const page = await browser.open(await printed(/(http:\S+)\n/))
+      page.setDefaultTimeout(120_000)
+      await page.fill('#prompt', 'break')
+      await page.click('#ask')
+      await page.locator('#answer', { hasText: 'stand-in' }).waitFor()
+      await page.reload()
+      await page.locator('#status', { hasText: 'Done' }).waitFor()
+      expect((await page.textContent('#answer'))?.match(/This is the \w+/g)).toEqual(['This is the second'])
+      await page.locator('#credits', { hasText: '19' }).waitFor()
+    },
+  )
+
+  test('the test of the answers fails if a call retries by itself', async () => {
+    const file = join(root, 'answers/answers.js')
+    const code = await readFile(file, 'utf8')
+    onTestFinished(() => writeFile(file, code))
+    const call = 'ask(prompt, signal, (text) => op.emit({ text }))'
+    await writeFile(file, code.replace(call, `${call}.catch(() => ${call})`))
+    await expect(npm('answers', ['test'])).rejects.toMatchObject({
+      stdout: expect.stringContaining('A follower ends with the first values of "first" twice'),
+    })
   })
 
   test('the test of the job fails if Resend gets no key', async () => {
