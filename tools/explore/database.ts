@@ -61,6 +61,8 @@ export class Database {
   #sequences = ''
   #structure: string | undefined
   #refills = 0
+  /** A run has started jobs at the same instant, as a parent does. The places of their rows then decide which runs first. */
+  #hasTies = false
   #version: string | undefined
 
   constructor(db: Pglite) {
@@ -168,14 +170,16 @@ export class Database {
 
   async #refill(inserts: readonly string[]): Promise<void> {
     this.#version = undefined
+    const ties = `select from ${this.#schema}.operation where kind is not null group by created_at having count(*) > 1`
+    this.#hasTies ||= (await this.#run(ties)).length > 0
     const names = (await this.#run<{ name: string }>(FILLED_TABLES)).map(({ name }) => name)
     // sql-built: the statements are made here and in `save`.
     const asReplica = (text: string) => this.#run(`set local session_replication_role = replica; ${text}`)
     // sql-built: PostgreSQL has quoted the names.
     await asReplica(names.map((name) => `delete from only ${name};`).join(''))
     // Without a vacuum the rows of each run would lie in another order, which a query without `order by` shows. It also discards
-    // plans, so the package's tables, whose statements need no such order, get it rarely.
-    const skipsOurs = ++this.#refills % VACUUM_EVERY !== 0 && this.#schema !== 'public'
+    // plans, so the package's tables, whose statements seldom need such an order, get it rarely.
+    const skipsOurs = ++this.#refills % VACUUM_EVERY !== 0 && !this.#hasTies && this.#schema !== 'public'
     const vacuumed = names.filter((name) => !(skipsOurs && name.startsWith(`${this.#schema}.`)))
     if (vacuumed.length > 0) await this.#run(`vacuum ${vacuumed.join()}`)
     await asReplica(inserts.join(''))

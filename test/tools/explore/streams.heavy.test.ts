@@ -151,6 +151,8 @@ const defineSale = (once: Once) =>
     handler: (op: Op) => write(op, 'sell', `update seats set state = 'sold'`),
   })
 
+const addOrder = ({ web }: { web: ReturnType<typeof defineSale> }) => web.add('order-7')
+
 const adding = (how: (add: () => Promise<unknown>) => unknown) =>
   routed((once) => {
     const sale = defineSale(once)
@@ -171,10 +173,7 @@ test('a job that is added outside the transaction and not awaited is lost in a c
 
 test('an event that is always refused is reported with the body of its response', async () => {
   const paid = () => Response.json({ code: 'NO_EVENT_ID' }, { status: 400 })
-  const options = {
-    ...routed((once) => defineSale(once)),
-    start: ({ web }: { web: ReturnType<typeof defineSale> }) => web.add('order-7'),
-  }
+  const options = routed(defineSale, { start: addOrder })
   const { problem } = await failureOf({ ...options, expected: { paid }, check() {}, strict: false })
   expect(problem).toBe('"paid" was never tried: it has always been refused, as with status 400 {"code":"NO_EVENT_ID"}')
 })
@@ -202,6 +201,19 @@ if (isRelease) {
   test('a call that is given up and not caught is parked, which passes', async () => {
     const { leftOut } = await explore(streaming((op, url) => answer(op, 'first', url, { attemptsMax: 2 })))
     expect(leftOut.join()).toContain('has throttled every attempt')
+  })
+
+  test('children that are due at the same instant run in the same order in each schedule', async () => {
+    const open = (once: Once) => {
+      const part = once.define('part', {
+        handler: (op: Op, text: string) => write(op, text.trim(), 'delete from seats'),
+      })
+      // Their rows lie on several pages.
+      const texts = ['a', 'b', 'c', 'd', 'e'].map((name, at) => name.padEnd(1_500 - at * 300))
+      const handler = (op: Op) => op.startChildren('parts', part, texts, { mayStay: true })
+      return once.define('whole', { key: (id: string) => id, handler })
+    }
+    await explore(routed(open, { start: addOrder, check() {} }))
   })
 
   test('a mistake in a fallback is found', async () => {
