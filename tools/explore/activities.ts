@@ -125,7 +125,7 @@ export class Activities {
         const activity = { part, name, id: facts?.id, process, number }
         this.#open.add(activity)
         process.activities += 1
-        process.hasEntered = true
+        process.hasEntered ||= part === 'route'
         this.hasRunHandler = true
         const end = (event: OnceEvent) => {
           process.activities -= 1
