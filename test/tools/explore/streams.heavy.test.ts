@@ -210,7 +210,7 @@ if (isRelease) {
       })
       // Their rows lie on several pages.
       const texts = ['a', 'b', 'c', 'd', 'e'].map((name, at) => name.padEnd(1_500 - at * 300))
-      const handler = (op: Op) => op.startChildren('parts', part, texts, { mayStay: true })
+      const handler = async (op: Op) => void (await op.startChildren('parts', part, texts, { mayStay: true }))
       return once.define('whole', { key: (id: string) => id, handler })
     }
     await explore(routed(open, { start: addOrder, check() {} }))
