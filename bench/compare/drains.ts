@@ -11,9 +11,11 @@ import type { BenchDatabase } from '../database.ts'
 import { median, quartiles } from '../paired.ts'
 import { answerOf, startProgram } from '../program.ts'
 import { cpuLine, type Result, valueResult } from '../report.ts'
+import { MAIL_QUEUES } from './mail-queues.ts'
 import type { CompareOptions } from './options.ts'
 import type { Command } from './queue-child.ts'
-import type { QueueName } from './queues.ts'
+
+type QueueName = Command['queue']
 
 interface Comparison {
   readonly ours: QueueName
@@ -46,6 +48,20 @@ export const SAME_PROMISE: readonly Comparison[] = [
   { ours: 'job-batches', peer: 'graphile-batching', cpuLimit: 1 },
   { ours: 'job-batches-bulk', peer: 'pg-boss-transactional-bulk', cpuLimit: 0.85 },
 ]
+
+/** The README's job. The batching queues store nothing about a call, so no tuning reaches them. */
+export const MAIL: readonly Comparison[] = [
+  { ours: 'mail-busy', peer: 'graphile-mail-busy', cpuLimit: 0.9 },
+  { ours: 'mail-busy', peer: 'graphile-batching-mail-busy' },
+  { ours: 'mail-busy', peer: 'pg-boss-mail-busy' },
+  { ours: 'mail-busy', peer: 'dbos-mail-busy' },
+  { ours: 'mail-usual', peer: 'graphile-mail-usual', cpuLimit: 1.5 },
+  { ours: 'mail-usual', peer: 'dbos-mail-usual', cpuLimit: 0.5 },
+  { ours: 'three-steps-busy', peer: 'dbos-three-steps-busy', cpuLimit: 0.35 },
+]
+
+/** Such a queue does a hundred items a second, so it gets this part of them. */
+const USUAL_SHARE = 0.1
 
 interface Drained {
   readonly perSecond: number
@@ -84,23 +100,29 @@ export async function compareQueues(
 async function measure(
   database: BenchDatabase,
   chosen: readonly Comparison[],
-  { pairs, items }: CompareOptions,
+  options: CompareOptions,
 ): Promise<Map<QueueName, Drained[]>> {
   const env = { DATABASE_URL: database.url }
   const admin = database.pool({ max: 1 })
   const children: ChildProcess[] = []
   try {
     const hosts = new Map<QueueName, ChildProcess>()
-    for (const side of ['ours', 'peer'] as const) {
+    const peers = Map.groupBy(
+      chosen.map(({ peer }) => peer),
+      (peer) => peer.startsWith('dbos'),
+    )
+    // DBOS polls while it is idle, which must not count against another peer.
+    for (const queues of [chosen.map(({ ours }) => ours), ...peers.values()]) {
       const child = await startProgram('compare/queue-child.ts', [], env)
       children.push(child)
       await answerOf(child)
-      for (const comparison of chosen) hosts.set(comparison[side], child)
+      for (const queue of queues) hosts.set(queue, child)
     }
     const rounds = new Map([...hosts.keys()].map((queue) => [queue, [] as Drained[]]))
     // Round 0 only warms up.
-    for (let round = 0; round <= pairs; round++) {
+    for (let round = 0; round <= options.pairs; round++) {
       for (const [queue, child] of round % 2 === 0 ? [...hosts] : [...hosts].toReversed()) {
+        const items = Math.ceil(options.items * (queue.endsWith('-usual') ? USUAL_SHARE : 1))
         await admin.query('truncate orders')
         await ask(child, { action: 'fill', queue, items })
         // Otherwise autovacuum would clean up after one queue during the turn of another.
@@ -110,7 +132,8 @@ async function measure(
         const ms = await ask(child, { action: 'drain', queue, items })
         const after = meter.read()
         const cpu = after.client + after.server - before.client - before.server
-        await assertDoneOnce(admin, queue, items)
+        // The child itself checks that each mail is sent once.
+        if (!(queue in MAIL_QUEUES)) await assertDoneOnce(admin, queue, items)
         if (round > 0) rounds.get(queue)?.push({ perSecond: (1_000 * items) / ms, cpu })
       }
     }

@@ -8,11 +8,12 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 import { orderInsert } from '../database.ts'
+import { MAIL_QUEUES, type MailQueueName } from './mail-queues.ts'
 import { QUEUES, type Queue, type QueueName, type Write } from './queues.ts'
 
 export interface Command {
   readonly action: 'fill' | 'drain'
-  readonly queue: QueueName
+  readonly queue: QueueName | MailQueueName
   readonly items: number
 }
 
@@ -24,15 +25,28 @@ const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'], max: C
 // Graphile Worker warns about a pool without these listeners.
 pool.on('error', fail).on('connect', (client) => client.on('error', fail))
 
-const opened = new Map<QueueName, Queue>()
+const opened = new Map<Command['queue'], Queue>()
+const mailed = new Set<string>()
 let unwritten = 0
 let onWritten = (): void => {}
 
 const write: Write = async (client, customers) => {
   await client.query(customers.length === 1 ? orderInsert(customers[0] ?? '') : bulkInsert(customers))
-  unwritten -= customers.length
+  done(customers.length)
+}
+
+function onSent(customer: string): void {
+  if (mailed.has(customer)) fail(new Error(`${customer} got two mails`))
+  mailed.add(customer)
+  done(1)
+}
+
+function done(items: number): void {
+  unwritten -= items
   if (unwritten <= 0) onWritten()
 }
+
+const isOfMail = (name: Command['queue']): name is MailQueueName => name in MAIL_QUEUES
 
 const bulkInsert = (customers: readonly string[]) => ({
   name: 'orders_insert',
@@ -41,16 +55,18 @@ const bulkInsert = (customers: readonly string[]) => ({
 })
 
 async function run({ action, queue: name, items }: Command): Promise<number> {
-  const queue = opened.get(name) ?? (await QUEUES[name](pool, write))
+  const queue =
+    opened.get(name) ?? (await (isOfMail(name) ? MAIL_QUEUES[name](pool, onSent) : QUEUES[name](pool, write)))
   opened.set(name, queue)
   if (action === 'drain') return await drain(queue, items)
   await queue.fill(Array.from({ length: items }, (_, at) => ({ customer: `c-${at}` })))
   return 0
 }
 
-/** From the start of the workers until the queue has stored the end of each item. Polls begin after the last insert. */
+/** From the start of the workers until the queue has stored the end of each item. Polls begin after the last insert or mail. */
 async function drain(queue: Queue, items: number): Promise<number> {
   unwritten = items
+  mailed.clear()
   const written = new Promise<void>((resolve) => {
     onWritten = resolve
   })

@@ -13,7 +13,7 @@ import type pg from 'pg'
 import { type Db, type Job, PgBoss } from 'pg-boss'
 import { core, stores } from '../subject.ts'
 
-type Item = { readonly customer: string }
+export type Item = { readonly customer: string }
 
 /** Inserts one order for each customer, in one statement. */
 export type Write = (
@@ -47,7 +47,7 @@ export type QueueName =
 const CONCURRENCY = 10
 const EVENTS_PER_TRANSACTION = 500
 /** The settings of the figures in https://worker.graphile.org/docs/performance. */
-const GRAPHILE_BATCHING = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }
+export const GRAPHILE_BATCHING = { localQueue: { size: 500 }, completeJobBatchDelay: 0, failJobBatchDelay: 0 }
 /** By default a worker of pg-boss takes one job every two seconds. 6,000 jobs are three such batches for each worker. */
 const BOSS_WORK = { batchSize: 200, pollingIntervalSeconds: 0.5, burstWhenBatchFull: true }
 
@@ -149,7 +149,12 @@ async function keyedTask(pool: pg.Pool, write: Write): Promise<Task> {
     })
 }
 
-async function graphile(pool: pg.Pool, order: Task, worker: Partial<typeof GRAPHILE_BATCHING>): Promise<Queue> {
+export async function graphile(
+  pool: pg.Pool,
+  order: Task,
+  worker: Partial<typeof GRAPHILE_BATCHING>,
+  concurrency: number = CONCURRENCY,
+): Promise<Queue> {
   const shared = { pgPool: pool, logger: new Logger(() => () => {}) }
   await runMigrations(shared)
   return {
@@ -161,7 +166,7 @@ async function graphile(pool: pg.Pool, order: Task, worker: Partial<typeof GRAPH
         [JSON.stringify(items)],
       ),
     async start() {
-      const options = { concurrency: CONCURRENCY, noHandleSignals: true, preset: { worker }, taskList: { order } }
+      const options = { concurrency, noHandleSignals: true, preset: { worker }, taskList: { order } }
       const runner = await run({ ...shared, ...options })
       return () => runner.stop()
     },
@@ -200,7 +205,12 @@ async function transactionalBoss(
   })
 }
 
-async function bossQueue(queue: PgBoss, name: string, startWorker: () => Promise<unknown>): Promise<Queue> {
+export async function bossQueue(
+  queue: PgBoss,
+  name: string,
+  startWorker: () => Promise<unknown>,
+  workers: number = CONCURRENCY,
+): Promise<Queue> {
   await queue.start()
   await queue.createQueue(name)
   return {
@@ -211,7 +221,7 @@ async function bossQueue(queue: PgBoss, name: string, startWorker: () => Promise
         items.map((data) => ({ data })),
       ),
     async start() {
-      await Promise.all(Array.from({ length: CONCURRENCY }, startWorker))
+      await Promise.all(Array.from({ length: workers }, startWorker))
       return () => queue.offWork(name, { wait: true })
     },
   }

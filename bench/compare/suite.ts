@@ -12,12 +12,12 @@ import { installPeers } from '../peers.ts'
 import type { Result } from '../report.ts'
 import { core, stores, versionOf } from '../subject.ts'
 import type { SuiteOptions, SuiteResult } from '../suite.ts'
-import { AT_LEAST_ONCE, compareQueues, nameOf, SAME_PROMISE } from './drains.ts'
+import { AT_LEAST_ONCE, compareQueues, MAIL, nameOf, SAME_PROMISE } from './drains.ts'
 import { compareReadme, README_RESULTS } from './readme.ts'
 import { compareRoutes } from './routes.ts'
 
 const QUEUES = ['graphile-worker', 'pg-boss']
-const GUARD = '@node-idempotency/core'
+const ON_DEMAND = ['@node-idempotency/core', '@dbos-inc/dbos-sdk']
 
 export async function compareSuite({ say, only, pairs = 7, messages = 6_000 }: SuiteOptions): Promise<SuiteResult> {
   const options = {
@@ -28,9 +28,11 @@ export async function compareSuite({ say, only, pairs = 7, messages = 6_000 }: S
   }
   await installPeers()
   // A database of its own, so that these rounds leave no records in the tables of the next comparisons.
-  const samePromise = SAME_PROMISE.map(nameOf).some(options.wanted)
-    ? (await onNewDatabase((database) => compareQueues(database, SAME_PROMISE, options))).results
-    : []
+  const apart = async (comparisons: typeof MAIL) =>
+    comparisons.map(nameOf).some(options.wanted)
+      ? (await onNewDatabase((database) => compareQueues(database, comparisons, options))).results
+      : []
+  const [samePromise, mail] = [await apart(SAME_PROMISE), await apart(MAIL)]
   const { durable, versions, results } = await onNewDatabase(async (database) => [
     ...(await compareQueues(database, AT_LEAST_ONCE, options)),
     ...(await compareRoutes(database, options)),
@@ -39,12 +41,12 @@ export async function compareSuite({ say, only, pairs = 7, messages = 6_000 }: S
   const readme = hasReadme ? (await onNewDatabase((database) => compareReadme(database, options))).results : []
   const peers = {
     ...Object.fromEntries(QUEUES.map((name) => [name, versionOf(name)])),
-    [GUARD]: versionOf(GUARD, 'peers'),
+    ...Object.fromEntries(ON_DEMAND.map((name) => [name, versionOf(name, 'peers')])),
   }
   return {
     durable,
     versions: { ...versions, ...peers },
-    results: [...samePromise, ...results, ...readme],
+    results: [...samePromise, ...mail, ...results, ...readme],
   }
 }
 
