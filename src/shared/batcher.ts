@@ -8,12 +8,17 @@
  * @module
  */
 
+import { after, soon } from './fake-timer-safe-waits.ts'
+
 /** Statements of one sort under way at once. */
 const IN_FLIGHT_MAX = 2
 /** Most rows of a statement. A claim takes a lock for each, and the server's table of locks is shared by all. */
 const ROWS_MAX = 100
 /** A statement is closed when its rows are about this big, in characters. A bigger row goes alone. */
 const CHARS_MAX = 1_000_000
+
+/** A statement that has taken this long probably waits for a lock, milliseconds. */
+const LOCKED_MS = 100
 
 export interface BatcherOptions<T, A> {
   keyOf(item: T): string
@@ -56,8 +61,8 @@ export class Batcher<T, A> {
   #schedule(): void {
     if (this.#scheduled || this.#inFlight >= IN_FLIGHT_MAX || this.#gathered.length === 0) return
     this.#scheduled = true
-    // Flush on the next tick, so that callers resumed in this one join the same statement.
-    process.nextTick(() => {
+    // Flush after this turn of the event loop, so that the callers of all its sockets and timers join the same statement.
+    soon(() => {
       this.#scheduled = false
       const batch = this.#next()
       if (batch.length === 0) return
@@ -104,4 +109,16 @@ export class Batcher<T, A> {
       await this.#settle(batch.slice(half))
     }
   }
+}
+
+/** The result of `run` for an item whose statement may wait for a lock. A slow one stops holding up the next batch. */
+export function alone<A>(answer: Promise<A>): Promise<readonly Promise<A>[]> {
+  return new Promise((resolve) => {
+    const end = () => {
+      cancel()
+      resolve([answer])
+    }
+    const cancel = after(LOCKED_MS, end)
+    answer.then(end, end)
+  })
 }

@@ -1,9 +1,13 @@
 /** The shop of docs/guides/checkout.md, with Stripe's SDK against the stand-in. */
 import { createHmac } from 'node:crypto'
+import pg from 'pg'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import type { Event, Fault, Refund } from '../../examples/starters/checkout/stand-in.ts'
 import { notApplied } from '../../src/index.ts'
 import { cellsWith } from '../support/dump.ts'
+import { eventually } from '../support/eventually.ts'
+import type { CountingProxy } from '../support/round-trip-proxy.ts'
+import { countingProxy } from '../support/round-trips.ts'
 import { MERCHANT_KEY, SeatShop } from '../support/scenes/seat-shop.ts'
 
 const SOLD = { seat: 'sold', money: 'succeeded', left: [] }
@@ -27,6 +31,34 @@ const typesOfNotices = ({ merchant }: SeatShop) => merchant.notices.map(({ body 
 const lastEvent = ({ standIn }: SeatShop) => standIn.events.at(-1) as Event
 
 describe('an order', () => {
+  test("takes at most 25 round trips, from its request to the merchant's notice", async () => {
+    const wire = Promise.withResolvers<[CountingProxy, pg.Client]>()
+    const shop = await SeatShop.open(async (url) => {
+      const counting = await countingProxy(url)
+      wire.resolve([counting, new pg.Client(url)])
+      return counting.url
+    })
+    const [proxy, observer] = await wire.promise
+    await observer.connect()
+    const jobs = async (where: string) =>
+      (await observer.query(`select from effectively_once.operation where ${where}`)).rowCount
+    await shop.workWithoutPolls()
+    const counts: number[] = []
+    // The least of several, because the worker also checks the server now and then.
+    for (let seat = 0; seat < 6; seat++) {
+      const { roundTrips } = await proxy.count(async () => {
+        const order = await shop.order(`A${seat}`)
+        await eventually('the job waits', async () => (await jobs('waits_until = due_at')) === 1)
+        await shop.pay(order)
+        await shop.deliver([lastEvent(shop)])
+        await eventually('the notice is sent', async () => (await jobs("expires_at = 'infinity'")) === 0)
+      })
+      counts.push(roundTrips)
+    }
+    await observer.end()
+    expect([shop.merchant.notices.length, Math.min(...counts) <= 25], counts.join()).toEqual([6, true])
+  })
+
   test('gives its client the secret without storing it, and is sold only after 3-D Secure', async () => {
     const { shop, order } = await waiting('pm_card_threeDSecure2Required')
     const intent = shop.intentOf(order)

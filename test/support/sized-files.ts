@@ -80,6 +80,7 @@ export const FURTHER_STORES: readonly string[] = [
   'domain/job/start-many.heavy',
   'domain/job/step/compensation.heavy',
   'domain/job/step/failures.heavy',
+  'domain/job/step/next-write.heavy',
   'domain/job/batch/batch.heavy',
   'domain/job/wait/wait.heavy',
   'domain/lifecycle/work.heavy',

@@ -202,6 +202,32 @@ const failsOnce: Handler = async (op, url) => {
   return id
 }
 
+/** The same provider, taken for one that sends mails: the results of these calls travel with the next write. */
+const mails: Handler = async (op, url) => {
+  const send = (reference: string) =>
+    op.effect(reference, {
+      request: { amount: 100, reference },
+      delivery: 'keyed',
+      async call(request, { idempotencyKey }) {
+        const headers = { 'content-type': 'application/json', 'idempotency-key': idempotencyKey }
+        const response = await fetch(`${url}/charges`, { method: 'POST', headers, body: JSON.stringify(request) })
+        if (!response.ok) throw Object.assign(new Error('not sent'), { status: response.status })
+        return await response.json()
+      },
+    })
+  await send('mail-1')
+  await send('mail-2')
+  await op.transaction('order', ({ tx }) => order(tx, 'a'))
+  await op.sleep('rest', 50)
+  await send('mail-3')
+}
+const MAILED = Object.fromEntries(
+  ['mail-1', 'mail-2', 'mail-3'].map((name) => [
+    name,
+    ({ provider }: { readonly provider: FakeProvider }) => provider.count(name),
+  ]),
+)
+
 export const leasedPaths: Paths = {
   'run, steps': run(steps, { effects: STEPPED }),
   'run, rejected': run(
@@ -281,6 +307,9 @@ export const leasedPaths: Paths = {
     prepare: deadOwner(diesBeforeTheCall('keyed')),
   }),
   'kind, started and worked on': worked(charge('keyed')),
+  'kind, results travel with the next write': worked(mails, {
+    effects: { ...MAILED, orders: rowsIn('orders'), outcomes: OUTCOMES },
+  }),
   'kind, started in a transaction': worked(charge('reconciled'), {
     before: async ({ once, pool }, kind) => {
       if (await isDone(pool)) return

@@ -22,7 +22,7 @@ const SPOILS_KEY: ReadonlySet<AnswerKind> = new Set(['storedFailure', 'mismatch'
 /** @param keyOf - The provider's key of a generation. */
 export async function repeatEffect<Request, Result>(
   port: EffectPort,
-  { name, position }: { readonly name: string; readonly position: number },
+  { name, position, verdict }: Pick<NewStep, 'name' | 'position' | 'verdict'>,
   settings: EffectSettings<Request, Result>,
   keyOf: (generation: number) => string,
 ): Promise<unknown> {
@@ -37,12 +37,12 @@ export async function repeatEffect<Request, Result>(
     const paused = await pauseOf(port, attempt === 1 ? held.startedMs : undefined)
     if (paused !== undefined) throw paused
     held.check()
-    held.signal.throwIfAborted()
+    held.throwIfStopped()
     const providerKey = keyOf(generation)
     const effect = { delivery, request, requestHash, providerKey, ...settings.stored }
     const step = { name, position, type: 'effect', effect } as const
     /** @returns whether it is this answer that is stored. */
-    const store = async (answer: Pick<NewStep, 'state' | 'result' | 'resultVersion'>): Promise<boolean> =>
+    const store = async (answer: Pick<NewStep, 'state' | 'result' | 'resultVersion' | 'verdict'>): Promise<boolean> =>
       (await writeStep(port, { ...step, ...answer })) === 'stored'
     const refuse = async (failure: Refusing): Promise<unknown> => {
       const { refusal, result } = refusalOf(failure, resultBytesMax)
@@ -51,7 +51,7 @@ export async function repeatEffect<Request, Result>(
       return storedAnswer(await readAgain(port, name))
     }
     retryPolicy.count()
-    const answer = await attemptCall(port, settings, { idempotencyKey: providerKey, attempt, signal: held.signal })
+    const answer = await attemptCall(port, settings, { idempotencyKey: providerKey, attempt })
     held.check()
     const existingId = answer.kind === 'failed' ? answer.failure.existingId : undefined
     if (answer.kind === 'result' || existingId !== undefined) {
@@ -59,7 +59,7 @@ export async function repeatEffect<Request, Result>(
       const value = answer.kind === 'result' ? answer.value : { id: existingId }
       const result = await resultOf(name, settings, value as Result, port)
       if (result.decline !== undefined) return await refuse(result.decline)
-      if (await store({ state: 'done', ...result.stored })) return result.give()
+      if (await store({ state: 'done', ...result.stored, verdict })) return result.give()
       const first = await readAgain(port, name)
       return lacksResult(first) ? result.give() : storedAnswer(first)
     }

@@ -8,6 +8,7 @@
  */
 
 import { GIVEN_UP_VERSION } from '../../contracts/store/job/job-store.ts'
+import { UnsavedAnswer } from '../lease/unsaved-answer.ts'
 import { OUTCOME_VERSION } from '../operation/outcome.ts'
 import { certainDeclineOf, type Refusing } from '../payment/declined-result.ts'
 import { isRefusedResult } from '../stored/call-doubt.ts'
@@ -15,7 +16,7 @@ import { providerIdIn } from '../stored/call-hashes.ts'
 import type { CallState } from './call-state.ts'
 import { EffectRefused, GAVE_UP, RefusedResult } from './refused-error.ts'
 import { encodeEvidence } from './repair-evidence.ts'
-import { lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
+import { type Result as GivenResult, lacksResult, refusalOf, resultOf, storedAnswer } from './result.ts'
 import type { EffectSettings } from './settings.ts'
 import {
   changeEffect,
@@ -56,6 +57,10 @@ export async function refuseProof(port: EffectPort, name: string, decline: Refus
   if (answer !== 'decided' || (await readAgain(port, name)).state === 'refused') throw new EffectRefused(name, refusal)
 }
 
+function isStoredRefusal(error: unknown): boolean {
+  return error instanceof EffectRefused || error instanceof RefusedResult
+}
+
 export class Answers<Request, Result> {
   readonly #port: EffectPort
   readonly #name: string
@@ -68,22 +73,46 @@ export class Answers<Request, Result> {
   }
 
   /** Stores the answer to a call. If the fenced write fails, the answer is submitted as a proof, which needs no lease. */
-  async keepOrSubmit(known: CallState, value: Result): Promise<unknown> {
+  async keepOrSubmit(known: CallState, value: Result, made?: GivenResult): Promise<unknown> {
     try {
-      return await this.keep(known, value)
+      return await this.keep(known, value, false, made)
     } catch (error) {
       // These errors come from an answer that is stored.
-      const isStored = error instanceof Suspended || error instanceof EffectRefused || error instanceof RefusedResult
-      if (!isStored) await this.submit(known, value)
+      if (!(error instanceof Suspended || isStoredRefusal(error))) await this.submit(known, value)
       throw error
     }
   }
 
+  /** Like `keepOrSubmit`, but the handler gets the result before it is stored (../lease/unsaved-answer.ts). */
+  async keepLater(known: CallState, value: Result): Promise<unknown> {
+    const { held } = this.#port
+    const name = this.#name
+    const result = await resultOf(name, this.#settings, value, this.#port)
+    const isUsual = result.decline === undefined && !lacksResult({ state: 'done', ...result.stored })
+    // The output of a step is stored before its result, and followers take it for final when the step has ended.
+    if (!isUsual || held.output || held.unsaved || held.stopped || held.isOver)
+      return await this.keepOrSubmit(known, value, result)
+    const change = { to: 'done', ...result.stored, attempt: known.attempts, overProofOf: known.providerKey } as const
+    const unsaved = new UnsavedAnswer({ name, change }, () => held.pending.add(save()))
+    const save = async () => {
+      const kept = await this.keepOrSubmit(known, value, { ...result, give: () => unsaved }).catch((error: unknown) => {
+        if (!isStoredRefusal(error)) throw error
+      })
+      // The handler has built on another answer than the stored one, so it must start again.
+      if (kept !== unsaved) throw new Suspended(name, 'processing', 0, `${name}: a proof has contradicted its answer`)
+      held.saved(unsaved)
+    }
+    held.written?.changing(name, change)
+    held.hasAdvanced = true
+    held.unsaved = unsaved
+    return result.give()
+  }
+
   /** @param isFound - The result comes from `reconcile`. */
-  async keep(known: CallState, value: Result, isFound = false): Promise<unknown> {
+  async keep(known: CallState, value: Result, isFound = false, made?: GivenResult): Promise<unknown> {
     const { providerKey } = known
     const attempt = isFound ? undefined : known.attempts
-    const result = await resultOf(this.#name, this.#settings, value, this.#port)
+    const result = made ?? (await resultOf(this.#name, this.#settings, value, this.#port))
     if (result.decline !== undefined) return await this.refuse(known, result.decline)
     const change = { to: 'done', ...result.stored, attempt } as const
     if ((await changeEffect(this.#port, this.#name, change)) === 'stored') return result.give()

@@ -9,8 +9,10 @@
  */
 
 import {
+  type Carried,
   ENCRYPTED,
   type JobStore,
+  type Lease,
   type NewStep,
   NO_RESULT,
   type StepRecord,
@@ -69,6 +71,8 @@ export function ownerEngine<Tx>(engine: Engine<Tx>, encryption: Encryption | und
 }
 
 function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): OwnerStore<Tx>['jobs'] {
+  const carrying = (lease: Lease) =>
+    lease.carried ? { ...lease, carried: encryptedCarried(lease.carried, lease.id, ring) } : lease
   return {
     left: jobs.left,
     refused: jobs.refused,
@@ -80,14 +84,14 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
     find: (id) => jobs.find(id),
     claim: (job, leaseMs) => jobs.claim(job, leaseMs),
     takeOver: (job) => jobs.takeOver(job),
-    release: (lease, release) => jobs.release(lease, release),
+    release: (lease, release) => jobs.release(carrying(lease), release),
     steps: async (id, options) => (await jobs.steps(id, options)).map((step) => decryptedStep(step, id, ring)),
     output: async (requests) =>
       (await jobs.output(requests)).map(({ state, rows }, at) => ({
         state,
         rows: rows.map((row) => decryptedOutput(row, requests[at]?.id ?? '', ring)),
       })),
-    writeStep: (lease, step) => jobs.writeStep(lease, encryptedStep(step, lease.id, ring)),
+    writeStep: (lease, step) => jobs.writeStep(carrying(lease), encryptedStep(step, lease.id, ring)),
     changeEffect: (lease, name, change) => {
       const isAnswer = change.to === 'done' || change.to === 'refused'
       return jobs.changeEffect(
@@ -97,9 +101,9 @@ function encryptedJobs<Tx>(jobs: JobStore<Tx>, { ring, outcome }: Encryption): O
       )
     },
     // The transaction is the store's own; its record is encrypted by `encryptStep`.
-    openGuarded: (lease, options) => jobs.openGuarded(lease, options),
+    openGuarded: (lease, options) => jobs.openGuarded(carrying(lease), options),
     complete: (lease, record) =>
-      jobs.complete(lease, outcome ? { ...record, ...encryptedOutcome(record, record.id, ring) } : record),
+      jobs.complete(carrying(lease), outcome ? { ...record, ...encryptedOutcome(record, record.id, ring) } : record),
   }
 }
 
@@ -126,6 +130,17 @@ function encryptedProofs<Tx>(jobs: JobStore<Tx>, ring: KeyRing): Proofs {
     resolveCall: async (call, result, act) =>
       await resolveCall(jobs, await asStored(call), encryptedAnswer(result, call.id, call.name, ring), act),
     reportCall: async (call, finding, act) => await reportCall(jobs, await asStored(call), finding, act),
+  }
+}
+
+function encryptedCarried({ answer, settled, step }: Carried, id: string, ring: KeyRing): Carried {
+  return {
+    answer: answer && {
+      ...answer,
+      change: { ...answer.change, ...encryptedAnswer(answer.change, id, answer.name, ring) },
+    },
+    settled,
+    step: step && encryptedStep(step, id, ring),
   }
 }
 

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { JobStore, Release } from '../../contracts/store/job/job-store.ts'
+import type { JobStore, Lease, Release } from '../../contracts/store/job/job-store.ts'
 import { isOnceError } from '../../shared/errors.ts'
 import { backoffMs } from '../../shared/waiting.ts'
 import type { HeldLease } from './lease.ts'
@@ -28,12 +28,13 @@ export async function releaseLate(
   jobs: Pick<JobStore<unknown>, 'release'>,
   held: HeldLease,
   release: Release,
+  lease: Lease = held.afterSteps,
 ): Promise<void> {
   for (let tries = 1; !held.isOver && !held.isEnding; tries++) {
     // No caller waits, so this must not keep the process alive.
     await new Promise((resolve) => setTimeout(resolve, backoffMs(tries, RELEASE_PAUSE)).unref())
     try {
-      if ((await jobs.release(held.afterSteps, release)) !== 'unresolved') return
+      if ((await jobs.release(lease, release)) !== 'unresolved') return
     } catch (error) {
       if (!isOutage(error)) return
     }

@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { CompensationVerdict } from '../../contracts/store/effect/uncompensated-steps.ts'
 import type { CallChanges, WriteOf } from '../../contracts/store/job/job-changes.ts'
 import {
   type EffectChange,
@@ -38,7 +37,6 @@ export interface EffectRow extends Omit<StoredEffect, 'firstAttemptAgeMs' | 'las
 export interface StepRow extends Omit<NewStep, 'effect'> {
   readonly fence: bigint
   readonly effect?: EffectRow | undefined
-  readonly verdict?: CompensationVerdict | undefined
   /** The hashes of the ids whose proofs have listed the call. */
   readonly extraHashes?: readonly number[] | undefined
 }
@@ -67,7 +65,9 @@ export function changedStepRow(
   nowMs: number,
 ): StepRow | 'decided' | 'expired' {
   const isOverProof =
-    'overProofOf' in change && change.overProofOf === effect.providerKey && effect.answeredAttempt === null
+    'overProofOf' in change &&
+    change.overProofOf === effect.providerKey &&
+    (effect.answeredAttempt === null || effect.answeredAttempt === change.attempt)
   if ((step.state === 'done' && !isOverProof) || step.state === 'refused') return 'decided'
   switch (change.to) {
     case 'attempt': {
@@ -149,7 +149,8 @@ export function stepViewOf(row: StepRow): StepView {
 }
 
 export function stepRecordOf(row: StepRow, nowMs: number): StepRecord {
-  const { effect, verdict, idHash: _idHash, extraHashes: _extraHashes, ...step } = row
+  const { effect, verdict, idHash: _idHash, extraHashes: _extraHashes, ...plain } = row
+  const step = verdict === undefined ? plain : { ...plain, verdict }
   if (effect === undefined) return step
   const { formerKeys: _formerKeys, answeredAttempt: _answeredAttempt, referenceHash: _hash, ...known } = effect
   const { firstAttemptAtMs, lastAttemptAtMs, unknownSinceMs, unused, ...visible } = known

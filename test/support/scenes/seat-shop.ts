@@ -40,9 +40,10 @@ export class SeatShop {
   readonly #opened: Opened
   readonly #stripe
 
-  static async open(): Promise<SeatShop> {
+  /** @param reach - Gives the address by which the shop reaches its database. */
+  static async open(reach = (url: string): Promise<string> => Promise.resolve(url)): Promise<SeatShop> {
     const database = await migratedDatabase()
-    const pool = new pg.Pool({ connectionString: database.url })
+    const pool = new pg.Pool({ connectionString: await reach(database.url) })
     const standIn = await StandIn.start()
     const merchant = await startMerchant()
     const payments = paymentsAt(standInClient(standIn.url))
@@ -130,6 +131,12 @@ export class SeatShop {
     await worker.start()
     await worker.drain({ timeoutMs: 60_000 })
     await worker.stop()
+  }
+
+  /** Starts a worker that runs only the jobs which are announced to it. */
+  async workWithoutPolls(): Promise<void> {
+    const { once, kinds } = this.#opened
+    await once.worker({ kinds, pollMs: 60_000 }).start()
   }
 
   /** Lets backoffs pass in steps of a minute. */

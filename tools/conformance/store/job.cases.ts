@@ -21,6 +21,7 @@ import { jobReplaceCases } from './job-replace.cases.ts'
 import { jobShareCases } from './job-share.cases.ts'
 import { jobSignalCases } from './job-signal.cases.ts'
 import { jobStepCases } from './job-step.cases.ts'
+import { jobTogetherCases } from './job-together.cases.ts'
 import { jobTurnCases } from './job-turn.cases.ts'
 import { jobDigestCases } from './member-digests.cases.ts'
 import { type StoreCase, suite } from './suite.ts'
@@ -29,6 +30,7 @@ const cases: readonly StoreCase[] = [
   ...jobClaimCases,
   ...jobStepCases,
   ...jobEffectCases,
+  ...jobTogetherCases,
   ...jobDueCases,
   ...jobPrefetchCases,
   ...jobLimitCases,

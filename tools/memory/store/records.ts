@@ -330,13 +330,14 @@ export function recordOf(job: JobRow, nowMs: number): JobRecord {
     compensatesEarly: _compensatesEarly,
     waits: _waits,
     alertedFence: _alertedFence,
-    signals: _signals,
+    signals = 0,
     lateSignals: _lateSignals,
     ...told
   } = job
   return {
     ...told,
     ...withWait(awaitedBy(job)),
+    ...(signals > 0 && { hasSignals: true }),
     leaseLeftMs: leftMs(leaseUntilMs, nowMs),
     dueInMs: dueAtMs === null ? null : Math.max(0, dueAtMs - nowMs),
     ageMs: nowMs - createdAtMs,

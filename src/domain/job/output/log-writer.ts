@@ -73,6 +73,7 @@ export class LogWriter {
   async #write(): Promise<void> {
     const { held, store } = this.#port
     this.#closeRow()
+    if (held.unsaved !== undefined) await held.unsaved.save()
     for (let row = this.#unstored[0]; row !== undefined; row = this.#unstored[0]) {
       const stored = row
       await untilAnswered(this.#port, () => store.writeStep(held.lease, stored))

@@ -23,8 +23,8 @@ export interface Claimed extends ClaimedRun {
   readonly startedMs: number
   /** Set if no caller gets the end of this attempt. Takes the failures that the worker's `onEvent` gets too. */
   readonly workerReporter?: Reporter
-  /** Called when only an outcome of so many characters is left to store, which waits for a returned promise. */
-  readonly onOutcome?: ((chars: number) => Promise<void> | undefined) | undefined
+  /** Called when only an outcome of so many characters is left to store, and perhaps a call's result. They wait for a returned promise. */
+  readonly onOutcome?: ((chars: number, hasCalled: boolean) => Promise<void> | undefined) | undefined
   readonly onBlocked?: HeldLease['onBlocked']
 }
 
@@ -47,6 +47,8 @@ export type Attempted =
       readonly reason: string
       readonly error: unknown
       readonly waiting?: Waiting | undefined
+      /** The store has confirmed that the job is not due for so long, unless it gets a signal. */
+      readonly restsMs?: number
     }
   /** Replaced by another owner, or its lease was over: nothing of the late work is stored. */
   | { readonly kind: 'lost'; readonly error: OnceError }

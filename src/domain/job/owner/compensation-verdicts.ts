@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { CompensationVerdicts } from '../../../contracts/store/effect/uncompensated-steps.ts'
 import type { StepRecord } from '../../../contracts/store/job/job-store.ts'
 import { type EffectPort, writeVerdicts } from '../../effect/step-writes.ts'
 import { reportLeft } from '../../effect/warnings.ts'
@@ -21,7 +20,6 @@ export class StepVerdicts {
   readonly #cause: Grounds['cause']
   readonly #steps: readonly EndedStep[]
   readonly #works: Map<string, readonly EndedStep[]> = new Map()
-  readonly #stored: Map<string, string> = new Map()
 
   /** @param rows - As the attempt found them. The handler may have ended before it reached them all. */
   constructor(port: EffectPort, { cause, late }: Grounds, ended: readonly EndedStep[], rows: readonly StepRecord[]) {
@@ -55,22 +53,16 @@ export class StepVerdicts {
   /** A work has finished with these steps. */
   async workFinished(name: string, steps: readonly EndedStep[]): Promise<void> {
     this.#works.set(name, steps)
-    await this.#store(judgeCompensated(this.#steps, this.#works))
+    await writeVerdicts(this.#port, judgeCompensated(this.#steps, this.#works))
   }
 
   /** @param isCancelled - The store then lists a call without a verdict, because owners of 0.3.0 gave none. */
   async close(isCancelled: boolean): Promise<Judgement> {
     const judgement = judge(this.#cause, this.#steps, this.#works)
     const left = [...judgement.verdicts].flatMap(([name, verdict]) => (verdict === 'settled' ? [] : name))
-    if (left.length > 0 || isCancelled) await this.#store(judgement.verdicts)
+    if (left.length > 0 || isCancelled) await writeVerdicts(this.#port, judgement.verdicts)
     if (left.length > 0) reportLeft(this.#port, left)
     return judgement
-  }
-
-  async #store(verdicts: CompensationVerdicts): Promise<void> {
-    const news = new Map([...verdicts].filter(([name, verdict]) => this.#stored.get(name) !== verdict))
-    if (news.size > 0) await writeVerdicts(this.#port, news)
-    for (const [name, verdict] of news) this.#stored.set(name, verdict)
   }
 }
 

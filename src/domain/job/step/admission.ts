@@ -68,7 +68,7 @@ export class StepAdmission {
   /** Throws if the attempt must do nothing more. */
   check(): void {
     this.#held.check()
-    if (this.#held.stopped !== undefined) throw this.#held.stopped
+    this.#held.throwIfStopped()
     // An operation that is to be given back does nothing more, even if its handler caught the error.
     if (this.suspended !== undefined) throw this.suspended
   }

@@ -42,7 +42,7 @@ export class StepHistory {
   readonly #byName: ReadonlyMap<string, StepRecord> = NONE
   readonly #byPosition: ReadonlyMap<number, StepRecord> = NONE
   readonly #forgotten: ReadonlyMap<string, Forgotten> = NONE
-  readonly #rows: readonly StepRecord[]
+  readonly #endsOfWaits: ReadonlyMap<string, StepRecord> = NONE
   readonly #unreached: Set<StepRecord> | undefined
   readonly #started: Set<string> = new Set()
   readonly #names: RoundNames = new RoundNames()
@@ -65,7 +65,6 @@ export class StepHistory {
 
   constructor(rows: readonly StepRecord[], isOrdered: boolean, isShared = false, before?: StepHistory) {
     this.#before = before
-    this.#rows = rows
     this.isOrdered = isOrdered
     this.isShared = isShared
     this.hasBegun = rows.some(({ type }) => type !== 'memo')
@@ -73,6 +72,7 @@ export class StepHistory {
     const { steps, forgotten, lastNumber } = pathOf(rows.filter((row) => !isEndOfWait(row)))
     this.#byName = new Map(steps.map((step) => [step.name, step]))
     this.#byPosition = new Map(steps.map((step) => [step.position, step]))
+    this.#endsOfWaits = new Map(rows.filter(isEndOfWait).map((end) => [end.name, end]))
     this.#unreached = new Set(steps)
     this.#forgotten = forgotten
     this.lastFailureNumber = lastNumber
@@ -169,7 +169,7 @@ export class StepHistory {
   }
 
   endOfWait(name: string): StepRecord | undefined {
-    return (this.#before ?? this).#rows.find((row) => row.name === name)
+    return (this.#before ?? this).#endsOfWaits.get(name)
   }
 
   /** @returns the name to store. @throws {TypeError} {OnceError} STEP_CHANGED. */

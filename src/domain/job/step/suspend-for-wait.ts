@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Release } from '../../../contracts/store/job/job-store.ts'
+import type { NewStep, Release } from '../../../contracts/store/job/job-store.ts'
 import type { Wait } from '../../../contracts/store/job/signal.ts'
 import type { EventFacts } from '../../../shared/events/event.ts'
 import { storedWait } from '../../stored/wait-names.ts'
@@ -24,6 +24,8 @@ interface Looked {
 export class Waiting extends Error {
   readonly wait: Wait
   readonly dueInMs: number
+  /** The memo of a new wait, which the release carries. */
+  deadline: NewStep | undefined
   readonly #look: Looked | undefined
 
   constructor(wait: Wait, dueInMs: number, look?: Looked) {

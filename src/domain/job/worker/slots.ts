@@ -21,7 +21,7 @@ export interface Wanted {
 
 export class Slots {
   claimable: readonly ClaimableKind[] = []
-  readonly #max: number
+  readonly max: number
   /** Free slots of each kind that has its own `concurrency`. */
   readonly #rooms: Map<string, number> = new Map()
   #mayRest: readonly DefinedKind<never>[] = []
@@ -31,12 +31,12 @@ export class Slots {
   #used = 0
 
   constructor(max: number) {
-    this.#max = max
+    this.max = max
   }
 
   /** Running jobs keep their slots. */
   setKinds(kinds: readonly DefinedKind<never>[]): void {
-    const max = this.#max
+    const max = this.max
     this.#rooms.clear()
     this.#mayRest = kinds.filter(({ isResting }) => isResting !== undefined)
     const limits = new Map<string, ClaimLimit>()
@@ -69,7 +69,7 @@ export class Slots {
   }
 
   get free(): number {
-    return Math.max(0, this.#max - this.#used + this.#lenders.size)
+    return Math.max(0, this.max - this.#used + this.#lenders.size)
   }
 
   hasRoom(name: string): boolean {
@@ -102,7 +102,7 @@ export class Slots {
   #roomOf(kind: string): number {
     const name = definedName(kind)
     if (this.#mayRest.some((one) => one.name === name && one.isResting?.() === true)) return 0
-    const left = this.#lenders.size === 0 ? Number.POSITIVE_INFINITY : this.#max - (this.#usedBy.get(name) ?? 0)
+    const left = this.#lenders.size === 0 ? Number.POSITIVE_INFINITY : this.max - (this.#usedBy.get(name) ?? 0)
     return this.#rooms.get(name) ?? left
   }
 

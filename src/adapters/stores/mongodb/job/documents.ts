@@ -1,6 +1,6 @@
 /**
  * The documents of leased operations. Lease, counts and history are the member `job` of the operation's own document, so a
- * takeover, a renewal and an outcome are one write each, without a transaction that a killed process could leave open.
+ * takeover and a renewal are one write each, without a transaction that a killed process could leave open.
  *
  * @module
  */

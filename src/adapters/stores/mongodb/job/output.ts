@@ -16,12 +16,14 @@ const NAMES = { $gt: OUTPUT_ROW, $lte: OUTPUT_END }
 export const IS_OUTPUT: Document = { name: NAMES }
 export const NO_OUTPUT: Document = { name: { $not: NAMES } }
 
-/** Stages that drop all rows of output but the last. */
+export const HAS_OUTPUT_NAME: Document = { $eq: [{ $indexOfBytes: ['$name', OUTPUT_ROW] }, 0] }
+
+/** Stages that drop all rows of output but the last of each operation. */
 export const LAST_OUTPUT: readonly Document[] = [
   { $sort: { name: -1 } },
   {
     $group: {
-      _id: { $cond: [{ $eq: [{ $indexOfBytes: ['$name', OUTPUT_ROW] }, 0] }, OUTPUT_ROW, '$name'] },
+      _id: { $cond: [HAS_OUTPUT_NAME, '$operation', '$_id'] },
       step: { $first: '$$ROOT' },
     },
   },

@@ -55,6 +55,7 @@ export function jobRecordOf(found: ReadJob): JobRecord {
   return {
     ...stored,
     ...withWait(awaitedBy(job)),
+    ...((job.signals ?? 0) > 0 && { hasSignals: true }),
     ...(job.trace !== undefined && { trace: job.trace }),
     ...(job.family !== undefined && { family: job.family }),
     ...(job.excused !== undefined && {

@@ -206,8 +206,19 @@ begin
       into v_due_at;
       v_opens_at[v_of] := v_due_at;
     end if;
-    r_next_due_at := least(r_next_due_at, v_opens_at[v_of]);
     v_places := pg_catalog.array_positions(p_limit_of, v_of);
+    -- The next turn is no reason for a claim before a job is due.
+    if v_used[v_of] > 0 then
+      select greatest(v_opens_at[v_of], coalesce(pg_catalog.min(waiting.due_at), nullif(p_ceiling, 'infinity'))) into v_due_at
+      from pg_catalog.unnest(v_places) place
+      cross join lateral (
+        select job.due_at from :schema.operation job
+        where job.kind = p_kind[place] and job.kind_version = p_version[place] and job.due_at between p_floor and p_ceiling
+        order by job.due_at limit 1
+      ) waiting;
+      v_opens_at[v_of] := v_due_at;
+    end if;
+    r_next_due_at := least(r_next_due_at, v_opens_at[v_of]);
     if pg_catalog.starts_with(p_limited[v_of], 'limit:') then
       perform :schema.job_share(p_limited[v_of], p_kind, p_version, p_head_start_ms, v_places,
         p_limit = 0 and p_ahead = 0 or v_taken < p_limit and v_room[v_of] = 0, p_floor, v_now);

@@ -35,31 +35,5 @@ from :schema.job_claim_along(
 );
 
 -- name: job.settle_prefetched
--- prepared: no
 -- columns: done
--- A job with `wasDueAtMs` becomes what it was before its claim. The claim of any other is counted.
--- Returns the positions, from 1, of the jobs that are locked and still unsettled.
-with unsettled as materialized (
-  select given.*
-  from unnest(:id::uuid[], :token::uuid[], :wasDueAtMs::float8[]) with ordinality as given (id, token, was_due_at_ms, place)
-  where (select job.token = given.token and job.claims = 0 and job.lease_until is not null
-    from :schema.operation job where job.id = given.id)
-), free as materialized (
-  select unsettled.*
-  from unsettled
-  cross join lateral (
-    select from :schema.operation job
-    where job.id = unsettled.id and job.token = unsettled.token and job.fence = 1 and job.claims = 0 and job.lease_until is not null
-    for no key update skip locked
-  ) locked
-), settled as (
-  update :schema.operation job
-  set claims = (was_due_at_ms is null)::integer, fence = (was_due_at_ms is null)::integer,
-    lease_until = case when was_due_at_ms is null then job.lease_until end,
-    due_at = coalesce(pg_catalog.to_timestamp(was_due_at_ms / 1000), job.due_at)
-  from free
-  where job.id = free.id and job.id = any(:id::uuid[])
-)
-select pg_catalog.string_agg(place::text, ',') as done
-from unsettled
-where place not in (select place from free);
+select :schema.job_settle_ahead(:id::uuid[], :token::uuid[], :wasDueAtMs::float8[]) as done;

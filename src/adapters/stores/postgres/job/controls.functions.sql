@@ -5,6 +5,8 @@ create or replace function :schema.job_is_paused(p_kind text)
   returns boolean
   language plpgsql
   stable strict
+  set plan_cache_mode to 'force_generic_plan'
+  set enable_seqscan to 'off'
 as $function$
 begin
   return exists (select from :schema.control where part = 'kind' and name = p_kind and paused_until > pg_catalog.now());

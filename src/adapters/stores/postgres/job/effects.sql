@@ -112,7 +112,8 @@ with owned as materialized (
     evidence = :evidence::text, id_hash = :idHash::bigint
   from owned
   where operation_id = :id::uuid and name = :name::text and delivery is not null
-    and (state in ('intended', 'unknown') or state = 'done' and answered_attempt is null and provider_key = :overProofOf::text)
+    and (state in ('intended', 'unknown')
+      or state = 'done' and provider_key = :overProofOf::text and (answered_attempt is null or answered_attempt = :attempt::smallint))
   returning 1
 )
 select case when exists (select from changed) then 'stored' else (

@@ -4,7 +4,7 @@
 -- analysed, and a plan for a small table would read all of it after it has grown. The settings force a look-up by id.
 -- An array may be shorter than p_id: the other rows have no value, or that of the first row where one is required.
 
--- Renews leases that are live and whose rows nobody has locked. Answers as job_complete does.
+-- Renews leases that are live and whose rows nobody has locked. Answers their positions, from 1, or null if there are none.
 create or replace function :schema.job_renew(p_id uuid[], p_token uuid[], p_fence bigint[],
     p_lease_ms bigint[])
   returns text
@@ -26,44 +26,6 @@ begin
   ), done as (
     update :schema.operation o set lease_until = pg_catalog.clock_timestamp() + u.lease_ms * interval '1 millisecond',
         due_at = case when o.kind is not null then pg_catalog.clock_timestamp() + u.lease_ms * interval '1 millisecond' end
-      from mine u where o.id = u.id
-      returning u.n
-  )
-  select pg_catalog.string_agg(n::text, ',') into v_done from done;
-  return v_done;
-end
-$function$;
-
--- Completes what is owned by live leases and locked by nobody. Answers the positions, from 1, of what it completed; null
--- when that is nothing.
-create or replace function :schema.job_complete(p_id uuid[], p_token uuid[], p_fence bigint[],
-    p_state :schema.operation_state[], p_outcome_version smallint[], p_outcome text[],
-    p_retention_ms bigint[], p_response bytea[], p_response_ms bigint[])
-  returns text
-  language plpgsql
-  set enable_seqscan to 'off'
-  set enable_hashjoin to 'off'
-  set enable_mergejoin to 'off'
-as $function$
-declare
-  v_done text;
-begin
-  with mine as materialized (
-    select u.* from rows from (
-      pg_catalog.unnest(p_id), pg_catalog.unnest(p_token), pg_catalog.unnest(p_fence), pg_catalog.unnest(p_state),
-      pg_catalog.unnest(p_outcome_version), pg_catalog.unnest(p_outcome), pg_catalog.unnest(p_retention_ms),
-      pg_catalog.unnest(p_response), pg_catalog.unnest(p_response_ms)
-    ) with ordinality as u(id, token, fence, state, outcome_version, outcome, retention_ms, response, response_ms, n)
-    join :schema.operation o on o.id = u.id and o.token = u.token and o.fence = coalesce(u.fence, p_fence[1])
-      and o.state = 'processing' and o.lease_until > pg_catalog.clock_timestamp()
-    for no key update of o skip locked
-  ), done as (
-    update :schema.operation o set lease_until = null, due_at = null, payload = null, reason = null, resolved = null,
-        expires_at = pg_catalog.clock_timestamp()
-          + coalesce(u.retention_ms, p_retention_ms[1]) * interval '1 millisecond',
-        state = coalesce(u.state, p_state[1]),
-        outcome_version = coalesce(u.outcome_version, p_outcome_version[1]), outcome = u.outcome, response = u.response,
-        response_expires_at = pg_catalog.clock_timestamp() + u.response_ms * interval '1 millisecond'
       from mine u where o.id = u.id
       returning u.n
   )

@@ -20,7 +20,7 @@ select job.id, job.scope, job.state, job.token, job.fence, job.fingerprint_mode,
   extract(epoch from pg_catalog.clock_timestamp() - job.created_at) * 1000 as age_ms,
   pg_catalog.floor(extract(epoch from job.created_at) * 1000) as started_at_ms,
   job.compensates, job.compensates_early, job.replaced_by, (select true from :schema.job_latest where series = job.id) as has_runs,
-  case when job.waits_until = job.due_at then job.waits_for end as waits_for, server.standby
+  case when job.waits_until = job.due_at then job.waits_for end as waits_for, job.signals, server.standby
 from (select pg_catalog.pg_is_in_recovery() as standby) server
 left join :schema.operation job on job.id = any(:ids::uuid[]) and job.state in ('processing', 'unknown', 'parked')
   and job.not_applied is null;
@@ -77,20 +77,6 @@ from unnest((select :id::uuid[]), (select :token::uuid[]), (select :fence::bigin
 join :schema.operation job on job.id = lease.id and job.token = lease.token and job.fence = lease.fence
   and job.state = 'processing' and job.lease_until > pg_catalog.clock_timestamp();
 
--- name: job.complete
--- columns: done
--- Returns the positions, from 1, of the completed operations. The others are locked or fenced.
--- Without the setting, the server plans the function's statement again for every small batch.
-select :schema.job_complete(
-  :id::uuid[], :token::uuid[], :fence::bigint[], :state:: :schema.operation_state[], :outcomeVersion::smallint[],
-  :outcome::text[], :retentionMs::bigint[], :response::bytea[], :responseMs::bigint[]
-) as done
-where pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true) is not null
-  and not exists (
-    select from unnest((select :id::uuid[]), (select :after::text[])) given (id, names),
-      pg_catalog.unnest(given.names::text[]) earlier (name)
-    where (select state in ('done', 'refused') from :schema.step where operation_id = given.id and name = earlier.name) is not true);
-
 -- name: job.complete_1
 -- columns: done
 -- Waits for the row. Returns no row if the owner is fenced.
@@ -137,7 +123,7 @@ with released as (
     and not exists (
       select from pg_catalog.unnest((select :after::text[])) earlier (name)
       where (select state in ('done', 'refused') from :schema.step where operation_id = :id::uuid and name = earlier.name) is not true)
-  returning job.id, job.fence, job.reason
+  returning job.id, job.fence, job.reason, job.waits_until <> job.due_at as is_due
 ), replaced as (
   delete from :schema.job_event
   where :repeats::boolean and operation_id = (select id from released)
@@ -147,4 +133,4 @@ with released as (
 insert into :schema.job_event (operation_id, fence, event, detail)
 select id, fence, :event::text, coalesce(:detail::text, reason)
 from released
-returning 'stored' as answer;
+returning case when (select is_due from released) then 'due' else 'stored' end as answer;

@@ -49,6 +49,48 @@ begin
 end
 $function$;
 
+-- A job with a former due time becomes what it was before its claim. The claim of any other is counted.
+-- Answers the positions, from 1, of the jobs that are locked and still unsettled. leases.functions.sql explains the settings.
+create or replace function :schema.job_settle_ahead(p_id uuid[], p_token uuid[], p_was_due_at_ms double precision[])
+  returns text
+  language plpgsql
+  set plan_cache_mode to 'force_generic_plan'
+  set enable_seqscan to 'off'
+  set enable_hashjoin to 'off'
+  set enable_mergejoin to 'off'
+  set jit to 'off'
+as $function$
+declare
+  v_done text;
+begin
+  with unsettled as materialized (
+    select given.*
+    from unnest(p_id, p_token, p_was_due_at_ms) with ordinality as given (id, token, was_due_at_ms, place)
+    where (select job.token = given.token and job.claims = 0 and job.lease_until is not null
+      from :schema.operation job where job.id = given.id)
+  ), free as materialized (
+    select unsettled.*
+    from unsettled
+    cross join lateral (
+      select from :schema.operation job
+      where job.id = unsettled.id and job.token = unsettled.token and job.fence = 1 and job.claims = 0 and job.lease_until is not null
+      for no key update skip locked
+    ) locked
+  ), settled as (
+    update :schema.operation job
+    set claims = (was_due_at_ms is null)::integer, fence = (was_due_at_ms is null)::integer,
+      lease_until = case when was_due_at_ms is null then job.lease_until end,
+      due_at = coalesce(pg_catalog.to_timestamp(was_due_at_ms / 1000), job.due_at)
+    from free
+    where job.id = free.id and job.id = any(p_id)
+  )
+  select pg_catalog.string_agg(place::text, ',') into v_done
+  from unsettled
+  where place not in (select place from free);
+  return v_done;
+end
+$function$;
+
 -- Claims up to p_limit further jobs for a batch, as `claimAlong` of src/contracts/store/job/job-store.ts describes.
 -- It has the settings of job_claim, for the same reason.
 create or replace function :schema.job_claim_along(p_kind text, p_version integer,

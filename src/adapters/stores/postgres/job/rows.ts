@@ -9,14 +9,17 @@ import type { Family } from '../../../../contracts/store/job/family.ts'
 import type { JobEvent } from '../../../../contracts/store/job/job-event.ts'
 import type {
   DueJob,
+  EffectAnswer,
   FoundEffect,
   JobRecord,
   JobSummary,
+  Lease,
   StepRecord,
 } from '../../../../contracts/store/job/job-store.ts'
 import type { OutputPage } from '../../../../contracts/store/job/output.ts'
 import { keyInPayload } from '../../../../domain/job/key-in-payload.ts'
 import { withRunFacts } from '../../../../domain/stored/runs-per-key.ts'
+import type { ReadStep } from '../../../../domain/stored/step-reads.ts'
 import { withWait } from '../../../../domain/stored/wait-names.ts'
 import type { DatabaseAddress } from '../connection/database-address.ts'
 import type { PgResult } from '../connection/driver-types.ts'
@@ -62,6 +65,7 @@ export function toJob(row: Row): JobRecord {
     behind: textOrNull(row['behind']),
     ...withFamily(row),
     ...withWait(row['waits_for']),
+    ...(Number(row['signals']) > 0 && { hasSignals: true }),
     ...withRunFacts({
       hasRuns: row['has_runs'] === true,
       compensates: row['compensates'] === true,
@@ -92,7 +96,11 @@ export function toSummary(row: Row): JobSummary {
   return { ...visible, key: keyInPayload(payload), unknownEffects }
 }
 
-export function toStep(row: Row): StepRecord {
+export function toReadStep(row: Row): ReadStep {
+  return { step: toStep(row), stamp: numberOrNull(row['stamp']), isRest: row['is_rest'] === true }
+}
+
+function toStep(row: Row): StepRecord {
   const step = {
     name: String(row['name']),
     position: Number(row['position']),
@@ -101,6 +109,7 @@ export function toStep(row: Row): StepRecord {
     result: textOrNull(row['result']),
     resultVersion: Number(row['result_version']),
     fence: BigInt(String(row['fence'])),
+    ...(typeof row['verdict'] === 'string' && { verdict: row['verdict'] as StepRecord['verdict'] }),
   }
   const delivery = textOrNull(row['delivery'])
   if (delivery === null) return step
@@ -155,6 +164,15 @@ export function toEvent(row: Row): JobEvent {
     event: row['event'] as JobEvent['event'],
     detail: textOrNull(row['detail']),
   }
+}
+
+export function effectAnswerOf(lease: Lease, result: PgResult | 'unresolved'): EffectAnswer {
+  if (result === 'unresolved') return result
+  const answer = result.rows[0]?.['answer']
+  // An owner has seen the intent, so a fail-over has lost it.
+  if (answer === null && lease.after !== undefined) return 'fenced'
+  if (answer === null) throw new Error(`operation ${lease.id} has no effect of this name`)
+  return (answer ?? 'fenced') as EffectAnswer
 }
 
 /** The answer to a batch: one letter for each row. */

@@ -10,7 +10,7 @@ import type { StepVerdict } from '../../../../contracts/store/transaction/guarde
 import { classify, sqlState, violatedConstraint } from '../connection/classify.ts'
 import type { PostgresSettings } from '../connection/store-settings.ts'
 import type { PostgresHooks } from '../transaction/transaction.ts'
-import { columnsOf, stepValues } from './parameters.ts'
+import { answerValues, columnsOf, stepValues } from './parameters.ts'
 import type { Statements as StepStatements } from './steps.sql.ts'
 
 /** The heartbeat renews the lease while the step works. At a higher level the seal would fail after every renewal. */
@@ -39,7 +39,9 @@ export function stepHooks(
       // `op.transaction` stores only usual steps, but the contract accepts any.
       const isUsual = step.type === 'transaction' && step.state === 'done' && step.effect === undefined
       const own = isUsual ? [sql.sealStep(values)] : [sql.seal(values), sql.storeStep(values)]
-      return step.output === undefined ? own : [...own, sql.storeStep(stepValues(lease, step.output))]
+      if (lease.carried?.answer !== undefined) own.push(sql.sealAnswer(answerValues(lease, lease.carried.answer)))
+      if (step.output !== undefined) own.push(sql.storeStep(stepValues(lease, step.output)))
+      return own
     },
     endOfError(error) {
       const constraint = violatedConstraint(error, schema.replaceAll('"', ''))

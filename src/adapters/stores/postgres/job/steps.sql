@@ -1,24 +1,38 @@
 -- Steps. Every write compares the lease and locks the operation's row against a takeover (order of locks: ./leases.sql).
 --
 -- A standby that lagged may have the lease without the steps that were stored under it. So a write is also fenced if it lacks a step of
--- `after`. A batch then writes nothing, and its rows are sent alone.
+-- `after`.
 
 -- name: job.steps
--- Returns one row without a name if there are no steps, so that `standby` is always there.
--- A former primary that only reads lacks the newest steps as a standby does.
-select server.standby, name, position, type, state, result, result_version, fence, delivery, request, request_hash,
-  provider_key, key_generation, attempts, looks, evidence, facts, may_change, verdict,
+-- Each request (src/domain/stored/step-reads.ts) gets a row without a name if it has no steps, so that `standby` is always there.
+-- A former primary that only reads lacks the newest steps as a standby does. A restored server gives out the same `xmin` again.
+select place,
+  case when may_be_stale then pg_catalog.pg_is_in_recovery()
+    else pg_catalog.current_setting('transaction_read_only')::boolean end as standby,
+  name, position, type, state, result, result_version, fence, delivery, request, request_hash,
+  provider_key, key_generation, attempts, looks, evidence, facts, may_change, verdict, stamp, is_rest,
   extract(epoch from pg_catalog.clock_timestamp() - first_attempt_at) * 1000 as first_attempt_age_ms,
   extract(epoch from pg_catalog.clock_timestamp() - last_attempt_at) * 1000 as last_attempt_age_ms,
   case when state = 'unknown'
     then extract(epoch from pg_catalog.clock_timestamp() - unknown_since) * 1000 end as unknown_age_ms
-from (
-  select case when :mayBeStale::boolean then pg_catalog.pg_is_in_recovery()
-    else pg_catalog.current_setting('transaction_read_only')::boolean end as standby
-) server
-left join :schema.step on operation_id = :id::uuid and (name not like '#out:%' or :withOutput::boolean and name = (
-  select pg_catalog.max(name) from :schema.step where operation_id = :id::uuid and name like '#out:%' offset 0))
-order by position, name;
+from unnest(
+  (select :id::uuid[]), (select :name::text[]), (select :mayBeStale::boolean[]), (select :withOutput::boolean[]),
+  (select :isReplay::boolean[]), (select :knownFence::bigint[]), (select :knownSum::bigint[])
+) with ordinality asked (id, only_name, may_be_stale, with_output, is_replay, known_fence, known_sum, place)
+left join lateral (
+  select *, pg_catalog.sum(stamp) filter (where fence < known_fence) over () = known_sum as is_rest
+  from (
+    select name, position, type, state, result, result_version, fence, delivery, request, request_hash, provider_key, key_generation,
+      attempts, looks, evidence, facts, may_change, verdict, first_attempt_at, last_attempt_at, unknown_since,
+      case when is_replay and state = 'done' and result_version <> 0 and name not like '#out:%'
+        then pg_catalog.hashtextextended(name || ' ' || xmin::text, (pg_catalog.date_part('epoch', created_at) * 1e6)::bigint)
+          & 1099511627775 end as stamp
+    from :schema.step
+    where operation_id = asked.id and (name = only_name) is not false and (name not like '#out:%' or with_output and name = (
+      select pg_catalog.max(name) from :schema.step where operation_id = asked.id and name like '#out:%' offset 0))
+  ) own
+) step on (is_rest and stamp is not null and fence < known_fence) is not true
+order by place, position, name;
 
 -- name: job.output
 -- Each request gets a row without a name if it has no news. A collation may sort other names into the range.
@@ -30,23 +44,6 @@ left join lateral (
   offset 0
 ) news on true
 order by place, name;
-
--- name: job.write_steps
--- columns: flags
--- Returns a letter for each step: s = stored, e = exists, f = fenced or locked. job.complete explains the setting.
--- If one of the kinds is paused, it stores nothing and returns no row.
-select :schema.job_write_steps(
-  :id::uuid[], :token::uuid[], :fence::bigint[], :name::text[], :position::integer[], :type:: :schema.step_type[],
-  :state:: :schema.step_state[], :resultVersion::smallint[], :result::text[], :delivery::text[], :request::text[],
-  :requestHash::text[], :providerKey::text[], :evidence::text[], :facts::text[], :verdict::text[],
-  :referenceHash::bigint[], :idHash::bigint[]
-) as flags
-where pg_catalog.set_config('plan_cache_mode', 'force_generic_plan', true) is not null
-  and not exists (select from pg_catalog.unnest((select :unlessPaused::text[])) kind where :schema.job_is_paused(kind))
-  and not exists (
-    select from unnest((select :id::uuid[]), (select :after::text[])) given (id, names),
-      pg_catalog.unnest(given.names::text[]) earlier (name)
-    where (select state in ('done', 'refused') from :schema.step where operation_id = given.id and name = earlier.name) is not true);
 
 -- name: job.write_step
 -- columns: flags
@@ -145,6 +142,22 @@ where
     then true
     else :schema.step_seal(:id::uuid, :token::uuid, :fence::bigint, :transactionId::xid8::text) is not null
   end;
+
+-- name: job.seal_answer
+-- columns: sealed
+-- Follows the seal of a step that carries an answer. Raises EO008 if the effect keeps another one.
+with changed as (
+  update :schema.step
+  set fence = :fence::bigint, state = :state:: :schema.step_state, result = :result::text,
+    result_version = :resultVersion::smallint, answered_attempt = :attempt::smallint, request = null, unknown_since = null,
+    evidence = :evidence::text, id_hash = :idHash::bigint
+  where operation_id = :id::uuid and name = :name::text and delivery is not null
+    and (state in ('intended', 'unknown')
+      or state = 'done' and provider_key = :overProofOf::text and (answered_attempt is null or answered_attempt = :attempt::smallint))
+  returning 1
+)
+select :schema.step_seal(:id::uuid, :token::uuid, -1, null)
+where not exists (select from changed);
 
 -- name: job.seal_batch
 -- columns: sealed

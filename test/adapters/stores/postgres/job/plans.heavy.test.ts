@@ -13,16 +13,22 @@ import * as inTransaction from '../../../../../src/adapters/stores/postgres/job/
 import * as inserts from '../../../../../src/adapters/stores/postgres/job/inserts.sql.ts'
 import * as leases from '../../../../../src/adapters/stores/postgres/job/leases.sql.ts'
 import * as operator from '../../../../../src/adapters/stores/postgres/job/operator.sql.ts'
+import * as ownerWrites from '../../../../../src/adapters/stores/postgres/job/owner-writes.sql.ts'
 import {
+  answerValues,
   columnsOf,
   familyValues,
   jobValues,
   outcomeValues,
+  releaseValues,
+  stepsColumns,
   stepValues,
 } from '../../../../../src/adapters/stores/postgres/job/parameters.ts'
 import * as queue from '../../../../../src/adapters/stores/postgres/job/queue.sql.ts'
 import * as steps from '../../../../../src/adapters/stores/postgres/job/steps.sql.ts'
+import { writeColumns } from '../../../../../src/adapters/stores/postgres/job/write-columns.ts'
 import type { Changing } from '../../../../../src/contracts/store/job/job-changes.ts'
+import type { Lease } from '../../../../../src/contracts/store/job/job-store.ts'
 import { accountForCall } from '../../../../../src/domain/act/account.ts'
 import { cancelJob } from '../../../../../src/domain/act/cancel.ts'
 import { reportCall } from '../../../../../src/domain/act/proof.ts'
@@ -51,6 +57,7 @@ const sql = {
   ...inserts.statements(schema),
   ...leases.statements(schema),
   ...operator.statements(schema),
+  ...ownerWrites.statements(schema),
   ...queue.statements(schema),
   ...inTransaction.statements(schema),
   ...steps.statements(schema),
@@ -107,6 +114,31 @@ const claim = {
 const claimOf7 = sql.claimDue(claim)
 const hundred = <T extends object>(one: T) => columnsOf(Array.from({ length: 100 }, () => one))
 
+const DONE = {
+  name: 's',
+  change: { to: 'done', result: '1', resultVersion: 1, attempt: 1, overProofOf: EFFECT.providerKey },
+} as const
+const WAITS = {
+  state: 'processing',
+  dueInMs: 1,
+  failed: false,
+  reason: 'r',
+  waitsFor: 'w#time',
+  repeats: true,
+} as const
+
+/** Each part of `job.write`, for these operations. */
+function writesOf(leases: readonly Lease[]) {
+  const intent = newStep('s', { type: 'effect', state: 'intended', effect: EFFECT })
+  const ends = leases.map((one, at) => ({
+    lease: { ...one, after: ['first'], carried: { settled: ['s'] } },
+    answer: answerValues(one, DONE),
+    ...(at % 2 === 0 ? { outcome: outcomeValues(one, recordOf(job)) } : { release: releaseValues(one, WAITS) }),
+  }))
+  const adding = (row: typeof intent) => leases.map((one) => ({ lease: one, step: stepValues(one, row) }))
+  return [adding(newStep('first')), adding(intent), ends].map((writes) => sql.write(writeColumns(writes)))
+}
+
 const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['insert', sql.insert(hundred(insert))],
   ['insertNew', sql.insertNew(hundred(insert))],
@@ -125,7 +157,6 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
       onlyStores: false,
     }),
   ],
-  ['settlePrefetched', sql.settlePrefetched(hundred({ id: lease.id, token: lease.token, wasDueAtMs: 1 }))],
   [
     'release',
     sql.release({
@@ -152,7 +183,8 @@ const STATEMENTS: readonly (readonly [string, PgStatement])[] = [
   ['effectDecided', sql.effectDecided({ ...step, attempt: 1, overProofOf: null })],
   ['find', sql.find({ ids: [lease.id] })],
   ['find of 500', sql.find({ ids: Array.from({ length: 500 }, () => lease.id) })],
-  ['steps', sql.steps({ ...lease, mayBeStale: false, withOutput: true })],
+  ['steps', sql.steps(stepsColumns([{ id: lease.id, withOutput: true }]))],
+  ['steps of 100', sql.steps(stepsColumns(Array.from({ length: 100 }, () => ({ id: lease.id, isReplay: true }))))],
   ['output', sql.output({ id: [lease.id], after: ['#out:'] })],
   ['endFrozen', sql.endFrozen({ tag: 7, fence: 2 })],
   ['list', sql.list({ states: ['processing', 'unknown', 'parked'], limit: 50, after: null })],
@@ -211,8 +243,9 @@ const CALLS: readonly (readonly [string, () => PgStatement])[] = [
   ['insertCaused', () => sql.insertCaused(columnsOf([{ ...insert, causes: 'o1', parent: lease.id }]))],
   ['replace', () => sql.replace(insert)],
   ['latest', () => sql.latest({ ...insert, spareId: randomUUID() })],
-  ['complete of 100', () => sql.complete(hundred(outcome))],
-  ['writeSteps of 100', () => sql.writeSteps(hundred(step))],
+  ['sealAnswer', () => sql.sealAnswer(answerValues(lease, DONE))],
+  ['write of 100', () => writesOf(Array.from({ length: 100 }, () => lease))[2] as PgStatement],
+  ['settlePrefetched', () => sql.settlePrefetched(hundred({ id: lease.id, token: lease.token, wasDueAtMs: 1 }))],
   ['renew of 100', () => sql.renew(hundred({ ...step, leaseMs: 1_000 }))],
 ]
 
@@ -266,28 +299,41 @@ test('the view and the writes of acts read no table of ours from end to end', as
   }
 })
 
-test('plans of batches that were made while the table was small read nothing from end to end when it has grown', async () => {
+test('plans of batches that were made while the tables were small read few rows when they have grown', async () => {
   const fresh = await openJobs()
   const client = await fresh.admin.connect()
-  try {
-    await client.query('alter table effectively_once.operation set (autovacuum_enabled = false)')
+  const runBatches = async () => {
     const owned = Array.from({ length: 20 }, () => newJob())
     await client.query(sql.insert(columnsOf(owned.map((one) => jobValues(one, '1', 60_000, 0)))))
     const held = owned.map(({ id, token }) => ({ id, token, fence: 1n }))
     const batches = [
       sql.renew(columnsOf(held.map((one) => ({ ...one, leaseMs: 60_000 })))),
-      sql.writeSteps(columnsOf(held.map((one) => stepValues(one, newStep('s'))))),
-      sql.complete(columnsOf(held.map((one) => outcomeValues({ ...one, fence: 2n }, recordOf(job))))),
+      sql.settlePrefetched(columnsOf(held.map((one) => ({ ...one, wasDueAtMs: 1 })))),
+      ...writesOf(held),
+      sql.steps(stepsColumns(held.map(({ id }) => ({ id, isReplay: true, withOutput: true })))),
     ]
+    const counts: number[] = []
+    for (const batch of batches) counts.push(await rowsRead(client, batch, '%'))
+    const ended = 'select from effectively_once.operation where id = any($1) and lease_until is null'
+    expect((await client.query(ended, [held.map(({ id }) => id)])).rowCount).toBe(20)
+    return counts
+  }
+  try {
+    for (const table of ['operation', 'step', 'job_event'])
+      await client.query(`alter table effectively_once.${table} set (autovacuum_enabled = false)`)
+    await client.query('begin')
     // A plan for all values is made when five for single ones were no better.
-    for (let times = 0; times < 8; times++) for (const batch of batches) await client.query(batch)
+    for (let times = 0; times < 8; times++) await runBatches()
     await client.query(
-      `insert into effectively_once.operation (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, expires_at)
-       select gen_random_uuid(), gen_random_uuid(), 'succeeded', 'canonical', '\\x00', '[]', 1, now() + interval '1 day' from generate_series(1, 2000)`,
+      `with added as (
+         insert into effectively_once.operation (id, token, state, fingerprint_mode, fingerprint, scope, outcome_version, expires_at)
+         select gen_random_uuid(), gen_random_uuid(), 'succeeded', 'canonical', '\\x00', '[]', 1, now() + interval '1 day' from generate_series(1, 2000)
+         returning id
+       ), logged as (insert into effectively_once.job_event (operation_id, fence, event) select id, 1, 'failed' from added)
+       insert into effectively_once.step (operation_id, name, position, type, state, result_version, fence)
+       select id, 's', 0, 'memo', 'done', 1, 1 from added`,
     )
-    const before = await scans(client)
-    for (const batch of batches) await client.query(batch)
-    expect(await scans(client)).toBe(before)
+    expect((await runBatches()).filter((count) => count >= 2_000)).toEqual([])
   } finally {
     client.release(true)
     await fresh.close()
@@ -383,12 +429,13 @@ test.each(['while it was empty', 'when it was full'])(
   },
 )
 
-/** Rows and index entries of operations that the statement reads, inside a transaction. */
-async function rowsRead(client: pg.PoolClient, statement: PgStatement): Promise<number> {
+/** Rows and index entries of these tables that the statement reads, inside a transaction. */
+async function rowsRead(client: pg.PoolClient, statement: PgStatement, tables = 'operation%'): Promise<number> {
   const read = async () => {
     const { rows } = await client.query(
       `select sum(pg_stat_get_xact_tuples_returned(oid))::int as n from pg_class
-       where relnamespace = 'effectively_once'::regnamespace and relname like 'operation%'`,
+       where relnamespace = 'effectively_once'::regnamespace and relname like $1`,
+      [tables],
     )
     return Number(rows[0].n)
   }
