@@ -5,6 +5,7 @@ import { fingerprint } from '../../src/fingerprint/fingerprint.ts'
 import { differencesOf, MEMBERS_BYTES_MAX, MEMBERS_MAX, treeOf } from '../../src/fingerprint/members/digest-tree.ts'
 import { opened } from '../../src/fingerprint/members/encrypted-digests.ts'
 import { checkedPaths } from '../../src/fingerprint/members/ignore-members-option.ts'
+import { DIGEST_BYTES_MIN, packed, TREE_BYTES_MAX, unpacked } from '../../src/fingerprint/members/packed-tree.ts'
 import { payloadFingerprint } from '../../src/fingerprint/members/payload.ts'
 import { RequestMembers } from '../../src/fingerprint/members/request.ts'
 import { matchesStored, storedFingerprint } from '../../src/fingerprint/stored.ts'
@@ -59,6 +60,32 @@ test('T6: a huge payload gets one digest, and a long list of differences is cut'
   const many = printOf(numbers(1_000, 0)).members?.differenceFrom(storedFingerprint(printOf([]), SECRETS), SECRETS)
   expect(many?.paths).toHaveLength(20)
   expect(many?.text).toMatch(/ and more$/)
+})
+
+const cart = (lines: number) => ({
+  lines: Array.from({ length: lines }, (_, n) => ({
+    sku: `sku-${n}`,
+    quantity: n,
+    cents: n,
+    note: '',
+    tags: ['a', 'b'],
+  })),
+})
+
+test.each([
+  ['a few members keep 12 bytes each', cart(2), 12],
+  ['a cart of 1 kB', cart(12), DIGEST_BYTES_MIN],
+  ['an object with many names', Object.fromEntries(numbers(40, 39).map((n) => [`field${n}`, n])), 8],
+])('digests stay within their budget: %s', (_name, payload, digestBytes) => {
+  const bytes = packed(treeOf({ parts: {}, json: canonicalJson(payload) }, () => 'ab'.repeat(32)))
+  expect(bytes.length).toBeLessThanOrEqual(TREE_BYTES_MAX)
+  expect(unpacked(bytes).digestBytes).toBe(digestBytes)
+  expect(storedFingerprint(printOf(payload), SECRETS).memberDigests?.length).toBe(bytes.length + 40)
+})
+
+test('beyond the budget, each member still has a digest of 5 bytes', () => {
+  const tree = treeOf({ parts: {}, json: canonicalJson(numbers(MEMBERS_MAX, 0)) }, () => 'ab'.repeat(32))
+  expect(unpacked(packed(tree)).tree).toEqual([{}, numbers(MEMBERS_MAX, 0).map(() => 'ababababab')])
 })
 
 test('I4: two payloads have no differences only if they are equal, and ignoring all differences makes them a repeat', async () => {

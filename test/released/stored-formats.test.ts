@@ -6,6 +6,8 @@
  * in their rows. Raising OUTCOME_VERSION, RESPONSE_VERSION or META_VERSION needs new files, which
  * `STORED_FIXTURES=write npx vitest run test/released/stored-formats.test.ts` makes, and readers of the old ones. Rows written
  * today must equal those in the newest file: a format that changes without a new number is found here as well.
+ *
+ * `digests-N.sql` has a record with the digests of its fields in format N.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import pg from 'pg'
@@ -164,24 +166,56 @@ describe.each(FORMATS)('$format', ({ format, version, use }) => {
   )
 })
 
-type Row = Readonly<Record<(typeof COLUMNS)[number], string | null>>
+describe('digests of fields', () => {
+  const FORMAT = 4
+  const cart = (sentAt: number, cents: number) => ({
+    sentAt,
+    lines: Array.from({ length: 40 }, (_, at) => ({ sku: at, cents: at === 7 ? cents : 1 })),
+  })
+  const send = (payload: object, ignoreMembers: string[] = []) =>
+    withSecrets.transaction({ scope: 'acme', key: 'cart', payload, ignoreMembers }, () => 'ran')
+  const columns = [...COLUMNS, 'member_digests'] as const
 
-async function rows(): Promise<Row[]> {
+  test('R41: those written today have the format of the newest file', async () => {
+    await empty()
+    await send(cart(1, 1))
+    const written = await rows(columns)
+    const file = fileOf('digests', FORMAT)
+    if (process.env['STORED_FIXTURES'] === 'write' && !existsSync(file))
+      writeFileSync(file, sqlOf('digest', written, columns))
+    await empty()
+    await pool.query(readFileSync(file, 'utf8'))
+    // Format and tag. The later bytes depend on the nonce.
+    const formOf = (row: Row) => ({ ...row, member_digests: row['member_digests']?.slice(0, 12) })
+    expect(written.map(formOf)).toEqual((await rows(columns)).map(formOf))
+  })
+
+  test.each([1, FORMAT])('R41, R64: those of format %i recognise a retry, and name what differs', async (format) => {
+    await empty()
+    await pool.query(readFileSync(fileOf('digests', format), 'utf8'))
+    expect(await send(cart(2, 1), ['sentAt'])).toMatchObject({ replayed: true })
+    await expect(send(cart(2, 2), ['sentAt'])).rejects.toMatchObject({ differences: ['lines[7].cents'] })
+  })
+})
+
+type Row = Readonly<Record<string, string | null>>
+
+async function rows(columns: readonly string[] = COLUMNS): Promise<Row[]> {
   const { rows: found } = await pool.query<Row>(
-    `select ${COLUMNS.map((column) => `${column}::text`).join(', ')} from effectively_once.operation order by id`,
+    `select ${columns.map((column) => `${column}::text`).join(', ')} from effectively_once.operation order by id`,
   )
   return found
 }
 
-function sqlOf(format: string, written: readonly Row[]): string {
-  const literal = (value: string | null) => (value === null ? 'null' : pg.escapeLiteral(value))
+function sqlOf(format: string, written: readonly Row[], columns: readonly string[] = COLUMNS): string {
+  const literal = (value: string | null | undefined) => (value == null ? 'null' : pg.escapeLiteral(value))
   const values = written.map((row) => {
-    const kept = row.response === null ? 'null' : `'infinity'`
-    return `  (gen_random_uuid(), 'infinity', ${kept}, ${COLUMNS.map((column) => literal(row[column])).join(', ')})`
+    const kept = row['response'] === null ? 'null' : `'infinity'`
+    return `  (gen_random_uuid(), 'infinity', ${kept}, ${columns.map((column) => literal(row[column])).join(', ')})`
   })
   return (
     `-- Rows of ${format}s as this format's release wrote them. Never changed: databases have them.\n` +
-    `insert into effectively_once.operation\n  (token, expires_at, response_expires_at, ${COLUMNS.join(', ')})\nvalues\n` +
+    `insert into effectively_once.operation\n  (token, expires_at, response_expires_at, ${columns.join(', ')})\nvalues\n` +
     `${values.join(',\n')};\n`
   )
 }

@@ -21,6 +21,11 @@ export interface Ignored {
 
 export const TAG_BYTES = 4
 export const NOTHING_IGNORED: Ignored = { patterns: [], tag: Buffer.alloc(TAG_BYTES) }
+/**
+ * Of a message whose fingerprint is keyed by `encryption`. Its tag is that of no `ignoreMembers`, so a process that has the secret
+ * and cannot make the keyed form compares the digests.
+ */
+export const KEYED: Ignored = { patterns: [], tag: Buffer.alloc(TAG_BYTES, 0xff) }
 
 const PART = /\["((?:[^"\\]|\\.)*)"\]|\[(\d+)\]|([^.[\]]+)/g
 const parsed = new WeakMap<readonly string[], Ignored>()

@@ -16,7 +16,7 @@ import type { KeyRing } from '../../../encryption/key-ring.ts'
 import { Members } from '../../../fingerprint/members/compare-members.ts'
 import { type Content, jsonOrOpaque, opaque } from '../../../fingerprint/members/digest-tree.ts'
 import { jsonOfBytes, withoutMembers } from '../../../fingerprint/members/json.ts'
-import { ignoredOf, NOTHING_IGNORED, TAG_BYTES } from '../../../fingerprint/members/path.ts'
+import { ignoredOf, KEYED, NOTHING_IGNORED } from '../../../fingerprint/members/path.ts'
 import type { FingerprintSecrets } from '../../../fingerprint/stored.ts'
 import { weightMax } from '../../../shared/body-weight.ts'
 import { sameBytes } from '../../../shared/bytes-equal.ts'
@@ -42,8 +42,6 @@ export interface MessageContent extends Pick<InboxMark, 'fingerprint' | 'memberD
 }
 
 const NONE: readonly never[] = []
-/** Equal to the tag of no `ignoreMembers`. So a process that has the secret and cannot make the keyed form compares the digests. */
-const KEYED = { patterns: NONE, tag: Buffer.alloc(TAG_BYTES, 0xff) }
 const LABEL_KEYED = Buffer.from('effectively-once message fingerprint 1\n')
 
 /** @param stored - The fingerprint of a waiting row, which stays. @throws The error of `contentOf`. */
