@@ -22,6 +22,16 @@ create table :schema.inbox (
 -- From 0003_inbox.sql
 create index inbox_expires_at on :schema.inbox (expires_at);
 
+-- From 0063_shared_bodies.sql
+-- The body of an event that several rows of inbox_waiting share. It is deleted with the last of them.
+create table :schema.inbox_body (
+  id uuid not null,
+  -- The rows that have it as `body_id`.
+  waiting integer not null,
+  body bytea not null,
+  constraint inbox_body_pkey primary key (id)
+);
+
 -- From 0003_inbox.sql
 -- Messages that a person has to look at. Never removed by age.
 create table :schema.inbox_quarantine (
@@ -56,6 +66,8 @@ create index inbox_quarantine_consumer on :schema.inbox_quarantine (consumer, id
 
 -- From 0003_inbox.sql
 create index inbox_quarantine_mark on :schema.inbox_quarantine (mark_id);
+
+create trigger inbox_copy_body before insert on :schema.inbox_quarantine for each row when (octet_length(new.body) = 0) execute function :schema.inbox_copy_body();
 
 -- From 0003_inbox.sql
 -- Highest version seen of each entity, per consumer (R35).
@@ -106,6 +118,8 @@ create table :schema.inbox_waiting (
   -- the index that a claim reads. One transaction writes both rows, so a delete of the earlier row either sees that the later one
   -- sleeps, or fails to serialize.
   wakes uuid,
+  -- If set, `body` is empty, and `transport` begins with a mark. The function inbox_whole gives the row its content.
+  body_id uuid,
   constraint inbox_waiting_pkey primary key (id),
   constraint inbox_waiting_attempts check (attempts >= 0),
   constraint inbox_waiting_reason check (reason = any (array['failed'::text, 'no-handler'::text, 'behind'::text, 'claimed'::text, 'redriven'::text]))
@@ -125,6 +139,8 @@ create index inbox_waiting_oldest on :schema.inbox_waiting (consumer, seq) where
 -- A row whose type has no handler sleeps with a `due_at` of 1900, until a claim lists that type. Only this index has the
 -- collation, so a statement that names it can use no other.
 create index inbox_waiting_unhandled on :schema.inbox_waiting (consumer collate "C", type, seq) where (due_at <= '1900-01-01 00:00:00+00'::timestamptz) is true;
+
+create constraint trigger inbox_leave_body after delete or update of body_id on :schema.inbox_waiting deferrable initially deferred for each row when (old.body_id is not null) execute function :schema.inbox_leave_body();
 
 -- From 0024_inbox_sleep.sql
 create trigger inbox_wake_next after delete on :schema.inbox_waiting for each row when (old.wakes is not null) execute function :schema.inbox_wake_next();

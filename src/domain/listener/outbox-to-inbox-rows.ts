@@ -7,19 +7,22 @@
 import type { Delivery, OutgoingMessage } from '../../contracts/broker/contract.ts'
 import type { NewWaiting } from '../../contracts/store/inbox/inbox-store.ts'
 import type { KeyRing } from '../../encryption/key-ring.ts'
+import { randomUUID } from '../../shared/crypto.ts'
 import { contentFingerprint, keyedContent } from '../inbox/message/content-fingerprint.ts'
 import { markId } from '../inbox/message/identity.ts'
 import { toStored } from '../inbox/message/stored-delivery.ts'
 import { madeAtMs } from '../inbox/message/time.ts'
-import { consumerOf } from './subscriptions.ts'
+import { consumerOf, type Subscription } from './subscriptions.ts'
 
 /** No retention is shorter, because it covers a lease. */
 const AGE_MIN_MS = 1_000
+/** A smaller body costs less as a copy than as a row of its own, which each listener reads and counts down. */
+export const SHARED_BYTES_MIN = 8_192
 
 /** One row for each listener, due at once. Id and topic come from the outbox, never from the headers. */
 export function waitingRows(
   message: OutgoingMessage,
-  listeners: readonly string[],
+  listeners: readonly Subscription[],
   nowMs: number = Date.now(),
   ring?: KeyRing,
 ): readonly NewWaiting[] {
@@ -48,11 +51,11 @@ export function waitingRows(
     ageMs: ageMs < AGE_MIN_MS ? undefined : ageMs,
   })
   const fingerprint = keyedContent(contentFingerprint(received), ring)
-  return listeners.map(consumerOf).map((consumer) => ({
-    mark: { id: markId(consumer, '', id), consumer, source: '', messageId: id, fingerprint },
-    delivery,
-    reason: 'behind',
-    attempts: 0,
-    dueInMs: 0,
-  }))
+  const isShared = received.body.length >= SHARED_BYTES_MIN && listeners.filter(({ shares }) => shares).length > 1
+  const bodyId = isShared ? randomUUID() : undefined
+  return listeners.map(({ name, shares }) => {
+    const consumer = consumerOf(name)
+    const mark = { id: markId(consumer, '', id), consumer, source: '', messageId: id, fingerprint }
+    return { mark, delivery, reason: 'behind', attempts: 0, dueInMs: 0, bodyId: shares && bodyId }
+  })
 }

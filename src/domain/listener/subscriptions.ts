@@ -18,7 +18,14 @@ export interface Subscriptions {
   readonly broker: boolean
   /** Topics that the broker must take. Release 0.2.0 ignores them, and removes them when it starts. */
   readonly brokerTopics?: readonly string[] | undefined
-  readonly listeners: readonly { readonly name: string; readonly topics: readonly string[] }[]
+  readonly listeners: readonly Subscription[]
+}
+
+export interface Subscription {
+  readonly name: string
+  readonly topics: readonly string[]
+  /** A process that reads shared bodies has started the listener. 0.6.0 removes it when it starts. */
+  readonly shares?: true | undefined
 }
 
 /** The topics of one listener in this process. */
@@ -75,14 +82,14 @@ function merged(
   broker = stored.broker,
   brokerTopics = stored.brokerTopics ?? [],
 ): Subscriptions {
-  const byName = new Map(stored.listeners.map(({ name, topics }) => [name, topics]))
+  const byName = new Map(stored.listeners.map((listener) => [listener.name, listener]))
   for (const { name, topics, retired } of own) {
-    const all = new Set([...(byName.get(name) ?? []), ...topics])
+    const all = new Set([...(byName.get(name)?.topics ?? []), ...topics])
     for (const topic of retired) all.delete(topic)
     if (all.size === 0) byName.delete(name)
-    else byName.set(name, [...all])
+    else byName.set(name, { name, topics: [...all], shares: true })
   }
-  const listeners = [...byName].map(([name, topics]) => ({ name, topics }))
+  const listeners = [...byName.values()]
   return { format: 1, broker, listeners, ...(broker && brokerTopics.length > 0 && { brokerTopics }) }
 }
 

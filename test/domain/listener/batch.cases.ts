@@ -116,7 +116,7 @@ export function batchTests(harness: StoreHarness): void {
       const shop = await shopOn(harness, [])
       const message = { topic: 'placed', payload: Buffer.from('1'), headers: {}, contentType: 'application/json' }
       const rows = ['a', 'b', 'c'].flatMap((id) =>
-        waitingRows({ ...message, id, orderingKey: null, createdAtMs: Date.now() }, ['stock']),
+        waitingRows({ ...message, id, orderingKey: null, createdAtMs: Date.now() }, [{ name: 'stock', topics: [] }]),
       )
       // Events that have failed before run alone, so two of them wait for the only slot.
       await shop.opened.store.inbox.wait(rows.map((row) => ({ ...row, attempts: 1 })))

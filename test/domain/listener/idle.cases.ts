@@ -45,7 +45,7 @@ export function idleTests(harness: StoreHarness): void {
     if (how === 'fails') messages.shared.mockRejectedValue(new Error('down'))
     const message = { id: '1', payload: Buffer.from('1'), headers: {}, contentType: 'application/json' }
     const rows = ['b', 'e'].flatMap((topic) =>
-      waitingRows({ ...message, topic, orderingKey: null, createdAtMs: Date.now() }, [topic]),
+      waitingRows({ ...message, topic, orderingKey: null, createdAtMs: Date.now() }, [{ name: topic, topics: [] }]),
     )
     // As the relay of another process does, which wakes no listener here.
     await store.inbox.wait(rows)

@@ -5,13 +5,22 @@
  * document continues in pieces. They are written before their document and removed after it: a crash may leave a stray
  * piece, but never a document without its body.
  *
+ * Waiting rows may share one piece. It is written with them, and removed just before the last of them, so no crash leaves it.
+ *
  * @module
  */
 
 import { randomUUID } from 'node:crypto'
 import { OnceError } from '../../../shared/errors.ts'
 import type { HoldingDocuments, Read } from './compare-and-set-interface.ts'
-import { type Content, type DocumentKinds, type HeldMessage, HOLDING_FORMAT } from './documents.ts'
+import {
+  type Content,
+  type DocumentKinds,
+  type HeldMessage,
+  HOLDING_FORMAT,
+  type PieceDocument,
+  SHARING_FORMAT,
+} from './documents.ts'
 
 type Held = 'waiting' | 'quarantine'
 type Whole<K extends Held> = DocumentKinds[K] & Content
@@ -49,13 +58,30 @@ export class HeldMessages {
     return large + 1 + (await this.create(kind, messages.slice(large + 1)))
   }
 
+  /**
+   * Creates all rows, with one body for those of the same `bodyIds`, or none. False also if the store shares no bodies.
+   */
+  async createSharing(rows: readonly Whole<'waiting'>[], bodyIds: readonly (string | undefined)[]): Promise<boolean> {
+    const { sharedBodies } = this.#documents
+    if (sharedBodies === undefined || bodyIds.every((id) => id === undefined)) return false
+    const pieces = new Map<string, PieceDocument & Content & { rows: string[] }>()
+    const documents = rows.map((row, index): Whole<'waiting'> => {
+      const id = bodyIds[index]
+      if (id === undefined) return row
+      const piece = { format: HOLDING_FORMAT, id: sharedPieceId(id), transport: '', body: row.body, rows: [] }
+      pieces.getOrInsert(id, piece).rows.push(row.id)
+      return { ...row, format: SHARING_FORMAT, pieces: { id, count: 0, isShared: true }, body: new Uint8Array(0) }
+    })
+    return await sharedBodies.create([...pieces.values()], documents)
+  }
+
   /** Undefined if the message is gone. */
   async read<K extends Held>(kind: K, id: string): Promise<(Read<DocumentKinds[K]> & Content) | undefined> {
     const first = await this.#documents.getWhole(kind, id)
     if (first !== undefined) refuseNewer(first)
     if (first === undefined || first.pieces === null) return first
     const parts = [first.body]
-    for (const pieceId of pieceIds(first)) {
+    for (const pieceId of first.pieces.isShared ? [sharedPieceId(first.pieces.id)] : pieceIds(first)) {
       const piece = await this.#documents.getWhole('piece', pieceId)
       if (piece === undefined) return undefined
       refuseNewer(piece)
@@ -64,8 +90,10 @@ export class HeldMessages {
     return { ...first, body: Buffer.concat(parts) }
   }
 
-  /** False: the message has changed, or is gone. */
+  /** False: the message has changed, or is gone. A row with a shared body must be `leaving`, because it loses that body first. */
   async remove(kind: Held, message: Read<HeldMessage>): Promise<boolean> {
+    const { pieces } = message
+    if (pieces?.isShared) await this.#documents.sharedBodies?.leave(sharedPieceId(pieces.id), message.id)
     if (!(await this.#documents.remove(kind, message.id, message.version))) return false
     for (const id of pieceIds(message)) await this.#documents.remove('piece', id)
     return true
@@ -90,8 +118,12 @@ export class HeldMessages {
 }
 
 function refuseNewer({ format }: Pick<HeldMessage, 'format'>): void {
-  if (format > HOLDING_FORMAT)
+  if (format > SHARING_FORMAT)
     throw new OnceError('SCHEMA_NEWER', `A later release has stored a message, in format ${format}`)
+}
+
+function sharedPieceId(id: string): string {
+  return `${id}.0`
 }
 
 function pieceIds({ pieces }: Pick<HeldMessage, 'pieces'>): string[] {

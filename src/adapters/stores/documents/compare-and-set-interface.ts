@@ -8,7 +8,16 @@
  * @module
  */
 
-import type { BegunAct, Content, DocumentKinds, Kind, QuarantineDocument, Shelf, WaitingDocument } from './documents.ts'
+import type {
+  BegunAct,
+  Content,
+  DocumentKinds,
+  Kind,
+  PieceDocument,
+  QuarantineDocument,
+  Shelf,
+  WaitingDocument,
+} from './documents.ts'
 
 /** A document as it was read, without its content. The store gives it a new, unique `version` with each write. */
 export type Read<Document> = Document & { readonly version: string }
@@ -38,7 +47,16 @@ export interface QuarantineQuery {
   readonly limit: number
 }
 
+/** For a store that can keep one body for several waiting rows. */
+export interface SharedBodies {
+  /** Creates all documents or none. False: an id exists, or they are too large. */
+  create(pieces: readonly (PieceDocument & Content)[], rows: readonly (WaitingDocument & Content)[]): Promise<boolean>
+  /** Takes the row out of the piece's `rows`, and removes a piece without any. It may be repeated. */
+  leave(pieceId: string, rowId: string): Promise<void>
+}
+
 export interface HoldingDocuments {
+  readonly sharedBodies?: SharedBodies
   /** Most bytes of a body in one document, with room for the other members. A longer body continues in pieces. */
   readonly bodyBytesMax: number
   /** The store's clock. */

@@ -9,8 +9,10 @@
 
 import type { InboxQuarantineReason, WaitingReason } from '../../../contracts/store/inbox/inbox-store.ts'
 
-/** The format of the documents in this file. A release refuses to work on a higher one. */
+/** The format of the documents in this file. */
 export const HOLDING_FORMAT = 1
+/** That of a waiting row with a shared body. A release refuses to work on a higher one. */
+export const SHARING_FORMAT = 2
 
 /** The members that waiting and quarantined messages share. */
 export interface HeldMessage {
@@ -34,8 +36,11 @@ export interface HeldMessage {
   readonly lastError: string | null
   readonly history: readonly object[]
   readonly receivedAtMs: number
-  /** Set if the body continues in the pieces `${id}.0` to `${id}.${count - 1}`. */
-  readonly pieces: { readonly id: string; readonly count: number } | null
+  /**
+   * Set if the body continues in the pieces `${id}.0` to `${id}.${count - 1}`. A shared body is `${id}.0` alone. Its count is 0,
+   * because 0.6.0 removes the counted pieces with the row.
+   */
+  readonly pieces: { readonly id: string; readonly count: number; readonly isShared?: true } | null
 }
 
 /**
@@ -82,10 +87,12 @@ export interface BegunAct {
   readonly override: boolean
 }
 
-/** A further part of a body that is too large for one document. Its `transport` is empty. */
+/** A further part of a body that is too large for one document, or a shared body. Its `transport` is empty. */
 export interface PieceDocument {
   readonly format: number
   readonly id: string
+  /** Of a shared body: the ids of the waiting rows that still need it. */
+  readonly rows?: readonly string[]
 }
 
 /** The large members, which each of the documents above has in the store. They never change, and only `getWhole` reads them. */

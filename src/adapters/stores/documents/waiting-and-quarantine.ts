@@ -162,6 +162,7 @@ export class Holding {
         const row = newRow(mark, delivery, nowMs, { reason, attempts, dueAtMs: after(nowMs, dueInMs) })
         return { ...row, ...withFailure(row, error, nowMs) }
       }),
+      rows.map(({ bodyId }) => bodyId),
     )
   }
 

@@ -39,7 +39,7 @@ export class WaitingRows {
   }
 
   /** Stores rows in their order. A failure may leave the first ones stored; the caller repeats the call, and gets `stored`. */
-  async add(rows: readonly NewRow[]): Promise<Added[]> {
+  async add(rows: readonly NewRow[], bodyIds: readonly (string | undefined)[] = []): Promise<Added[]> {
     const keys = rows.map(({ consumer, orderingKey }) => (orderingKey === null ? null : keyOf(consumer, orderingKey)))
     const lastSeqs = new Map([...(await this.ends(keys, 'last'))].map(([key, row]) => [key, row.seq]))
     const documents = rows.map((row, index): WaitingDocument & Content => {
@@ -56,7 +56,9 @@ export class WaitingRows {
         shelf: before !== undefined && row.owner === null ? 'blocked' : shelfOf(row),
       }
     })
-    const results: Added[] = []
+    // A repeat is rare, so its missing rows get copies.
+    const isCreated = await this.#messages.createSharing(documents, bodyIds)
+    const results: Added[] = isCreated ? rows.map(() => 'waiting') : []
     for (let turn = 0; results.length < documents.length;) {
       const created = await this.#messages.create('waiting', documents.slice(results.length))
       for (let count = 0; count < created; count += 1) results.push('waiting')
@@ -134,7 +136,7 @@ export class WaitingRows {
       }
       // Another process has finished the move, and the message has arrived again.
       if (isDecided) return true
-      if (row.key === null && why === undefined) {
+      if (row.key === null && why === undefined && !row.pieces?.isShared) {
         if (await this.#messages.remove('waiting', row)) return true
       } else {
         isDecided = await this.#documents.patch('waiting', id, row.version, await this.#leaving(row, why))
@@ -146,9 +148,10 @@ export class WaitingRows {
   /** The steps after the decision that a row leaves. */
   async finish(row: Row): Promise<void> {
     const { key = null, reason = null } = row.leaving ?? {}
-    if (reason !== null) {
-      const whole = await this.#messages.read('waiting', row.id)
-      if (whole?.version !== row.version) return
+    // A row that has lost its shared body was copied before that.
+    const whole = reason === null ? undefined : await this.#messages.read('waiting', row.id)
+    if (reason !== null && whole !== undefined) {
+      if (whole.version !== row.version) return
       const { id, messageId, attempts, lastError, history, receivedAtMs } = whole
       const state = { reason, attempts, lastError, history, quarantinedAtMs: await this.#documents.nowMs() }
       const message = toMessage(toMark(id, messageId, whole), toDelivery(whole))

@@ -8,6 +8,7 @@
 
 import type { ClaimedWaiting, InboxStore } from '../../../contracts/store/inbox/inbox-store.ts'
 import { isEncrypted, keyMissing } from '../../../encryption/text.ts'
+import { withoutMark } from '../../stored/shared-body-mark.ts'
 
 /** Long enough for the readable rows behind them to get their turn. Milliseconds. */
 const LOCKED_MS = 5_000
@@ -29,7 +30,7 @@ export async function withoutUnreadable(
 ): Promise<readonly ClaimedWaiting[]> {
   const locked = rows.filter((row) => row.unreadable === undefined && !isReadable(row))
   if (locked[0] !== undefined) {
-    host.keyMissing(keyMissing(locked[0].delivery.transport, 'A waiting message'))
+    host.keyMissing(keyMissing(withoutMark(locked[0].delivery.transport), 'A waiting message'))
     await host.store.release(
       locked.map(({ claim }) => claim),
       LOCKED_MS,

@@ -19,13 +19,14 @@ export async function removeOrphanedPieces(database: MongoDatabase): Promise<boo
   const ids = await database.run(doing, () => distinct(pieces, '_id'))
   if (ids.length === 0) return false
   const ownerOf = (id: string) => id.slice(0, id.lastIndexOf('.'))
-  const owns = { 'pieces.id': { $in: ids.map(ownerOf) } }
+  const owns = { 'pieces.id': { $exists: true } }
   // An undo moves pieces from a waiting message to a quarantined one, so the two are read in this order.
   const owned = await database.run(doing, async () => [
     ...(await distinct(database.collection(WAITING), 'pieces.id', owns)),
     ...(await distinct(database.collection(QUARANTINE), 'pieces.id', owns)),
   ])
-  const strays = { _id: { $in: ids.filter((id) => !owned.includes(ownerOf(id))) } }
+  const owners = new Set(owned)
+  const strays = { _id: { $in: ids.filter((id) => !owners.has(ownerOf(id))) } }
   await database.run(doing, () => pieces.deleteMany({ ...strays, ...old }))
   return (await database.run(doing, () => pieces.findOne(strays, { projection: { _id: 1 } }))) !== null
 }

@@ -5,21 +5,29 @@
  */
 
 import { randomUUID } from '../../../../shared/crypto.ts'
-import type { DueQuery, HoldingDocuments, QuarantineQuery, Read } from '../../documents/compare-and-set-interface.ts'
+import { OnceError } from '../../../../shared/errors.ts'
+import type {
+  DueQuery,
+  HoldingDocuments,
+  QuarantineQuery,
+  Read,
+  SharedBodies,
+} from '../../documents/compare-and-set-interface.ts'
 import type {
   BegunAct,
   Content,
   DocumentKinds,
   Kind,
+  PieceDocument,
   QuarantineDocument,
   WaitingDocument,
 } from '../../documents/documents.ts'
 import type { MongoDatabase } from '../connection/call-runner.ts'
 import { classify } from '../connection/classify.ts'
-import { refuseTooLarge, unavailable } from '../connection/errors.ts'
+import { CONTENT_BYTES_MAX, refuseTooLarge, unavailable } from '../connection/errors.ts'
 import { NOW } from '../connection/expressions.ts'
 import { CONTROLS, controlId, IS_PAUSED } from '../control/documents.ts'
-import type { Collection, Document } from '../driver-types.ts'
+import type { Collection, Document, MongoSession } from '../driver-types.ts'
 import { AUDIT, audit } from '../schema/audit-log-documents.ts'
 import type { CollectionDeclaration } from '../schema/collection-declaration.ts'
 import { UNDO, undoDocument } from '../schema/undo-documents.ts'
@@ -41,6 +49,10 @@ const NAMES_IN_HOLDING = Object.fromEntries(Object.entries(NAMES_IN_STORE).map((
 export class MongoHolding implements HoldingDocuments {
   /** Half of a document, so that headers of any broker fit beside it. */
   readonly bodyBytesMax: number = 8 * 1024 * 1024
+  readonly sharedBodies: SharedBodies = {
+    create: (pieces, rows) => this.#createSharing(pieces, rows),
+    leave: (pieceId, rowId) => this.#leaveShared(pieceId, rowId),
+  }
   readonly #database: MongoDatabase
 
   constructor(database: MongoDatabase) {
@@ -205,6 +217,41 @@ export class MongoHolding implements HoldingDocuments {
       const former: FormerEntry = { entry, handledAt: mark?.handledAt ?? null }
       await database.collection(UNDO).insertOne(undoDocument(name, held.id, former, at), { session })
     })
+  }
+
+  async #createSharing(...[pieces, rows]: Parameters<SharedBodies['create']>): Promise<boolean> {
+    const fits = ({ body, transport }: Content) => body.length + Buffer.byteLength(transport) <= CONTENT_BYTES_MAX
+    if (!pieces.every(fits) || !rows.every(fits)) return false
+    const database = this.#database
+    const storedAt = await database.now()
+    const insert = (kind: Kind, documents: readonly object[], session: MongoSession) =>
+      database.collection(COLLECTIONS[kind] as CollectionDeclaration<Document>).insertMany(
+        documents.map((document) => ({ ...toStored(document), version: randomUUID() })),
+        { session },
+      )
+    try {
+      await database.transaction('storing waiting messages', async (session) => {
+        await insert('waiting', rows, session)
+        await insert(
+          'piece',
+          pieces.map((piece) => ({ ...piece, storedAt })),
+          session,
+        )
+      })
+      return true
+    } catch (error) {
+      const kind = classify(error instanceof OnceError ? error.cause : error)
+      if (kind === 'duplicate' || kind === 'tooLarge') return false
+      throw error
+    }
+  }
+
+  async #leaveShared(_id: string, rowId: string): Promise<void> {
+    const options = { returnDocument: 'after', projection: { rows: 1 } }
+    const piece = await this.#on('piece', 'changing', (collection) =>
+      collection.findOneAndUpdate<PieceDocument>({ _id }, { $pull: { rows: rowId } }, options),
+    )
+    if (piece?.rows?.length === 0) await this.remove('piece', _id)
   }
 
   async #find<K extends Kind>(kind: K, filter: Document, options: Document): Promise<Read<DocumentKinds[K]>[]> {

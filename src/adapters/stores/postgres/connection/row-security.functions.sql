@@ -14,8 +14,8 @@ begin
     from pg_catalog.pg_class as c
     where c.relnamespace = ':schema'::regnamespace and c.relkind = 'r' and c.relrowsecurity and c.relname like p_tables
       -- The schema may also hold tables of the application.
-      and c.relname in ('audit', 'control', 'doubt', 'inbox', 'inbox_quarantine', 'inbox_version', 'inbox_waiting', 'job_event', 'job_latest',
-        'ledger_entry', 'ledger_movement', 'migration', 'operation', 'outbox', 'outbox_history', 'outbox_kept', 'outbox_lane',
+      and c.relname in ('audit', 'control', 'doubt', 'inbox', 'inbox_body', 'inbox_quarantine', 'inbox_version', 'inbox_waiting', 'job_event',
+        'job_latest', 'ledger_entry', 'ledger_movement', 'migration', 'operation', 'outbox', 'outbox_history', 'outbox_kept', 'outbox_lane',
         'outbox_parked', 'outbox_quarantine', 'outbox_slot', 'progress', 'route', 'secret', 'step', 'unaccounted', 'undo')
       and pg_catalog.row_security_active(c.oid)
       and exists (

@@ -43,7 +43,7 @@ begin
       ) front
       cross join lateral (
         select w.ctid as place, w.owner is null as is_free,
-          pg_catalog.octet_length(w.body) + pg_catalog.octet_length(w.transport) as size
+          pg_catalog.octet_length(coalesce(:schema.inbox_shared_body(w.body_id), w.body)) + pg_catalog.octet_length(w.transport) as size
         from :schema.inbox_waiting w
         -- `is true` keeps the planner from the index of due rows.
         where w.ctid = front.place and (w.due_at <= v_now) is true and w.id not in (select pg_catalog.unnest(p_except))
@@ -72,7 +72,8 @@ begin
           order by w.seq limit p_per_key - 1
         ) later
         cross join lateral (
-          select w.ctid as place, pg_catalog.octet_length(w.body) + pg_catalog.octet_length(w.transport) as size
+          select w.ctid as place,
+            pg_catalog.octet_length(coalesce(:schema.inbox_shared_body(w.body_id), w.body)) + pg_catalog.octet_length(w.transport) as size
           from :schema.inbox_waiting w
           where w.ctid = later.place and w.owner is null and w.attempts = 0 and w.reason = 'behind'
           for update of w skip locked
@@ -100,14 +101,15 @@ begin
     update :schema.inbox_waiting w
     set due_at = v_now + p_lease_ms * interval '1 millisecond', owner = p_owner, attempts = w.attempts + p_counted
     where w.ctid = any(v_firsts)
-    returning suspects, false, (select true from :schema.inbox mark where mark.id = w.id) is null, w, entries,
+    returning suspects, false, (select true from :schema.inbox mark where mark.id = w.id) is null,
+      case when w.body_id is null then w else :schema.inbox_whole(w) end, entries,
       least(oldest_at, case when w.wakes is not null or w.attempts = 0 then w.created_at end);
   if v_later is not null then
     return query
       update :schema.inbox_waiting w
       set due_at = v_now + p_lease_ms * interval '1 millisecond', owner = p_owner, attempts = w.attempts + p_counted
       where w.ctid = any(v_later)
-      returning suspects, false, false, w, entries,
+      returning suspects, false, false, case when w.body_id is null then w else :schema.inbox_whole(w) end, entries,
         least(oldest_at, case when w.wakes is not null or w.attempts = 0 then w.created_at end);
   end if;
 end

@@ -35,8 +35,9 @@ export async function claimNext(
     .sort((a, b) => Number(a['seq']) - Number(b['seq']))
     .map((row): ClaimedWaiting => {
       const one = toClaimed(row, owner, false)
-      const { id, attempts } = one.claim
-      const claim = prefetch === undefined ? one.claim : { id, owner, attempts: attempts + 1, uncounted: true }
+      const { id, attempts, sharesBody } = one.claim
+      const claim =
+        prefetch === undefined ? one.claim : { id, owner, attempts: attempts + 1, uncounted: true, sharesBody }
       return Object.assign(one, { claim, checked: row['checked'] === true })
     })
   return { claimed, suspects }

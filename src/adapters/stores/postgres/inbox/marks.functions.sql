@@ -144,6 +144,26 @@ begin
 end
 $function$;
 
+-- inbox_seal_many if rows share their bodies. COMMIT locks the bodies in the order of the deletes, so all listeners delete in one order.
+create or replace function :schema.inbox_seal_sharing(p_transaction text, p_ids uuid[],
+    p_owners uuid[], p_attempts integer[])
+  returns void
+  language plpgsql
+  set enable_seqscan to 'off'
+as $function$
+declare
+  v_claim record;
+begin
+  for v_claim in
+    with locked as materialized (select id, body_id from :schema.inbox_waiting where id = any(p_ids) order by id for update)
+    select given.* from unnest(p_ids, p_owners, p_attempts) as given(id, owner, attempts) left join locked using (id)
+    order by locked.body_id
+  loop
+    perform :schema.inbox_seal(p_transaction, v_claim.id, v_claim.owner, v_claim.attempts);
+  end loop;
+end
+$function$;
+
 -- A statement that names pg_terminate_backend needs the right to it even if it never reaches the call.
 create or replace function :schema.end_session()
   returns boolean

@@ -173,9 +173,15 @@ select :schema.inbox_seal(:transactionId::text, :id::uuid, :owner::uuid, :attemp
 -- name: inbox.seal_claims
 select :schema.inbox_seal_many(:transactionId::text, :ids::uuid[], :owners::uuid[], :attempts::int[]);
 
+-- name: inbox.seal_sharing
+select :schema.inbox_seal_sharing(:transactionId::text, :ids::uuid[], :owners::uuid[], :attempts::int[]);
+
 -- name: inbox.hold
 -- Above READ COMMITTED the seal would fail after a renewal of its claim. Renewals and claims skip a locked row.
 select :schema.inbox_hold(:ids::uuid[]) is null;
+
+-- name: inbox.own_bodies
+select :schema.inbox_own_bodies(:ids::uuid[]);
 
 -- name: inbox.seal_held
 select :schema.inbox_seal_held(:transactionId::text, :ids::uuid[], :owners::uuid[], :attempts::int[]);

@@ -86,6 +86,8 @@ export class InboxOpener<C extends PgClient> {
     const asked = isSerializable ? await this.#withoutFreeKeys(only, distinct) : distinct
     const gate = this.#gateOf(asked[0] ?? only, asked, options)
     const check = isSerializable || level === 'repeatable read' ? this.#holdOf(runs) : undefined
+    const ids = check && runs.flatMap(({ claim }) => (claim?.sharesBody === true ? claim.id : []))
+    if (ids !== undefined && ids.length > 0) await this.#ask(this.#sql.ownBodies({ ids }), 'copying shared bodies')
     const work = { runs, distinct, isSerializable, lookup: () => this.#lookup([only.mark]) }
     const hooks = new InboxHooks(work, this.#sql, this.#settings)
     const question = { gate, check, isolation: options.isolation }
@@ -249,7 +251,8 @@ class InboxHooks implements PostgresHooks<Verdicts, undefined> {
     if (claims.length === 1 && !isSerializable) {
       return [this.#sql.sealClaim({ id: first.id, owner: first.owner, attempts: storedAttempts(first), transactionId })]
     }
-    const seal = isSerializable ? this.#sql.sealHeld : this.#sql.sealClaims
+    const { sealHeld, sealSharing, sealClaims } = this.#sql
+    const seal = isSerializable ? sealHeld : claims.some((claim) => claim.sharesBody) ? sealSharing : sealClaims
     return [seal({ ...claimColumns(claims.sort((a, b) => (a.id < b.id ? -1 : 1))), transactionId })]
   }
 

@@ -19,6 +19,9 @@ import { binaryArray, PgArray } from '../connection/wire/array.ts'
 import type { Statements } from './waiting.sql.ts'
 
 type Row = Record<string, unknown>
+type SharedColumns = Pick<Parameters<Statements['wait']>[0], 'bodyIds' | 'sharedIds' | 'sharedBodies'>
+
+const NO_BODY = new Uint8Array(0)
 
 const optionalText = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined)
 
@@ -83,7 +86,7 @@ export function toClaimed(row: Row, owner: string, suspect: boolean): ClaimedWai
       messageId: String(row['message_id']),
       fingerprint: row['fingerprint'] as Uint8Array,
     },
-    claim: { id, owner, attempts: Number(row['attempts']) },
+    claim: { id, owner, attempts: Number(row['attempts']), sharesBody: row['body_id'] === null ? undefined : true },
     delivery: toKeptDelivery(row),
     reason: row['reason'] as ClaimedWaiting['reason'],
     override: row['override'] === true,
@@ -94,7 +97,7 @@ export function toClaimed(row: Row, owner: string, suspect: boolean): ClaimedWai
 /** One array for each column that waiting and quarantine have in common. */
 export function messageColumns(
   rows: readonly (NewWaiting | NewQuarantine)[],
-): Omit<Parameters<Statements['wait']>[0], 'dueInMs' | 'memberDigests' | 'sleeps' | 'wakes'> {
+): Omit<Parameters<Statements['wait']>[0], 'dueInMs' | 'memberDigests' | 'sleeps' | 'wakes' | keyof SharedColumns> {
   const column = (type: PgArray['type'], of: (row: NewWaiting | NewQuarantine) => unknown) =>
     binaryArray(type, rows.map(of))
   return {
@@ -114,6 +117,23 @@ export function messageColumns(
     transports: column('text', (row) => row.delivery.transport),
     bodies: column('bytea', (row) => row.delivery.body),
     errors: rows.map((row) => row.error ?? null),
+  }
+}
+
+/** Each shared body is sent once. The result replaces `bodies` of `messageColumns`. */
+export function sharedColumns(rows: readonly NewWaiting[]): SharedColumns & { bodies?: PgArray } {
+  const shared = new Map(
+    rows.flatMap(({ bodyId, delivery }) => (bodyId === undefined ? [] : [[bodyId, delivery.body]])),
+  )
+  if (shared.size === 0) return { bodyIds: null, sharedIds: null, sharedBodies: null }
+  return {
+    bodies: new PgArray(
+      'bytea',
+      rows.map(({ bodyId, delivery }) => (bodyId === undefined ? delivery.body : NO_BODY)),
+    ),
+    bodyIds: rows.map(({ bodyId }) => bodyId ?? null),
+    sharedIds: [...shared.keys()],
+    sharedBodies: new PgArray('bytea', [...shared.values()]),
   }
 }
 

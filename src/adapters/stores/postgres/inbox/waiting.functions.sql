@@ -140,7 +140,8 @@ begin
       update :schema.inbox_waiting waiting
       set due_at = pg_catalog.clock_timestamp() + p_lease_ms * interval '1 millisecond', owner = p_owner, attempts = attempts + 1
       where waiting.ctid = any(v_places)
-      returning r_suspects, r_more, waiting, r_entries, least(r_oldest_at, case when wakes is not null then created_at end);
+      returning r_suspects, r_more, case when waiting.body_id is null then waiting else :schema.inbox_whole(waiting) end,
+        r_entries, least(r_oldest_at, case when wakes is not null then created_at end);
   end if;
   if v_sleepers <> '{}' then
     with linked as (

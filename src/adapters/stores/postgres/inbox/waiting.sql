@@ -19,12 +19,13 @@ where lane = :lane::smallint and owner = :owner::uuid and fence = :fence::bigint
 -- prepared: no
 -- columns: id
 -- The wait for locks is limited, because a frozen consumer may hold the row of the same message.
--- The last part returns nothing. It wakes the rows that were to sleep behind a message that was not inserted.
+-- The last two parts return nothing. One stores the shared bodies, and one wakes the rows that were to sleep behind a message that
+-- was not inserted.
 -- For listeners, inbox.lane_held fills `held`: a consumer's role may not read the lanes. A null id means that the lane is lost.
 with held as (select), stored as (
   insert into :schema.inbox_waiting (
     id, consumer, source, message_id, fingerprint, member_digests, reason, attempts, due_at,
-    queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history, wakes
+    queue, topic, type, content_type, ordering_key, sent_at, transport, body, last_error, history, wakes, body_id
   )
   select id, consumer, source, message_id, fingerprint, member_digests, reason, attempts,
     case
@@ -32,32 +33,36 @@ with held as (select), stored as (
       when reason = 'no-handler' and due_in_ms = 0 and pg_catalog.octet_length(type) <= 255 then '1900-01-01 00:00+00'
       else pg_catalog.clock_timestamp() + due_in_ms * interval '1 millisecond'
     end,
-    queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000), transport, body, error,
+    queue, topic, type, content_type, ordering_key, pg_catalog.to_timestamp(sent_at_ms / 1000),
+    case when body_id is null then transport else :schema.inbox_body_mark(body_id) || transport end, body, error,
     case when error is null then '[]'::jsonb else pg_catalog.jsonb_build_array(pg_catalog.jsonb_build_object(
       'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'failed',
       'error', pg_catalog.split_part(error, pg_catalog.chr(30), 1)
-    )) end, wakes
+    )) end, wakes, body_id
   from unnest(
     :ids::uuid[], :consumers::text[], :sources::text[], :messageIds::text[], :fingerprints::bytea[], :reasons::text[],
     :attempts::int[], :queues::text[], :topics::text[], :types::text[], :contentTypes::text[], :orderingKeys::text[],
     :sentAtMs::float8[], :transports::text[], :bodies::bytea[], :errors::text[], :dueInMs::bigint[],
-    :memberDigests::bytea[], :sleeps::boolean[], :wakes::uuid[]
+    :memberDigests::bytea[], :sleeps::boolean[], :wakes::uuid[], :bodyIds::uuid[]
   ) with ordinality as given(
     id, consumer, source, message_id, fingerprint, reason,
     attempts, queue, topic, type, content_type, ordering_key,
-    sent_at_ms, transport, body, error, due_in_ms, member_digests, sleeps, wakes, position
+    sent_at_ms, transport, body, error, due_in_ms, member_digests, sleeps, wakes, body_id, position
   )
   where (select pg_catalog.set_config('lock_timeout', '2s', true) from held) is not null
   order by position
   on conflict (id) do nothing
-  returning id, wakes
+  returning id, wakes, body_id
 )
 select id from stored
 union all select null where not exists (select from held)
 union all
+select null where :bodyIds::uuid[] is not null
+  and not :schema.inbox_keep_bodies(:sharedIds::uuid[], :sharedBodies::bytea[], array(select body_id from stored))
+union all
 select null where case when (select pg_catalog.count(*) from stored) < pg_catalog.cardinality(:ids::uuid[]) then
   :schema.inbox_wake(array(
-    select wakes from (select * from unnest(:ids::uuid[], :wakes::uuid[]) except table stored) as skipped(id, wakes)
+    select wakes from (select * from unnest(:ids::uuid[], :wakes::uuid[]) except select id, wakes from stored) as skipped(id, wakes)
     intersect select id from stored
   )) is null
 end;
@@ -86,7 +91,7 @@ select :schema.inbox_claim(
 -- name: inbox.claim_due
 -- Its function explains the answer. If it claims nothing, it returns one row with a null id.
 select paused, r_suspects as suspects, r_more as more, id, consumer, source, message_id, fingerprint, reason, attempts, override,
-  queue, topic, type, content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq,
+  queue, topic, type, content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, body_id, seq,
   r_entries::float8 as entries, extract(epoch from r_oldest_at) * 1000 as oldest_at_ms
 from (
   select paused, r_suspects, r_more, r_entries, r_oldest_at, (r_claimed).*
@@ -130,16 +135,19 @@ with suspect as (
   order by waiting.due_at
   limit 1
   for update of waiting skip locked
+), claimed as (
+  update :schema.inbox_waiting waiting
+  set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
+    owner = :owner::uuid, attempts = attempts + 1,
+    history = :schema.inbox_history(history, pg_catalog.jsonb_build_object(
+      'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'vanished'
+    ))
+  where waiting.id = (select id from suspect)
+  returning waiting
 )
-update :schema.inbox_waiting waiting
-set due_at = pg_catalog.clock_timestamp() + :leaseMs::bigint * interval '1 millisecond',
-  owner = :owner::uuid, attempts = attempts + 1,
-  history = :schema.inbox_history(history, pg_catalog.jsonb_build_object(
-    'attempt', attempts, 'at', pg_catalog.clock_timestamp(), 'event', 'vanished'
-  ))
-where waiting.id = (select id from suspect)
-returning waiting.id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
-  content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, seq;
+select id, consumer, source, message_id, fingerprint, reason, attempts, override, queue, topic, type,
+  content_type, ordering_key, extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, body_id, seq
+from claimed, :schema.inbox_whole(claimed.waiting);
 
 -- name: inbox.renew
 -- prepared: no

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import * as marksSql from '../../../../../src/adapters/stores/postgres/inbox/marks.sql.ts'
-import { messageColumns } from '../../../../../src/adapters/stores/postgres/inbox/rows.ts'
+import { messageColumns, sharedColumns } from '../../../../../src/adapters/stores/postgres/inbox/rows.ts'
 import * as waitingSql from '../../../../../src/adapters/stores/postgres/inbox/waiting.sql.ts'
 import { postgres } from '../../../../../src/adapters/stores/postgres/index.ts'
 import type { ClaimedDue } from '../../../../../src/contracts/store/inbox/inbox-store.ts'
@@ -91,6 +91,7 @@ test.each([
     'wait',
     waiting.wait({
       ...messageColumns([waitingOf(markOf())]),
+      ...sharedColumns([]),
       memberDigests: null,
       dueInMs: [0],
       sleeps: [],

@@ -10,7 +10,7 @@ import { type BulkStore, RELAY_MARGIN_MS, setAsideError } from '../../../../../c
 import type { Act } from '../../../../../contracts/store/admin-act.ts'
 import { isRedriveFor } from '../../../../../domain/inbox/fallback/redrive-reason.ts'
 import { randomUUID } from '../../../../../shared/crypto.ts'
-import { HOLDING_FORMAT, type WaitingDocument } from '../../../documents/documents.ts'
+import { SHARING_FORMAT, type WaitingDocument } from '../../../documents/documents.ts'
 import { withEvent } from '../../../documents/rows.ts'
 import type { Holding } from '../../../documents/waiting-and-quarantine.ts'
 import type { MongoDatabase } from '../../connection/call-runner.ts'
@@ -74,7 +74,7 @@ async function changeFreeRows(
     const options = { session, projection: { transport: 0, body: 0 } }
     const changed: Stored<WaitingDocument>[] = []
     for (const row of await waiting.find({ _id: { $in: ids }, owner: null, leaving: null }, options).toArray()) {
-      refuseNewerFormat('A waiting message', row, HOLDING_FORMAT)
+      refuseNewerFormat('A waiting message', row, SHARING_FORMAT)
       const members = membersOf(row, now)
       if (members === undefined) continue
       await waiting.updateOne({ _id: row._id }, { $set: { ...members, version: randomUUID() } }, { session })

@@ -13,7 +13,12 @@ import type {
 } from '../../../../../contracts/store/admin/eraser.ts'
 import type { Act } from '../../../../../contracts/store/admin-act.ts'
 import { HeldMessages } from '../../../documents/chunked-message-storage.ts'
-import { HOLDING_FORMAT, type QuarantineDocument, type WaitingDocument } from '../../../documents/documents.ts'
+import {
+  HOLDING_FORMAT,
+  type QuarantineDocument,
+  SHARING_FORMAT,
+  type WaitingDocument,
+} from '../../../documents/documents.ts'
 import type { MongoDatabase } from '../../connection/call-runner.ts'
 import { distinct } from '../../connection/distinct.ts'
 import type { MongoSession } from '../../driver-types.ts'
@@ -33,7 +38,7 @@ import { OutboxCalls } from '../../outbox/snapshot-calls.ts'
 import { audit } from '../../schema/audit-log-documents.ts'
 import { UNDO, UNDO_FORMAT, type UndoDocument } from '../../schema/undo-documents.ts'
 import { eraseCopies } from '../repair/store.ts'
-import { isWanted, onlyWhere, pageById, readPage, SEARCHING, SIZED, type Sized } from './pages.ts'
+import { BYTES_MAX, isWanted, onlyWhere, pageById, readPage, SEARCHING, SIZED, type Sized } from './pages.ts'
 
 type Held = Stored<WaitingDocument> | Stored<QuarantineDocument>
 type Copy = UndoDocument<FormerMessage | FormerEntry>
@@ -108,14 +113,18 @@ export class MessageEraser {
     const database = this.#database
     const { rows, after } = await pageById<Held>(
       database,
-      [kind === 'waiting' ? WAITING : QUARANTINE, HOLDING_FORMAT],
+      kind === 'waiting' ? [WAITING, SHARING_FORMAT] : [QUARANTINE, HOLDING_FORMAT],
       page,
     )
     const messages: StoredMessage[] = []
+    let bytes = 0
     for (const held of rows) {
       const whole =
         held.pieces === null ? held : await new HeldMessages(new MongoHolding(database)).read(kind, held._id)
       if (whole !== undefined) messages.push(toReceived({ ...held, body: whole.body }, held._id, kind === 'quarantine'))
+      // The size of the page has not counted the pieces.
+      bytes += whole?.body.length ?? 0
+      if (bytes >= BYTES_MAX) return { messages, after: held._id }
     }
     return { messages, after }
   }

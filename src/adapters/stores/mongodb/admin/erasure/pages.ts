@@ -14,7 +14,7 @@ import type { CollectionDeclaration } from '../../schema/collection-declaration.
 export const SEARCHING = 'searching for data to erase'
 
 /** A page ends after this many bytes, but has at least one document. */
-const BYTES_MAX = 8_388_608
+export const BYTES_MAX = 8_388_608
 
 /** A collection, and the newest format of it that this release reads. */
 type Walked = readonly [CollectionDeclaration, format: number]

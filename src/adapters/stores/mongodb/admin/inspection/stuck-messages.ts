@@ -4,7 +4,7 @@
  * @module
  */
 
-import { HOLDING_FORMAT } from '../../../documents/documents.ts'
+import { HOLDING_FORMAT, SHARING_FORMAT } from '../../../documents/documents.ts'
 import { distinct } from '../../connection/distinct.ts'
 import { literal } from '../../connection/expressions.ts'
 import type { Document } from '../../driver-types.ts'
@@ -125,7 +125,7 @@ async function waiting(look: Look): Promise<Group[]> {
   const isBlocked = { $and: ['$blocker', { $lt: ['$blocker.order', '$own.order'] }, { $not: reasonIs('failed') }] }
   const isUntaken = { $not: { $in: ['$own.consumer', literal(busy.map(({ _id }) => _id))] } }
   const isStopped = { $eq: ['$judged', 'key-stopped'] }
-  return await groupsOf(look, WAITING, HOLDING_FORMAT, stages, {
+  return await groupsOf(look, WAITING, SHARING_FORMAT, stages, {
     state: firstOf(
       [{ $and: [{ $not: '$held' }, reasonIs('no-handler')] }, 'no-handler'],
       [{ $and: [{ $not: '$held' }, isBlocked] }, 'key-stopped'],

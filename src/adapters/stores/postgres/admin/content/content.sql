@@ -17,10 +17,10 @@ limit :limit::int;
 -- prepared: no
 select id::text as id, consumer, queue, topic, type, content_type, ordering_key,
   extract(epoch from sent_at) * 1000 as sent_at_ms, transport, body, last_error
-from :schema.inbox_waiting
-where message_id = :messageId::text
-order by seq
-limit :limit::int;
+from (
+  select waiting from :schema.inbox_waiting waiting where message_id = :messageId::text order by seq limit :limit::int
+) found, :schema.inbox_whole(found.waiting)
+order by seq;
 
 -- name: content.quarantined
 -- prepared: no

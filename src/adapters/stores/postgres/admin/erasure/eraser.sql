@@ -92,19 +92,20 @@ order by lane, seq;
 -- prepared: no
 -- The key of a row that was set aside is in its history (../../inbox/waiting.sql).
 with page as (
-  select id, message_id, transport, body,
-    coalesce(ordering_key, pg_catalog.jsonb_path_query_first(history, '$[*].orderingKey') #>> '{}') as ordering_key
+  select id, pg_catalog.octet_length(coalesce(:schema.inbox_shared_body(body_id), body)) as size
   from :schema.inbox_waiting
   where id >= :first::uuid and id is distinct from :after::uuid
   order by id
   limit :limit::int
 ), sized as (
-  select *, pg_catalog.sum(pg_catalog.octet_length(body)) over (order by id) - pg_catalog.octet_length(body) as bytes from page
+  select id, pg_catalog.sum(size) over (order by id) - size as bytes from page
 )
-select id::text as place, message_id as id, id::text as mark_id, message_id, ordering_key, transport, body, false as quarantined
-from sized
-where bytes < :bytesMax::int
-order by sized.id;
+select whole.id::text as place, whole.message_id as id, whole.id::text as mark_id, whole.message_id, whole.transport, whole.body,
+  coalesce(whole.ordering_key, pg_catalog.jsonb_path_query_first(whole.history, '$[*].orderingKey') #>> '{}') as ordering_key,
+  false as quarantined
+from :schema.inbox_waiting waiting, :schema.inbox_whole(waiting) whole
+where waiting.id = any(array(select id from sized where bytes < :bytesMax::int))
+order by waiting.id;
 
 -- name: erase.inbox_quarantine
 -- prepared: no

@@ -1,0 +1,314 @@
+/** The listeners of a large event share one stored body. */
+import { randomUUID } from 'node:crypto'
+import type pg from 'pg'
+import { describe, expect, test } from 'vitest'
+import { SHARED_BYTES_MIN } from '../../../src/domain/listener/outbox-to-inbox-rows.ts'
+import { unprocessable } from '../../../src/index.ts'
+import { markOf, waitingOf } from '../../../tools/conformance/store/inbox-setup.ts'
+import { BECOME_COPY } from '../../support/database.ts'
+import { eventually } from '../../support/eventually.ts'
+import { sharedMongo } from '../../support/mongodb.ts'
+import { codeOf, PREVIOUS } from '../../support/released-code.ts'
+import { keyOf } from '../../support/scenes/card.ts'
+import {
+  CARD,
+  type Database,
+  type Keys,
+  NAMES,
+  onMongo,
+  onPostgres,
+  orderOf,
+  shopOn,
+  TODAY,
+} from './shared-body.scene.ts'
+
+const OLD = await codeOf<typeof TODAY>(PREVIOUS, ['mongodb'])
+const ACT = { actor: 'ann', reason: 'test' }
+const ENCRYPTED = { encryption: { current: 'k', keys: { k: keyOf(7) } } }
+const BOTH: [string, Keys][] = [
+  ['plain', {}],
+  ['encrypted', ENCRYPTED],
+]
+const ANN = { messages: { field: 'customer', value: 'ann' } }
+const HOUR_MS = 3_600_000
+const CLAIM = { consumer: 'listener:mail', owner: randomUUID(), leaseMs: HOUR_MS, headsOnly: true, except: [] }
+const [ann, bob] = [orderOf('ann'), orderOf('bob')]
+const refusing = {
+  handle() {
+    throw unprocessable('not now')
+  },
+}
+
+function sharedBodyTests(open: () => Promise<Database>): void {
+  test.for(BOTH)('a %s body is stored once, reaches each listener, and goes with the last row', async ([, keys]) => {
+    const shop = await shopOn(await open(), keys)
+    const [id = ''] = await shop.add([ann, bob], 'key')
+    expect([await shop.waiting(), await shop.bodies()]).toEqual([6, 2])
+    expect(await shop.placesOf(CARD)).toEqual(keys.encryption ? [] : [expect.stringMatching(/^inbox_(body|piece)/)])
+    const shown = await shop.once.admin.message({ id })
+    expect(shown.map(({ body }) => body)).toEqual(NAMES.map(() => JSON.stringify(ann)))
+    await shop.once.admin.purge()
+    await shop.workOff(['mail', 'sales'])
+    expect(await shop.bodies()).toBe(2)
+    await shop.workOff(['stock'])
+    expect(shop.got).toEqual({ mail: [ann, bob], sales: [ann, bob], stock: [ann, bob] })
+    expect([await shop.waiting(), await shop.bodies(), shop.warnings]).toEqual([0, 0, []])
+  })
+
+  test('a small event, and a large one with a single listener, keep their body in their rows', async () => {
+    const shop = await shopOn(await open())
+    await shop.add([orderOf('ann', SHARED_BYTES_MIN - 100)])
+    await shop.workOff(['sales', 'stock'], { topics: [], retired: ['placed'] })
+    await shop.add([bob])
+    expect([await shop.waiting(), await shop.bodies()]).toEqual([2, 0])
+  })
+
+  test.for(BOTH)('T7: erase finds a %s body in each place, and then nothing is left', async ([, keys]) => {
+    const shop = await shopOn(await open(), keys)
+    const { admin } = shop.once
+    const left = async () => (await admin.erase(ANN, ACT)).left.map(({ reason }) => reason)
+    const entries = async () => (await admin.quarantined()).inbox.map(({ id }) => id)
+    await shop.add([ann, bob])
+    expect(await left()).toEqual(['waiting', 'waiting', 'waiting'])
+    await shop.workOff(NAMES, {
+      handle: ({ message }) => JSON.stringify(message.body).includes('ann') && refusing.handle(),
+    })
+    expect([await left(), await shop.bodies()]).toEqual([['quarantined', 'quarantined', 'quarantined'], 0])
+    await admin.discardMessages({ inbox: await entries() }, ACT)
+    expect(await admin.erase(ANN, ACT)).toMatchObject({ messages: 3, complete: true })
+    expect(await shop.placesOf(CARD)).toEqual([])
+  })
+
+  test.for(BOTH)('a %s body outlasts quarantine, discard, redrive and their undo', async ([, keys]) => {
+    const shop = await shopOn(await open(), keys)
+    const { admin } = shop.once
+    await shop.add([ann])
+    await shop.workOff(['mail'], refusing)
+    await shop.workOff(['sales', 'stock'])
+    const [id = ''] = (await admin.quarantined()).inbox.map((entry) => entry.id)
+    await admin.discardMessages({ inbox: [id] }, ACT)
+    expect(await admin.undo({ discard: { inbox: id } }, ACT)).toBe('undone')
+    await admin.redriveMessages({ inbox: [id] }, ACT)
+    expect(await admin.undo({ redrive: { inbox: id } }, ACT)).toBe('undone')
+    await admin.redriveMessages({ inbox: [id] }, ACT)
+    await shop.workOff(['mail'])
+    expect([shop.got['mail'], await shop.bodies()]).toEqual([[ann], 0])
+  })
+
+  test('an operator who sets waiting rows aside gets their bodies into the quarantine', async () => {
+    const shop = await shopOn(await open())
+    const [id = ''] = await shop.add([ann])
+    const rows = (await shop.inbox.listWaiting({ limit: 3 })).map((row) => row.id)
+    await (await shop.storeOf(TODAY).bulk?.())?.setAside('inbox', rows, ACT)
+    const shown = await shop.once.admin.message({ id })
+    expect(shown.map(({ state, body }) => [state, body])).toEqual(NAMES.map(() => ['quarantined', JSON.stringify(ann)]))
+    expect(await shop.bodies()).toBe(0)
+  })
+
+  test('I15: the listener that takes over from a crashed one gets the body', async () => {
+    const shop = await shopOn(await open())
+    await shop.add([ann])
+    await shop.inbox.claimDue({ ...CLAIM, limit: 1 })
+    await shop.workOff(['sales', 'stock'])
+    await shop.advance(2 * HOUR_MS)
+    await shop.workOff(['mail'])
+    expect([shop.got['mail'], await shop.bodies()]).toEqual([[ann], 0])
+  })
+
+  test('a repeat of the relay stores the missing rows, and leaves no body without a row', async () => {
+    const shop = await shopOn(await open())
+    const rows = NAMES.map((name) => waitingOf(markOf('a', { consumer: `listener:${name}` }), { dueInMs: 0 }))
+    const sharing = (count: number, bodyId = randomUUID()) => rows.slice(0, count).map((row) => ({ ...row, bodyId }))
+    expect(await shop.inbox.wait(sharing(2))).toEqual(['waiting', 'waiting'])
+    expect(await shop.inbox.wait(sharing(2))).toEqual(['stored', 'stored'])
+    expect(await shop.bodies()).toBe(1)
+    expect(await shop.inbox.wait(sharing(3))).toEqual(['stored', 'stored', 'waiting'])
+    for (const { mark, delivery } of rows) {
+      const { claimed } = await shop.inbox.claimDue({ ...CLAIM, consumer: mark.consumer, limit: 1 })
+      expect(claimed.map((row) => row.delivery)).toEqual([{ ...delivery, body: Buffer.from(delivery.body) }])
+      for (const { claim } of claimed) await shop.inbox.discard(claim)
+    }
+    expect(await shop.bodies()).toBe(0)
+  })
+
+  test('a prefetch counts the bytes of shared bodies', async () => {
+    const shop = await shopOn(await open())
+    await shop.add([ann, bob, ann, bob])
+    const prefetch = { owner: CLAIM.owner, limit: 4, bytesMax: SHARED_BYTES_MIN, perKey: 1 }
+    expect((await shop.inbox.claimDue({ ...CLAIM, limit: 0, prefetch })).claimed).toHaveLength(1)
+  })
+
+  test('a process without the key names that key, and leaves the event', async () => {
+    const shop = await shopOn(await open(), ENCRYPTED)
+    await shop.add([ann])
+    await shop.listen(['mail'], {}, shop.processOf(TODAY, {}))
+    await eventually('a warning', () => shop.warnings.some(({ message }) => message.includes('key "k"')))
+    expect([shop.got, await shop.waiting()]).toEqual([{}, 3])
+  })
+
+  test.for(BOTH)('0.6.0 gives no listener a wrong %s body, and loses no event', async ([, keys]) => {
+    const shop = await shopOn(await open(), keys)
+    await shop.add([ann, bob])
+    // One row of `mail` is a suspect, which 0.6.0 claims with a statement of its own.
+    await shop.inbox.claimDue({ ...CLAIM, limit: 1 })
+    await shop.advance(2 * HOUR_MS)
+    const old = await shop.listen(['mail'], {}, shop.processOf(OLD))
+    await eventually('a refusal', () => /needs-0\.7\.0|later release/.test(JSON.stringify(shop.warnings)))
+    await old.stop()
+    await shop.advance(HOUR_MS)
+    await shop.workOff(NAMES)
+    for (const name of NAMES) expect(new Set(shop.got[name])).toEqual(new Set([ann, bob]))
+    expect([shop.got['mail']?.length, await shop.waiting(), await shop.bodies()]).toEqual([2, 0, 0])
+  })
+
+  test.for(BOTH)('T7: erase of 0.6.0 is never complete while a %s body is there', async ([, keys]) => {
+    const shop = await shopOn(await open(), keys)
+    const [messageId = ''] = await shop.add([ann], 'ann')
+    const { admin } = shop.processOf(OLD)
+    for (const messages of [ANN.messages, { messageId }, { orderingKey: 'ann' }]) {
+      const end = await admin.erase({ messages }, ACT).catch(({ code }: { code: string }) => code)
+      expect(typeof end === 'string' ? end : end.complete).toBeOneOf([false, 'SECRET_MISSING', 'SCHEMA_NEWER'])
+    }
+    await shop.advance(2 * HOUR_MS)
+    await admin.purge()
+    expect(await shop.bodies()).toBe(1)
+  })
+
+  test('a listener that only 0.6.0 has started gets a copy', async () => {
+    const shop = await shopOn(await open(), ENCRYPTED)
+    const old = shop.processOf(OLD)
+    await shop.workOff(['legacy'], {}, old)
+    await shop.workOff(NAMES)
+    await shop.add([ann])
+    await shop.workOff(['legacy'], {}, old)
+    expect([shop.got, await shop.bodies()]).toEqual([{ legacy: [ann] }, 1])
+  })
+}
+
+describe('PostgreSQL', () => {
+  sharedBodyTests(onPostgres)
+
+  test('an event of 100 kB with 20 listeners takes less than three times its size', async () => {
+    const database = await onPostgres()
+    const shop = await shopOn(database)
+    const payload = Array.from({ length: 2_500 }, () => randomUUID())
+    // The log would also have the writes of the server's other databases.
+    const stored = async () => {
+      const sizes = ['inbox_waiting', 'inbox_body'].map((name) => `pg_table_size('effectively_once.${name}')`)
+      return Number((await database.pool.query(`select ${sizes.join(' + ')} as bytes`)).rows[0].bytes)
+    }
+    await shop.workOff(Array.from({ length: 17 }, (_, at) => `more-${at}`))
+    const before = await stored()
+    await shop.add([payload])
+    expect(await shop.waiting()).toBe(20)
+    expect((await stored()) - before).toBeLessThan(3 * JSON.stringify(payload).length)
+  })
+
+  test.for(['read committed', 'repeatable read'] as const)(
+    'under %s, batches that end together run once each, and leave no body',
+    async (isolation) => {
+      const shop = await shopOn(await onPostgres())
+      await shop.add(Array.from({ length: 30 }, () => ann))
+      const together = Promise.withResolvers<void>()
+      const batches: number[] = []
+      await shop.workOff(NAMES, {
+        isolation,
+        async handleBatch({ tx, messages }) {
+          await (tx as pg.PoolClient).query('select')
+          if (batches.push(messages.length) === NAMES.length) together.resolve()
+          await together.promise
+        },
+      })
+      expect(batches.reduce((sum, size) => sum + size)).toBe(90)
+      expect([await shop.bodies(), shop.warnings]).toEqual([0, []])
+    },
+  )
+
+  test('under serializable, handlers that end together run once each, and leave no body', async () => {
+    const shop = await shopOn(await onPostgres())
+    await shop.add([ann])
+    const together = Promise.withResolvers<void>()
+    let runs = 0
+    await shop.workOff(NAMES, {
+      isolation: 'serializable',
+      async handle({ tx }) {
+        await (tx as pg.PoolClient).query('select')
+        if (++runs === NAMES.length) together.resolve()
+        await together.promise
+      },
+    })
+    expect([runs, await shop.bodies()]).toEqual([3, 0])
+  })
+
+  test('0.6.0 sets a row aside with its body, and keeps the count', async () => {
+    const shop = await shopOn(await onPostgres())
+    const [id = ''] = await shop.add([ann])
+    const rows = (await shop.inbox.listWaiting({ limit: 3 })).map((row) => row.id)
+    await (await shop.storeOf(OLD).bulk?.())?.setAside('inbox', rows, ACT)
+    const shown = await shop.processOf(OLD).admin.message({ id })
+    expect([shown.map(({ body }) => body), await shop.bodies()]).toEqual([NAMES.map(() => JSON.stringify(ann)), 0])
+  })
+
+  test('T2: an encrypted row does not open the body of another event', async () => {
+    const database = await onPostgres()
+    const shop = await shopOn(database, ENCRYPTED)
+    await shop.add([ann, bob])
+    await database.pool.query(`update effectively_once.inbox_body own
+      set body = (select body from effectively_once.inbox_body where id <> own.id)`)
+    await shop.workOff(['mail'])
+    const reasons = (await shop.once.admin.quarantined()).inbox.map(({ reason }) => reason)
+    expect([shop.got, reasons]).toEqual([{}, ['undecodable', 'undecodable']])
+  })
+
+  test('a row whose body was deleted by hand reaches no handler', async () => {
+    const database = await onPostgres()
+    const shop = await shopOn(database)
+    await shop.add([ann])
+    await database.pool.query('delete from effectively_once.inbox_body')
+    await shop.listen(['mail'], { decode: 'bytes' })
+    await eventually('a warning', () => shop.warnings.length > 0)
+    expect([shop.got, await shop.waiting()]).toEqual([{}, 3])
+  })
+
+  test('the reset of a copy deletes the bodies', async () => {
+    const database = await onPostgres()
+    const shop = await shopOn(database)
+    await shop.add([ann])
+    await database.pool.query(BECOME_COPY)
+    await shop.processOf(TODAY).admin.resetCopy({ ...ACT, environment: 'staging' })
+    expect(await shop.placesOf(CARD)).toEqual([])
+  })
+})
+
+describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
+  sharedBodyTests(() => onMongo(sharedMongo))
+
+  const leaving = (reason: string | null) => ({
+    $set: { leaving: { key: null, reason }, shelf: 'claimed', reason: 'claimed' },
+  })
+
+  test('a poll removes the last row if its process died after the removal of the body', async () => {
+    const { db, ...database } = await onMongo(sharedMongo)
+    const shop = await shopOn(database)
+    await shop.add([ann])
+    await shop.workOff(['sales', 'stock'])
+    await db.collection('effectively_once.inbox_waiting').updateMany({}, leaving('refused'))
+    await db.collection('effectively_once.inbox_piece').deleteMany()
+    await shop.inbox.claimDue({ ...CLAIM, limit: 1 })
+    expect(await shop.waiting()).toBe(0)
+  })
+
+  test('0.6.0 leaves the body if it removes the row of a crashed process, and a purge removes it at the end', async () => {
+    const { db, ...database } = await onMongo(sharedMongo)
+    const shop = await shopOn(database)
+    await shop.add([ann])
+    await db.collection('effectively_once.inbox_waiting').updateOne({ consumer: CLAIM.consumer }, leaving(null))
+    await shop.storeOf(OLD).inbox.claimDue({ ...CLAIM, limit: 1 })
+    await shop.workOff(NAMES)
+    expect(shop.got).toEqual({ sales: [ann], stock: [ann] })
+    await expect(shop.processOf(OLD).admin.erase(ANN, ACT)).rejects.toMatchObject({ code: 'TOO_BUSY' })
+    await shop.advance(2 * HOUR_MS)
+    await shop.once.admin.purge()
+    expect(await shop.bodies()).toBe(0)
+  })
+})
