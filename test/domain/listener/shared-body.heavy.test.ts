@@ -2,12 +2,16 @@
 import { randomUUID } from 'node:crypto'
 import type pg from 'pg'
 import { describe, expect, test } from 'vitest'
+import type { NewWaiting } from '../../../src/contracts/store/inbox/inbox-store.ts'
 import { SHARED_BYTES_MIN } from '../../../src/domain/listener/outbox-to-inbox-rows.ts'
 import { unprocessable } from '../../../src/index.ts'
-import { markOf, waitingOf } from '../../../tools/conformance/store/inbox-setup.ts'
+import { deliveryOf, markOf, waitingOf, withInbox } from '../../../tools/conformance/store/inbox-setup.ts'
 import { BECOME_COPY } from '../../support/database.ts'
 import { eventually } from '../../support/eventually.ts'
+import { emptyPglitePool, pgliteHarness } from '../../support/harnesses/pglite.ts'
+import { postgresJsHarness } from '../../support/harnesses/postgres-js.ts'
 import { sharedMongo } from '../../support/mongodb.ts'
+import { DRIVERS } from '../../support/postgres-js.ts'
 import { codeOf, PREVIOUS } from '../../support/released-code.ts'
 import { keyOf } from '../../support/scenes/card.ts'
 import {
@@ -279,6 +283,25 @@ describe('PostgreSQL', () => {
     expect(await shop.placesOf(CARD)).toEqual([])
   })
 })
+
+test.for([
+  ['postgres.js 3', () => postgresJsHarness(DRIVERS[3])],
+  ['postgres.js 4', () => postgresJsHarness(DRIVERS[4])],
+  ['PGlite', () => pgliteHarness(emptyPglitePool({ pipeline: false }))],
+] as const)('%s: rows with and without a shared body come back byte for byte', ([, harness]) =>
+  withInbox(harness(), async ({ inbox, claimDue, applyAll }) => {
+    const [one, two] = [randomUUID(), randomUUID()]
+    const rows = [one, undefined, two, one].map((bodyId) => {
+      const delivery = deliveryOf({ body: Buffer.from(`\0${bodyId}`) })
+      return waitingOf(markOf(), { delivery, bodyId })
+    })
+    await inbox.wait(rows)
+    const claimed = await claimDue({ limit: 4 })
+    const contentOf = ({ delivery }: Pick<NewWaiting, 'delivery'>) => [delivery.transport, [...delivery.body]]
+    expect(claimed.map(contentOf)).toEqual(rows.map(contentOf))
+    for (const run of claimed) expect(await applyAll([run])).toEqual(['new'])
+  }),
+)
 
 describe.skipIf(sharedMongo === undefined)('MongoDB', () => {
   sharedBodyTests(() => onMongo(sharedMongo))

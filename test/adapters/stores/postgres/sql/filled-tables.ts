@@ -47,6 +47,7 @@ const TABLES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   outbox_quarantine: { ...EVENT, reason: `'poison'`, quarantined_at: AT },
   outbox_history: { ...EVENT, published_at: AT },
   inbox: {},
+  inbox_body: {},
   inbox_waiting: { ...MESSAGE, reason: `'failed'` },
   inbox_quarantine: { ...MESSAGE, reason: `'refused'`, quarantined_at: AT },
   inbox_version: {},
